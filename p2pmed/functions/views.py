@@ -84,7 +84,8 @@ class View(Value, kw_only=True, eq=False):
     """The names of the types that ``transaction`` maps."""
     transaction: Callable[[Any, Entry], Iterable[Row]] | None = None
     """Maps the ``Desk`` and a transaction, once, whatever its verdict; ``key`` is its id. The rows
-    stay, so they must hold nothing that an erasure should delete."""
+    stay, so they must hold nothing that an erasure should delete. An empty row is a pause in long
+    work: the event loop runs before the next row is asked for."""
     fill: Callable[..., Awaitable[None]] | None = None
     """For the FHIR index alone, whose rows depend on each other: see ``node/views/feeding.py``."""
     terms: tuple[tuple[str, str], ...] = ()

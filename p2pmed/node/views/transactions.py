@@ -96,8 +96,13 @@ class TransactionView:
         """Insert the next of a transaction's rows, and keep the rest for the next step."""
         desk, view, store = self._node.desk, self._view, self._store
         was_begun, self._rest = self._rest is not None, None
-        store.insert(view, (entry.id,), some := list(islice(rows, ROWS_AT_ONCE)))
-        if len(some) == ROWS_AT_ONCE:
+        some, is_paused = [], False
+        for row in islice(rows, ROWS_AT_ONCE):
+            if is_paused := not row:
+                break
+            some.append(row)
+        store.insert(view, (entry.id,), some)
+        if is_paused or len(some) == ROWS_AT_ONCE:
             self._rest, mark = (entry, rows), (view.name, entry.id, entry.id)
             store.sql.execute("INSERT OR REPLACE INTO early VALUES (?, ?, ?)", mark)
             return

@@ -7,7 +7,7 @@ vectors put ``certificationInfo`` after the time zone, though the standard's tab
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Generator, Iterator, Mapping
 from decimal import Decimal, InvalidOperation
 from hashlib import sha256
 from typing import Any, Final
@@ -67,6 +67,7 @@ TIMES: Final = frozenset({"eventTime", "time", "startTime", "endTime"})
 LEFT_OUT: Final = frozenset(
     {CONTEXT, "type", "recordTime", "eventID", "errorDeclaration", "rdfs:comment", "comment"}
 )
+ITEMS_AT_ONCE: Final = 500
 
 
 def event_hash(event: Mapping[str, Any], ignored: Collection[str] = ()) -> str:
@@ -78,9 +79,25 @@ def event_hash(event: Mapping[str, Any], ignored: Collection[str] = ()) -> str:
 
 def pre_hash(event: Mapping[str, Any], ignored: Collection[str] = ()) -> str:
     """What is hashed."""
+    return _pre_hash(event, ignored, _Speller(prefixes(event.get(CONTEXT))))
+
+
+def pre_hash_in_steps(event: Mapping[str, Any]) -> Generator[tuple[()], None, str]:
+    """Returns the same; pauses before each slice of a long list, with a view's empty row."""
+    speller = _Speller(prefixes(event.get(CONTEXT)))
+    for name in ITEMS:
+        items = event.get(name)
+        if isinstance(items, list) and len(items) > ITEMS_AT_ONCE:
+            texts = speller.ahead[id(items)] = []
+            for at in range(0, len(items), ITEMS_AT_ONCE):
+                yield ()
+                texts += speller.items(name, items[at : at + ITEMS_AT_ONCE])
+    return _pre_hash(event, (), speller)
+
+
+def _pre_hash(event: Mapping[str, Any], ignored: Collection[str], speller: _Speller) -> str:
     left_out = {*LEFT_OUT, *ignored}
     said = {name: value for name, value in event.items() if name not in left_out}
-    speller = _Speller(prefixes(event.get(CONTEXT)))
     return f"eventType={event['type']}{speller.members(said, ORDER, '')}"
 
 
@@ -89,6 +106,12 @@ class _Speller:
 
     def __init__(self, known: Mapping[str, str]) -> None:
         self._known = known
+        self.ahead: dict[int, list[str]] = {}
+        """The ``items`` of lists that are spelled already, by the identity of each list."""
+
+    def items(self, name: str, values: list[Any]) -> list[str]:
+        """The members of the list ``name``, spelled."""
+        return [text for each in values for text in self._spelled(ITEMS[name], each, name)]
 
     def members(self, said: Mapping[str, Any], order: tuple[str, ...], within: str) -> str:
         """Those that have a place in the order, then the others by their letters."""
@@ -105,9 +128,7 @@ class _Speller:
         namespace, local = expanded(name, self._known)
         told = f"{{{namespace}}}{local}" if namespace else name
         if isinstance(value, list) and name in ITEMS:
-            inner = "".join(
-                sorted(text for each in value for text in self._spelled(ITEMS[name], each, name))
-            )
+            inner = "".join(sorted(self.ahead.get(id(value)) or self.items(name, value)))
             if inner:
                 yield name + inner
         elif isinstance(value, list):

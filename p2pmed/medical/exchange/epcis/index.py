@@ -7,6 +7,7 @@ place of its author's transactions that it names: they would say the same again.
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from hashlib import blake2b
 from typing import TYPE_CHECKING, Any, Final
@@ -18,7 +19,7 @@ from p2pmed.medical.exchange.epcis.acts import packed_into
 from p2pmed.medical.exchange.epcis.asking import Condition, Query, question
 from p2pmed.medical.exchange.epcis.contexts import PREFIXES, prefixes
 from p2pmed.medical.exchange.epcis.documents import MASTER_DATA, as_json, read_kept
-from p2pmed.medical.exchange.epcis.hashing import pre_hash
+from p2pmed.medical.exchange.epcis.hashing import pre_hash, pre_hash_in_steps
 from p2pmed.medical.exchange.epcis.history import HISTORY, event_of
 from p2pmed.medical.exchange.epcis.identifiers import canonical
 from p2pmed.medical.exchange.epcis.members import CONTEXT, Fault
@@ -35,6 +36,7 @@ CAPTURE: Final = "epcis.capture"
 ABOUT: Final = "SELECT n FROM term WHERE name = ? AND text = ?"
 ANSWER_BYTES_MAX: Final = 2 * 1024 * 1024
 """Of the events of one page, call or message."""
+VALUES_AT_ONCE: Final = 1_000
 COUNTED: Final = ("applied", "carried")
 
 
@@ -48,7 +50,11 @@ class Known(Value):
 
 def mark_of(event: Mapping[str, Any]) -> bytes:
     """A short name of what an event says, and of why it is declared an error."""
-    said = pre_hash(event).encode() + as_json(event.get("errorDeclaration"))
+    return _mark(event, pre_hash(event))
+
+
+def _mark(event: Mapping[str, Any], hashed: str) -> bytes:
+    said = hashed.encode() + as_json(event.get("errorDeclaration"))
     return blake2b(said, digest_size=16).digest()
 
 
@@ -72,7 +78,9 @@ def _rows(desk: Desk, entry: Entry) -> Iterator[Row]:
     if event["type"] == MASTER_DATA:
         yield from _described(event["vocabularyList"], hlc)
         return
-    mark = mark_of(event) if entry.kind == CAPTURE else entry.id
+    mark = (
+        _mark(event, (yield from pre_hash_in_steps(event))) if entry.kind == CAPTURE else entry.id
+    )
     said = str(event["eventID"]), "errorDeclaration" in event, mark
     yield "epcis_event", None, entry.author, *said, moment_ms(event["eventTime"]), hlc >> 16
     seen = set()
@@ -235,10 +243,22 @@ class Index:
         sql = "SELECT n, mark FROM event WHERE id = ? AND declared = ?"
         return [Known(*row) for row in self._query(sql, (name, declared))]
 
-    def values(self, name: str) -> list[str]:
+    async def values(self, name: str) -> list[str]:
         """Everything that events have in a field, in order."""
-        sql = "SELECT DISTINCT text FROM term WHERE name = ? ORDER BY text"
-        return [text for (text,) in self._query(sql, (name,))]
+        first = "SELECT text FROM term WHERE name = ? AND text >= ? ORDER BY text LIMIT ?"
+        found: list[str] = []
+        while True:
+            await self.catch_up()
+            sql, after = (first.replace(">=", ">"), found[-1]) if found else (first, "")
+            rows = self._query(sql, (name, after, VALUES_AT_ONCE))
+            found += dict.fromkeys(text for (text,) in rows)
+            if len(rows) < VALUES_AT_ONCE:
+                return found
+            await asyncio.sleep(0)
+
+    def has(self, name: str, text: str) -> bool:
+        """Whether an event has this in a field."""
+        return bool(self._query(f"{ABOUT} LIMIT 1", (name, text)))
 
     def inside(self, parent: str) -> list[str]:
         """What was last packed into a container and not taken out, as far as events tell."""

@@ -7,11 +7,11 @@ What is captured is kept as it came, and moves packs in the ledger where its rul
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Mapping, Sequence
-from functools import cached_property
-from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from functools import cache, cached_property
+from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias, cast
 
-from p2pmed.aio.threads import by_size
+from p2pmed.aio.threads import OnLoop, by_size, in_thread
 from p2pmed.errors import ConfigError
 from p2pmed.functions.answers import Written
 from p2pmed.functions.finding import built
@@ -43,6 +43,7 @@ from p2pmed.sentences import say
 from p2pmed.wire.codec import Wire
 
 if TYPE_CHECKING:
+    from p2pmed.functions.desk import Desk
     from p2pmed.medical.ports import Records
 
 __all__ = ["EVENTS_MAX", "FILE_BYTES_MAX", "Doubled", "Epcis"]
@@ -50,6 +51,8 @@ __all__ = ["EVENTS_MAX", "FILE_BYTES_MAX", "Doubled", "Epcis"]
 FILE_BYTES_MAX: Final = 16 * 1024 * 1024
 TOLD_MAX: Final = 50
 A_SLICE: Final = 32
+CODES_ON_LOOP: Final = 1_000
+"""In a slice of events; what more codes move is worked out in a thread."""
 ACTS_AT_ONCE_MAX: Final = 4_096
 """That a node writes together."""
 
@@ -192,17 +195,12 @@ class Epcis:
     async def _bodies(self, events: Sequence[tuple[Mapping[str, Any], bytes]]) -> list[Body]:
         """Transactions: what an event moves, and then the event, which names them."""
         await self._desk.catch_up()
-        movements = Movements(
-            self._desk,
-            [event for event, _ in events],
-            inside=self.index.inside,
-            lots=self._lot,
-        )
+        movements = await self._movements([event for event, _ in events])
         bodies: list[Body] = []
         for number, (event, raw) in enumerate(events):
             if number % A_SLICE == 0:
                 await asyncio.sleep(0)
-            acts = movements.of(event)
+            acts = next(movements)
             if len(acts) > ACTS_MAX:
                 raise Fault(
                     say(
@@ -217,6 +215,18 @@ class Epcis:
             bodies.append(_naming(raw, start, len(bodies)))
         return bodies
 
+    async def _movements(self, events: Sequence[Mapping[str, Any]]) -> Iterator[list[Wire]]:
+        """What each event moves. For many codes, a thread asks the loop about one at a time."""
+        codes = [sum(len(event.get(name, ())) for name in words.LISTS) for event in events]
+        slices = (sum(codes[at : at + A_SLICE]) for at in range(0, len(codes), A_SLICE))
+        if max(slices, default=0) <= CODES_ON_LOOP:
+            return _moved(self._desk, self.index, events, self.index.inside)
+        desk = cast("Desk", OnLoop(self._desk, through=("state", "views")))
+        index = cast("Index", OnLoop(self.index))
+        parents = set(await self.index.values("parentID"))
+        moved = _moved(desk, index, events, lambda uri: index.inside(uri) if uri in parents else ())
+        return iter(await in_thread(list, moved))
+
     async def _drafts(self, bodies: Sequence[Body]) -> list[Draft]:
         drafts = []
         for body in bodies:
@@ -224,14 +234,24 @@ class Epcis:
             drafts.append(Draft(body=body, refs=refs))
         return drafts
 
-    def _lot(self, pack: str) -> Lot | None:
+
+def _moved(
+    desk: Desk,
+    index: Index,
+    events: Sequence[Mapping[str, Any]],
+    inside: Callable[[str], Iterable[str]],
+) -> Iterator[list[Wire]]:
+    @cache  # a pallet's event is opened once, not for each of its packs
+    def lot_in(number: int) -> Lot | None:
+        event = index.open(number)
+        return lot_of(event) if event else None
+
+    def lot(pack: str) -> Lot | None:
         """What was said of a pack when somebody commissioned it."""
         about = Condition(sql=ABOUT, values=("epc", pack))
-        for number in self.index.find(Query(conditions=(about,))):
-            event = self.index.open(number)
-            if event and (lot := lot_of(event)):
-                return lot
-        return None
+        return next(filter(None, map(lot_in, index.find(Query(conditions=(about,))))), None)
+
+    yield from map(Movements(desk, events, inside=inside, lots=lot).of, events)
 
 
 def _spelled(event: Mapping[str, Any]) -> tuple[bytes, bytes, bytes]:

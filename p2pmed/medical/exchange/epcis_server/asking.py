@@ -131,16 +131,17 @@ class Asking:
 
     async def resource(self, kind: str, name: str) -> web.Response:
         """That something is known, and what can be asked of it."""
-        known = await self._known(kind)
-        if name not in known and spelled(name) not in known:
+        _, field, always = RESOURCES[kind]
+        index = self._node.epcis.index
+        await index.catch_up()
+        if not any(each in always or index.has(field, each) for each in (name, spelled(name))):
             raise EpcisError(404, f"{kind}: nothing is known of this one")
         return collection(["events"])
 
     async def _known(self, kind: str) -> list[str]:
         _, field, always = RESOURCES[kind]
-        index = self._node.epcis.index
-        await index.catch_up()
-        return sorted({*always, *index.values(field)})
+        found = await self._node.epcis.index.values(field)
+        return sorted({*always, *found}) if always else found
 
     # --- queries with names -------------------------------------------------------------------
 

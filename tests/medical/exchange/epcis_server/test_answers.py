@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import hmac
 import json
+import threading
 from typing import Any
 
 import pytest
@@ -12,8 +13,9 @@ from aiohttp import web
 from epcis_events import document, event
 
 from p2pmed.errors import DiskFull
-from p2pmed.medical.exchange.epcis import index
+from p2pmed.medical.exchange.epcis import acts, hashing, index
 from p2pmed.medical.exchange.epcis.documents import read_document
+from p2pmed.medical.exchange.epcis.identifiers import canonical
 from p2pmed.node.views.transactions import ROWS_AT_ONCE, TransactionView
 from p2pmed.web.server import serve_http
 
@@ -267,3 +269,45 @@ async def test_pallets_are_indexed_in_slices_and_paged_by_bytes(
             pages.append(len(told["eventList"]))
             address = answer.links.get("next", {}).get("url")
     assert pages == [2, 1]
+
+
+async def test_no_turn_of_the_loop_goes_through_a_whole_pallet(
+    epcis: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Counted in codes that are spelled, or rows that are fetched, before another task runs."""
+    counts, loop = [0], threading.get_ident()
+
+    def counting(real: Any, weigh: Any) -> Any:
+        def counted(*given: Any) -> Any:
+            found = real(*given)
+            counts[-1] += weigh(found) if threading.get_ident() == loop else 0
+            return found
+
+        return counted
+
+    async def turns() -> None:
+        while True:
+            counts.append(0)
+            await asyncio.sleep(0)
+
+    for module in (hashing, acts):
+        monkeypatch.setattr(module, "canonical", counting(module.canonical, lambda _: 1))
+    monkeypatch.setattr(index.Index, "_query", counting(index.Index._query, len))
+    codes = [f"urn:epc:id:sgtin:0614141.007346.{n}" for n in range(1_600)]
+    pallet = event(0, epcList=codes, bizStep="destroying", action="DELETE")
+    watching = asyncio.create_task(turns())
+    try:
+        assert (await epcis.capture(document(pallet)))["success"]
+        listed, address = [], f"{epcis.url}epcs?perPage=1000"
+        while address:
+            async with epcis.client.get(address) as answer:
+                listed += (await answer.json())["member"]
+                address = answer.links.get("next", {}).get("url")
+        await epcis.ask("GET", f"epcs/{codes[-1]}")
+        await epcis.ask("GET", f"epcs/{codes[-1]}0", 404)
+    finally:
+        watching.cancel()
+    assert max(counts) < 1_200
+    assert listed == sorted(map(canonical, codes))
+    assert (await epcis.capture(document(pallet)))["success"]  # its mark is the same
+    assert len(await epcis.found()) == 1
