@@ -167,6 +167,14 @@ def test_an_x_ray_that_uses_fewer_than_16_bits_keeps_its_greys(bits: int) -> Non
     assert list(opened_photo(taken.getvalue()).convert("L").tobytes()) == list(range(256))
 
 
+def test_a_picture_beyond_the_limit_of_pillow_is_called_too_large(monkeypatch: Any) -> None:
+    """Pillow refuses 400 megapixels by itself; a lower limit saves making such a file."""
+    taken = photograph()
+    monkeypatch.setattr(Image, "MAX_IMAGE_PIXELS", 1_000)
+    with pytest.raises(ConfigError, match="too large"):
+        opened_photo(taken)
+
+
 def test_a_phone_of_64_megapixels_is_not_too_large() -> None:
     """Its pictures have a little more than 64 million."""
     assert PIXELS_MAX >= 9_248 * 6_936

@@ -28,7 +28,7 @@ def opened_photo(raw: bytes) -> Any:
     try:
         with Image.open(io.BytesIO(raw), formats=FORMATS) as picture:
             if picture.width * picture.height > PIXELS_MAX:
-                raise ConfigError("the photograph is too large", hint="at most 64 megapixels")
+                raise Image.DecompressionBombError
             picture.draft("RGB", (SIDE, SIDE))
             shown = _in_8_bits(picture)
             shown.thumbnail((SIDE, SIDE))
@@ -39,7 +39,9 @@ def opened_photo(raw: bytes) -> Any:
             else:
                 bare.paste(upright.convert("RGB"))
             return bare
-    except (OSError, ValueError, SyntaxError, Image.DecompressionBombError):
+    except Image.DecompressionBombError:  # Pillow raises it too, beyond a limit of its own
+        raise ConfigError("the photograph is too large", hint="at most 64 megapixels") from None
+    except (OSError, ValueError, SyntaxError):
         raise ConfigError("this file is no photograph", hint="take a JPEG or PNG") from None
 
 
