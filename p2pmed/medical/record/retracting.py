@@ -20,6 +20,7 @@ from p2pmed.medical.record.access.sent_back import (
     withdrawal,
 )
 from p2pmed.medical.record.drafts import record_drafts
+from p2pmed.medical.record.public_reasons import public_reason
 from p2pmed.medical.record.records import RecordDraft, RecordRetract, seal_record
 from p2pmed.sentences import say
 from p2pmed.values import replace
@@ -46,8 +47,10 @@ def amendment(
     category, also where that is more open than the one before. ``sealed`` is what
     ``sealed_ahead`` gave for the same arguments.
 
-    Raises ``InvalidTransaction`` if only one of the two says who the patient is.
+    Raises ``InvalidTransaction`` if only one of the two says who the patient is, and
+    ``ConfigError`` if the reason names a secret.
     """
+    public_reason(reason)
     if result := sent_back(node, target):
         ahead = sealed.sealed if sealed else None
         return correction(node, result, resource, reason, before=before, ahead=ahead)
@@ -95,7 +98,9 @@ def retraction(
     """The draft by which ``target`` should not have been written.
 
     Raises ``InvalidTransaction`` if it is nameless: the draft would tell every member whose it is.
+    Raises ``ConfigError`` if the reason names a secret.
     """
+    public_reason(reason)
     if result := sent_back(node, target):
         return withdrawal(node, result, reason)
     entry = node.find(target)

@@ -71,6 +71,7 @@ from p2pmed.medical.record.access.closed_places import must_not_be_revoked
 from p2pmed.medical.record.access.ended import has_ended
 from p2pmed.medical.record.access.medicine_names import free_name, open_keys, sealing_key
 from p2pmed.medical.record.category_keys import Category
+from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.medical.record.sealed import Place
 from p2pmed.sentences import say
 from p2pmed.values import Moment, replace
@@ -415,7 +416,7 @@ class Appointments:
         return booked
 
     @act(example="77c0 cannot-travel", does="End")
-    async def cancel(self, booking: Booking, reason: ReasonCode) -> Receipt:
+    async def cancel(self, booking: Booking, reason: CareReason) -> Receipt:
         """Cancel an appointment; its slot is free again for the device that owns it."""
         slot, name = find_booking(self._desk, booking)
         return await self._note(slot.id, Note.CANCELLED, name, reason=reason)

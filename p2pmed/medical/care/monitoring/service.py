@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
 from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import ConfigError, Denied
-from p2pmed.functions.asked import Day, Patient, ReasonCode, Record
+from p2pmed.functions.asked import Day, Patient, Record
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import calendar_day, day_text, moment_ms
 from p2pmed.functions.function import Says, act
@@ -56,6 +56,7 @@ from p2pmed.medical.record.access.by_hand import by_hand
 from p2pmed.medical.record.access.opening import parsed
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.record.keyring import Category
+from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.medical.record.records import record_row
 from p2pmed.medical.record.timeline import rivals_of
 from p2pmed.sentences import say
@@ -157,7 +158,7 @@ class Monitoring:
         return replace(saved, left_out=found.left_out)
 
     @act(example="77c0 --reason wrong-patient", does="Withdraw")
-    async def withdraw(self, reading: Record, *, reason: ReasonCode) -> Receipt:
+    async def withdraw(self, reading: Record, *, reason: CareReason) -> Receipt:
         """Retract a reading together with all others of the same file."""
         patient, history = await self._of_reading(reading)
         files = {each.origin.file for each in history.readings if each.record == reading} - {""}

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, NoReturn, TypeAlias
 import msgspec
 
 from p2pmed.errors import ConfigError, Denied, P2pmedError
-from p2pmed.functions.asked import Card, Facility, Patient, ReasonCode
+from p2pmed.functions.asked import Card, Facility, Patient
 from p2pmed.functions.desk import Receipt
 from p2pmed.functions.finding import day_text, own_place
 from p2pmed.functions.function import Says, act
@@ -101,6 +101,7 @@ from p2pmed.medical.record.access.medicine_names import (
     with_card,
 )
 from p2pmed.medical.record.keyring import Category, Wrapped
+from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.medical.record.sealed import Place
 from p2pmed.medical.supply.drugs import typed_code
 from p2pmed.medical.supply.medicines.booking import NUMBER_BYTES
@@ -321,7 +322,7 @@ class Prescriptions:
         return await self._write(found.name, PrescriptionUndo(prescription=found.id, given=last))
 
     @act(example="3f2a91c7 not-wanted", words=words.ended)
-    async def close(self, prescription: Prescription, reason: ReasonCode) -> Ended:
+    async def close(self, prescription: Prescription, reason: CareReason) -> Ended:
         """Close a prescription: the patient does not want the rest."""
         return await self._end(find_prescription(self._desk, prescription), reason, cancelled=False)
 
@@ -644,7 +645,7 @@ class Prescriptions:
         return OnPaper(number=number_of(found.id), code=self._code(sheet), shown=read_there)
 
     @act(example="3f2a91c7 typing-error", words=words.ended, does="Cancel the prescription")
-    async def cancel(self, prescription: Prescription, reason: ReasonCode) -> Ended:
+    async def cancel(self, prescription: Prescription, reason: CareReason) -> Ended:
         """Cancel a prescription. Only the place that prescribed it may.
 
         If that place has closed, a clinic that took over the patient closes the prescription.

@@ -31,7 +31,6 @@ from p2pmed.medical.asked import (
     Hidden,
     LeaveEnd,
     Patient,
-    ReasonCode,
     Record,
     Resource,
 )
@@ -85,6 +84,7 @@ from p2pmed.medical.record.consent import grants
 from p2pmed.medical.record.keyring import Category, Wrapped
 from p2pmed.medical.record.patients import PatientRegister
 from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.medical.record.records import RecordAdd, RecordAmend
 from p2pmed.medical.record.referrals import (
     REFERRAL_PURPOSE,
@@ -483,7 +483,7 @@ class Referrals:
 
     @act(example="77c0", does="Close")
     async def close(
-        self, referral: ReferralId, *, reason: ReasonCode = "done", actor: Hidden = b""
+        self, referral: ReferralId, *, reason: CareReason = "done", actor: Hidden = b""
     ) -> Receipt:
         """Close a referral, and end the access that it gave.
 

@@ -7,7 +7,6 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
 from p2pmed.errors import ConfigError, DecodeError
-from p2pmed.functions.asked import ReasonCode
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import built, day_text, find_one
 from p2pmed.functions.function import Says, act
@@ -28,6 +27,7 @@ from p2pmed.medical.care.vaccines.events import (
 )
 from p2pmed.medical.care.vaccines.publishing import VaccineStore
 from p2pmed.medical.record.category_keys import Category
+from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.medical.record.sealed import Place, open_body, seal_body
 from p2pmed.medical.record.telling import READERS_MAX, key_of_one, tell_key, told_key
 from p2pmed.medical.supply.coldchain import ColdHold
@@ -91,7 +91,7 @@ class EventDesk:
 
     @act(example="3f2a91c7 cold-chain-good --usable")
     async def investigate(
-        self, event: EventId, result: ReasonCode, *, usable: Usable = False
+        self, event: EventId, result: CareReason, *, usable: Usable = False
     ) -> Receipt:
         """Say what an investigation found. A county, an authority or a regulator does that."""
         body = VaccineFinding(event=event, classified=False, result=result, usable=usable)
@@ -99,7 +99,7 @@ class EventDesk:
 
     @act(example="3f2a91c7 coincidental --usable")
     async def classify(
-        self, event: EventId, result: ReasonCode, *, usable: Usable = False
+        self, event: EventId, result: CareReason, *, usable: Usable = False
     ) -> Receipt:
         """Say how a committee classified an event; a serious one is investigated first."""
         body = VaccineFinding(event=event, classified=True, result=result, usable=usable)

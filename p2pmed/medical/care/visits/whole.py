@@ -12,7 +12,7 @@ from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from p2pmed.errors import ConfigError
-from p2pmed.functions.asked import Patient, ReasonCode, Record
+from p2pmed.functions.asked import Patient, Record
 from p2pmed.functions.function import act
 from p2pmed.medical.care.visits import words
 from p2pmed.medical.care.visits.answers import Undone, VisitEntry
@@ -27,6 +27,7 @@ from p2pmed.medical.patient.chart.service import Opened
 from p2pmed.medical.patient.timelines.service import TimelineItem
 from p2pmed.medical.record.access.sent_back import SENT_BACK
 from p2pmed.medical.record.access.writing import Together, must_be_short
+from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.medical.supply.medicines.fhir import WARNED, unanswered
 from p2pmed.values import Discreet, replace
 
@@ -76,7 +77,7 @@ class WholeVisits:
         self._rejudge = rejudge
 
     @act(example="77c0 --reason written-twice", words=words.undone, does="Withdraw")
-    async def withdraw(self, visit: Record, *, reason: ReasonCode) -> Undone:
+    async def withdraw(self, visit: Record, *, reason: CareReason) -> Undone:
         """Withdraw a visit with all that it recorded; its entries stay readable, marked."""
         node = self._node
         opened, whole = await self._open(visit, is_twice=reason == TWICE)

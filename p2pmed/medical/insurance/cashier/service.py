@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
 from p2pmed.errors import ConfigError, Denied
 from p2pmed.functions.answers import Written
-from p2pmed.functions.asked import Day, ReasonCode
+from p2pmed.functions.asked import Day
 from p2pmed.functions.columns import money
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import built, day_text, find_row, own_place
@@ -42,6 +42,7 @@ from p2pmed.medical.insurance.cashier.views import issued
 from p2pmed.medical.insurance.parties import Readers, decrypt, encrypt, unwrap_key, wrap_key
 from p2pmed.medical.insurance.scheme.judged import Judged, Status
 from p2pmed.medical.insurance.scheme.rules import CLAIMS, HEADS
+from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.medical.supply.prices.rules import listed_price
 from p2pmed.medical.supply.products import product_of
 from p2pmed.mesh.membership import member
@@ -201,7 +202,7 @@ class Cashier:
             return await self._issue(paid, None, over=over)
 
     @act(example="7d01 typing-error", does="Cancel")
-    async def cancel(self, receipt: ReceiptId, reason: ReasonCode) -> Written:
+    async def cancel(self, receipt: ReceiptId, reason: CareReason) -> Written:
         """Cancel a receipt that was a mistake. It keeps its number."""
         async with self._writing:
             if self._is_cancelled(receipt):

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 from p2pmed.errors import ConfigError
 from p2pmed.functions.answers import Written
 from p2pmed.functions.arguments import Arguments
-from p2pmed.functions.asked import Day, DeviceKey, Patient, ReasonCode
+from p2pmed.functions.asked import Day, DeviceKey, Patient
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import built, day_text, find_row
 from p2pmed.functions.function import Says, act
@@ -74,6 +74,7 @@ from p2pmed.medical.insurance.claims.nameless import (
 )
 from p2pmed.medical.insurance.claims.table_file import SHEET
 from p2pmed.medical.record.keyring import Category
+from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.medical.record.records import RECORDS, record_row
 from p2pmed.sentences import say
 from p2pmed.values import Value
@@ -312,7 +313,7 @@ class Claims:
         )
 
     @act(example="c4c4 typing-error", words=words.written, does="Withdraw")
-    async def withdraw(self, claim: ClaimId, reason: ReasonCode) -> Written:
+    async def withdraw(self, claim: ClaimId, reason: CareReason) -> Written:
         """Take back a claim that was wrong.
 
         The amount that was allowed no longer counts against the policy's limit.

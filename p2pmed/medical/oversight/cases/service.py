@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Annotated, Final
 from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import ConfigError, DecodeError, Denied, InvalidTransaction, LocalProtocolError
 from p2pmed.functions.arguments import Arguments
-from p2pmed.functions.asked import Patient, ReasonCode
+from p2pmed.functions.asked import Patient
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import find_one, find_row
 from p2pmed.functions.function import Says, act
@@ -41,6 +41,7 @@ from p2pmed.medical.oversight.cases.file import (
 from p2pmed.medical.oversight.cases.proof import Ordered
 from p2pmed.medical.oversight.cases.rules import CASES, REVIEWERS_MAX, CaseOpen
 from p2pmed.medical.oversight.cases.words import exported
+from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.medical.record.records import record_row
 from p2pmed.medical.record.sealed import OpenedBody, Sealed
 from p2pmed.mesh.qualifications import (
@@ -94,7 +95,7 @@ class Cases:
             tuple[bytes, ...],
             Says(help="a key that `case key` told, in hex", items=REVIEWERS_MAX, find=_reviewer),
         ] = (),
-        reason: ReasonCode,
+        reason: CareReason,
     ) -> Receipt:
         """Open a case about an operation, or about records.
 

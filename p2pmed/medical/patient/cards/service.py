@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias, Unpack
 from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import ConfigError, Denied, LocalProtocolError
 from p2pmed.functions.asked import Card as PresentedCard
-from p2pmed.functions.asked import Patient, People, ReaderKey, ReasonCode
+from p2pmed.functions.asked import Patient, People, ReaderKey
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import day_text, find_one, moment_text
 from p2pmed.functions.function import Says, act
@@ -81,6 +81,7 @@ from p2pmed.medical.record.holding import Holding, open_vault
 from p2pmed.medical.record.patients import PatientRegister, patient_keys
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.proofs import said
+from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.mesh.membership import member
 from p2pmed.values import Discreet
 from p2pmed.wire.typed_codes import read_digits
@@ -606,7 +607,7 @@ class Cards:
             bytes, Says(help="first digits of the card's id: `card list`", find=_card, of="patient")
         ],
         *,
-        reason: ReasonCode = "lost",
+        reason: CareReason = "lost",
     ) -> Receipt:
         """Report a card lost."""
         return await self.revoke(id, reason=reason)
@@ -707,7 +708,7 @@ class Cards:
     # --- lost, and made again ---------------------------------------------------------------
 
     @act(name="request", example="3f2a", wrote="request")
-    async def ask_custodians(self, patient: Patient, *, reason: ReasonCode = "lost") -> Receipt:
+    async def ask_custodians(self, patient: Patient, *, reason: CareReason = "lost") -> Receipt:
         """A card is lost: ask its custodians.
 
         Asks the holders of the patient's recovery key shares to release them for a replacement

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Annotated
 
 from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import DecodeError, Denied, LocalProtocolError
-from p2pmed.functions.asked import Patient, ReasonCode
+from p2pmed.functions.asked import Patient
 from p2pmed.functions.finding import find_one
 from p2pmed.functions.function import Says, act
 from p2pmed.ledger.drafts import Draft
@@ -37,6 +37,7 @@ from p2pmed.medical.record.matching import (
 )
 from p2pmed.medical.record.patients import PATIENTS, patient_row
 from p2pmed.medical.record.pseudonyms import purpose_pseudonym
+from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.medical.record.terms import person_of_resource
 
 if TYPE_CHECKING:
@@ -81,7 +82,7 @@ class Linking:
         one: Patient,
         other: Patient,
         *,
-        reason: ReasonCode,
+        reason: CareReason,
         score: Annotated[int, Says(help="what the match said", limit=100)] = 0,
     ) -> Receipt:
         """Link two registrations of one person.
@@ -106,7 +107,7 @@ class Linking:
         patient: Patient,
         link: Annotated[str, Says(help="first digits of the link")],
         *,
-        reason: ReasonCode,
+        reason: CareReason,
     ) -> Receipt:
         """Undo a link."""
         held = [each.id for each in self.links(patient) if each.in_force]

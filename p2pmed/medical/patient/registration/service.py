@@ -25,7 +25,6 @@ from p2pmed.medical.asked import (
     Patient,
     PatientRecord,
     ReaderKey,
-    ReasonCode,
 )
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.stored import describe_person, is_directory
@@ -70,6 +69,7 @@ from p2pmed.medical.record.patients import (
 )
 from p2pmed.medical.record.patients import PatientRow as StoredPatient
 from p2pmed.medical.record.person import Correction
+from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.medical.record.records import (
     OpenedBody,
     Place,
@@ -733,7 +733,7 @@ class Registration:
         record: PatientRecord,
         fhir: Annotated[bytes, ResourceFile, Says(help="the FHIR resource as JSON")],
         *,
-        reason: ReasonCode,
+        reason: CareReason,
         dispute: Settled = b"",
         **sure: Unpack[Sure],
     ) -> Amended:
@@ -751,7 +751,7 @@ class Registration:
         patient: Patient,
         record: PatientRecord,
         *,
-        reason: ReasonCode,
+        reason: CareReason,
         dispute: Settled = b"",
     ) -> Receipt:
         """Withdraw a record that should not have been written.
