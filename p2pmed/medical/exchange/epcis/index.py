@@ -12,6 +12,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from hashlib import blake2b
 from typing import TYPE_CHECKING, Any, Final
 
+from p2pmed.aio.threads import by_size
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.views import Row, View
 from p2pmed.ledger.transaction import Entry, LaneKey
@@ -37,6 +38,9 @@ ABOUT: Final = "SELECT n FROM term WHERE name = ? AND text = ?"
 ANSWER_BYTES_MAX: Final = 2 * 1024 * 1024
 """Of the events of one page, call or message."""
 VALUES_AT_ONCE: Final = 1_000
+CODES_AT_ONCE: Final = 500
+CODE_BYTES: Final = 40
+"""About how long a code is."""
 COUNTED: Final = ("applied", "carried")
 
 
@@ -63,10 +67,18 @@ def _read(desk: Desk, entry: Entry) -> dict[str, Any] | None:
     body = desk.body(entry)
     if not isinstance(body, Captured):
         return event_of(desk, entry)
+    return _kept(unpacked(body.event))
+
+
+def _kept(whole: bytes) -> dict[str, Any] | None:
     try:
-        return read_kept(unpacked(body.event))
+        return read_kept(whole)
     except Fault:
         return None
+
+
+def _recorded(event: dict[str, Any] | None, entry: Entry) -> dict[str, Any] | None:
+    return event and {**event, "recordTime": written(entry.envelope.hlc >> 16)}
 
 
 def _rows(desk: Desk, entry: Entry) -> Iterator[Row]:
@@ -194,13 +206,23 @@ class Index:
         found = self._query("SELECT key FROM event WHERE n = ?", (number,))
         return self._node.find(found[0][0]) if found else None
 
+    def _counted(self, number: int) -> Entry | None:
+        entry = self._entry(number)
+        return entry if entry and self._node.receipt(entry.id).verdict.code in COUNTED else None
+
     def open(self, number: int) -> dict[str, Any] | None:
         """An event as it is given out; ``None`` if the ledger refused it, or it is gone."""
-        entry = self._entry(number)
-        if entry is None or self._node.receipt(entry.id).verdict.code not in COUNTED:
-            return None
-        event = _read(self._desk, entry)
-        return event and {**event, "recordTime": written(entry.envelope.hlc >> 16)}
+        entry = self._counted(number)
+        return _recorded(_read(self._desk, entry), entry) if entry else None
+
+    async def read(self, number: int) -> dict[str, Any] | None:
+        """As ``open``; other tasks run first, and a long event is parsed in a thread."""
+        await asyncio.sleep(0)
+        entry = self._counted(number)
+        if entry is None or not isinstance(body := self._desk.body(entry), Captured):
+            return self.open(number)
+        whole = unpacked(body.event)
+        return _recorded(await by_size(len(whole), _kept, whole), entry)
 
     # --- asking -------------------------------------------------------------------------------
 
@@ -260,12 +282,29 @@ class Index:
         """Whether an event has this in a field."""
         return bool(self._query(f"{ABOUT} LIMIT 1", (name, text)))
 
-    def inside(self, parent: str) -> list[str]:
+    async def contents(self, codes: Iterable[str]) -> dict[str, list[str]]:
+        """What is inside each container among these codes, and inside those within them."""
+        found: dict[str, list[str]] = {}
+        left = list(codes)
+        while left:
+            await asyncio.sleep(0)
+            some = ["parentID", *map(canonical, left[-CODES_AT_ONCE:])]
+            del left[-CODES_AT_ONCE:]
+            places = ", ".join("?" * (len(some) - 1))
+            sql = f"SELECT DISTINCT text FROM term WHERE name = ? AND text IN ({places})"
+            for (parent,) in self._query(sql, some):
+                if parent not in found:
+                    found[parent] = await self._inside(parent)
+                    left += found[parent]
+        return found
+
+    async def _inside(self, parent: str) -> list[str]:
         """What was last packed into a container and not taken out, as far as events tell."""
         there: dict[str, None] = {}
-        about = Condition(sql=ABOUT, values=("parentID", canonical(parent)))
+        about = Condition(sql=ABOUT, values=("parentID", parent))
         for number in self.find(Query(conditions=(about,), order_by="eventTime", ascending=True)):
-            event = self.open(number)
+            event = await self.read(number)
             if event and event["type"] == "AggregationEvent":
-                there = packed_into(there, event)
+                size = CODE_BYTES * (len(there) + len(event.get("childEPCs", ())))
+                there = await by_size(size, packed_into, there, event)
         return list(there)

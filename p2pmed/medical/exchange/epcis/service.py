@@ -7,7 +7,7 @@ What is captured is kept as it came, and moves packs in the ledger where its rul
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import cache, cached_property
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias, cast
 
@@ -51,8 +51,6 @@ __all__ = ["EVENTS_MAX", "FILE_BYTES_MAX", "Doubled", "Epcis"]
 FILE_BYTES_MAX: Final = 16 * 1024 * 1024
 TOLD_MAX: Final = 50
 A_SLICE: Final = 32
-CODES_ON_LOOP: Final = 1_000
-"""In a slice of events; what more codes move is worked out in a thread."""
 ACTS_AT_ONCE_MAX: Final = 4_096
 """That a node writes together."""
 
@@ -116,7 +114,7 @@ class Epcis:
         found: list[Seen] = []
         numbers = self.index.find(query)
         for number in numbers:
-            event = self.index.open(number)
+            event = await self.index.read(number)
             if event is not None:
                 found.append(words.seen(event))
             if len(found) >= min(TOLD_MAX, query.first or TOLD_MAX):
@@ -216,16 +214,15 @@ class Epcis:
         return bodies
 
     async def _movements(self, events: Sequence[Mapping[str, Any]]) -> Iterator[list[Wire]]:
-        """What each event moves. For many codes, a thread asks the loop about one at a time."""
-        codes = [sum(len(event.get(name, ())) for name in words.LISTS) for event in events]
-        slices = (sum(codes[at : at + A_SLICE]) for at in range(0, len(codes), A_SLICE))
-        if max(slices, default=0) <= CODES_ON_LOOP:
-            return _moved(self._desk, self.index, events, self.index.inside)
+        """What each event moves, worked out in a thread: one code may stand for a whole pallet."""
+        codes = [event["parentID"] for event in events if "parentID" in event]
+        for event in events:
+            codes += event.get("epcList", ())
+            codes += event.get("childEPCs", ())
+        contents = await self.index.contents(codes)
         desk = cast("Desk", OnLoop(self._desk, through=("state", "views")))
         index = cast("Index", OnLoop(self.index))
-        parents = set(await self.index.values("parentID"))
-        moved = _moved(desk, index, events, lambda uri: index.inside(uri) if uri in parents else ())
-        return iter(await in_thread(list, moved))
+        return iter(await in_thread(list, _moved(desk, index, events, contents)))
 
     async def _drafts(self, bodies: Sequence[Body]) -> list[Draft]:
         drafts = []
@@ -239,7 +236,7 @@ def _moved(
     desk: Desk,
     index: Index,
     events: Sequence[Mapping[str, Any]],
-    inside: Callable[[str], Iterable[str]],
+    contents: Mapping[str, Sequence[str]],
 ) -> Iterator[list[Wire]]:
     @cache  # a pallet's event is opened once, not for each of its packs
     def lot_in(number: int) -> Lot | None:
@@ -251,7 +248,8 @@ def _moved(
         about = Condition(sql=ABOUT, values=("epc", pack))
         return next(filter(None, map(lot_in, index.find(Query(conditions=(about,))))), None)
 
-    yield from map(Movements(desk, events, inside=inside, lots=lot).of, events)
+    movements = Movements(desk, events, inside=lambda uri: contents.get(uri, ()), lots=lot)
+    yield from map(movements.of, events)
 
 
 def _spelled(event: Mapping[str, Any]) -> tuple[bytes, bytes, bytes]:

@@ -101,8 +101,7 @@ class Asking:
     ) -> dict[str, Any]:
         """Events as a query's answer."""
         index = self._node.epcis.index
-        paced = self._node.desk.paced(numbers, 1)
-        events = [event async for number in paced if (event := index.open(number))]
+        events = [event for number in numbers if (event := await index.read(number))]
         return query_document(
             await asyncio.to_thread(as_links, events) if links else events,
             created=written(self._node.desk.clock.wall_ms()),

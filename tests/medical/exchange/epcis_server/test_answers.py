@@ -311,3 +311,48 @@ async def test_no_turn_of_the_loop_goes_through_a_whole_pallet(
     assert listed == sorted(map(canonical, codes))
     assert (await epcis.capture(document(pallet)))["success"]  # its mark is the same
     assert len(await epcis.found()) == 1
+
+
+async def test_a_pallet_that_an_event_only_names_is_gone_through_off_the_loop(
+    epcis: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """A short event destroys the packs of earlier events, and a search opens the long ones."""
+    service, loop, on_loop = epcis.node.epcis, threading.get_ident(), []
+    pallet, case = (f"urn:epc:id:sscc:0614141.123456789{n}" for n in range(2))
+    codes = [f"urn:epc:id:sgtin:0614141.007346.{n}" for n in range(600)]
+    lot = {"cbvmda:lotNumber": "L1", "cbvmda:itemExpirationDate": "2099-01-01"}
+
+    def packing(number: int, parent: str, children: list[str], action: str = "ADD") -> Any:
+        said = event(number, type="AggregationEvent", bizStep="packing", action=action)
+        del said["epcList"]
+        return {**said, "parentID": parent, "childEPCs": children}
+
+    earlier = document(
+        event(0, epcList=codes[:3], bizStep="commissioning", action="ADD", ilmd=lot),
+        packing(1, case, codes),
+        packing(2, pallet, [case]),
+        packing(3, case, codes[:1], "DELETE"),
+    )
+    assert (await epcis.capture(earlier))["success"]
+
+    def watch(module: Any, name: str, size: Any) -> None:
+        real = getattr(module, name)
+
+        def watched(*given: Any) -> Any:
+            found = real(*given)
+            if threading.get_ident() == loop and size(found) > 500:
+                on_loop.append(name)
+            return found
+
+        monkeypatch.setattr(module, name, watched)
+
+    watch(acts, "_packs", len)
+    watch(index, "packed_into", len)
+    watch(index, "read_kept", lambda kept: len(kept.get("childEPCs", ())))
+    found = await service.events(("EQ_bizStep=packing",))
+    assert [len(each.about) for each in found.events] == [2, 2, 601]
+    searching, on_loop[:] = on_loop[:], []
+    destroying = event(4, epcList=[pallet], bizStep="destroying", action="DELETE")
+    assert (await epcis.capture(document(destroying)))["success"]
+    assert [lot.serials for lot in epcis.node.drugs.stock().lots] == [("0",)]
+    assert (searching, on_loop) == ([], [])
