@@ -269,7 +269,8 @@ def test_a_full_disk_is_said_and_loses_nothing(tmp_path: Path, network: Path) ->
     folder = tmp_path / "small"
     with mounted(folder, "size=14m"):
         home = enrolled(folder, network, "clinic")
-        patient = {"resourceType": "Patient", "name": [{"text": os.urandom(400_000).hex()}]}
+        patient = {"resourceType": "Patient", "name": [{"text": "Wang"}]}
+        patient["photo"] = [{"contentType": "image/jpeg", "data": os.urandom(400_000).hex()}]
         path = tmp_path / "big.json"
         taken = 0
         for number in range(40):
