@@ -47,7 +47,7 @@ _WAIT: Final = {
 
 def openapi(functions: Iterable[Function], server: str) -> dict[str, Any]:
     """The whole interface of a node with these functions."""
-    acts = [(function, act) for function in functions for act in function.acts() if _is_served(act)]
+    acts = [(function, act) for function in functions for act in function.acts()]
     named: dict[str, Any] = {"Problem": _PROBLEM}
     tags: dict[str, str] = {}
     for function, _ in acts:  # those of one name share a tag; the first says what it is
@@ -71,11 +71,6 @@ def openapi(functions: Iterable[Function], server: str) -> dict[str, Any]:
     }
 
 
-def _is_served(act: Act) -> bool:
-    """HTTP names no file on the node's machine, so an act that needs one is a command only."""
-    return not any(each.needed and each.is_local for each in act.parameters)
-
-
 def _by_name(part: Any, named: dict[str, Any]) -> Any:
     """``part`` with each object that has a title kept in ``named`` once, and referred to.
 
@@ -94,9 +89,9 @@ def _by_name(part: Any, named: dict[str, Any]) -> Any:
 
 def _operation(act: Act) -> dict[str, Any]:
     asked, public = act.request(), ", ".join(each.name for each in act.public)
-    for each in act.parameters:
-        if each.is_local:
-            del asked["properties"][each.name]
+    text = f"{act.text}\n\nPublic: {public}." if public else act.text
+    if local := ", ".join(each.name for each in act.parameters if each.is_local):
+        text += f"\n\nRefused over HTTP, because they name files on the node: {local}."
     if act.writes:
         asked["properties"]["wait_s"] = _WAIT
     problem = {"schema": {"$ref": "#/components/schemas/Problem"}}
@@ -108,7 +103,7 @@ def _operation(act: Act) -> dict[str, Any]:
         "operationId": act.operation.replace(".", "_"),
         "tags": [act.function],
         "summary": act.help,
-        "description": f"{act.text}\n\nPublic: {public}." if public else act.text,
+        "description": text,
         **({"parameters": [_IDEMPOTENCY]} if act.writes or act.does else {}),
         "requestBody": {"required": True, "content": {"application/json": {"schema": asked}}},
         "responses": {

@@ -87,19 +87,16 @@ async def test_an_application_is_listed_with_who_allowed_it(clinic: Any) -> None
     assert "the application charts, which keeper allowed" in "\n".join(lines)
 
 
-async def test_openapi_lists_what_http_serves(clinic: Any) -> None:
-    """Every act is listed unless it needs a file of the node's machine; no argument names one."""
+async def test_openapi_says_which_arguments_http_refuses(clinic: Any) -> None:
+    """They stay listed: clients that were generated from a release's description have them."""
     ask = program(clinic, clinic.node.tokens.create("all").secret)
     paths = (await ask("GET", "/v1/openapi.json"))[1]["paths"]
-    assert "/v1/forms.load" not in paths
+    assert "Refused over HTTP" in paths["/v1/forms.load"]["post"]["description"]
     for act in (act for function in clinic.node.offered() for act in function.acts()):
         at = f"/v1/{act.operation}"
-        files = [e for e in act.parameters if e.says.form in ("path", "new", "people")]
-        assert (at in paths) != any(each.needed for each in files), at
-        if at in paths:
-            body = paths[at]["post"]["requestBody"]["content"]["application/json"]["schema"]
-            assert {each.name for each in files}.isdisjoint(body["properties"]), at
-            assert "no argument of" in (await ask("POST", at, {"?": 1}))[1]["title"], at
+        files = [e.name for e in act.parameters if e.says.form in ("path", "new", "people")]
+        told = paths[at]["post"]["description"].partition("name files on the node: ")[2]
+        assert told.removesuffix(".") == ", ".join(files), at
 
 
 async def test_no_side_door_ends_an_order(clinic: Any, tmp_path: Any) -> None:
