@@ -98,7 +98,7 @@ async def telling_database(node: Node) -> AsyncIterator[None]:
 
 
 async def answer_gateway(node: Node, relay: Relay) -> None:
-    """Answer a gateway's questions about tokens. Raises ``Ended`` when it has no more."""
+    """Answer a gateway's questions about tokens. Raises ``Ended`` when the relay closes."""
     await relay.send(wire.AGREED)
     while True:
         asked = await relay.receive()
@@ -129,7 +129,7 @@ class _Line:
         """The seat's answer; ``UNKNOWN`` if it gives none."""
         silences = self._silences
         async with self._turn:
-            if silences != self._silences:  # else each who waits would wait as long again
+            if silences != self._silences:  # or every queued request would wait as long
                 return UNKNOWN
             try:
                 async with asyncio.timeout(ASK_S):

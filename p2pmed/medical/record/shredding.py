@@ -146,19 +146,13 @@ def shred_digest(
 # --- what is covered ------------------------------------------------------------------------
 
 
-def covered(rows: Iterable[ShredRow], entries: Iterable[tuple[Entry, Any]]) -> list[Entry]:
-    """Which of a patient's ``entries`` (each with its body) ``rows`` cover.
-
-    With a record go its parts, and what repeats it or talks of it: the same sealed again, the
-    tokens by which it is found, an objection to it, a question with a copy of it, the answers.
-    """
-    every = list(entries)
-    names = covered_ids(rows, every)
-    return [entry for entry, _ in every if names is None or entry.id in names]
-
-
 def covered_ids(rows: Iterable[ShredRow], every: Sequence[tuple[Entry, Any]]) -> set[bytes] | None:
-    """As ``covered``, by id; ``None`` stands for all. ``every`` need not hold records' parts."""
+    """The ids of a patient's entries that ``rows`` cover; ``None`` if they cover all.
+
+    ``every`` has the entries with their bodies; the parts of long records may be left out. With a
+    record go its parts, and what repeats it or talks of it: the same sealed again, the tokens by
+    which it is found, an objection to it, a question with a copy of it, the answers.
+    """
     told = list(rows)
     if any(not row.records for row in told):
         return None
@@ -186,7 +180,7 @@ def _about(entry: Entry, body: Any) -> Sequence[bytes]:
 
 
 def leads_on(body: Any) -> bool:
-    """Whether ``covered`` finds other transactions by what this one says: it is kept with them."""
+    """Whether an erasure finds other transactions by what this one says: it is kept with them."""
     sealed = getattr(body, "sealed", None)
     copies: bool = getattr(body, "COPIES", False)
     return copies or (isinstance(sealed, Sealed) and bool(sealed.parts))

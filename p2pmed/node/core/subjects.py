@@ -35,7 +35,7 @@ class Subjects:
         self._logs: dict[int, LaneKey] = {}
 
     def note(self, part: Entry) -> None:
-        """A part is being stored."""
+        """Record on the disk that this entry is a part, in the commit that stores it."""
         self._disk.stage(Space.LOCAL, NOTED + part.envelope.subject + part.id, b"")
 
     def about(self, subject: bytes) -> Iterator[Entry]:
@@ -43,7 +43,7 @@ class Subjects:
         return filter(None, map(self._entry, self._rows(subject)))
 
     def parts(self, subject: bytes) -> Iterator[Entry]:
-        """What ``about`` leaves out. The logs may change between two of them."""
+        """The parts of a patient's long records. The logs may change during the iteration."""
         for row in self._rows(subject):
             entry = self.logs.entry(*self._place(row))
             if entry is not None and entry.kind == PART and entry.envelope.subject == subject:

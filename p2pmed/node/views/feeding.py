@@ -272,20 +272,20 @@ class Batch:
         earlier: list[tuple[int, bytes]] = []
         if plan.life:
             people = {name: raw for name, (kind, raw) in opened.items() if kind == "Patient"}
-            who = None
+            details = None
             with contextlib.suppress(
                 InvalidTransaction, AttributeError, TypeError, ValueError
             ):  # no Patient
                 versions = [(version, people.get(version.id)) for version, _ in plan.life]
                 size = sum(map(len, people.values()))
-                who = await by_size(size, put_together, versions)
+                details = await by_size(size, put_together, versions)
                 earlier = [
                     (plan.life[count - 1][1].envelope.hlc >> 16, before)
                     for count in range(1, len(versions))[-EARLIER_MAX:]
                     if (before := await by_size(size, put_together, versions[:count]))
                 ]
             opened.pop(plan.standing[0].id, None)
-            opened |= {plan.standing[0].id: ("Patient", who)} if who else {}
+            opened |= {plan.standing[0].id: ("Patient", details)} if details else {}
         return {
             entry.id: self._record(plan, entry, *opened[entry.id], earlier)
             for entry in plan.standing

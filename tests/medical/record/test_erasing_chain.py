@@ -6,7 +6,7 @@ from itertools import permutations
 from types import SimpleNamespace
 from typing import Any
 
-from p2pmed.medical.record.shredding import ShredReason, ShredRow, covered
+from p2pmed.medical.record.shredding import ShredReason, ShredRow, covered_ids
 
 RECORD, OBJECTION, ANSWER, OTHER = (name * 32 for name in (b"r", b"o", b"a", b"x"))
 
@@ -27,5 +27,5 @@ def test_what_talks_of_an_erased_record_goes_with_it_in_whatever_order_it_is_rea
         said(OTHER, record=b"y" * 32),
     ]
     for order in permutations(life):
-        gone = {entry.id for entry in covered([row], order)}
+        gone = covered_ids([row], order)
         assert gone == {RECORD, OBJECTION, ANSWER}

@@ -278,8 +278,8 @@ class Episodes:
         """
         node = self._node
         for other in (each.patient for each in chart.relatives if each.role == "child"):
-            who = describe_person(await node.people.details(other) or b"{}")
-            if other == child or (not child and (who["name"], who["birth_date"]) == (name, born)):
+            kin = describe_person(await node.people.details(other) or b"{}")
+            if other == child or (not child and (kin["name"], kin["birth_date"]) == (name, born)):
                 raise ConfigError("this birth is recorded already", hint="give a twin another name")
         if child is None:
             return name

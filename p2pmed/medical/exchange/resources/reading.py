@@ -63,15 +63,15 @@ async def read_record(
 ) -> None:
     """Take in all of a patient that can be opened; without ``purpose`` it was announced."""
     items = await node.timelines.of(patient, bundles=True, purpose=purpose)
-    who = await node.people.assembled(patient, {e.id: e.resource for e in items}, brief=True)
+    details = await node.people.assembled(patient, {e.id: e.resource for e in items}, brief=True)
     await pause()
     table = node.resources.table
     table.drop(patient)
     versions = {version.id for version, _ in node.people.versions(patient)}
     own = ""
-    if who and not is_directory(who):
+    if details and not is_directory(details):
         own = f"Patient/{patient.hex()}"
-        table.add(patient, person(node, patient, who))
+        table.add(patient, person(node, patient, details))
     found = [each for each in held(node, patient, items) if each.record not in versions]
     named = await _named(node, table, patient, own, items, found, versions)
     await _add(table, patient, own, found, named, pause)

@@ -20,17 +20,17 @@ def reads(answer: Mapping[str, Any]) -> list[str]:
 
 
 def _reader(reading: Mapping[str, Any]) -> str:
-    who: str = reading["name"] or reading["person"][:12]
+    name: str = reading["name"] or reading["person"][:12]
     program, maker = reading.get("program"), reading.get("maker")
     if not program:
-        return who or "-"
+        return name or "-"
     if reading.get("is_application"):
-        if maker or who:
-            return say("the application {0}, which {1} allowed", program, maker or who)
+        if maker or name:
+            return say("the application {0}, which {1} allowed", program, maker or name)
         return say("the application {0}, allowed at this device", program)
     if maker:
-        return say("{0}, by the token {1} that {2} made", who or "-", program, maker)
-    return say("{0}, by the token {1}", who or "-", program)
+        return say("{0}, by the token {1} that {2} made", name or "-", program, maker)
+    return say("{0}, by the token {1}", name or "-", program)
 
 
 def _visit(readings: Sequence[Mapping[str, Any]]) -> tuple[str, ...]:

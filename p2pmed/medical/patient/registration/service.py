@@ -818,8 +818,8 @@ class Registration:
         return next(refused, receipts[-1])
 
 
-async def _left_open(who: Demographics | bytes) -> tuple[str, ...]:
-    return tuple(await open_secrets(who if isinstance(who, bytes) else who.to_fhir()))
+async def _left_open(details: Demographics | bytes) -> tuple[str, ...]:
+    return tuple(await open_secrets(details if isinstance(details, bytes) else details.to_fhir()))
 
 
 async def _read(record: Any) -> Resource:

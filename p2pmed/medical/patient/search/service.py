@@ -375,12 +375,12 @@ class Search:
 
     async def _told(self, found: FoundPatient) -> PersonFound:
         raw, day = found.demographics, today(self._node).isoformat()
-        who = await self._node.desk.by_size(len(raw), describe_person, raw, day)
+        details = await self._node.desk.by_size(len(raw), describe_person, raw, day)
         linked = len(self._node.linking.person(found.patient)) - 1
-        if linked and not who["died"]:
-            who["died"] = await self._node.charts.died(found.patient)
+        if linked and not details["died"]:
+            details["died"] = await self._node.charts.died(found.patient)
         return PersonFound(
-            patient=found.patient, score=found.score, why=found.reasons, linked=linked, **who
+            patient=found.patient, score=found.score, why=found.reasons, linked=linked, **details
         )
 
     @act(name="record", example="--code E11.9", words=told.records)

@@ -73,7 +73,7 @@ def kept_in(node: Records, record: bytes) -> Category | None:
 
 
 def writers(node: Records, record: bytes) -> set[bytes]:
-    """The people who wrote a record's versions; who only closed or opened it is not among them."""
+    """The people who wrote a record's versions; closing or opening it does not count."""
     versions = filter(None, map(node.find, all_versions(node.state(), record)))
     return {each.envelope.actor for each in versions if not _is_refiling(node, each)}
 

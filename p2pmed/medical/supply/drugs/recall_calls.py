@@ -79,7 +79,7 @@ class RecallCalls:
         rows = list({row[1]: row for row in (*rows, *left)}.values())
         lives = node.people.lives(who for _, _, _, who in rows if who)
         async with node.reads.searched(entries_in(lives)):
-            known = {who: await node.people.brief(life) or b"{}" for who, life in lives.items()}
+            known = {each: await node.people.brief(life) or b"{}" for each, life in lives.items()}
         await node.reads.listed((who, Category.MEDICATION) for who in known)
         found = []
         for serial, by, wall, who in rows:
