@@ -97,6 +97,7 @@ class _Talk(Mutable):
     pause_ms: int = PING_MS
     pause_until: Instant = _LONG_AGO
     in_step: bool = False
+    was_in_step: bool = False
     places: bool = True
     """Whether the peer understands logs told by their places."""
 
@@ -166,6 +167,10 @@ class AntiEntropy:
         """Whether the peer's last ping settled that it holds exactly what we hold."""
         return peer in self._talks and self._talks[peer].in_step
 
+    def was_in_step(self, peer: bytes) -> bool:
+        """Whether any ping on the open channel settled that, whatever was written since."""
+        return peer in self._talks and self._talks[peer].was_in_step
+
     # --- what grew -------------------------------------------------------------------------
 
     def grew(
@@ -200,6 +205,7 @@ class AntiEntropy:
         """The peer's whole frontier has this digest."""
         talk, mirror, told = self._talks[peer], self.mirrors[peer], self.scopes.view(peer)
         talk.in_step = digest == told.digest()
+        talk.was_in_step |= talk.in_step
         if digest == mirror.digest():
             talk.pause_ms = PING_MS
             return []

@@ -199,6 +199,7 @@ class GossipEngine:
                     in_step=self._repair.in_step(peer),
                     missing=self._repair.wants.missing(peer),
                     lacks=self._repair.lacks(peer),
+                    was_in_step=self._repair.was_in_step(peer),
                 )
             )
         return views

@@ -219,3 +219,5 @@ class PeerView(Value, kw_only=True):
     """Entries that it says it holds and that are not here."""
     lacks: int = 0
     """Entries that are here and that it has not said to hold."""
+    was_in_step: bool = False
+    """It was ``in_step`` at some time since the channel opened."""

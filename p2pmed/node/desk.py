@@ -40,7 +40,7 @@ from p2pmed.node.lookup import (
     find_reader,
     open_person,
 )
-from p2pmed.node.restored import RESTORED, accounts_logs, is_in_step
+from p2pmed.node.restored import RESTORED, accounts_logs, has_caught_up
 from p2pmed.node.staff_roles import CARE, STORE, has_role, require
 from p2pmed.sentences import say
 from p2pmed.sync.attachments.engine import AttachmentEngine
@@ -267,7 +267,7 @@ class NodeDesk:
         """Whether this device was not restored, or has caught up since; ``anyway`` says it has."""
         if self.disk.get(Space.LOCAL, RESTORED) is None:
             return True
-        if not (anyway or is_in_step(self._node.inner.replica)):
+        if not (anyway or has_caught_up(self._node.inner.replica)):
             return False
         await self.catch_up()
         self.disk.stage(Space.LOCAL, RESTORED, None)

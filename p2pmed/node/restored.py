@@ -21,11 +21,14 @@ RESTORED: Final = b"restored"
 """Row of ``Space.LOCAL``: this home was restored, and is not known to have caught up since."""
 
 
-def is_in_step(replica: Replica) -> bool:
-    """Whether a connected device holds the same as this one: a county's, if one is known."""
+def has_caught_up(replica: Replica) -> bool:
+    """Whether this device has held all that a connected one held: a county's, if one is known.
+
+    Once is enough: while people work, two devices seldom hold the same at any given moment.
+    """
     members = dict(MEMBERS.scan(replica.overlay.state()))
     has_county = any("county" in row.roles and not row.revoked for row in members.values())
-    peers = (members.get(each.peer) for each in replica.gossip.peers() if each.in_step)
+    peers = (members.get(each.peer) for each in replica.gossip.peers() if each.was_in_step)
     return any(row and not (has_county and COUNTY_ROLES.isdisjoint(row.roles)) for row in peers)
 
 

@@ -414,6 +414,20 @@ def test_equal_stores_meet_for_the_price_of_a_digest() -> None:
     assert all(view.in_step for view in net.nodes[a].engine.peers())
 
 
+def test_having_been_in_step_outlasts_news_but_not_the_channel() -> None:
+    """A restored device relies on it: a ping that meets news in flight must not take it back."""
+    net, a, b = pair()
+    net.connect(a, b)
+    net.run(5_000)
+    engine = net.nodes[a].engine
+    engine._repair.pinged(b, bytes(32), Instant(0))
+    assert [(view.in_step, view.was_in_step) for view in engine.peers()] == [(False, True)]
+    net.cut(a, b)
+    net.write(b, 20)
+    net.connect(a, b)
+    assert not any(view.was_in_step for view in engine.peers())
+
+
 @pytest.mark.parametrize("count", [4, 20, 50])
 def test_idle_cost_stays_small(count: int) -> None:
     """A node of an idle cell sends and receives at most 600 bytes a second, all frames counted."""

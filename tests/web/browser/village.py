@@ -17,6 +17,7 @@ from p2pmed.medical.record.blind_index import IndexUse
 from p2pmed.node.home.config import Config
 from p2pmed.node.home.setup import create_network, init_home, self_enrol
 from p2pmed.node.node import open_node
+from p2pmed.node.restored import has_caught_up
 from p2pmed.testing.homes import ACCEPTS, until
 from p2pmed.web.server import serve_http
 
@@ -120,6 +121,8 @@ async def village(folder: Path, made: Path) -> AsyncIterator[Village]:
         nodes = await _opened(stack, folder)
         for node in nodes:  # a copy does not vote by itself; the original must not run meanwhile
             await node.resume_voting()
+        insurer = nodes[list(PLACES).index("insurer")].inner.replica
+        await until(lambda: has_caught_up(insurer), "the copy of the insurer may book")
         ports = [await stack.enter_async_context(serve_http(node, 0)) for node in nodes]
         urls = [f"http://127.0.0.1:{port}" for port in ports]
         yield Village(*map(Place, nodes, urls))

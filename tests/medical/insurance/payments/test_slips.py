@@ -17,7 +17,7 @@ from p2pmed.medical.insurance.payments.service import read_statements
 from p2pmed.medical.insurance.payments.words import debts
 from p2pmed.medical.insurance.scheme import views
 from p2pmed.node.home.backup import copy_home, restore_home
-from p2pmed.node.restored import is_in_step
+from p2pmed.node.restored import has_caught_up
 from p2pmed.testing import local_network, until
 
 HEAD = "Date,Details,Amount,Balance\n"
@@ -224,7 +224,7 @@ async def test_a_restored_insurer_that_booked_alone_is_stopped_and_finds_back(
             await alone.payments.pay()
 
         linked = await network.open(tmp_path / "linked")
-        await until(lambda: is_in_step(linked.inner.replica), "catching up")
+        await until(lambda: has_caught_up(linked.inner.replica), "catching up")
         assert [each.amount for each in (await linked.payments.pay()).payments] == [700]
         found = await linked.payments.owed()
         assert (found.parted, found.discarded) == (False, True)
