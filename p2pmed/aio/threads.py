@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import threading
 from collections.abc import Callable, Container, Iterator
 from typing import Any, TypeVar
 
@@ -31,10 +32,15 @@ async def by_size(size: int, work: Callable[..., T], *arguments: Any) -> T:
     return work(*arguments) if size < LONG_BYTES else await in_thread(work, *arguments)
 
 
+LOOK_S = 0.2
+"""How soon a thread notices that the loop it waits for has ended."""
+
+
 class OnLoop:
     """An object of the event loop, for a thread: its members are read and called on the loop.
 
     What the members named in ``through`` give is wrapped in the same way. Make it on the loop.
+    A call raises ``RuntimeError`` if the loop will never answer, so that the program can exit.
     """
 
     def __init__(self, target: object, through: Container[str] = ()) -> None:
@@ -54,4 +60,12 @@ class OnLoop:
                 return iter(list(value))
             return OnLoop(value) if name in self._through else value
 
-        return asyncio.run_coroutine_threadsafe(got(), self._loop).result()
+        answer = asyncio.run_coroutine_threadsafe(got(), self._loop)
+        answered = threading.Event()
+        answer.add_done_callback(lambda _: answered.set())
+        while not answered.wait(LOOK_S):
+            # Python has no public flag for the time in which it joins the executors' threads.
+            is_exiting = getattr(threading, "_SHUTTING_DOWN", False)
+            if self._loop.is_closed() or (is_exiting and not self._loop.is_running()):
+                raise RuntimeError("the event loop has ended")
+        return answer.result()

@@ -66,13 +66,17 @@ async def open_writer(path: Path) -> tuple[aiosqlite.Connection, Writer]:
             made.append(Writer(":memory:"))
         return made[0]
 
-    writer = await aiosqlite.connect(
+    writer = aiosqlite.connect(
         path,
         isolation_level=None,
         factory=factory,
         check_same_thread=False,
         cached_statements=STATEMENTS_KEPT,
     )
+    # Python waits for every other thread at exit, and this one ends only when it is closed.
+    # A commit that is cut off was never acknowledged, and SQLite rolls it back.
+    writer._thread.daemon = True
+    await writer
     if faults:
         await writer.close()
         raise faults[0]

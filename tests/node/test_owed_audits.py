@@ -103,6 +103,5 @@ if __name__ == "__main__":
     if sys.argv[3] == "loop stops":
         with contextlib.suppress(RuntimeError):
             asyncio.new_event_loop().run_until_complete(program)
-        os._exit(0)  # the threads of a node that was never closed keep the interpreter alive
     else:
         asyncio.run(program)
