@@ -4,13 +4,20 @@ from __future__ import annotations
 
 import argparse
 from collections.abc import Mapping
+from operator import itemgetter
 from pathlib import Path
-from typing import Any
+from typing import Any, Final
 
 from p2pmed.cli.derived import add_function, ask_act, show_act
 from p2pmed.cli.destination import add_same_disk, destination
-from p2pmed.cli.session import add_flag, add_json, command, home_of, show
+from p2pmed.cli.session import add_flag, add_json, can_be_asked, command, confirmed, home_of, show
 from p2pmed.cli.table import read_table
+
+DAMAGED: Final = {
+    "tokens.json": "it was left out: give each program a new token with `p2pmed token create`",
+    "roles.json": "delete it in the new home, and give the roles again with `p2pmed staff role`",
+}
+"""What to do about each file that may be damaged in a backup."""
 
 
 def add(commands: Any) -> None:
@@ -32,8 +39,9 @@ def add(commands: Any) -> None:
 
 
 def add_end_tokens(restore: argparse.ArgumentParser) -> None:
-    """``--end-tokens``."""
+    """``--end-tokens``, and ``--yes`` for the question that a terminal gets."""
     add_flag(restore, "--end-tokens", "end all tokens of the backup: some may have been revoked")
+    add_flag(restore, "--yes", "do not ask which tokens and staff have ended since the backup")
 
 
 def _backup(parsed: argparse.Namespace) -> int:
@@ -64,7 +72,40 @@ def _restore(parsed: argparse.Namespace) -> int:
     from p2pmed.node.home.backup import restore_home
 
     answer = restore_home(parsed.file, parsed.folder, end_tokens=parsed.end_tokens)
-    return show(parsed, answer, lines=restore_lines)
+    show(parsed, answer, lines=restore_lines)
+    return ask_what_ended(parsed, answer)
+
+
+def ask_what_ended(parsed: argparse.Namespace, answer: Mapping[str, Any]) -> int:
+    """At a terminal, offer to end each token and person that a restore has made valid again."""
+    from p2pmed.aio.clock import SystemClock
+    from p2pmed.node.endings import end_rights
+    from p2pmed.node.home.staff_files import every_staff
+    from p2pmed.node.tokens import valid_tokens
+
+    if not can_be_asked(parsed) or not (answer["valid_tokens"] or answer["valid_staff"][1:]):
+        return 0
+    home = Path(answer["home"])
+    told = ["Tokens and staff are valid as they were at the backup."]
+    if not confirmed(parsed, told, "Was any of them revoked or removed since?"):
+        return 0
+    for file, _ in every_staff(home):
+        if confirmed(parsed, [f"staff: {file.name}"], "Remove this person, and their tokens?"):
+            tokens, staff = end_rights(home, [file.person])
+            stays = [] if staff else [f"{file.name} stays: no other administrator is known"]
+            show(parsed, {"told": [*_ended_lines(tokens, staff), *stays]}, lines=itemgetter("told"))
+    for token in valid_tokens(home, SystemClock().wall_ms()):
+        if confirmed(parsed, [f"token: {token.name}"], "End it?"):
+            ended = end_rights(home, [bytes.fromhex(token.id)])
+            show(parsed, {"told": _ended_lines(*ended)}, lines=itemgetter("told"))
+    return 0
+
+
+def _ended_lines(tokens: list[str], staff: list[str]) -> list[str]:
+    return [
+        *(f"token ended: {name}" for name in tokens),
+        *(f"removed since the backup, and again now: {name}" for name in staff),
+    ]
 
 
 def restore_lines(answer: Mapping[str, Any]) -> list[str]:
@@ -81,10 +122,15 @@ def restore_lines(answer: Mapping[str, Any]) -> list[str]:
     return [
         f"restored to {answer['home']}",
         *lacking,
-        *(f"token ended: {name}" for name in answer["ended_tokens"]),
-        *(f"removed since the backup, and again now: {name}" for name in answer["ended_staff"]),
-        "other staff, roles, passphrases and tokens are as they were at the backup: look at "
-        "`p2pmed staff list` and `p2pmed token list`, and end again what was ended since; "
+        *(
+            f"WARNING: {name} is damaged in this backup; {DAMAGED[name]}"
+            for name in answer["damaged_files"]
+        ),
+        *_ended_lines(answer["ended_tokens"], answer["ended_staff"]),
+        *(f"token valid again: {name}" for name in answer["valid_tokens"]),
+        *(f"may unlock again: {name}" for name in answer["valid_staff"]),
+        "these, and roles and passphrases, are as they were at the backup: end again what was "
+        "ended since, with `p2pmed staff remove` and `p2pmed token revoke`; "
         "a restore with --end-tokens ends all tokens",
         "it starts a new author log and does not vote; when you are sure that no other copy of "
         "it runs: p2pmed mesh resume --help",

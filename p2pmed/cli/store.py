@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from p2pmed.cli.backup import add_end_tokens, restore_lines
+from p2pmed.cli.backup import add_end_tokens, ask_what_ended, restore_lines
 from p2pmed.cli.session import (
     add_flag,
     add_home,
@@ -117,7 +117,8 @@ def _restore(parsed: argparse.Namespace) -> int:
 
     seat = find_seat(store, parsed.seat)
     answer = restore(store, seat, parsed.folder, older=parsed.older, end_tokens=parsed.end_tokens)
-    return show(parsed, answer, lines=lambda it: [f"backup of {it['made']}", *restore_lines(it)])
+    show(parsed, answer, lines=lambda it: [f"backup of {it['made']}", *restore_lines(it)])
+    return ask_what_ended(parsed, answer)
 
 
 def _forget(parsed: argparse.Namespace) -> int:

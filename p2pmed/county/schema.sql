@@ -82,7 +82,8 @@ INSERT INTO p2pmed.facts DEFAULT VALUES;
 
 CREATE TABLE p2pmed.token (
     digest text, seat bytea, may text[] NOT NULL, until_ms bigint NOT NULL,
-    server text NOT NULL  -- names the running server and the table that the seat wrote it to
+    server text NOT NULL,  -- names the running server and the table that the seat wrote it to
+    written timestamptz NOT NULL DEFAULT now()
 );
 
 -- Gateways write no log, so no ledger knows them: seats note each that they have served.

@@ -69,6 +69,7 @@ async def keep_database(node: Node, home: Path, database: Database) -> None:
             async with asyncio.TaskGroup() as tasks:
                 tasks.create_task(seat.feeder.run())
                 tasks.create_task(seat.keep_views())
+                tasks.create_task(seat.keep_tokens())
         finally:
             links.relaying = None
             for relay in seat.relays:
@@ -139,14 +140,25 @@ class Seat:
 
     # --- views and tokens ---------------------------------------------------------------------
 
+    async def keep_tokens(self) -> None:
+        """Keep the database's copy of the tokens current, also while other writes fail or lag."""
+        while True:
+            try:
+                await self._database.run(partial(write_tokens, self._node))
+                self._database.note(None, "tokens")
+            except Exception as fault:
+                error = as_trouble(fault)  # while the feeder is not ready, it names the cause
+                if self.feeder.is_ready and self._database.note(error, "tokens"):
+                    log.warning("%s: %s", error, error.hint)
+            await asyncio.sleep(LOOK_S)
+
     async def keep_views(self) -> None:
-        """Write the public views and the tokens of gateways, and end relays of revoked ones."""
+        """Write the public views and the gateways' names, and end relays of revoked gateways."""
         while True:
             for gateway in {(relay.peer, relay.chain) for relay in self.relays}:
                 self._review(*gateway)
             try:
                 if self.feeder.is_ready:
-                    await self._database.run(partial(write_tokens, self._node))
                     await self._database.run(self._write_gateways)
                     while await self._facts.step():
                         pass

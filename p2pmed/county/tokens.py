@@ -1,15 +1,17 @@
 """Tokens at gateways: seats copy theirs to the database, and a gateway asks the seat as well.
 
 Rule: the database's copy alone allows a request only while the token's seat does not answer, and
-only if that seat wrote it to the server that runs now. A failover or a restored dump may have
-brought a deleted row back. Implements ``spec/gateway.md``, section 6.
+only if that seat wrote it within ``LEASE_S`` to the server that runs now. A revocation may not have
+reached the database, and a failover or a restored dump may have brought a deleted row back.
+Implements ``spec/gateway.md``, section 6.
 """
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Callable, Iterable
-from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontextmanager, suppress
+from collections.abc import Callable, Iterable
+from contextlib import AbstractAsyncContextManager, AsyncExitStack, suppress
+from functools import partial
 from hashlib import sha256
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
@@ -19,7 +21,7 @@ from p2pmed.county.database import Database, DatabaseError, Sql, fetch
 from p2pmed.county.feeder import county_line
 from p2pmed.county.relay import Ended, Relay
 from p2pmed.errors import StorageError
-from p2pmed.node.tokens import COUNTY
+from p2pmed.node.tokens import COUNTY, is_for_gateways
 from p2pmed.sentences import say, sentence_of
 
 if TYPE_CHECKING:
@@ -29,15 +31,21 @@ ASK_S: Final = 3.0
 """How long a gateway waits for a seat's answer."""
 TELL_S: Final = 10.0
 """How long whoever ends a token waits for the database."""
+LEASE_S: Final = 3_600
+"""How long a silent seat's copy counts: enough for a restart or an update (a guess)."""
+RENEW_S: Final = 60
+"""How often a seat writes an unchanged copy again."""
 HOLDS, OVER, UNKNOWN = b"\x00", b"\x01", b"\x02"
 """A seat's answer about a token."""
 KEY_BYTES: Final = 32
 _SERVER: Final = "pg_postmaster_start_time()::text || ' ' || 'p2pmed.token'::regclass::oid"
 """Changes with a restart, a failover and a restored dump."""
-_OWN: Final = f"""SELECT digest, may, until_ms, server = {_SERVER} FROM p2pmed.token
-    WHERE seat = %s"""
+_CURRENT: Final = f"""server = {_SERVER}
+    AND extract(epoch FROM clock_timestamp() - written) BETWEEN 0 AND %s"""
+"""By the database's clock alone; a row from its future is not current."""
+_OWN: Final = f"SELECT digest, may, until_ms, {_CURRENT} FROM p2pmed.token WHERE seat = %s"
 _ADD: Final = f"INSERT INTO p2pmed.token VALUES (%s, %s, %s, %s, {_SERVER})"
-_FIND: Final = f"""SELECT seat, may, server = {_SERVER} FROM p2pmed.token
+_FIND: Final = f"""SELECT seat, may, {_CURRENT} FROM p2pmed.token
     WHERE digest = %s AND (until_ms = 0 OR county.moment(until_ms) > now())"""
 
 Call: TypeAlias = Callable[[], AbstractAsyncContextManager[Relay]]
@@ -47,20 +55,24 @@ Call: TypeAlias = Callable[[], AbstractAsyncContextManager[Relay]]
 
 
 def _rows(node: Node) -> list[tuple[Any, ...]]:
-    """Gateways know a token by its digest, if it names what they offer: ``*`` does not."""
+    try:
+        tokens = node.tokens.list().tokens if node.has_medicine else ()
+    except StorageError:  # no token of a damaged file holds
+        tokens = ()
     return sorted(
         (token.id, [name for name in COUNTY if token.allows(name)], token.until_ms, True)
-        for token in (node.tokens.list().tokens if node.has_medicine else ())
-        if not token.ended and any(name.startswith("county.") for name in token.may)
+        for token in tokens
+        if not token.ended and is_for_gateways(token)
     )
 
 
 async def write_tokens(node: Node, sql: Sql) -> None:
     """Make the database's copy equal to this seat's tokens, and delete those of revoked seats."""
     seat = node.key
+    await schema.check(sql, node.network, county_line(node))
     # The tokens are read under the lock, so that an older list never replaces a newer one.
     await sql.execute("SELECT pg_advisory_xact_lock(%s)", (int.from_bytes(seat[:7]),))
-    there = sorted(await fetch(sql, _OWN, (seat,)))
+    there = sorted(await fetch(sql, _OWN, (RENEW_S, seat)))
     if there != (rows := _rows(node)):
         await sql.execute("DELETE FROM p2pmed.token WHERE seat = %s", (seat,))
         added = [(digest, seat, may, until_ms) for digest, may, until_ms, _ in rows]
@@ -70,30 +82,17 @@ async def write_tokens(node: Node, sql: Sql) -> None:
             await sql.execute("DELETE FROM p2pmed.token WHERE seat = %s", (other,))
 
 
-@asynccontextmanager
-async def telling_database(node: Node) -> AsyncIterator[None]:
-    """If a gateways' token ends in the block, delete its copy. Raises ``DatabaseError``."""
-
-    async def write(sql: Sql) -> None:
-        await schema.check(sql, node.network, county_line(node))
-        await write_tokens(node, sql)
-
-    try:
-        before = _rows(node)
-    except StorageError:  # none holds, and that keeps nobody from being removed
-        before = []
-    yield
-    if all(node.tokens.holds(digest) for digest, *_ in before):
-        return
+async def tell_database(node: Node) -> None:
+    """Delete the copies of ended tokens now. Raises ``DatabaseError``."""
     try:
         async with Database(node.desk.settings.database) as database, asyncio.timeout(TELL_S):
-            await database.run(write)
+            await database.run(partial(write_tokens, node))
     except (DatabaseError, TimeoutError) as error:
         cause = sentence_of(error) if isinstance(error, DatabaseError) else "it does not answer"
         raise DatabaseError(
             say("the token has ended here, but the database still has it: {0}", cause),
-            hint="gateways refuse it only while this seat answers them: keep the seat running "
-            "until `p2pmed doctor` finds the database in order",
+            hint="keep the seat running: it tries again, and gateways ask it meanwhile; "
+            "if it stops first, they may accept the token for up to an hour",
         ) from None
 
 
@@ -174,7 +173,7 @@ class TokenChecks:
         Raises ``DatabaseError`` or ``Unconfirmed``.
         """
         digest = sha256(secret.encode("utf-8", "replace")).digest()
-        if not (rows := await database.rows(_FIND, (digest.hex(),))):
+        if not (rows := await database.rows(_FIND, (LEASE_S, digest.hex()))):
             return None
         seat, may, is_current = rows[0]
         for line in sorted(self._lines, key=lambda each: each.seat != seat):
@@ -182,7 +181,7 @@ class TokenChecks:
                 return list(may) if answer == HOLDS else None
         if not is_current:
             raise Unconfirmed(
-                "this token's seat does not answer, and the database has restarted since",
+                "this token's seat does not answer, and the database's copy may be out of date",
                 hint="start that seat, or use a token of another",
             )
         return list(may)

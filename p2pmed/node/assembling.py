@@ -6,8 +6,8 @@ A home in which rows have rotted is repaired first: what rotted is made again fr
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Coroutine, Iterable
-from contextlib import AbstractAsyncContextManager, nullcontext
+from collections.abc import AsyncIterator, Callable, Coroutine, Iterable
+from contextlib import asynccontextmanager
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
@@ -33,6 +33,7 @@ from p2pmed.node.home.repair import MARK, repair
 from p2pmed.node.home.setup import read_chain, retired_in
 from p2pmed.node.restored import RESTORED
 from p2pmed.node.shell import Shell
+from p2pmed.node.tokens import collecting_ended, is_for_gateways
 from p2pmed.storage.files import NO_MEDICINE, replace_file
 from p2pmed.storage.home import Home, HomeFile
 from p2pmed.storage.shelf import FOLDER, Shelf
@@ -183,14 +184,16 @@ def _medical_rules(
     )
 
 
-def ending_tokens(node: Node, operation: str) -> AbstractAsyncContextManager[None]:
+@asynccontextmanager
+async def ending_tokens(node: Node) -> AsyncIterator[None]:
     """At a county's seat, an act that ends a token is done when the database knows it too."""
-    ends = operation in ("token.revoke", "staff.remove", "staff.reset")
-    if not (ends and node.desk.settings.database and Extra.POSTGRES.is_installed):
-        return nullcontext()
-    from p2pmed.county.tokens import telling_database
+    with collecting_ended() as ended:
+        yield
+    is_copied = any(map(is_for_gateways, ended))
+    if is_copied and node.desk.settings.database and Extra.POSTGRES.is_installed:
+        from p2pmed.county.tokens import tell_database
 
-    return telling_database(node)
+        await tell_database(node)
 
 
 def database_chores(node: Node, folder: Path) -> list[Callable[[], Coroutine[Any, Any, None]]]:

@@ -2,7 +2,8 @@
 
 Each ending leaves a nameless mark in the device's log. A restored device gets that log back from
 its neighbours, and ends what it finds marked. The marks also stand in a file of the home, where a
-restore into a folder beside it finds them at once.
+restore into a folder beside it finds them at once, and the next start finds those that the log
+still lacks.
 """
 
 from __future__ import annotations
@@ -11,10 +12,11 @@ import asyncio
 import contextlib
 import logging
 from collections.abc import AsyncIterator, Callable, Iterable, Set
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.errors import ConfigError, P2pmedError
+from p2pmed.errors import ConfigError, P2pmedError, StorageError
 from p2pmed.ledger.drafts import Draft
 from p2pmed.node.home import staff_files
 from p2pmed.node.staff_roles import keep_roles, must_keep_one
@@ -41,14 +43,9 @@ class Endings:
         self._unwritten: list[bytes] = []
         self._applied: set[bytes] = set()
 
-    def note(self, right: bytes) -> None:
-        """Mark a token's digest or a person's key as ended; in the log at the next ``settle``."""
-        from p2pmed.medical.record.ended_rights import mark_of
-
-        self._unwritten.append(right)
-        home = self._node.sessions.folder
-        with contextlib.suppress(P2pmedError):  # the right has ended, also on a full disk
-            _keep_marks(home, [mark_of(staff_files.pepper_of(home), right)])
+    def note(self, *rights: bytes) -> None:
+        """Mark tokens' digests or persons' keys as ended; in the log at the next ``settle``."""
+        self._unwritten += mark_ended(self._node.sessions.folder, rights)
 
     @contextlib.asynccontextmanager
     async def running(self, *, medicine: bool) -> AsyncIterator[None]:
@@ -56,6 +53,10 @@ class Endings:
         if not medicine:
             yield
             return
+        with contextlib.suppress(P2pmedError):  # after a crash, or older rules that refused them
+            if kept := _marks_at(self._node.sessions.folder):
+                logged = self._logged(former=False)
+                self._unwritten = [mark for mark in kept if mark not in logged]
         watching = asyncio.create_task(self._watch())
         try:
             yield
@@ -76,27 +77,49 @@ class Endings:
                 await step()
 
     async def _write(self) -> None:
-        from p2pmed.medical.record.ended_rights import ENDINGS, AuditEnding, mark_of
-
-        while self._unwritten:  # older rules refuse it until the mesh is updated
-            right, pepper = self._unwritten[0], staff_files.pepper_of(self._node.sessions.folder)
-            body = AuditEnding(mark_of(pepper, right))
-            await self._node.submit_drafts([Draft(body=body, subject=ENDINGS)])
-            self._unwritten = [each for each in self._unwritten if each != right]
-
-    async def _apply(self) -> None:
         from p2pmed.medical.record.ended_rights import ENDINGS, AuditEnding
 
+        while self._unwritten:  # older rules refuse it until the mesh is updated
+            mark = self._unwritten[0]
+            await self._node.submit_drafts([Draft(body=AuditEnding(mark), subject=ENDINGS)])
+            self._unwritten = [each for each in self._unwritten if each != mark]
+
+    async def _apply(self) -> None:
         node, desk = self._node, self._node.desk
         if len(desk.logs.of_author(node.key)) < 2 and desk.logs.next_seq(desk.own_log):
             return  # it has only the log that it writes
-        own = (each for each in desk.logs.about(ENDINGS) if each.author == node.key)
-        bodies = (node.body(each) for each in own if each.lane != desk.own_log)
-        marks = {each.mark for each in bodies if isinstance(each, AuditEnding)}
-        if marks <= self._applied:
+        if (marks := self._logged(former=True)) <= self._applied:
             return
         _end_marked(node.sessions.folder, marks, node.sessions.expel)
         self._applied = marks
+
+    def _logged(self, *, former: bool) -> set[bytes]:
+        """The marks in this device's logs; with ``former``, without the log that it writes."""
+        from p2pmed.medical.record.ended_rights import ENDINGS, AuditEnding
+
+        node, desk = self._node, self._node.desk
+        own = (each for each in desk.logs.about(ENDINGS) if each.author == node.key)
+        bodies = (node.body(each) for each in own if not former or each.lane != desk.own_log)
+        return {each.mark for each in bodies if isinstance(each, AuditEnding)}
+
+
+def mark_ended(home: Path, rights: Iterable[bytes]) -> list[bytes]:
+    """Keep the marks of ended tokens' digests or persons' keys in the home; returns them."""
+    from p2pmed.medical.record.ended_rights import mark_of
+
+    marks: list[bytes] = []
+    with contextlib.suppress(P2pmedError):  # the rights have ended, also on a full disk
+        if marks := [mark_of(staff_files.pepper_of(home), right) for right in rights]:
+            _keep_marks(home, marks)
+    return marks
+
+
+def end_rights(home: Path, rights: Iterable[bytes]) -> tuple[list[str], list[str]]:
+    """End tokens' digests or persons' keys in a stopped home; returns names as ``carry_over``."""
+    from p2pmed.medical.record.ended_rights import mark_of
+
+    marks = {mark_of(staff_files.pepper_of(home), right) for right in rights}
+    return _end_marked(home, marks, partial(staff_files.remove_staff, home))
 
 
 def carry_over(home: Path) -> tuple[list[str], list[str]]:
@@ -114,7 +137,7 @@ def carry_over(home: Path) -> tuple[list[str], list[str]]:
                 marks.update(_marks_at(other))
     if not marks:
         return [], []
-    return _end_marked(home, marks, lambda person: staff_files.remove_staff(home, person))
+    return _end_marked(home, marks, partial(staff_files.remove_staff, home))
 
 
 def _end_marked(
@@ -128,8 +151,8 @@ def _end_marked(
             continue
         try:
             must_keep_one(home, file.name)
-        except ConfigError:  # nobody could open or manage this home
-            log.warning("a removed person is the backup's last administrator, and stays")
+        except (ConfigError, StorageError):  # perhaps nobody could open or manage this home
+            log.warning("a removed person stays: no other administrator is known")
             continue
         expel(file.person)
         keep_roles(home, file.name, ())

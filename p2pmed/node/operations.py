@@ -74,7 +74,7 @@ async def carry_out(
     with telling as found, node.reads.unnamed() if node.has_medicine else nullcontext():
         closes = node.has_medicine and any(each.name == "leave_open" for each in act.parameters)
         about = node.visits.as_closed if closes else None
-        async with ending_tokens(node, act.operation):
+        async with ending_tokens(node):
             answer = await act.call(service, node.desk, arguments, report, about)
     if node.has_medicine:
         await node.reads.settled()

@@ -36,6 +36,7 @@ from p2pmed.node.home import staff_files as files
 from p2pmed.node.home.backup import backed_up
 from p2pmed.node.owed_audits import OwedAudits
 from p2pmed.node.recovery import were_told
+from p2pmed.node.tokens import ended_with
 from p2pmed.sentences import say, say_count, sentence_of
 
 if TYPE_CHECKING:
@@ -533,7 +534,7 @@ class Sessions:
             cost=self._cost,
         )
         file = files.keep_staff(home, raw, former=old.person)
-        self._end_keys(old.person)
+        self.endings.note(*self._end_keys(old.person))  # the person stays, their tokens do not
         return file.person
 
     def remove(self, name: str) -> bytes:
@@ -560,10 +561,12 @@ class Sessions:
         files.remove_staff(self.folder, person)
         self._end_keys(person)
 
-    def _end_keys(self, person: bytes) -> None:
+    def _end_keys(self, person: bytes) -> list[bytes]:
+        """End what a person's deleted keys began; returns the ids of the tokens among it."""
         self._pin_peppers.pop(person, None)
         if who := self._here.get(person):
             self.sign_out(who, "that person was removed")
+        return ended_with(self.folder, person)
 
     async def new_words(self, words: str) -> None:
         """Change the passphrase of the person who is signed in, and lock that person's browsers.

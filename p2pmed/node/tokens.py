@@ -114,6 +114,7 @@ class _Kept(Value):
 
 
 _asking: ContextVar[Token | None] = ContextVar("asking", default=None)
+_ended: ContextVar[list[Token] | None] = ContextVar("ended", default=None)
 
 May: TypeAlias = Annotated[
     tuple[str, ...],
@@ -228,6 +229,7 @@ class Tokens:
         for row in kept:
             if row.name == name:
                 self._node.sessions.endings.note(bytes.fromhex(row.digest))
+                _report(_depending(kept, row.digest))
         return self.list()
 
     @property
@@ -293,8 +295,7 @@ class Tokens:
             kept = self._kept()
         except StorageError:  # none holds, and that keeps nobody from being removed
             return ()
-        own = {row.digest for row in kept if person.hex() in (row.person, row.maker_key)}
-        ending = (row for row in kept if not own.isdisjoint((row.digest, *row.parents)))
+        ending = _depending(kept, person.hex())
         return tuple(row.name for row in ending if self._holds(row, kept))
 
     def former_ids(self) -> dict[str, str]:
@@ -304,24 +305,13 @@ class Tokens:
     def _holding(self, digest: str) -> Token | None:
         if lent := self._lent.get(digest):
             holds = self._node.desk.clock.wall_ms() < lent.until_ms
-            return lent if holds and self._is_staff(lent.person.hex()) else None
+            return lent if holds and _is_staff(self._home, lent.person.hex()) else None
         kept = self._kept()
         row = next((each for each in kept if secrets.compare_digest(each.digest, digest)), None)
         return _told(row) if row and self._holds(row, kept) else None
 
     def _holds(self, row: _Kept, kept: Sequence[_Kept]) -> bool:
-        now = self._node.desk.clock.wall_ms()
-        parents = [each for each in kept if each.digest in row.parents]
-        return len(parents) == len(row.parents) and all(
-            (not each.until_ms or now < each.until_ms)
-            and self._is_staff(each.person)
-            and self._is_staff(each.maker_key)
-            for each in (row, *parents)
-        )
-
-    def _is_staff(self, person: str) -> bool:
-        """Whether nobody is named, or somebody who may still unlock."""
-        return not person or staff_files.is_staff(self._home, bytes.fromhex(person))
+        return _is_valid(self._home, row, kept, self._node.desk.clock.wall_ms())
 
     def lend(
         self, name: str, *, may: tuple[str, ...], person: bytes, patient: bytes, seconds: int
@@ -386,6 +376,64 @@ def _kept_at(home: Path) -> tuple[_Kept, ...]:
         raise StorageError(
             say("{0} is damaged", FILE), hint="delete it, and make new tokens"
         ) from None
+
+
+def _is_valid(home: Path, row: _Kept, kept: Sequence[_Kept], now_ms: int) -> bool:
+    parents = [each for each in kept if each.digest in row.parents]
+    return len(parents) == len(row.parents) and all(
+        (not each.until_ms or now_ms < each.until_ms)
+        and _is_staff(home, each.person)
+        and _is_staff(home, each.maker_key)
+        for each in (row, *parents)
+    )
+
+
+def _is_staff(home: Path, person: str) -> bool:
+    """Whether nobody is named, or somebody who may still unlock."""
+    return not person or staff_files.is_staff(home, bytes.fromhex(person))
+
+
+def valid_tokens(home: Path, now_ms: int) -> list[Token]:
+    """The tokens of a stopped home that are valid at ``now_ms``. Raises ``StorageError``."""
+    kept = _kept_at(home)
+    return [_told(row) for row in kept if _is_valid(home, row, kept, now_ms)]
+
+
+def is_for_gateways(token: Token) -> bool:
+    """Whether a token names what gateways offer: ``*`` does not."""
+    return any(name.startswith("county.") for name in token.may)
+
+
+def _depending(kept: Sequence[_Kept], right: str) -> list[_Kept]:
+    """The rows that end with a token's digest or a person's key."""
+    own = {row.digest for row in kept if right in (row.digest, row.person, row.maker_key)}
+    return [row for row in kept if not own.isdisjoint((row.digest, *row.parents))]
+
+
+@contextlib.contextmanager
+def collecting_ended() -> Iterator[list[Token]]:
+    """Collect the tokens that this task ends within the block, by whatever act."""
+    ended: list[Token] = []
+    before = _ended.set(ended)
+    try:
+        yield ended
+    finally:
+        _ended.reset(before)
+
+
+def _report(rows: Iterable[_Kept]) -> None:
+    if (ended := _ended.get()) is not None:
+        ended.extend(map(_told, rows))
+
+
+def ended_with(home: Path, person: bytes) -> list[bytes]:
+    """Report the tokens of a person whose keys have ended to ``collecting_ended``; their ids."""
+    try:
+        rows = _depending(_kept_at(home), person.hex())
+    except StorageError:  # none holds
+        return []
+    _report(rows)
+    return [bytes.fromhex(row.digest) for row in rows]
 
 
 def drop_tokens(home: Path, has_ended: Callable[[bytes], bool]) -> list[str]:

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import asyncio
+
 import aiohttp
 import pytest
 from counties import ask, eventually
 
-from p2pmed.county.database import DatabaseError
+from p2pmed.county.database import DatabaseError, noted_trouble
+from p2pmed.node.assembling import ending_tokens
 from p2pmed.node.node import open_node
 from p2pmed.testing.homes import PASSPHRASE
 
@@ -76,3 +79,45 @@ async def test_without_its_seat_the_copy_counts_unless_it_may_be_old(county):
         ALTER TABLE p2pmed.copy RENAME TO token"""
     await county.database.run(lambda sql: sql.execute(restored))
     assert await _status(county, gateway, made["kept"]) == 503
+
+
+async def test_a_revocation_that_reached_no_database_ends_by_itself(county):
+    """A silent seat's copy expires; the seat's next start deletes the row and renews the others."""
+    seat = await county.seat()
+    gateway = await county.gateway(seat)
+    made = await _tokens(county, seat, revoked="", kept="")
+    await county.close(seat)
+    await county.database.run(lambda sql: sql.execute(FROZEN))
+    async with open_node(county.homes[seat], passphrase=PASSPHRASE, network=False) as stopped:
+        with pytest.raises(DatabaseError, match="has ended here"):
+            await ask(stopped, "token.revoke", name="revoked")
+
+    async def written(seconds_ago: int) -> None:
+        query = "UPDATE p2pmed.token SET written = now() - %s * interval '1s'"
+        await county.database.run(lambda sql: sql.execute(query, (seconds_ago,)))
+
+    for age_s, status in ((3_500, 200), (-600, 503), (3_601, 503)):
+        await written(age_s)
+        assert await _status(county, gateway, made["revoked"]) == status
+    again = await county.open(county.homes[seat], database=county.url)  # no gateway knows its port
+    await eventually(lambda: noted_trouble(county.homes[seat]), "a try that fails")
+    await county.database.run(lambda sql: sql.execute("DROP FUNCTION frozen CASCADE"))
+    fresh = "SELECT 1 FROM p2pmed.token WHERE written > now() - interval '1 min'"
+    await eventually(lambda: county.database.rows(fresh), "the copy written again")
+    assert [await _status(county, gateway, each) for each in made.values()] == [401, 200]
+    await written(61)
+    await eventually(lambda: county.database.rows(fresh), "an unchanged copy renewed")
+    (county.homes[again] / "tokens.json").write_text("{")
+    none = "SELECT 1 WHERE NOT EXISTS (TABLE p2pmed.token)"
+    await eventually(lambda: county.database.rows(none), "no copy of a damaged file")
+
+
+async def test_any_act_that_ends_a_token_tells_the_database(county):
+    """One that no list names too; an act that merely runs meanwhile does not fail."""
+    seat = await county.seat()
+    await ask(seat, "staff.envelope")
+    await _tokens(county, seat, paper="envelope")
+    await county.database.run(lambda sql: sql.execute(FROZEN))
+    async with ending_tokens(seat):
+        with pytest.raises(DatabaseError, match="has ended here"):
+            await asyncio.create_task(ask(seat, "staff.envelope"))

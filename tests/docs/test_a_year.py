@@ -181,6 +181,7 @@ def test_a_new_laptop(tmp_path: Path) -> None:
         f"{CLINIC}{PATIENT}{away}\nmkdir new; cd new\n{there}running clinic-a\n"
         "until_says 'Na Li' p2pmed patient list --home clinic-a\n",
         tmp_path,
+        {"revoked or removed since": "n"},
     )
 
 

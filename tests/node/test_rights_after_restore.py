@@ -2,17 +2,21 @@
 
 from __future__ import annotations
 
-from contextlib import AsyncExitStack
+import io
+import sys
+from contextlib import AsyncExitStack, suppress
 from pathlib import Path
 
 import pytest
 
+from p2pmed.cli import main, session
 from p2pmed.cli.backup import restore_lines
 from p2pmed.medical.record.ended_rights import ENDINGS
 from p2pmed.node.home.backup import copy_home, restore_home
 from p2pmed.node.node import open_node
 from p2pmed.node.staff import Staff
 from p2pmed.node.staff_roles import StaffRole
+from p2pmed.node.tokens import valid_tokens
 from p2pmed.testing.homes import PASSPHRASE, LocalNetwork, local_network, until
 
 
@@ -73,3 +77,63 @@ async def test_a_lone_device_ends_them_at_the_restore(tmp_path: Path) -> None:
     assert (told["ended_tokens"], told["ended_staff"]) == (["lab", "hers", "kept"], [])
     async with open_node(tmp_path / "b", passphrase=PASSPHRASE, network=False) as new:
         assert not new.tokens.list().tokens
+
+
+async def test_a_mark_that_missed_the_log_is_written_at_the_next_start(tmp_path: Path) -> None:
+    """Once; also that of a token which ended because its person got new keys."""
+    async with local_network() as network:
+        home = network.home("clinic", name="first")
+        async with open_node(home, passphrase=PASSPHRASE, network=False) as node:
+            await Staff(node).add("Aye", words=PASSPHRASE)
+            node.tokens.create("lab")
+            node.tokens.create("hers", staff="Aye")
+            copy_home(home, tmp_path / "backup")
+            await Staff(node).reset("Aye", words=PASSPHRASE)
+        with suppress(KeyError):
+            async with open_node(home, passphrase=PASSPHRASE, network=False) as node:
+                node.tokens.revoke("lab")
+                raise KeyError
+        for _ in range(2):
+            async with open_node(home, passphrase=PASSPHRASE, network=False) as node:
+                await node.sessions.endings.settle()
+                assert len([*node.desk.logs.about(ENDINGS)]) == 2
+        told = restore_home(tmp_path / "backup", home.with_name("new"))
+        assert (told["ended_tokens"], told["valid_staff"]) == (["lab", "hers"], ["Aye", "keeper"])
+
+
+async def test_restore_names_what_is_valid_again_and_asks(tmp_path, monkeypatch, capsys) -> None:
+    """Only at a terminal; a damaged file of tokens or roles is named."""
+    async with local_network() as network:
+        home = network.home("clinic", name="first")
+        async with open_node(home, passphrase=PASSPHRASE, network=False) as node:
+            await Staff(node).add("Aye", words=PASSPHRASE, roles=(StaffRole.NURSE,))
+            for name, who in {"lab": "", "hers": "Aye", "kept": ""}.items():
+                node.tokens.create(name, staff=who)
+            copy_home(home, tmp_path / "backup")
+            Staff(node).remove("Aye")
+        for name in ("tokens.json", "roles.json"):
+            (home / name).write_text("{")
+        copy_home(home, tmp_path / "damaged")
+
+    def restore(file: str, folder: str, *flags: str, typed: str = "") -> str:
+        monkeypatch.setattr(sys, "stdin", io.StringIO(typed.replace(" ", "\n")))
+        assert main(["restore", str(tmp_path / file), str(tmp_path / folder), *flags]) == 0
+        assert not sys.stdin.read()
+        return capsys.readouterr().out
+
+    told = restore("backup", "script")
+    assert "token valid again: hers" in told
+    assert "may unlock again: Aye" in told
+    told = restore("damaged", "mended")
+    assert "WARNING: tokens.json is damaged" in told
+    assert "WARNING: roles.json is damaged" in told
+    monkeypatch.setattr(session, "can_type", lambda: True)  # the terminal is not ours
+    monkeypatch.setattr(sys.stderr, "isatty", lambda: True)
+    assert "token ended" not in restore("backup", "yes", "--yes")
+    assert "token ended" not in restore("backup", "no", typed="n")
+    restore("backup", "asked", typed="y y n y n")  # any, Aye, keeper, lab, kept
+    assert [each.name for each in valid_tokens(tmp_path / "asked", 0)] == ["kept"]
+    later = restore_home(tmp_path / "backup", tmp_path / "later")
+    assert (later["valid_tokens"], later["valid_staff"]) == (["kept"], ["keeper"])
+    assert "keeper stays" in restore("backup", "last", typed="y y")
+    assert not valid_tokens(tmp_path / "last", 0)

@@ -46,16 +46,18 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
+from p2pmed.aio.clock import SystemClock
 from p2pmed.errors import ConfigError, DiskFull, StorageError
 from p2pmed.node.backup_files import TABLE, Choice, add_files, choose_files, put_files
 from p2pmed.node.endings import carry_over
 from p2pmed.node.home.kinds import has_medicine
 from p2pmed.node.home.setup import RETIRED_FILE
-from p2pmed.node.home.staff_files import ENVELOPE, pack_staff, unpack_staff
+from p2pmed.node.home.staff_files import ENVELOPE, every_staff, pack_staff, unpack_staff
 from p2pmed.node.recovery import TOLD
 from p2pmed.node.staff_roles import FILE as ROLES
+from p2pmed.node.staff_roles import roles_at
 from p2pmed.node.tokens import FILE as TOKENS
-from p2pmed.node.tokens import drop_tokens
+from p2pmed.node.tokens import drop_tokens, valid_tokens
 from p2pmed.sentences import say
 from p2pmed.storage.files import (
     FILE_BYTES_MAX,
@@ -326,7 +328,7 @@ def restore_home(source: Path, home: Path, *, end_tokens: bool = False) -> dict[
     or ``StorageError`` (damaged, newer); nothing of ``home`` is then left.
 
     Tokens and staff that have ended in a home of this device beside ``home`` end here too; with
-    ``end_tokens``, all tokens do.
+    ``end_tokens``, all tokens do. The answer names them, and those that are valid again.
     """
     from p2pmed.node.home.backup_works import unpack_works
 
@@ -376,14 +378,26 @@ def restore_home(source: Path, home: Path, *, end_tokens: bool = False) -> dict[
 
 def _end_rights(home: Path, *, end_tokens: bool) -> dict[str, list[str]]:
     tokens: list[str] = []
+    damaged: list[str] = []
     try:
         tokens = drop_tokens(home, lambda _: end_tokens)
     except DiskFull:
         raise
     except StorageError:  # no token of a damaged file holds, and the rest is worth restoring
         (home / TOKENS).unlink()
+        damaged.append(TOKENS)
+    try:
+        roles_at(home)
+    except StorageError:  # it stays: without it everybody may do everything
+        damaged.append(ROLES)
     carried, staff = carry_over(home)
-    return {"ended_tokens": tokens + carried, "ended_staff": staff}
+    return {
+        "ended_tokens": tokens + carried,
+        "ended_staff": staff,
+        "valid_tokens": [each.name for each in valid_tokens(home, SystemClock().wall_ms())],
+        "valid_staff": [file.name for file, _ in every_staff(home)],
+        "damaged_files": damaged,
+    }
 
 
 def _library_of(source: Path) -> str:
