@@ -18,7 +18,7 @@ from p2pmed.errors import ConfigError
 from p2pmed.functions.columns import lines_in
 from p2pmed.sentences import say
 
-NOT_COMPARED = ("catchment", "readers", "another_person", "wait_s")
+NOT_COMPARED = ("catchment", "readers", "another_person", "close_secrets", "wait_s")
 """What is asked of a registration beside who it is."""
 
 
@@ -62,8 +62,11 @@ def _ask_whether_new(parsed: argparse.Namespace, values: dict[str, Any]) -> None
 
     asked = {name: values[name] for name in values if name not in NOT_COMPARED}
     answer = ask_node(parsed, "patient.alike", asked)
-    if not confirmed(parsed, left_open(answer), "leave this text open?"):
-        raise ConfigError("nobody was registered", hint="record it in a visit, which closes it")
+    secrets = [] if values.get("close_secrets") else left_open(answer)
+    if not confirmed(parsed, secrets, "leave this text open?"):
+        raise ConfigError(
+            "nobody was registered", hint="`--close-secrets` moves it into a closed note"
+        )
     if not confirmed(parsed, alike(answer), "is this somebody else, to be registered?"):
         raise ConfigError(
             "nobody was registered",

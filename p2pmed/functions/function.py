@@ -28,12 +28,13 @@ The command line reads declarations from a table (``table.py``), so that help lo
 from __future__ import annotations
 
 import inspect
+import re
 import typing
 from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
-from functools import cache
+from functools import cache, wraps
 from importlib import import_module
-from typing import TYPE_CHECKING, Any, Final, Literal, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Any, Final, Literal, TypeAlias, TypeVar, cast
 
 from p2pmed.functions.answers import Json, Written, Wrote, schema
 from p2pmed.functions.arguments import Arguments
@@ -110,9 +111,43 @@ class act(_Said, kw_only=True):  # noqa: N801 (a decorator)
     """
 
     def __call__(self, method: MethodT) -> MethodT:
-        """Mark the method."""
-        setattr(method, _MARK, self)
-        return method
+        """Mark the method, and make it run the ``check`` of each argument that has one."""
+        checks = _checks(method)
+        marked = cast("MethodT", _checking(method, checks)) if checks else method
+        setattr(marked, _MARK, self)
+        return marked
+
+
+def _checks(method: Callable[..., Any]) -> list[tuple[str, Callable[[Any], object]]]:
+    """By argument. Only names are looked up: evaluating all annotations would slow each import."""
+    known = getattr(method, "__globals__", {})
+    return [
+        (argument, note.check)
+        for argument, hint in inspect.get_annotations(method).items()
+        for each in (map(known.get, re.findall(r"\w+", hint)) if isinstance(hint, str) else [hint])
+        for note in getattr(each, "__metadata__", ())
+        if isinstance(note, Says) and note.check
+    ]
+
+
+def _checking(
+    method: Callable[..., Any], checks: Sequence[tuple[str, Callable[[Any], object]]]
+) -> Callable[..., Any]:
+    signature = inspect.signature(method)
+
+    @wraps(method)
+    def checked(*by_place: Any, **named: Any) -> Any:
+        given = signature.bind(*by_place, **named).arguments
+        for argument, check in checks:
+            if given.get(argument) is not None:
+                check(given[argument])
+        return method(*by_place, **named)
+
+    @wraps(method)
+    async def awaited(*by_place: Any, **named: Any) -> Any:
+        return await checked(*by_place, **named)
+
+    return awaited if inspect.iscoroutinefunction(method) else checked
 
 
 class Act(_Said, kw_only=True):

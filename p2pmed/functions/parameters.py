@@ -68,6 +68,9 @@ class Says(Value, kw_only=True):
     it names a secret."""
     together: bool = False
     """Of a list that is named: several values may follow its flag."""
+    check: Callable[[Any], object] | None = None
+    """Raises for a value that nobody may give. Unlike ``find``, it also holds for a program that
+    calls the method. It must stand in a type alias, such as ``CareReason``."""
 
     def __hash__(self) -> int:
         """Of what is text: ``choices`` have no hash, and ``X | None`` asks each type for one."""

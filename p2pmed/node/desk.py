@@ -326,6 +326,17 @@ class NodeDesk:
         """
         return self.kind(kind, version) is not None
 
+    def must_name_no_secret(self, bodies: Iterable[Wire]) -> None:
+        """Raise ``ConfigError`` if a public reason about a patient names a secret.
+
+        ``@act`` checks before an act begins; this is for callers that use none.
+        """
+        if self._node.has_medicine:
+            from p2pmed.medical.record.public_reasons import public_reason, reason_in
+
+            for body in bodies:
+                public_reason(reason_in(self._node.inner.replica.registry.of(body).name, body))
+
     def must_know(self, bodies: Iterable[Wire]) -> None:
         """Raise ``ConfigError`` if the ledger's rules lack a transaction type, and would refuse it
         permanently.

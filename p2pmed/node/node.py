@@ -395,7 +395,9 @@ class Node(MedicalServices):
         last = drafts[-1].body  # what somebody says; those before it are its parts
         said = last if isinstance(last, Wire) else last([bytes(32)] * (len(drafts) - 1))
         check_types(said)
-        self.desk.must_know([*(each.body for each in drafts if isinstance(each.body, Wire)), said])
+        bodies = [*(each.body for each in drafts if isinstance(each.body, Wire)), said]
+        self.desk.must_know(bodies)
+        self.desk.must_name_no_secret(bodies)
         for draft in drafts[:-1]:
             if isinstance(draft.body, Wire):
                 check_fields(draft.body)

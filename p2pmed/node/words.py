@@ -91,6 +91,14 @@ def imported(answer: Mapping[str, Any]) -> list[str]:
                 answer["left_open"],
             )
         )
+    if answer.get("still_pregnant"):
+        lines.append(
+            say(
+                "CHECK: open entries that still speak of a pregnancy whose end is closed: {0}; "
+                "see `p2pmed patient exposed`",
+                answer["still_pregnant"],
+            )
+        )
     if answer["passed_over"]:
         passed = say_count(
             answer["passed_over_of"], "file was passed over", "files were passed over"

@@ -8,17 +8,40 @@ from typing import Annotated, Final, TypeAlias
 from p2pmed.errors import ConfigError
 from p2pmed.functions.asked import reason_code
 from p2pmed.functions.function import Says
+from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.secrecy import choosing, secret_of
+from p2pmed.wire.codec import Wire
 
 _NUMBER: Final = re.compile(r"[0-9a-f]{16}")
 """Of a withdrawn certificate. Its digits may spell "cd4"."""
 
+PUBLIC_FIELDS: Final = {
+    **dict.fromkeys(("record.amend", "record.retract", "patient.link", "patient.unlink"), "reason"),
+    **dict.fromkeys(("access.rotate", "card.revoke", "card.request", "case.open"), "reason"),
+    **dict.fromkeys(("referral.close", "prescription.end", "prescription.void"), "reason"),
+    **dict.fromkeys(("slot.note", "claim.withdraw", "cashier.cancel"), "reason"),
+    "surgery.close": "outcome",
+    "vaccine.finding": "result",
+}
+"""The transaction types about a patient that have such a reason, each with its field."""
+
+
+def reason_in(kind: str, body: Wire | None) -> str:
+    """The public reason of a transaction about a patient; empty if it has none."""
+    if kind == "slot.note" and not getattr(body, "about", b""):
+        return ""  # about a hospital's time, and no booking
+    return str(getattr(body, PUBLIC_FIELDS.get(kind, ""), ""))
+
+
+def secret_in_reason(code: str) -> Category | None:
+    """The closed category that a public reason tells of, if any."""
+    with choosing():  # what the writer leaves open is for the record's readers, not for all
+        return secret_of(_NUMBER.sub("", code).replace("-", " "))
+
 
 def public_reason(code: str) -> str:
     """``code`` itself. Raises ``ConfigError`` if it names a secret, since it cannot be sealed."""
-    with choosing():  # what the writer leaves open is for the record's readers, not for all
-        secret = secret_of(_NUMBER.sub("", code).replace("-", " "))
-    if secret:
+    if code and secret_in_reason(code):
         raise ConfigError(
             "every member can read this reason, and it names a secret",
             hint="give a reason such as entered-in-error, and write the rest into the record",
@@ -30,7 +53,8 @@ CareReason: TypeAlias = Annotated[
     str,
     Says(
         help="a few plain words, a to z; names no patient",
-        find=lambda desk, text: public_reason(reason_code(text)),
+        find=lambda desk, text: reason_code(text),
+        check=public_reason,
         seen_by="members",
     ),
 ]

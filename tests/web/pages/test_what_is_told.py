@@ -10,6 +10,7 @@ from multidict import MultiDict
 
 from p2pmed.errors import ConfigError
 from p2pmed.medical.care.forms.pages import answers_of
+from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.secrecy import secrets_in_details
 from p2pmed.medical.patient.audit.words import reads
 from p2pmed.node.staff_roles import StaffRole
@@ -226,3 +227,84 @@ def test_a_form_says_of_what_it_has_too_many() -> None:
     """Not only how many it takes."""
     with pytest.raises(ConfigError, match="at most 5000 questions and groups"):
         answers_of(MultiDict({f"[{number}": "" for number in range(5001)}))
+
+
+async def test_the_writer_moves_open_details_into_closed_notes(clinic: Any) -> None:
+    """By a tick or a flag; numbers and contacts stay, so the patient can still be reached."""
+    node = clinic.node
+
+    async def kept(patient: bytes) -> tuple[Any, list[tuple[str, str]]]:
+        items = [e for e in await node.timelines.of(patient) if e.kind == "Observation"]
+        notes = [
+            (json.loads(e.resource)["valueString"], node.patients.category_of(node.find(e.id)))
+            for e in items
+        ]
+        return json.loads(await node.people.known(patient)), notes
+
+    typed = {"name": "Khin Oo", "sex": "male", "years": "40", "phone": "0955 12 (HIV supporter)"}
+    assert 'name="close_secrets"' in (await clinic.post("/register", **typed))[2]
+    _, page, _ = await clinic.post("/register", **typed, close_secrets="on")
+    await clinic.post(f"{page}/who", **typed | {"phone": "0966 (depression)"}, close_secrets="on")
+    details, notes = await kept(node.patients.known()[0])
+    assert [each["value"] for each in details["telecom"]] == ["0966"]
+    assert notes == [
+        ("telecom: phone, 0955 12 (HIV supporter)", "hiv_sti"),
+        ("telecom: phone, 0966 (depression)", "mental_health"),
+    ]
+    contact = {"name": {"family": "Su"}, "relationship": [{"text": "HIV treatment supporter"}]}
+    rest = {"resourceType": "Patient", "name": [{"family": "Htun"}]}
+    raw = json.dumps({**rest, **SECRET, "contact": [contact]}).encode()
+    later = (await node.patients.receive(raw)).patient
+    assert not (await node.patients.put_right(later, close_secrets=True)).left_open
+    made = [await e(raw, close_secrets=True) for e in (node.patients.receive, node.cards.register)]
+    for patient in (later, *(each.patient for each in made)):
+        details, notes = await kept(patient)
+        assert details == {**rest, "contact": [{"name": {"family": "Su"}}]}
+        assert [("HIV" in text, category) for text, category in notes] == [(True, "hiv_sti")] * 2
+    assert not (await node.closing.exposed()).entries
+
+
+async def test_a_correction_and_a_history_decrypt_once(clinic: Any, monkeypatch: Any) -> None:
+    """The history is a reading all the same."""
+    node, opened = clinic.node, list[bytes]()
+    patient = (await node.patients.receive(family="Htun")).patient
+    ask, whole = program(clinic, node.tokens.create("lab").secret), node.people.whole
+    await ask("GET", f"/fhir/Patient/{patient.hex()}/_history?_count=0")
+
+    async def counted(life: Any) -> Any:
+        opened.append(life[-1][0].id)
+        return await whole(life)
+
+    monkeypatch.setattr(node.people, "whole", counted)
+    await ask("GET", f"/fhir/Patient/{patient.hex()}/_history")
+    assert len(opened) == 1
+    assert (await node.patients.put_right(patient, gender="male")).gender == "male"
+    assert len(opened) == 2
+
+
+async def test_pages_and_fhir_tell_which_pregnancy_entries_stay_open(
+    clinic: Any, monkeypatch: Any
+) -> None:
+    """The entry counts as another place's, which this one cannot close."""
+    node = clinic.node
+    patient = (await node.patients.receive(family="Htun", gender="female", age="28")).patient
+    await node.visits.record(patient, last_period=node.desk.days.this_day() - 60)
+    monkeypatch.setattr(node.closing, "_why_not", lambda record: "elsewhere")
+    page, day = await clinic.find("Htun"), str(today(node))
+    for path, typed in (
+        ("end", {"how": "miscarriage", "day": day}),
+        ("visit", {"diagnosis": "Miscarriage"}),
+    ):
+        text = (await clinic.post(f"{page}/{path}", **typed))[2]
+        assert "still say that she is pregnant" in text
+        assert "Ask shan/mu to close it" in text
+    ask = program(clinic, node.tokens.create("lab").secret)
+    end = {"resourceType": "Condition", "code": {"text": "Miscarriage"}, "onsetDateTime": day}
+    end["subject"] = {"reference": f"Patient/{patient.hex()}"}
+    answer, _ = await ask("POST", "/fhir/Condition", end)
+    assert "open entries still say" in answer.headers["Warning"]
+    entry = [{"resource": end, "request": {"method": "POST", "url": "Condition"}}]
+    for kind in ("batch", "transaction"):
+        bundle = {"resourceType": "Bundle", "type": kind, "entry": entry}
+        _, told = await ask("POST", "/fhir/", bundle)
+        assert "open entries still say" in str(told["entry"][0]["response"]["outcome"])

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from p2pmed.functions.answers import Written
+from p2pmed.medical.patient.closing.answers import StillRead
 from p2pmed.values import Discreet
 
 __all__ = ["Born", "EpisodeEnded"]
@@ -21,6 +22,8 @@ class EpisodeEnded(Written, Discreet, kw_only=True):
     """The medicine that replaces it."""
     unchecked: tuple[str, ...] = ()
     """What could not be checked of that."""
+    still_read: tuple[StillRead, ...] = ()
+    """Entries that stay open, and speak for a pregnancy whose end was just closed."""
 
 
 class Born(Written, Discreet, kw_only=True):

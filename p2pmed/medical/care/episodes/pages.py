@@ -34,7 +34,7 @@ def add_episodes(site: Site) -> None:
             answer = await _end(site, patient, typed)
         except P2pmedError as error:
             return await _page(site, request, typed, fault=error)
-        if answer is not None and answer.still_open:
+        if answer is not None and (answer.still_open or answer.still_read):
             return await _page(site, request, {}, answer=answer)
         raise web.HTTPSeeOther(f"/p/{handle}")
 
@@ -87,6 +87,7 @@ async def _page(
         bears=could_bear(person.gender, chart.age),
         today=today(site.node).isoformat(),
         typed=typed,
+        handle_of=site.handles.handle,
         signers=[file.name for file in site.node.sessions.staff() if not file.anonymous],
         listed=site.node.medicines.find(language=site.language(request)).medicines,
         **{"fault": None, "answer": None, "judged": None} | told,

@@ -174,8 +174,8 @@ class Episodes:
         written = Together(self._node, mother)
         written.add(fhir.outcome(mother, day_text(day), str(today(self._node)), how))
         receipt = (await written.write())[0]
-        await self._node.closing.close_pregnancies(mother, written.filed)
-        return EpisodeEnded(receipt=receipt, ended=("Pregnancy",))
+        stay = await self._node.closing.close_pregnancies(mother, written.filed)
+        return EpisodeEnded(receipt=receipt, ended=("Pregnancy",), still_read=stay)
 
     def _moment(self, at_ms: int | None) -> str:
         """As FHIR writes it; a day that was typed without an hour stays a day."""

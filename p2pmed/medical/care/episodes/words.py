@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from p2pmed.medical.patient.closing.words import still_pregnant
 from p2pmed.sentences import say
 
 
@@ -21,6 +22,7 @@ def ended(answer: Mapping[str, Any]) -> list[str]:
             )
             for each in answer["still_open"]
         ),
+        *still_pregnant(answer),
     ]
 
 

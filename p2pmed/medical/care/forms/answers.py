@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from p2pmed.functions.answers import Written
+from p2pmed.medical.patient.closing.answers import StillRead
 from p2pmed.values import Value
 
 __all__ = ["AllForms", "FilledIn", "Form", "FormShown", "LoadedForms", "Made", "Question"]
@@ -73,3 +74,5 @@ class FilledIn(Written, kw_only=True):
     records: tuple[Made, ...]
     notes: tuple[str, ...] = ()
     """What was not calculated, and answers that were not kept, each beginning with the item."""
+    still_read: tuple[StillRead, ...] = ()
+    """Entries that stay open, and speak for a pregnancy whose end was just closed."""

@@ -169,8 +169,17 @@ async def _answered(site: Site, request: web.Request) -> web.StreamResponse:
         return await _show(site, request, filled, seen=seen, more=bool(more))
     handle = request.match_info["handle"]
     patient = site.handles.patient(handle)
-    await site.node.forms.keep(filled, patient)
+    kept = await site.node.forms.keep(filled, patient)
     await site.node.visits.unfinished.drop(patient, _mark(_url(request)))
+    if kept.still_read:
+        person = await site.person(request)
+        return site.show(
+            request,
+            "pregnancy_left.html",
+            person=person,
+            still_read=kept.still_read,
+            handle_of=site.handles.handle,
+        )
     raise web.HTTPSeeOther(f"/p/{handle}")
 
 

@@ -276,7 +276,7 @@ class Forms:
             types.append(resource["resourceType"])
         warned = await self._given(together, patient, response)
         receipts = await together.write()
-        await self._node.closing.close_pregnancies(patient, together.filed)
+        stay = await self._node.closing.close_pregnancies(patient, together.filed)
         *receipts, last = receipts[: len(types)]
         warned += await self._vaccinated(patient, response)
         made = zip(types, receipts, strict=False)
@@ -284,6 +284,7 @@ class Forms:
             receipt=last,
             records=tuple(Made(type=type_, id=each.id) for type_, each in made),
             notes=(*warned, *filled.notes()),
+            still_read=stay,
         )
 
     async def _given(

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from p2pmed.functions.columns import columns, verdict_lines
+from p2pmed.medical.patient.closing.words import still_pregnant
 from p2pmed.sentences import joined, say
 
 
@@ -53,4 +54,4 @@ def filled(answer: Mapping[str, Any]) -> list[str]:
     """What became of the answers."""
     made = [say("  {0} {1}", row["type"], row["id"][:12]) for row in answer["records"]]
     notes = [say("  {0}", each) for each in answer.get("notes", ())]
-    return [*verdict_lines(answer), *made, *notes]
+    return [*verdict_lines(answer), *made, *notes, *still_pregnant(answer)]

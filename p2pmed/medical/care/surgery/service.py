@@ -86,6 +86,7 @@ from p2pmed.medical.record.access.pieces import must_be_whole
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.person import Correction
 from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.medical.record.sealed import OpenedBody, Sealed, body_key, commitment, seal_body
 from p2pmed.medical.record.typed_fields import DIED
 from p2pmed.mesh.membership import member
@@ -571,9 +572,7 @@ class Surgery:
         self,
         surgery: OperationId,
         *,
-        outcome: Annotated[
-            str, Says(help="a code; names no patient", limit=32, seen_by="members")
-        ] = "done",
+        outcome: Annotated[CareReason, Says(help="a code; names no patient", limit=32)] = "done",
         occurred_ms: When = None,
         people: Signers = (),
     ) -> SignedEntry:

@@ -225,4 +225,4 @@ def _next_days(site: Site, before: BeforeVisit) -> list[tuple[int, str]]:
 def _must_be_told(visit: Recorded) -> bool:
     """Whether it is news who reads a text: the form says it of its tests, and of a pregnancy."""
     closed = [each for each in visit.closed if each.partition(":")[0] not in usual().tests]
-    return bool(closed) or any(map(usual().secret_of, visit.left_open))
+    return bool(closed or visit.still_read) or any(map(usual().secret_of, visit.left_open))

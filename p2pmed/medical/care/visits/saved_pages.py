@@ -85,6 +85,7 @@ async def _page(
         signers=[file.name for file in site.node.sessions.staff() if not file.anonymous],
         person=person,
         visit=visit,
+        handle_of=site.handles.handle,
         measured=shown,
         note=usual().note,
         withheld=site.node.visits.withheld(patient=person.patient).entries,

@@ -620,6 +620,7 @@ class Visits:
             withheld=written.withheld,
             closed=secret,
             left_open=left_open,
+            still_read=written.still_read,
             died=now.person.died,
             note=usual().note,
         )

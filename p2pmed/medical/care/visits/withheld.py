@@ -21,6 +21,7 @@ from p2pmed.medical.care.visits.unfinished import WITHHELD, Unfinished
 from p2pmed.medical.fhir.display import describe
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.resources import occurred_day
+from p2pmed.medical.patient.closing.answers import StillRead
 from p2pmed.medical.record.access.ended import has_ended
 from p2pmed.medical.record.access.patient_keys import at_hand
 from p2pmed.medical.record.access.writing import Together
@@ -40,6 +41,8 @@ class VisitRecords(Together):
         super().__init__(node, patient)
         self._unfinished = node.visits.unfinished
         self._closed: list[bytes] = []
+        self.still_read: tuple[StillRead, ...] = ()
+        """After ``write``: entries that stay open, of a pregnancy that it ended."""
 
     def offer(self, raw: bytes) -> int | None:
         """As ``add``; ``None`` if it is withheld."""
@@ -65,7 +68,7 @@ class VisitRecords(Together):
     async def write(self) -> list[Receipt]:
         """As ``Together.write``; a closed end of a pregnancy closes that pregnancy."""
         receipts = await self._write()
-        await self._node.closing.close_pregnancies(self._patient, self.filed)
+        self.still_read = await self._node.closing.close_pregnancies(self._patient, self.filed)
         return receipts
 
     async def _write(self) -> list[Receipt]:

@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from p2pmed.functions.columns import columns, day, death, moment
+from p2pmed.medical.patient.closing.words import still_pregnant
 from p2pmed.sentences import joined, say, say_count
 
 LISTS: Final = {
@@ -75,6 +76,7 @@ def recorded(answer: Mapping[str, Any]) -> list[str]:
     lines += [say("not checked: {0}", each) for each in answer["unchecked"]]
     lines += [say("closed to other places: {0}", each) for each in answer["closed"]]
     lines += [say("open to all who read this record: {0}", each) for each in answer["left_open"]]
+    lines += still_pregnant(answer)
     lines += [say("NOT IN THE RECORD YET: {0}", each["text"]) for each in answer["withheld"]]
     if answer["withheld"]:
         lines.append(say("it needs the patient's card: `p2pmed visits complete`"))

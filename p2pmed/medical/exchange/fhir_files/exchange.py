@@ -65,6 +65,8 @@ class Imported(Value, kw_only=True):
     """Whether nothing was refused or left out."""
     left_open: int = 0
     """Patients written whose details name a secret: all who read their records see it."""
+    still_pregnant: int = 0
+    """Open entries that speak for a pregnancy which the import ended in a closed category."""
 
 
 class Exported(Value, kw_only=True):

@@ -18,6 +18,7 @@ from p2pmed.engine import Entropy
 from p2pmed.ledger.drafts import Draft, LocalRows
 from p2pmed.medical.exchange.fhir_files.sources import FoundFile
 from p2pmed.medical.fhir.resources import Resource
+from p2pmed.medical.patient.closing.findings import Arriving
 from p2pmed.medical.patient.importing.file_record import FileName, file_record
 from p2pmed.medical.patient.importing.journal import Journal, Row
 from p2pmed.medical.patient.importing.known import IMPORTED
@@ -72,6 +73,8 @@ class Counts(Mutable):
     resumed: int = 0
     left_open: int = 0
     """Patients written whose details name a secret: all who read their records see it."""
+    still_pregnant: int = 0
+    """Open entries that speak for a pregnancy which the import ended in a closed category."""
 
 
 class Writer:
@@ -99,6 +102,7 @@ class Writer:
         await asyncio.sleep(0)  # planning ended with passes over the whole document
         plan.ids.update((i, step.record) for i, step in enumerate(plan.steps) if step.record)
         await self._must_have_role(plan)
+        await self._follow_sources(plan)
         resources, left = plan.resources, plan.places
         self._counts.resources += len(left)
         self._counts.known += len(resources) - len(left)
@@ -119,7 +123,26 @@ class Writer:
         for index in (each for each in left if resources[each].category in SENSITIVE):
             secrets.setdefault(plan.subjects[index], []).append(resources[index])
         for patient, written in secrets.items():
-            await self._node.closing.close_pregnancies(patient, written, only_recent=True)
+            stay = await self._node.closing.close_pregnancies(patient, written, only_recent=True)
+            self._counts.still_pregnant += len(stay)
+
+    async def _follow_sources(self, plan: Plan) -> None:
+        """Close findings by their sources across files, before anything is written in the open."""
+        new = {plan.subjects[index] for index in plan.new}
+        entries, found = plan.document.bundle.entries, dict[bytes, list[Arriving]]()
+        async for at in self._node.desk.paced(plan.places):
+            if plan.subjects[at] not in new:
+                arriving = Arriving(
+                    place=at,
+                    resource=plan.resources[at],
+                    url=entries[at].full_url or "",
+                    supersedes=plan.steps[at].supersedes,
+                )
+                found.setdefault(plan.subjects[at], []).append(arriving)
+        async for patient, some in self._node.desk.paced(found.items(), 16):
+            filed = await self._node.closing.with_record(patient, some)
+            for each, resource in zip(some, filed, strict=True):
+                plan.resources[each.place] = resource
 
     async def _must_have_role(self, plan: Plan) -> None:
         """Raise ``Denied`` if the file ends or changes an order that its importer may not."""

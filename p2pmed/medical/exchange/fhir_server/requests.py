@@ -150,6 +150,7 @@ def headers_of(found: Given, base: str) -> dict[str, str]:
 
 
 LEFT_OPEN: Final = "Patient: it names a secret, and is open to all who read this record"
+STILL_PREGNANT: Final = "this end of a pregnancy is closed, but open entries still say it goes on"
 
 
 async def left_open_outcome(patient: bytes) -> dict[str, Any] | None:
@@ -158,6 +159,12 @@ async def left_open_outcome(patient: bytes) -> dict[str, Any] | None:
         return None
     hint = "send it as a Condition or an Observation, which is closed"
     return outcome(LEFT_OPEN, severity="warning", code="security", hint=hint)
+
+
+def still_pregnant_outcome() -> dict[str, Any]:
+    """A warning for the writer of a closed end of a pregnancy whose entries stay open."""
+    hint = "`p2pmed patient exposed` lists them; only the place that wrote one can close it"
+    return outcome(STILL_PREGNANT, severity="warning", code="security", hint=hint)
 
 
 def wants_resource(asked: Asked) -> bool:

@@ -32,6 +32,7 @@ from p2pmed.medical.exchange.fhir_server.requests import (
     LOOKS,
     READS,
     ROOT,
+    STILL_PREGNANT,
     Answer,
     Asked,
     base_of,
@@ -43,6 +44,7 @@ from p2pmed.medical.exchange.fhir_server.requests import (
     only_reads,
     path_of,
     read_asked,
+    still_pregnant_outcome,
     version_entry,
     version_of,
     wants_resource,
@@ -326,7 +328,7 @@ class _Server:
             if each.version == version:
                 if not each.raw:
                     raise RestError(410, f"{kind}: this version says that it was deleted")
-                await self._store.history(kind, name)  # now it is a reading
+                await self._store.audit_history(kind, name)  # now it is a reading
                 return one(each, asked.base)
         raise RestError(404, f"{kind}: no such version of it")
 
@@ -343,7 +345,7 @@ class _Server:
         start = number_in(values, OFFSET)
         end = start + number_in(values, "_count") if "_count" in values else len(found)
         if any(each.raw for each in found[start:end]):
-            await self._store.history(kind, name)  # now it is a reading
+            await self._store.audit_history(kind, name)  # now it is a reading
         entries = [version_entry(e, asked.base, e is versions[-1]) for e in found[start:end]]
         address = f"{asked.base}{kind}/{name}/_history"
         links = [("self", f"{address}?{urlencode(values)}".rstrip("?"))]
@@ -397,13 +399,16 @@ class _Server:
 
     async def _written(self, asked: Asked, change: Awaitable[tuple[Given, bool]]) -> Answer:
         """The answer to a change. It is a reading only if it shows what was stored before."""
-        with self._node.reads.unseen():
+        with self._node.reads.unseen(), self._node.closing.collecting() as stay:
             found, new = await change
         if not new and wants_resource(asked):
             found = await self._store.read(found.type, found.id)
         answer = one(found, asked.base, status=201 if new else 200, asked=asked)
-        if found.type == PATIENT and (warning := await left_open_outcome(found.raw)):
-            answer.headers["Warning"] = f'299 - "{LEFT_OPEN}"'
+        text, warning = STILL_PREGNANT, still_pregnant_outcome() if stay else None
+        if found.type == PATIENT:
+            text, warning = LEFT_OPEN, await left_open_outcome(found.raw)
+        if warning:
+            answer.headers["Warning"] = f'299 - "{text}"'
             if isinstance(answer, web.Response) and answer.body and not wants_resource(asked):
                 answer.body = msgspec.json.encode(warning)
         return answer
@@ -462,7 +467,8 @@ class _Server:
         assert isinstance(answer, web.Response)  # nothing within a Bundle is a stream
         response: dict[str, Any] = {"status": str(answer.status)}
         if "Warning" in answer.headers:
-            response["outcome"] = outcome(LEFT_OPEN, severity="warning", code="security")
+            text = answer.headers["Warning"].removeprefix("299 - ").strip('"')
+            response["outcome"] = outcome(text, severity="warning", code="security")
         for name, header in (("location", "Location"), ("etag", "ETag")):
             if header in answer.headers:
                 response[name] = answer.headers[header]

@@ -235,6 +235,20 @@ class Store:
             found.append(Given(type=kind, id=name, version=record, updated_ms=updated, raw=raw))
         return sorted(found, key=lambda each: each.updated_ms, reverse=True)
 
+    async def audit_history(self, kind: str, name: str) -> None:
+        """Audit a reading of what ``history`` gave, without decrypting the records again."""
+        node, row = self._node, await self.row(kind, name)
+        if kind == PATIENT:
+            entries = [entry for _, entry in node.people.versions(row.patient)]
+        else:
+            records = all_versions(node.state(), bytes.fromhex(name)) if row.patient else ()
+            entries = list(filter(None, map(node.find, records)))
+        if not entries or any(each.kind in node.timelines.apart.kinds for each in entries):
+            await self.history(kind, name)  # what has a key of its own is audited as it opens
+            return
+        async with node.reads.announced(entries):
+            return
+
     async def _persons(self, patient: bytes) -> list[Given]:
         """A Patient after its registration and after each correction, the newest first."""
         life = self._node.people.versions(patient)

@@ -19,7 +19,7 @@ from p2pmed.aio.threads import by_size
 from p2pmed.errors import InvalidTransaction
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.exchange.fhir_server.chosen_ids import can_be_chosen
-from p2pmed.medical.exchange.fhir_server.requests import left_open_outcome
+from p2pmed.medical.exchange.fhir_server.requests import left_open_outcome, still_pregnant_outcome
 from p2pmed.medical.exchange.fhir_server.store import PATIENT
 from p2pmed.medical.exchange.fhir_server.writing import CHANGED, Writing
 from p2pmed.medical.exchange.resources.index_table import Row
@@ -100,7 +100,7 @@ class Transactions:
             await self._draft(plan)
             receipts = await self._node.submit_drafts(plan.drafts) if plan.drafts else []
         await self._writing.must_hold(*receipts)
-        await self._review(plan.steps.values(), {each.id for each in receipts})
+        warned = await self._review(plan.steps.values(), {each.id for each in receipts})
         tagged = (e for e in steps.values() if e.resource and CHOSEN.encode() in e.resource.raw)
         if patients := {step.subject for step in tagged}:  # the answer finds their ids there
             await self._node.resources.whole(patients)
@@ -112,10 +112,16 @@ class Transactions:
             person = step.resource if step.change.type == PATIENT else None
             if person and (warning := await left_open_outcome(person.raw)):
                 told[number]["outcome"] = warning
+            elif step.resource and step.resource.raw in warned:
+                told[number]["outcome"] = still_pregnant_outcome()
         return told
 
-    async def _review(self, steps: Iterable[Step], records: set[bytes]) -> None:
-        """Let the gate see what was written as given."""
+    async def _review(self, steps: Iterable[Step], records: set[bytes]) -> set[bytes]:
+        """Let the gate see what was written as given.
+
+        Returns the closed ends of pregnancies of which entries stay open.
+        """
+        warned = set()
         written: dict[bytes, list[Resource]] = {}
         for step in steps:
             if step.resource:
@@ -123,7 +129,10 @@ class Transactions:
         written.pop(directory_of(self._node) or b"", None)
         for patient, resources in written.items():
             await self._node.medicines.review_stored(patient, resources, records)
-            await self._node.closing.close_pregnancies(patient, resources)
+            for each in resources:
+                if await self._node.closing.close_pregnancies(patient, [each]):
+                    warned.add(each.raw)
+        return warned
 
     # --- looking ------------------------------------------------------------------------------
 

@@ -51,7 +51,12 @@ from p2pmed.medical.patient.cards.custodians import Custodians
 from p2pmed.medical.patient.cards.words import asked, listed, scanned
 from p2pmed.medical.patient.chart import ALLERGY, Item, State
 from p2pmed.medical.patient.importing.subjects import Sure, check_days
-from p2pmed.medical.patient.registration.service import ClockBehind, Compared, PatientFile
+from p2pmed.medical.patient.registration.service import (
+    ClockBehind,
+    CloseSecrets,
+    Compared,
+    PatientFile,
+)
 from p2pmed.medical.patient.registration.typed_person import Typed
 from p2pmed.medical.patient.search.words import alike
 from p2pmed.medical.record.access.patient_keys import Custody, Hand
@@ -318,14 +323,15 @@ class Cards:
         catchment: str = "",
         readers: Iterable[bytes] = (),
         cost: Cost = USUAL,
+        close_secrets: bool = False,
         **sure: Unpack[Sure],
     ) -> Enrolment:
         """Register a patient with a card, and split the recovery key among three custodians.
 
         Custodians are this facility, a county facility if one is known here, and ``guardian``
         (X25519 public key, as on the guardian's own card) or else a ``family`` card.
-        ``sure`` as in ``node.patients.register``. Raises ``InvalidTransaction`` (the field is
-        named) or ``ConfigError`` (the PIN).
+        ``close_secrets`` and ``sure`` as in ``node.patients.register``. Raises
+        ``InvalidTransaction`` (the field is named) or ``ConfigError`` (the PIN).
         """
         from p2pmed.medical.fhir.resources import read_resource
 
@@ -334,6 +340,9 @@ class Cards:
         await check_days(self._node, resource, sure)
         patients = self._node.patients
         patient = getattr(demographics, "patient", None) or patients.new_pseudonym()
+        notes: list[bytes] = []
+        if close_secrets:
+            resource, notes = await patients.secrets_apart(resource, patient)
         spare = self._blank(patient, 0) if family and not guardian else None
         third = guardian or (sealing.box_public(card_secret_key(spare, "", None)) if spare else b"")
         entropy, network = self._node.desk.entropy, self._node.network
@@ -351,6 +360,7 @@ class Cards:
         for blank, kind, words in blanks:
             drafts.append(await self._issue(blank, kind, words, custody, registered, cost))
         receipts = await self._node.submit_drafts(drafts)
+        await patients.write_notes(patient, notes)
         return Enrolment(
             patient=patient,
             receipt=receipts[registered],
@@ -557,6 +567,7 @@ class Cards:
         pin: NewPin = "",
         guardian_card: PresentedCard | None = None,
         another_person: Compared = False,
+        close_secrets: CloseSecrets = False,
         clock_behind: ClockBehind = False,
         **typed: Unpack[Typed],
     ) -> Enrolled:
@@ -574,6 +585,7 @@ class Cards:
             guardian=guardian_card.secrets.patient_key if guardian_card else b"",
             catchment=catchment,
             readers=readers,
+            close_secrets=close_secrets,
             clock_behind=clock_behind,
         )
         return Enrolled(

@@ -5,6 +5,7 @@ from __future__ import annotations
 from enum import StrEnum
 
 from p2pmed.functions.answers import Written
+from p2pmed.medical.patient.closing import words
 from p2pmed.medical.record.keyring import Category
 from p2pmed.values import Discreet, Moment
 
@@ -54,6 +55,11 @@ class StillRead(Discreet, kw_only=True):
     """Who wrote it, or who got it; empty for whichever pharmacy scans the sheet."""
     remedy: Remedy
 
+    @property
+    def advice(self) -> str:
+        """Who still reads it and what to do, as a sentence."""
+        return words.remedy(self.remedy, self.place)
+
 
 class Refiled(Written, kw_only=True):
     """An entry was closed or opened."""
@@ -72,6 +78,7 @@ class ExposedEntry(Discreet, kw_only=True):
     """An entry that names a secret, and was not filed as one."""
 
     patient: bytes
+    """Empty for the public reason of an entry that names no patient."""
     record: bytes
     kind: str
     category: Category

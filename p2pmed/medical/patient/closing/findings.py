@@ -3,20 +3,45 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from p2pmed.medical.fhir.categories import FINDINGS
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.derived import as_closed_as_sources
 from p2pmed.medical.fhir.display.references import Filed, References
+from p2pmed.medical.fhir.labels import KEPT
 from p2pmed.medical.fhir.resources import Resource
 from p2pmed.medical.patient.timelines.wording import ALONE, came_with
 from p2pmed.medical.record.access.opening import parsed
 from p2pmed.medical.record.records import all_versions, first_version
+from p2pmed.values import Discreet
 
 if TYPE_CHECKING:
     from p2pmed.medical.patient.timelines.service import TimelineItem
     from p2pmed.medical.ports import Records
+
+SOURCES: Final = FINDINGS | {
+    *("CarePlan", "DeviceRequest", "ImmunizationRecommendation", "MedicationRequest"),
+    *("NutritionOrder", "ServiceRequest"),
+    *("DocumentReference", "ImagingStudy", "Media", "MolecularSequence", "QuestionnaireResponse"),
+}
+"""Resource types on which FHIR R4 lets a finding be based, or from which it may derive."""
+
+
+class Arriving(Discreet, kw_only=True):
+    """A resource of a file that is about to be written."""
+
+    place: int
+    """In its file."""
+    resource: Resource
+    url: str = ""
+    """Its ``fullUrl``."""
+    supersedes: bytes = b""
+
+    @property
+    def name(self) -> bytes:
+        """What stands for its record, which has no id yet."""
+        return self.place.to_bytes(4)
 
 
 async def derived_from(
@@ -25,18 +50,22 @@ async def derived_from(
     sources: Mapping[bytes, Category],
     *,
     with_members: bool = False,
+    arriving: Sequence[Arriving] = (),
 ) -> dict[bytes, Category]:
     """The other findings that are as closed as ``sources``, each with its category.
 
     ``items`` are a timeline's with its ``bundles``. With ``with_members``, a panel among the
-    sources closes its members even if its name tells no secret.
+    sources closes its members even if its name tells no secret. Those ``arriving`` count as if they
+    were in the record, under their ``name``.
     """
-    if not sources or not any(each.kind in FINDINGS for each in items):
+    kinds = {each.kind for each in items} | {each.resource.type for each in arriving}
+    if not (sources or arriving) or FINDINGS.isdisjoint(kinds):
         return {}
+    replaced = {each.supersedes for each in arriving}
     origins, filed, resources = came_with(items), list[Filed](), list[Resource]()
     by_id: dict[str, int] = {}
     async for item in node.desk.paced(items, 50):
-        stands = not (item.superseded or item.retracted)
+        stands = not (item.superseded or item.retracted or item.id in replaced)
         if item.resource and stands and (item.kind in FINDINGS or item.id in sources):
             state = node.state()
             by_id |= {each.hex(): len(filed) for each in all_versions(state, item.id)}
@@ -47,6 +76,14 @@ async def derived_from(
             )
             category = sources.get(item.id, Category.GENERAL)
             resources.append(_resource(item.resource, item.kind, category))
+    async for new in node.desk.paced(arriving, 50):
+        raw, kind, category = new.resource.raw, new.resource.type, new.resource.category
+        if kind in SOURCES:
+            by_id |= {new.supersedes.hex(): len(filed)} if new.supersedes else {}
+            members = await parsed(raw)
+            filed.append(Filed(record=new.name, members=members, url=new.url, document=b"arriving"))
+            category = category if category in KEPT else Category.GENERAL
+            resources.append(_resource(raw, kind, category))
     size = sum(len(each.raw) for each in resources)
     found = await node.desk.by_size(size, _closed, filed, resources, by_id, with_members)
     return {record: category for record, category in found.items() if record not in sources}

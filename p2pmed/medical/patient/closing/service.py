@@ -8,7 +8,9 @@ prescription, a booking or a pack has no versions: ``nameless.py``.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import contextmanager
+from contextvars import ContextVar
 from functools import partial
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
@@ -44,8 +46,9 @@ from p2pmed.medical.patient.closing.copies import (
     sent_to,
     without_pregnancy,
 )
-from p2pmed.medical.patient.closing.findings import derived_from
+from p2pmed.medical.patient.closing.findings import SOURCES, Arriving, derived_from
 from p2pmed.medical.patient.closing.nameless import NamelessEntries
+from p2pmed.medical.patient.closing.reasons import exposed_reasons
 from p2pmed.medical.record.access.case_texts import is_of_this_place
 from p2pmed.medical.record.access.medicine_names import open_keys
 from p2pmed.medical.record.access.open_details import open_secrets
@@ -68,6 +71,8 @@ if TYPE_CHECKING:
 
 TEXTS_MAX: Final = 200
 ELSEWHERE: Final = "only the place that wrote it can close or open it"
+
+_TOLD: Final[ContextVar[list[StillRead] | None]] = ContextVar("still_read", default=None)
 
 Steps: TypeAlias = list[tuple[bytes, Category]]
 Texts: TypeAlias = Annotated[
@@ -163,7 +168,7 @@ class Closing:
         """Find entries that name a secret and are open, as earlier versions filed them.
 
         These reveal a confidential condition but are not in a confidential category; ``close``
-        moves them there.
+        moves them there. Public reasons that name a secret are listed too; nothing closes them.
         """
         self._node.sessions.must_be_open()
         found = []
@@ -190,6 +195,7 @@ class Closing:
                         why_not=why_not,
                     )
                 )
+            found += await self._exposed_pregnancy(each, ours, items, {*named}, close=close)
             found += await self._exposed_details(each)
             await asyncio.sleep(0)
         # The answer tells whose secret of which kind each is: that is a reading.
@@ -198,8 +204,49 @@ class Closing:
                 await self._node.timelines.of(told.patient, only=(told.record,))
         records = (each.record for each in found if not self._nameless.entry(each.record))
         shown = filter(None, map(self._node.find, records))
+        reasons = await exposed_reasons(self._node, patient)
         async with self._node.reads.searched(shown):
-            return Exposed(tuple(found))
+            return Exposed((*found, *reasons))
+
+    async def _exposed_pregnancy(
+        self,
+        patient: bytes,
+        records: set[bytes],
+        items: list[TimelineItem],
+        listed: set[bytes],
+        *,
+        close: bool,
+    ) -> list[ExposedEntry]:
+        """Those of the open ``items`` that speak for a pregnancy with a recent, closed end."""
+        node, found = self._node, []
+        if not (secret := await self._closed_among(records)):
+            return []
+        closed = await node.timelines.of(patient, only=secret, purpose=Purpose.UPKEEP)
+        for end in closed:
+            if end.superseded or end.retracted or not (end.resource and end.kind in TOLD_IN):
+                continue
+            if not await self._is_end(end.resource, only_recent=True):
+                continue
+            to = secret[end.id]
+            for item, steps in await self._of_pregnancy([*items, *closed], end.resource, to):
+                if item.id in listed:
+                    continue
+                listed.add(item.id)
+                why_not = self._why_not(item.id)
+                is_done = close and not await self._refile_copy(patient, item, steps)
+                found.append(
+                    ExposedEntry(
+                        patient=patient,
+                        record=item.id,
+                        kind=item.kind,
+                        category=to,
+                        closed=is_done,
+                        why_not=why_not,
+                    )
+                )
+        if any(each.closed for each in found):
+            await node.visits.agenda.read_person(patient)
+        return found
 
     async def _exposed_details(self, patient: bytes) -> list[ExposedEntry]:
         """The patient's current details, if they name a secret; only a correction removes it."""
@@ -212,7 +259,7 @@ class Closing:
                 kind="Patient",
                 category=secret,
                 closed=False,
-                why_not=say("details cannot be closed: remove it with `p2pmed patient correct`"),
+                why_not=say("move it into a closed note: `p2pmed patient correct --close-secrets`"),
             )
             for secret in list((await open_secrets(raw or b"{}")).values())[:1]
         ]
@@ -285,6 +332,35 @@ class Closing:
             )
         found = await derived_from(node, every, sources)
         return {name: (findings[name], to) for name, to in found.items() if name in findings}
+
+    async def with_record(self, patient: bytes, arriving: Sequence[Arriving]) -> list[Resource]:
+        """The resources of a file, each as closed as its source in the record of ``patient``.
+
+        Stored findings whose closed source is in the file are closed now, as far as this device
+        may. The record is read only if one of the two can happen.
+        """
+        node, resources = self._node, [each.resource for each in arriving]
+        kinds = {(each.type, each.category in SENSITIVE) for each in resources}
+        brings_source = any(kind in SOURCES for kind, is_closed in kinds if is_closed)
+        if not brings_source and not any(kind in FINDINGS for kind, _ in kinds):
+            return resources
+        await node.desk.find_parts(patient)
+        records = {entry.id for entry in node.timelines.entries(patient)}
+        sources = await self._closed_among(records)
+        if not (sources or brings_source):
+            return resources
+        with node.reads.unseen():
+            items = await node.timelines.of(
+                patient, only=records, bundles=True, purpose=Purpose.UPKEEP
+            )
+        found = await derived_from(node, items, sources, arriving=arriving)
+        for item in items:
+            if item.id in found and item.resource and self._is_open(item.id):
+                await self._refile_copy(patient, item, [(item.resource, found[item.id])])
+        return [
+            replace(each.resource, category=found.get(each.name, each.resource.category))
+            for each in arriving
+        ]
 
     async def _closed_among(self, records: Iterable[bytes]) -> dict[bytes, Category]:
         node, found = self._node, {}
@@ -395,21 +471,40 @@ class Closing:
 
     async def close_pregnancies(
         self, patient: bytes, written: Iterable[Resource], *, only_recent: bool = False
-    ) -> None:
+    ) -> tuple[StillRead, ...]:
         """Close the entries that speak for a pregnancy which one of the resources just ``written``
         ended in a closed category, as far as this device may. Whoever cannot read the end would
         take the pregnancy to go on. ``only_recent`` leaves those that are over by time alone.
+
+        Returns the entries that stay open, such as those of other places.
         """
-        node = self._node
-        since = today(node).toordinal() - LONGEST_DAYS if only_recent else 0
+        node, left = self._node, dict[bytes, StillRead]()
         for end in (e for e in written if e.category in SENSITIVE and e.type in TOLD_IN):
-            if await node.desk.by_size(len(end.raw), _end_day, end.raw) <= since:
+            if not await self._is_end(end.raw, only_recent=only_recent):
                 continue
             with node.reads.unseen():
                 items = await node.timelines.of(patient, person=True)
             for item, steps in await self._of_pregnancy(items, end.raw, end.category):
-                await self._refile_copy(patient, item, steps)
+                if remedy := await self._refile_copy(patient, item, steps):
+                    left[item.id] = self._still_read(item, remedy)
             await node.visits.agenda.read_person(patient)
+        if (told := _TOLD.get()) is not None:
+            told += left.values()
+        return tuple(left.values())
+
+    @contextmanager
+    def collecting(self) -> Iterator[list[StillRead]]:
+        """Collect what ``close_pregnancies`` leaves open within the block, to tell the writer."""
+        told: list[StillRead] = []
+        token = _TOLD.set(told)
+        try:
+            yield told
+        finally:
+            _TOLD.reset(token)
+
+    async def _is_end(self, raw: bytes, *, only_recent: bool) -> bool:
+        since = today(self._node).toordinal() - LONGEST_DAYS if only_recent else 0
+        return await self._node.desk.by_size(len(raw), _end_day, raw) > since
 
     async def _of_pregnancy(
         self, items: list[TimelineItem], end: bytes, to: Category

@@ -30,15 +30,20 @@ def refiled(answer: Mapping[str, Any]) -> list[str]:
         say("read by {0}", ", ".join(answer["readers"])),
         *([say("Entries that repeat it, and were changed with it: {0}", copies)] if copies else []),
         *([say("Entries that repeat it, and stay open: {0}", left)] if left else []),
-        *(
-            say(
-                "{0} {1}: {2}",
-                each["kind"],
-                each["record"][:12],
-                remedy(each["remedy"], each["place"]),
-            )
-            for each in answer.get("still_read", ())
-        ),
+        *_still_read(answer),
+    ]
+
+
+def still_pregnant(answer: Mapping[str, Any]) -> list[str]:
+    """The entries that stay open after a closed end of a pregnancy."""
+    lines = _still_read(answer)
+    return [say("These open entries still say that she is pregnant:"), *lines] if lines else []
+
+
+def _still_read(answer: Mapping[str, Any]) -> list[str]:
+    return [
+        say("{0} {1}: {2}", e["kind"], e["record"][:12], remedy(e["remedy"], e["place"]))
+        for e in answer.get("still_read", ())
     ]
 
 

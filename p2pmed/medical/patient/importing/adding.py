@@ -15,6 +15,7 @@ from p2pmed.aio.threads import by_size
 from p2pmed.errors import InvalidTransaction
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.fhir.resources import Resource
+from p2pmed.medical.patient.closing.findings import Arriving
 from p2pmed.medical.patient.importing.documents import read_document
 from p2pmed.medical.patient.importing.file_record import FileName, file_record
 from p2pmed.medical.patient.importing.subjects import Sure, check_entries
@@ -52,6 +53,12 @@ async def add_bundle(
     resources = await with_sources(node, [entry.resource for entry in bundle.entries])
     if category is not None:
         resources = [replace(resource, category=category) for resource in resources]
+    else:
+        arriving = [
+            Arriving(place=at, resource=resources[at], url=entry.full_url or "")
+            for at, entry in enumerate(bundle.entries)
+        ]
+        resources = await node.closing.with_record(patient, arriving)
     receipts: list[Receipt] = []
     drafts: list[Draft] = []
     ends: list[int] = []

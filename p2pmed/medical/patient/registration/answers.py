@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from p2pmed.functions.answers import Written
+from p2pmed.medical.patient.closing.answers import StillRead
 from p2pmed.medical.patient.search import PersonFound
 from p2pmed.values import Discreet
 
@@ -81,6 +82,8 @@ class Added(Written, kw_only=True):
     records: tuple[bytes, ...]
     referral: bytes
     """With which it was sent back to whoever referred the patient; else empty."""
+    still_read: tuple[StillRead, ...] = ()
+    """Entries that stay open, and speak for a pregnancy whose end was just closed."""
 
 
 class Amended(Written, kw_only=True):
@@ -88,3 +91,5 @@ class Amended(Written, kw_only=True):
 
     rivals: tuple[bytes, ...]
     """Other versions made of the same record: each stands until somebody retracts it."""
+    still_read: tuple[StillRead, ...] = ()
+    """Entries that stay open, and speak for a pregnancy whose end was just closed."""

@@ -9,7 +9,7 @@ import segno
 from aiohttp import web
 from markupsafe import Markup
 
-from p2pmed.errors import ConfigError, InvalidTransaction
+from p2pmed.errors import ConfigError, Denied, InvalidTransaction
 from p2pmed.functions.calendars import calendar_day, lived_date
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.names import is_former_name
@@ -49,12 +49,16 @@ def add_identity(site: Site) -> None:
             correct = partial(_corrected, site, raw, change, renamed="renamed" in form)
             accepted = {*await open_secrets(raw), *map(str, form.getall("open_text", ()))}
             raw = await site.node.desk.by_size(len(raw), correct)
-            if secrets := [each for each in await open_secrets(raw) if each not in accepted]:
+            secrets = [each for each in await open_secrets(raw) if each not in accepted]
+            closes = "close_secrets" in form
+            if secrets and not closes:
                 shown = partial(site.show, request, "who.html", person=person, faults={})
                 return shown(fields=fields, left_open=secrets)
             reason = "renamed" if "renamed" in form else "corrected"
-            await site.node.patients.correct(person.patient, raw, reason=reason)
-        except (ConfigError, InvalidTransaction) as error:
+            await site.node.patients.correct(
+                person.patient, raw, reason=reason, close_secrets=closes
+            )
+        except (ConfigError, Denied, InvalidTransaction) as error:
             field = next((name for what, name in ABOUT.items() if what in str(error)), "")
             faults = {field: error.with_hint}
             return site.show(request, "who.html", 400, person=person, fields=fields, faults=faults)

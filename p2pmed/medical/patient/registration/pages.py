@@ -58,14 +58,15 @@ def add_registration(site: Site) -> None:
             faults[REFUSED[field]] = fault
             return site.show(request, "register.html", 400, fields=fields, faults=faults, alike=[])
         secrets = list(await open_secrets(who.to_fhir()))
+        closes = "close_secrets" in form
         shown = partial(site.show, request, "register.html", fields=fields, faults={})
-        if secrets and not set(secrets) <= set(map(str, form.getall("open_text", ()))):
+        if not (closes or set(secrets) <= set(map(str, form.getall("open_text", ())))):
             return shown(alike=[], left_open=secrets)
         found = [] if fields["same"] else await namesakes(site.node, who.to_fhir())
         alike = await rows_of(site, [(one.patient, one.demographics) for one in found[:ALIKE_MAX]])
         if alike:
-            return shown(alike=alike, left_open=secrets, is_accepted=True)
-        patient, _ = await site.node.patients.register(who)
+            return shown(alike=alike, left_open=secrets, is_accepted=not closes, closes=closes)
+        patient, _ = await site.node.patients.register(who, close_secrets=closes)
         raise web.HTTPSeeOther(f"/p/{site.handles.handle(patient)}")
 
     site.add("/register", asked, changes=done)

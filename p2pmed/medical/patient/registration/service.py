@@ -29,7 +29,7 @@ from p2pmed.medical.asked import (
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.stored import describe_person, is_directory
 from p2pmed.medical.fhir.json import canonical_json
-from p2pmed.medical.fhir.resources import Resource, read_resource
+from p2pmed.medical.fhir.resources import Resource, read_resource, without_files
 from p2pmed.medical.patient.disputes.service import DisputeId
 from p2pmed.medical.patient.importing.adding import add_bundle
 from p2pmed.medical.patient.importing.subjects import (
@@ -52,12 +52,13 @@ from p2pmed.medical.patient.registration.typed_person import Typed, correction, 
 from p2pmed.medical.patient.search import PersonFound
 from p2pmed.medical.patient.timelines.service import TimelineItem
 from p2pmed.medical.practice import as_registered
-from p2pmed.medical.record.access.open_details import open_secrets
+from p2pmed.medical.record.access.open_details import open_secrets, without_secrets
 from p2pmed.medical.record.access.patient_keys import Custody, at_hand
 from p2pmed.medical.record.access.people import Life, entries_in
 from p2pmed.medical.record.access.refiled import as_refiled, writers
 from p2pmed.medical.record.access.sent_back import SENT_BACK
 from p2pmed.medical.record.access.sources import with_sources
+from p2pmed.medical.record.access.writing import Together, must_be_short
 from p2pmed.medical.record.consent import Grant, Purpose, readers
 from p2pmed.medical.record.drafts import part_drafts, record_drafts
 from p2pmed.medical.record.keyring import Category, KeyRing
@@ -109,6 +110,9 @@ ClockBehind: TypeAlias = Annotated[
 Compared: TypeAlias = Annotated[
     bool, Says(help="compared with those who are alike here: this is somebody else")
 ]
+CloseSecrets: TypeAlias = Annotated[
+    bool, Says(help="move details that name a secret into closed notes of the record")
+]
 Settled: TypeAlias = Annotated[DisputeId, Says(help="first digits of the dispute it settles")]
 
 
@@ -126,6 +130,7 @@ class Registration:
         *,
         catchment: str = "",
         readers: Iterable[bytes] = (),
+        close_secrets: bool = False,
         **sure: Unpack[Sure],
     ) -> tuple[bytes, Receipt]:
         """Register a patient; returns the pseudonym (16 bytes) and the receipt.
@@ -133,7 +138,8 @@ class Registration:
         ``demographics`` is a typed ``Demographics`` (its ``patient`` is the new pseudonym, 16
         random bytes: ``new_pseudonym``) or the bytes of a FHIR Patient. ``readers`` are X25519 keys
         of others who shall read from the start. A birth date that lies ahead is refused, unless
-        ``clock_behind`` says that the machine's clock is wrong.
+        ``clock_behind`` says that the machine's clock is wrong. ``close_secrets`` moves details
+        that name a secret into closed notes.
         """
         resource = await _read(demographics)
         await check_days(self._node, resource, sure)
@@ -142,12 +148,32 @@ class Registration:
                 say("a patient is registered by a Patient, not a {0}", resource.type)
             )
         pseudonym = getattr(demographics, "patient", None) or self.new_pseudonym()
+        notes: list[bytes] = []
+        if close_secrets:
+            resource, notes = await self.secrets_apart(resource, pseudonym)
         ahead = await self.sealed_person(resource, pseudonym)
         drafts = self.registration(
             resource, pseudonym, catchment=catchment, readers=readers, ahead=ahead
         )
         receipts = await self._node.submit_drafts(drafts)
+        await self.write_notes(pseudonym, notes)
         return pseudonym, receipts[-1]
+
+    async def secrets_apart(self, who: Resource, patient: bytes) -> tuple[Resource, list[bytes]]:
+        """A Patient without the details that name a secret, and notes for ``write_notes``."""
+        day = today(self._node).isoformat()
+        raw, notes = await by_size(len(who.raw), without_secrets, who.raw, patient, day)
+        for note in notes:
+            must_be_short(note)
+        return await _read(raw) if notes else who, notes
+
+    async def write_notes(self, patient: bytes, notes: Sequence[bytes]) -> None:
+        """Add the notes of ``secrets_apart``, all or none. Raises ``Denied`` without their keys."""
+        written = Together(self._node, patient)
+        for note in notes:
+            written.add(note)
+        if written:
+            await written.write()
 
     def new_pseudonym(self) -> bytes:
         """Generate a pseudonym (16 random bytes) for a patient who is about to be registered."""
@@ -296,9 +322,10 @@ class Registration:
     async def correct(
         self,
         patient: bytes,
-        change: Correction | Demographics | bytes,
+        change: Correction | Demographics | bytes | None,
         *,
         reason: str = "corrected",
+        close_secrets: bool = False,
         **sure: Unpack[Sure],
     ) -> Receipt:
         """Correct a patient's details; lists, search, duplicates and summaries follow at once.
@@ -308,8 +335,20 @@ class Registration:
         superseded; ``retract`` takes the correction back. Raises ``InvalidTransaction`` (the field
         is named), ``Denied`` if this device cannot read the patient's details, and
         ``LocalProtocolError`` if nothing would change or the mesh's rules are older than
-        corrections.
+        corrections. ``close_secrets`` moves details that name a secret into closed notes; with it,
+        ``change`` may be ``None``.
         """
+        return (await self._correct(patient, change, reason, close_secrets, sure))[0]
+
+    async def _correct(
+        self,
+        patient: bytes,
+        change: Correction | Demographics | bytes | None,
+        reason: str,
+        close_secrets: bool,
+        sure: Sure,
+    ) -> tuple[Receipt, bytes]:
+        """As ``correct``; also returns the details that now hold."""
         people = self._node.people
         known = await people.known(patient)
         if patient_row(self._node.state(), patient) is None:
@@ -323,7 +362,11 @@ class Registration:
         if isinstance(change, Correction):
             raw = await by_size(len(known), change.applied, known)
         else:
-            raw = (await _read(change)).raw
+            raw = known if change is None else (await _read(change)).raw
+        notes: list[bytes] = []
+        if close_secrets:
+            rest, notes = await self.secrets_apart(await _read(raw), patient)
+            raw = rest.raw
         if await by_size(
             len(raw) + len(known), lambda: canonical_json(raw) == canonical_json(known)
         ):
@@ -333,9 +376,12 @@ class Registration:
                 "the mesh goes by older rules, which do not know corrections of a patient yet",
                 hint="update the program of every seat: `p2pmed mesh status` shows which lack it",
             )
+        if notes:  # first: without their key nothing changes, and a power cut loses no text
+            await check_record(self._node, patient, await _read(raw), sure, amends=True)
+            await self.write_notes(patient, notes)
         receipt = await self.amend(people.newest(patient), raw, reason=reason, **sure)
         await self._node.search.follow()
-        return receipt
+        return receipt, raw
 
     def addition(self, resource: Resource, patient: bytes) -> list[Draft]:
         """The drafts that add one resource to a patient's record."""
@@ -535,6 +581,7 @@ class Registration:
             tuple[ReaderKey, ...], Says(help="a device that may read", items=16)
         ] = (),
         another_person: Compared = False,
+        close_secrets: CloseSecrets = False,
         clock_behind: ClockBehind = False,
         **typed: Unpack[Typed],
     ) -> Registered:
@@ -546,7 +593,11 @@ class Registration:
         who = self.typed(fhir, typed, clock_behind=clock_behind)
         known = await self.namesakes(who, another_person=another_person)
         patient, receipt = await self.register(
-            who, catchment=catchment, readers=readers, clock_behind=clock_behind
+            who,
+            catchment=catchment,
+            readers=readers,
+            close_secrets=close_secrets,
+            clock_behind=clock_behind,
         )
         return Registered(
             receipt=receipt,
@@ -554,7 +605,7 @@ class Registration:
             birth_date="" if isinstance(who, bytes) else who.birth_date,
             recoverable=self._node.sessions.recoverable,
             alike=known,
-            left_open=await _left_open(who),
+            left_open=() if close_secrets else await _left_open(who),
         )
 
     @act(name="alike", words=words.compared, typed=False)
@@ -605,17 +656,23 @@ class Registration:
         renamed: Annotated[
             bool, Says(help="the name before was right until now: keep it as a former one")
         ] = False,
+        close_secrets: CloseSecrets = False,
         clock_behind: ClockBehind = False,
         **typed: Unpack[Typed],
     ) -> Corrected:
         """Correct a patient's demographics."""
         days = self._node.desk.days
-        change = fhir or correction(typed, days, ahead=clock_behind, renamed=renamed)
+        change: Correction | bytes | None = fhir
+        if not fhir and (not close_secrets or any(e not in (None, ()) for e in typed.values())):
+            change = correction(typed, days, ahead=clock_behind, renamed=renamed)
         reason = "renamed" if renamed else "corrected"
-        receipt = await self.correct(patient, change, reason=reason, clock_behind=clock_behind)
-        known = await self._node.people.details(patient) or b"{}"
-        who = describe_person(known, today(self._node).isoformat())
-        left_open = await _left_open(await self._node.people.known(patient) or b"{}")
+        sure = Sure(clock_behind=clock_behind)
+        receipt, known = await self._correct(patient, change, reason, close_secrets, sure)
+        if not receipt.verdict.applied:
+            known = await self._node.people.known(patient) or b"{}"
+        brief = await by_size(len(known), without_files, known)
+        who = describe_person(brief, today(self._node).isoformat())
+        left_open = await _left_open(known)
         return Corrected(receipt=receipt, patient=patient, left_open=left_open, **who)
 
     @act(name="list", words=words.listed)
@@ -712,7 +769,7 @@ class Registration:
         """
         if card is not None and card.patient != patient:
             raise ConfigError("that card is another patient's", hint="see `p2pmed card scan`")
-        with at_hand(self._node, patient, card):
+        with at_hand(self._node, patient, card), self._node.closing.collecting() as stay:
             if (await _read(fhir)).type == "Bundle":
                 receipts = await self.add_bundle(fhir, patient=patient, category=category, **sure)
             else:
@@ -724,6 +781,7 @@ class Registration:
             category=", ".join(each for each in kept if each) or None,
             records=tuple(receipt.id for receipt in receipts),
             referral=body.referral if isinstance(body, ResultReturn) else b"",
+            still_read=tuple(stay),
         )
 
     @act(name="amend", example="3f2a 77c0 visit.json --reason typing-error", words=words.amended)
@@ -741,9 +799,12 @@ class Registration:
         earlier = rivals_of(
             self._node.state(), record if dispute else as_refiled(self._node, record)
         )
-        receipt = await self.amend(record, fhir, reason=reason, answers=dispute, **sure)
+        with self._node.closing.collecting() as stay:
+            receipt = await self.amend(record, fhir, reason=reason, answers=dispute, **sure)
         is_person = self._node.people.is_about(receipt.entry)  # corrections of a person add up
-        return Amended(receipt=receipt, rivals=() if is_person else tuple(earlier))
+        return Amended(
+            receipt=receipt, rivals=() if is_person else tuple(earlier), still_read=tuple(stay)
+        )
 
     @act(name="retract", example="3f2a 77c0 --reason wrong-patient", does="Withdraw")
     async def take_back(

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from p2pmed.functions.columns import columns, death, sex, verdict_lines
+from p2pmed.medical.patient.closing.words import still_pregnant
 from p2pmed.medical.patient.search import alike
 from p2pmed.sentences import joined, say, say_code
 
@@ -61,16 +62,17 @@ def added(answer: Mapping[str, Any]) -> list[str]:
             "sent back with referral {0}: who sent the patient reads it too",
             answer["referral"][:16],
         )
-    return [*verdict_lines(answer), kept]
+    return [*verdict_lines(answer), kept, *still_pregnant(answer)]
 
 
 def amended(answer: Mapping[str, Any]) -> list[str]:
     """What became of it, and of other versions."""
     if not answer["rivals"]:
-        return verdict_lines(answer)
+        return [*verdict_lines(answer), *still_pregnant(answer)]
     others = joined(", ", (rival[:12] for rival in answer["rivals"]))
     return [
         *verdict_lines(answer),
         say("CHECK: that record was amended before, by {0}, and both versions stand now", others),
         say("retract the wrong one: `p2pmed patient retract`; next time amend the newest version"),
+        *still_pregnant(answer),
     ]

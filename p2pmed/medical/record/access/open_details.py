@@ -1,11 +1,16 @@
-"""What a patient's details say that should be closed: nothing can close it there."""
+"""What a patient's details say that should be closed, and moving that into closed notes."""
 
 from __future__ import annotations
 
 import asyncio
-from typing import Final
+import re
+from collections.abc import Iterator
+from typing import Any, Final
 
+from p2pmed.errors import ConfigError
 from p2pmed.medical.fhir.category import Category
+from p2pmed.medical.fhir.json import parse, spelled
+from p2pmed.medical.fhir.labels import meta_of
 from p2pmed.medical.fhir.secrecy import secrets_in_details
 from p2pmed.medical.record.access.opening import parsed
 
@@ -13,6 +18,9 @@ SHOWN_MAX: Final = 8
 CHARS_MAX: Final = 80
 SHORT_BYTES: Final = 8_192
 """Longer details are judged in a thread."""
+NOTES_MAX: Final = 32
+NOTE_TITLE: Final = "Moved from the patient's details"
+_NUMBER: Final = re.compile(r"\+?\(?\d[\d ()./-]{2,40}\d")
 
 
 async def open_secrets(patient: bytes) -> dict[str, Category]:
@@ -23,3 +31,69 @@ async def open_secrets(patient: bytes) -> dict[str, Category]:
     else:
         found = secrets_in_details(members)
     return {text[:CHARS_MAX]: found[text] for text in list(found)[:SHOWN_MAX]}
+
+
+def without_secrets(raw: bytes, patient: bytes, day: str) -> tuple[bytes, list[bytes]]:
+    """A FHIR Patient without what names a secret, and that as labelled Observations of ``day``.
+
+    An extension, an identifier or the narrative moves as a whole. A telephone keeps its number,
+    and a contact keeps the rest. Raises ``ConfigError`` if more than ``NOTES_MAX`` would move.
+    """
+    members = parse(raw, "Patient")
+    if not (secrets := secrets_in_details(members)):
+        return raw, []
+    kept, notes = {}, []
+    for name, value in members.items():
+        rest = []
+        for part in value if isinstance(value, list) else [value]:
+            secret = secrets.get("Patient.text") if name == "text" else _secret(name, part)
+            if secret:
+                notes.append(_note(f"{name}: {', '.join(_texts(part))}", secret, patient, day))
+            if len(notes) > NOTES_MAX:
+                raise ConfigError("too many of these details name a secret", hint="remove some")
+            rest += _remains(name, part) if secret else [part]
+        if rest:
+            kept[name] = rest if isinstance(value, list) else rest[0]
+    return spelled(kept), notes
+
+
+def _secret(name: str, part: Any) -> Category | None:
+    return next(iter(secrets_in_details({name: part}).values()), None)
+
+
+def _remains(name: str, part: Any) -> list[Any]:
+    """What is needed to reach the patient, of a part that names a secret."""
+    if name == "telecom" and (number := _NUMBER.search(str(part.get("value", "")))):
+        bare = {key: part[key] for key in ("system", "use") if key in part} | {"value": number[0]}
+        return [] if _secret(name, bare) else [bare]
+    if name == "contact":
+        phones = [
+            each
+            for one in part.get("telecom", ())
+            for each in (_remains("telecom", one) if _secret("telecom", one) else [one])
+        ]
+        rest = {k: v for k, v in (part | {"telecom": phones}).items() if v and not _secret(k, v)}
+        return [rest] if rest.keys() & {"name", "telecom", "address", "organization"} else []
+    return []
+
+
+def _texts(part: Any) -> Iterator[str]:
+    if isinstance(part, dict | list):
+        for each in part.values() if isinstance(part, dict) else part:
+            yield from _texts(each)
+    else:
+        yield part if isinstance(part, str) else spelled(part).decode()
+
+
+def _note(text: str, secret: Category, patient: bytes, day: str) -> bytes:
+    return spelled(
+        {
+            "resourceType": "Observation",
+            "meta": meta_of(secret),
+            "status": "final",
+            "code": {"text": NOTE_TITLE},
+            "subject": {"reference": f"Patient/{patient.hex()}"},
+            "effectiveDateTime": day,
+            "valueString": text,
+        }
+    )

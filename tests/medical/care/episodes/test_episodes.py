@@ -8,7 +8,9 @@ from datetime import timedelta
 import pytest
 
 from p2pmed.errors import ConfigError
+from p2pmed.functions.answers import plain
 from p2pmed.medical import Demographics, Loss, PatientName
+from p2pmed.medical.care.episodes.words import ended
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.record.category_keys import Category
 
@@ -270,3 +272,41 @@ async def test_a_closed_end_leaves_no_pregnancy_at_other_devices(opened_at, meet
     assert (here.state, here.after, there.state, there.weeks) == ("none", True, "closed", None)
     read = b"".join(each.resource or b"" for each in await other.patients.timeline(patient))
     assert [each in read for each in (b"Cough", b"Antenatal", b"regnan")] == [True, True, False]
+
+
+async def test_the_writer_of_a_closed_end_is_told_what_stays_open(opened_at, meet):
+    """Only the place that wrote an entry can close it. Later care does not tell of the end."""
+    node, north = await opened_at("clinic"), await opened_at("north", place="shan/north")
+    await meet(node, north)
+    patient, day = await woman(node), node.desk.days.this_day()
+    opened = (Category.DEMOGRAPHICS, Category.GENERAL, Category.MEDICATION)
+    await node.consent.grant(patient, north.keys.box_public, categories=opened)
+    await meet(node, north)
+    await north.visits.record(patient, last_period=day - 60)
+    await meet(node, north)
+    [theirs] = (await north.charts.read(patient)).pregnancy.records
+    answers = [
+        await node.episodes.loss(patient, day, Loss.MISCARRIAGE),
+        await node.visits.record(
+            patient, diagnoses=("Miscarriage",), signs=("Bleeds",), next_visit=day + 7
+        ),
+        await node.patients.write(patient, json.dumps(miscarriage(node)).encode()),
+    ]
+    for answer in answers:
+        assert [(e.record, e.place, e.remedy) for e in answer.still_read] == [
+            (theirs, "shan/north", "ask")
+        ]
+    assert "Ask shan/north to close it" in ended(plain(answers[0]))[-1]
+    path = node.sessions.folder.parent / "end.json"
+    end = miscarriage(node) | {"subject": {"reference": "Patient/m"}}
+    path.write_text(json.dumps(as_bundle(end)))
+    assert (await node.imports.fhir((path,), patient=patient)).still_pregnant == 1
+    [found] = (await node.closing.exposed(close=True)).entries
+    assert (found.record, found.closed, "only the place" in found.why_not) == (theirs, False, True)
+    await node.visits.record(patient, upper="165", lower="112", sure=True, next_visit=day + 9)
+    await node.prescriptions.issue(patient, "Ibuprofen 200 mg", "1", days=3, because="pain")
+    await meet(node, north)
+    read = b"".join(each.resource or b"" for each in await north.patients.timeline(patient))
+    assert [e for e in (b"iscarr", b"O03", b"regnan", b"ended") if e in read] == []
+    there = (await north.charts.read(patient)).pregnancy
+    assert (there.weeks, there.after, there.ended) == (8, False, None)
