@@ -206,6 +206,7 @@ async def test_a_restored_insurer_that_booked_alone_is_stopped_and_finds_back(
         home = network.home("insurer", place="shan")
         insurer = await network.open(home, connect=False)
         clinic = await network.open(network.home("clinic", place="shan/mu"))
+        await until(lambda: all(e.status()["entries"] for e in network.nodes), "first entries")
         await meet(insurer, clinic)
         copy_home(home, tmp_path / "backup")
         await insurer.payments.adjust("shan/mu", "7.00", "interest", currency="CNY")
