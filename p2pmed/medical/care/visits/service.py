@@ -560,7 +560,7 @@ class Visits:
         impossible checks that the user has already seen; if it is given, any other such notice
         holds the medicine back too. ``more`` makes further FHIR resources of this visit.
         """
-        must_be_few(reasons, diagnoses, signs, tests, closed, gives, takes)
+        must_be_few(reasons, diagnoses, signs, tests, closed, takes, gives=gives)
         with self._node.reads.once(), await self.as_closed(patient):
             now = await self._standing(patient, self._undoubted(at))
             if isinstance(next_visit, After):

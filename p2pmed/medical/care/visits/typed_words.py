@@ -11,6 +11,8 @@ from p2pmed.sentences import say
 TEXTS_MAX: Final = 64
 CHARS_MAX: Final = 12_000
 """Of one visit, besides its note: all of them are judged and sealed at once."""
+GIVES_CHARS_MAX: Final = 4_096
+"""Of the medicines that one visit gives: they are checked without a pause."""
 
 _SUSPECTED: Final = re.compile(
     r"^\s*[?？¿]|[?？]\s*$|疑似|可疑|^疑"
@@ -29,12 +31,16 @@ _SAID: Final = re.compile(
 """A result without a colon before it; *Covid 19* and *CA 125* are names."""
 
 
-def must_be_few(*lists: tuple[str, ...]) -> None:
+def must_be_few(*lists: tuple[str, ...], gives: tuple[str, ...] = ()) -> None:
     """Raises ``ConfigError`` for more texts than one visit takes."""
-    texts = [text for each in lists for text in each if text]
+    texts = [text for each in (*lists, gives) for text in each if text]
     if len(texts) > TEXTS_MAX or sum(map(len, texts)) > CHARS_MAX:
         raise ConfigError(
             say("a visit takes {0} entries with {1} characters at most", TEXTS_MAX, CHARS_MAX)
+        )
+    if sum(map(len, gives)) > GIVES_CHARS_MAX:
+        raise ConfigError(
+            say("the medicines of a visit take {0} characters at most", GIVES_CHARS_MAX)
         )
 
 
