@@ -36,8 +36,10 @@ from p2pmed.node.home import staff_files as files
 from p2pmed.node.home.backup import backed_up
 from p2pmed.node.owed_audits import OwedAudits
 from p2pmed.node.recovery import were_told
+from p2pmed.node.staff_roles import allowed, roles_at
 from p2pmed.node.tokens import ended_with
 from p2pmed.sentences import say, say_count, sentence_of
+from p2pmed.world import Space, rows_under
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
@@ -46,6 +48,8 @@ if TYPE_CHECKING:
 
 
 HINT: Final = "a staff member must unlock it: `p2pmed unlock`"
+FORMER: Final = b"staff.f"
+"""Local rows: a key that no longer unlocks, and the name of its person."""
 HURRY_S: Final = 1.0
 """A page that takes longer waits for something, perhaps for the very work that gives way."""
 IDLE_S: Final = 300.0
@@ -142,7 +146,26 @@ class Sessions:
     @property
     def person(self) -> bytes:
         """The key of the staff member this task runs for, even the default user; else empty."""
-        return who.begun.person if (who := self.current) else b""
+        if who := self._in_person():
+            return who.begun.person
+        return (self.current and _acting.get()) or b""
+
+    @property
+    def name(self) -> str:
+        """The name of ``person``; empty for a program that works in nobody's name."""
+        if who := self._in_person():
+            return who.begun.name
+        return self._node.desk.staff().get(self.person, "")
+
+    def _in_person(self) -> SignedIn | None:
+        """``current``, unless this task is a program that only uses that person's session.
+
+        A program in nobody's name counts as the default user, who is nobody either.
+        """
+        who, acting = self.current, _acting.get()
+        if who is None or acting in (None, who.begun.person):
+            return who
+        return who if who.begun.anonymous and not acting else None
 
     @property
     def is_attended(self) -> bool:
@@ -251,8 +274,10 @@ class Sessions:
 
     def _own(self) -> SignedIn:
         self.must_be_open()
-        if (who := self.current) is None:
+        if self.current is None:
             raise self._locked()
+        if (who := self._in_person()) is None:
+            raise Locked("the person in whose name this is done has not unlocked it", hint=HINT)
         return who
 
     def _locked(self) -> Locked:
@@ -498,6 +523,18 @@ class Sessions:
         """The staff members who may unlock this device."""
         return [file for file, _ in files.every_staff(self.folder)]
 
+    def may(self, person: bytes, operation: str) -> bool:
+        """Whether ``person`` is on the staff, with a role for an act that changes something."""
+        if (name := self._node.desk.staff().get(person)) is None:
+            return False
+        roles = roles_at(self.folder).get(name)
+        return not roles or not set(roles).isdisjoint(allowed(operation))
+
+    def names(self) -> dict[bytes, str]:
+        """Names by key, for the audit: also of people who were removed or got new keys."""
+        former = rows_under(self._node.desk.disk, Space.LOCAL, FORMER)
+        return {**{key: name.decode() for key, name in former}, **self._node.desk.staff()}
+
     async def add(self, name: str, words: str) -> bytes:
         """Add a staff member who may unlock this device; returns their new key (32 bytes).
 
@@ -534,7 +571,9 @@ class Sessions:
             cost=self._cost,
         )
         file = files.keep_staff(home, raw, former=old.person)
-        self.endings.note(*self._end_keys(old.person))  # the person stays, their tokens do not
+        ended = self._end_keys(old.person, old.name)
+        self.endings.note(*ended)  # the person stays, their tokens do not
+        await self._node.desk.flush()
         return file.person
 
     def remove(self, name: str) -> bytes:
@@ -558,14 +597,16 @@ class Sessions:
 
     def expel(self, person: bytes) -> None:
         """Delete a person's keys and sign them out; unlike ``remove``, also while locked."""
+        name = self._node.desk.staff().get(person, "")
         files.remove_staff(self.folder, person)
-        self._end_keys(person)
+        self._end_keys(person, name)
 
-    def _end_keys(self, person: bytes) -> list[bytes]:
+    def _end_keys(self, person: bytes, name: str) -> list[bytes]:
         """End what a person's deleted keys began; returns the ids of the tokens among it."""
         self._pin_peppers.pop(person, None)
         if who := self._here.get(person):
             self.sign_out(who, "that person was removed")
+        self._node.desk.disk.stage(Space.LOCAL, FORMER + person, name.encode())
         return ended_with(self.folder, person)
 
     async def new_words(self, words: str) -> None:

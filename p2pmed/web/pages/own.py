@@ -35,6 +35,7 @@ from p2pmed.medical.record.records import record_row
 from p2pmed.medical.record.shredding import is_erased
 from p2pmed.medical.supply.drugs.answers import CheckedPack
 from p2pmed.mesh.membership import MEMBERS
+from p2pmed.node.home.staff_files import DEFAULT_NAME
 from p2pmed.node.node import Node
 from p2pmed.values import Discreet, Value
 from p2pmed.web.pages.drafts import OWN
@@ -276,7 +277,7 @@ async def _record(
 
 def _readers(node: Node, events: Iterable[ReadEvent]) -> Iterator[Opened]:
     """Who opened the record, the newest first; the node's own upkeep is nobody's reading."""
-    staff = {file.person: file.name for file in node.sessions.staff() if not file.anonymous}
+    staff = {key: name for key, name in node.sessions.names().items() if name != DEFAULT_NAME}
     counted: Counter[tuple[date, str, str]] = Counter()
     last_ms: dict[tuple[date, str, str], int] = {}
     for event in events:

@@ -182,14 +182,14 @@ class Certificates:
         """
         node, person = self._node, await self._person(patient)
         node.desk.days.must_be_sure()
-        staff = node.sessions.status()["staff"]
+        issuers = node.sessions.name, node.desk.describe(node.key).name or "clinic"
         whose: dict[str, Any] = {"name": person.name[:100] or "-", "birth": person.birth_date[:10]}
         certificate = Certificate(
             version=1,
             network=node.network,
             number=node.desk.entropy.token(16)[:8],
             seen=seen,
-            by=f"{staff}, {node.desk.describe(node.key).name or 'clinic'}"[:100],
+            by=", ".join(filter(None, issuers))[:100],
             **whose | told,
         )
         code = print_certificate(certificate, seed=node.keys.signing_seed, signer=node.key)

@@ -94,6 +94,7 @@ class Day:
             async with self._trying:
                 await asyncio.sleep(WRONG_S)
             return problem(404, "no list for this PIN and code")
+        await self._site.node.phones.audit_taking(name)
         now = self._site.node.desk.clock.wall_ms()  # by it a phone with a wrong clock writes times
         sealed, secrets = (b64encode(raw).decode() for raw in (lent.sealed, lent.secrets))
         told = {"now": now, "until": lent.until_ms, "sealed": sealed, "secrets": secrets}
@@ -118,6 +119,7 @@ class Day:
         name, sealed = raw[:NAME_BYTES], raw[NAME_BYTES:]
         if self._rows.lent(name) is None:
             return problem(404, "this clinic did not make that list")
+        await self._site.node.phones.end_if_revoked(name)
         try:
             await self._rows.bring(name, bytes.fromhex(request.match_info["visit"]), sealed)
         except LocalProtocolError as error:

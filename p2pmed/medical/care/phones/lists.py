@@ -10,6 +10,7 @@ phone.l   list (16)                      ``Lent``
 phone.v   list (16) + visit (16)         a digit, when it came (8), and the sealed visit (digit 0;
                                          1: somebody began to save it) or nothing (2: it is saved)
 phone.r   list (16)                      a digest of who had revoked access when it was made
+phone.b   list (16)                      ``Rights``
 phone.p   somebody whom a phone met (16) the patient that it was
 ========  =============================  ======================================================
 
@@ -39,6 +40,7 @@ LISTS: Final = b"phone.l"
 VISITS: Final = b"phone.v"
 PEOPLE: Final = b"phone.p"
 REVOKED: Final = b"phone.r"
+RIGHTS: Final = b"phone.b"
 KEPT_MS: Final = 100 * 86_400_000
 """A phone that was forgotten in a drawer still brings its visits in."""
 VISITS_MAX: Final = 500
@@ -87,6 +89,19 @@ class Secrets(Wire):
     token: str
     by: str
     people: tuple[bytes, ...]
+
+
+class Rights(Wire):
+    """Whose rights a list ends with."""
+
+    lender: bytes
+    """The staff member who made it, and so knows its PIN and code; empty for the device."""
+    token: str
+    """The ``id`` of the token that made it; empty if none did."""
+    carrier: bytes
+    """Empty if that is the lender, or nobody of the staff."""
+    readings: tuple[bytes, ...]
+    """The carrier's audit entries (``AuditSearch``), until the list is handed out."""
 
 
 class Carried(Discreet, kw_only=True):
@@ -159,14 +174,16 @@ class PhoneRows:
 
         Raises ``LocalProtocolError`` for an unknown list, or one that has brought too many.
         """
-        if self.lent(name) is None:
+        if (lent := self.lent(name)) is None:
             raise LocalProtocolError("this clinic knows no such list", hint="ask where it was made")
         if self._node.desk.disk.get(Space.LOCAL, VISITS + name + visit) is not None:
             return
         if len(sealed) > VISIT_BYTES_MAX or len(list(self.visits(name))) >= VISITS_MAX:
             raise LocalProtocolError("that is too much for one list", hint="keep the phone")
         # Visits are saved in the order of their arrival, also within one millisecond.
-        came_ms = max([self._now(), *(each.came_ms + 1 for each in self.visits(name))])
+        before = [each.came_ms for each in self.visits(name)]
+        before += [lent.since_ms] if lent.state is State.ENDED else []
+        came_ms = max([self._now(), *(each + 1 for each in before)])
         await self.note(
             Carried(list=name, visit=visit, came_ms=came_ms, step=Step.HERE, sealed=sealed)
         )
@@ -177,6 +194,11 @@ class PhoneRows:
         """A list by its name."""
         raw = self._node.desk.disk.get(Space.LOCAL, LISTS + name) if name else None
         return codec.decode(raw, Lent) if raw and len(name) == NAME_BYTES else None
+
+    def rights(self, name: bytes) -> Rights | None:
+        """Whose rights a list ends with; ``None`` if another computer made it."""
+        raw = self._node.desk.disk.get(Space.LOCAL, RIGHTS + name)
+        return codec.decode(raw, Rights) if raw else None
 
     def lists(self) -> Iterator[tuple[bytes, Lent]]:
         """All that are known."""
@@ -195,7 +217,7 @@ class PhoneRows:
                 sealed=raw[9:],
             )
 
-    async def keep(self, name: bytes, lent: Lent) -> None:
+    async def keep(self, name: bytes, lent: Lent, rights: Rights) -> None:
         """A new list; what is long over is forgotten."""
         now = self._now()
         for known, row in list(self.lists()):
@@ -205,9 +227,11 @@ class PhoneRows:
                     self._stage(VISITS + known + each.visit, None)
                 self._stage(LISTS + known, None)
                 self._stage(REVOKED + known, None)
+                self._stage(RIGHTS + known, None)
             elif row.sealed and row.until_ms < now:  # no phone took it
                 self._stage(LISTS + known, codec.encode(replace(row, sealed=b"")))
         self._stage(REVOKED + name, self._revoked())
+        self._stage(RIGHTS + name, codec.encode(rights))
         await self._set(LISTS + name, codec.encode(lent))
 
     def is_in_doubt(self, name: bytes) -> bool:

@@ -99,7 +99,7 @@ async def _page(
         handle=site.handles.handle,
         saved=saved,
         lists=[each for each in node.phones.lists().lists if each.state in ("offered", "taken")],
-        by="".join(texts_of(typed, "by")) or node.sessions.status()["staff"],
+        by="".join(texts_of(typed, "by")) or node.sessions.name,
         **_way(node.pages.show()),
     )
 

@@ -35,6 +35,7 @@ from p2pmed.medical.care.phones.carried import (
     seal_list,
 )
 from p2pmed.medical.care.phones.lists import Carried, Lent, PhoneRows, Secrets, State, Step
+from p2pmed.medical.care.phones.rights import audit_carrier, carrier_of, rights_for, still_hold
 from p2pmed.medical.care.phones.visits import PhoneVisits, Saved
 from p2pmed.medical.care.vaccines.answers import Stand
 from p2pmed.medical.care.visits.answers import Recorded
@@ -93,6 +94,7 @@ class Phones:
         if not (pin.isdecimal() and len(pin) >= PIN_DIGITS_MIN):
             raise ConfigError("pin: four digits or more are needed", hint="six are better")
         node, entropy = self._node, self._node.desk.entropy
+        carrier = carrier_of(node, by)
         chosen = list(dict.fromkeys(patients or [who for who, _ in await self.round()]))
         if not chosen or not hours:
             raise ConfigError("this list would be empty", hint="name patients, and some hours")
@@ -100,7 +102,7 @@ class Phones:
         made = Secrets(
             key=new_secret(entropy),
             token=entropy.token(16).hex(),
-            by=by or str(node.sessions.status()["staff"] or ""),
+            by=by or node.sessions.name,
             people=tuple(chosen),
         )
         carried = CarriedList(
@@ -125,7 +127,8 @@ class Phones:
             ),
             sealed=seal_list(carried, key, entropy),
         )
-        await self.rows.keep(name, lent)
+        rights = rights_for(node, carrier, zip(chosen, carried.people, strict=True))
+        await self.rows.keep(name, lent, rights)
         shown = f"{code[:5]}-{code[5:]}"
         return LentList(list=name, code=shown, until=Moment(lent.until_ms), count=len(chosen))
 
@@ -196,6 +199,7 @@ class Phones:
         for name, lent in self.rows.lists():
             secrets = self._secrets(name)
             over = lent.until_ms < now and lent.state < State.BACK
+            state = State.ENDED if self._has_lost_right(name) else lent.state
             found.append(
                 PhoneList(
                     list=name,
@@ -203,7 +207,7 @@ class Phones:
                     count=len(secrets.people) if secrets else 0,
                     made=Moment(lent.made_ms),
                     until=Moment(lent.until_ms),
-                    state="over" if over else lent.state.name.lower(),
+                    state="over" if over else state.name.lower(),
                 )
             )
         return PhoneLists(tuple(sorted(found, key=lambda each: -each.made)))
@@ -280,11 +284,14 @@ class Phones:
         return [await self._visits.told(each, self._secrets(each.list)) for each in self._came()]
 
     async def end_if_revoked(self, name: bytes) -> bool:
-        """End a list if one of its patients was erased or has ended this clinic's access.
+        """End a list if one of its patients was erased or has ended this clinic's access, or
+        if its lender, its carrier or the token that made it has lost the right to it.
 
         Returns false if the list must not be handed out yet: somebody has revoked access since it
         was made, and the node is locked, so it cannot tell who is on it.
         """
+        if self._has_lost_right(name):
+            await self.rows.move(name, State.ENDED)
         try:
             with self._node.sessions.unattended():  # a phone asks, and no staff member
                 secrets = self._secrets(name) if self.rows.holds(name) else None
@@ -293,6 +300,13 @@ class Phones:
         if secrets and any(has_ended(self._node.desk, each) for each in secrets.people):
             await self.rows.move(name, State.ENDED)
         return True
+
+    async def audit_taking(self, name: bytes) -> None:
+        """Audit that a list's carrier reads it; call it before the list is handed out."""
+        await audit_carrier(self._node, name, self.rows.rights(name))
+
+    def _has_lost_right(self, name: bytes) -> bool:
+        return self.rows.holds(name) and not still_hold(self._node, self.rows.rights(name))
 
     def _secrets(self, name: bytes) -> Secrets | None:
         """What opens a list's visits; ``None`` if another device made it. Raises ``Locked``."""

@@ -555,7 +555,7 @@ class Audit:
 
     def told(self, events: Iterable[ReadEvent]) -> ReadsOf:
         """Add each reader's name to audit entries, where this device knows it."""
-        names = self._node.desk.staff()
+        names = self._node.sessions.names()
         return ReadsOf(tuple(self._row(event, names) for event in events))
 
     def _row(self, event: ReadEvent, names: Mapping[bytes, str]) -> ReadRow:

@@ -83,7 +83,7 @@ class EmergencyAsks:
             reason=reason,
             categories=wanted,
             until=until,
-            name=(self._node.sessions.status()["staff"] or "")[:NAME_CHARS_MAX],
+            name=self._node.sessions.name[:NAME_CHARS_MAX],
             first=self._word(by, message),
         )
         draft = Draft(

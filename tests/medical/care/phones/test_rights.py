@@ -1,0 +1,75 @@
+"""A list ends with the rights that it was made by, and its carrier is in the audit."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import aiohttp
+import pytest
+from carrying import PIN
+from window import PASSPHRASE
+
+from p2pmed.errors import ConfigError
+from p2pmed.medical import Demographics, PatientName
+from p2pmed.node.staff_roles import StaffRole, keep_roles
+
+
+async def asked(url: str, question: str, name: bytes) -> int:
+    async with (
+        aiohttp.ClientSession(url, headers={"Origin": url}) as phone,
+        phone.post(f"/day/{question}", data=name) as answer,
+    ):
+        return answer.status
+
+
+async def prepared(node: Any) -> bytes:
+    for name in ("Aye", "Bo"):
+        await node.sessions.add(name, PASSPHRASE)
+    name = PatientName(text="Wang Mei")
+    who = Demographics(patient=node.patients.new_pseudonym(), names=(name,), birth_date="1968")
+    await node.patients.register(who)
+    return who.patient
+
+
+async def test_a_list_ends_with_its_token_its_carrier_and_a_role(open_clinic: Any) -> None:
+    """Also at a locked node; a colleague's list goes on."""
+    node, url = open_clinic
+    people = (await prepared(node),)
+    with node.tokens.using(node.tokens.create("app", staff="Bo").token):
+        by_token = await node.phones.lend(people, pin=PIN)
+    assert [each.by for each in node.phones.lists().lists] == ["Bo"]
+    ayes, bos = [await node.phones.lend(people, pin=PIN, by=by) for by in ("aye ", "Bo")]
+    node.tokens.revoke("app")
+    node.sessions.remove("Aye")
+    states = {each.list: each.state for each in node.phones.lists().lists}
+    assert states == {by_token.list: "ended", ayes.list: "ended", bos.list: "offered"}
+    node.sessions.lock()
+    assert [await asked(url, "take", e.list) for e in (by_token, ayes, bos)] == [409, 409, 200]
+    await asked(url, "taken", bos.list)
+    assert await asked(url, "still", bos.list) == 204
+    keep_roles(node.sessions.folder, "Bo", (StaffRole.STOREKEEPER,))
+    assert await asked(url, "still", bos.list) == 410
+    await node.sessions.unlock_default(PASSPHRASE)
+    with pytest.raises(ConfigError, match="show no records"):
+        await node.phones.lend(people, pin=PIN, by="Bo")
+
+
+async def test_the_carrier_is_a_reader_once_the_list_is_fetched(open_clinic: Any) -> None:
+    """Once, however often the phone asks, and by name also after leaving."""
+    node, url = open_clinic
+    patient = await prepared(node)
+
+    async def readers() -> list[str]:
+        return [each.name for each in node.reads.told(await node.reads.all_of(patient)).reads]
+
+    made = await node.phones.lend((patient,), pin=PIN, by="Aye")
+    assert "Aye" not in await readers()
+    node.sessions.lock()
+    assert [await asked(url, "take", made.list) for _ in range(2)] == [200, 200]
+    await node.sessions.unlock_default(PASSPHRASE)
+    await node.sessions.reset("Aye", PASSPHRASE)
+    assert (await readers()).count("Aye") == 1
+    made = await node.phones.lend((patient,), pin=PIN, by="Bo")
+    await asked(url, "take", made.list)
+    node.sessions.remove("Bo")
+    assert "Bo" in await readers()
