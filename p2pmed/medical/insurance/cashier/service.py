@@ -17,6 +17,7 @@ from p2pmed.functions.finding import built, day_text, find_row, own_place
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.typed_numbers import minor_units, whole_number
 from p2pmed.identity import sealing
+from p2pmed.medical.fhir.secrecy import hints_at
 from p2pmed.medical.insurance.cashier import words
 from p2pmed.medical.insurance.cashier.answers import (
     Bill,
@@ -108,6 +109,12 @@ def _bill(paid: Paid, claim: bytes) -> Bill:
     )
 
 
+def _printed(item: str, name: str) -> tuple[str, str]:
+    """A sold item and its name; neither if they tell a secret, as on a claim's receipt."""
+    is_secret = any(hints_at(each) for each in (item, name))
+    return ("", "") if is_secret else (item, name or item)
+
+
 def _key(claim_key: bytes, salt: bytes) -> bytes:
     return sealing.derive(claim_key, salt=salt, info=b"p2pmed/1 receipt")[: sealing.KEY_BYTES]
 
@@ -195,7 +202,7 @@ class Cashier:
                     )
                 due = None if listed is None else listed * quantity
                 taken = minor_units(amount, money_of, where) if amount else due or 0
-                sold.append(PaidLine(item, name or item, quantity, listed, 0, due, taken))
+                sold.append(PaidLine(*_printed(item, name), quantity, listed, 0, due, taken))
             paid = Paid(
                 self._desk.days.this_day(), money_of, method, reference, 0, True, tuple(sold)
             )

@@ -8,6 +8,7 @@ import pytest
 from toy_scheme import Village
 
 from p2pmed.errors import ConfigError, Denied
+from p2pmed.functions.answers import plain
 from p2pmed.medical.insurance.cashier import words
 from p2pmed.medical.insurance.cashier.rules import Method
 
@@ -108,6 +109,9 @@ async def test_a_sale_stands_beside_the_list_price(opened: Any, meet: Any) -> No
         await cashier.sell(lines=("Honey:1:3",))
     await village.meet()
     assert [len(node.cashier.day().receipts) for node in village.nodes] == [0, 1, 0]
+    sold = (await cashier.sell(lines=("HIV test:1:3", "Efavirenz:1:2", "x-ray:1"))).issued
+    assert [(e.item, e.paid) for e in sold.lines] == [("", 300), ("", 200), ("x-ray", 1000)]
+    assert "HIV" not in str(plain(cashier.day())) + str(plain(cashier.verify(sold.code)))
 
 
 async def test_bills_and_receipts_are_audited_without_the_pseudonym(opened: Any, meet: Any) -> None:
