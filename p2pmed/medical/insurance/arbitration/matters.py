@@ -14,6 +14,7 @@ from p2pmed.medical.care.surgery.report import note_words
 from p2pmed.medical.care.surgery.rules import SurgeryNote, SurgeryPlan, surgery_row
 from p2pmed.medical.care.surgery.words import shown
 from p2pmed.medical.fhir.display.stored import describe_resource
+from p2pmed.medical.fhir.secrecy import choosing, hints_at
 from p2pmed.medical.insurance.arbitration.answers import CopiedRecord, Stage
 from p2pmed.medical.insurance.arbitration.file import DisputeFile
 from p2pmed.medical.insurance.arbitration.rules import Side, Step
@@ -22,6 +23,7 @@ from p2pmed.medical.insurance.scheme.bodies import SchemeShow
 from p2pmed.medical.insurance.scheme.judged import Judged
 from p2pmed.medical.record.access.medicine_names import free_name, open_keys
 from p2pmed.medical.record.access.patient_keys import Hand, at_hand
+from p2pmed.medical.record.access.pieces import is_erased
 from p2pmed.medical.record.access.refiled import refilings
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.records import later_versions, record_row
@@ -106,6 +108,8 @@ async def record_copies(
 def checked(node: Records, copy: Copy) -> CopiedRecord:
     """A copy in words, held against the ledger's commitment."""
     entry, row = node.find(copy.record), record_row(node.state(), copy.record)
+    if entry and is_erased(node.desk, entry):
+        return CopiedRecord(words=say("erased"), written=None, genuine=None, current=False)
     sealed = getattr(node.body(entry), "sealed", None) if entry else None
     is_same = isinstance(sealed, Sealed) and sealed.commitment == commitment(
         copy.salt, copy.resource
@@ -118,13 +122,37 @@ def checked(node: Records, copy: Copy) -> CopiedRecord:
     )
 
 
-def at_provider(node: Records, copy: Copy, shown: CopiedRecord) -> CopiedRecord:
-    """A copy for the provider's staff: audited, and as closed as its source was made since."""
+def _gave_care(node: Records, file: DisputeFile) -> bool:
+    """Whether this device made the claim or planned the operation: it has to answer."""
+    entry = node.find(file.matter.claim or (file.complaint.operation if file.complaint else b""))
+    return entry is not None and entry.author == node.key
+
+
+def is_withheld(node: Records, file: DisputeFile, *texts: str) -> bool:
+    """Whether texts name a secret that this reader at the provider may not learn."""
+    if file.role != Side.PROVIDER or (node.desk.reads_records() and _gave_care(node, file)):
+        return False
+    with choosing():
+        secrets = {hints_at(each) for each in texts}
+    if secrets <= {None}:
+        return False
+    patient = patient_of(
+        node, file.matter.claim, file.complaint.operation if file.complaint else b""
+    )
+    if not patient or not node.desk.reads_records():
+        return True
+    return not all(any(open_keys(node, patient, each)) for each in secrets if each)
+
+
+def at_provider(node: Records, file: DisputeFile, copy: Copy, shown: CopiedRecord) -> CopiedRecord:
+    """A copy for the provider's staff: audited, and as closed as its source."""
     newest = node.find(later_versions(node.state(), copy.record)[-1])
     if newest is None or record_row(node.state(), newest.id) is None:
-        return shown
+        return (
+            replace(shown, words=say("closed")) if is_withheld(node, file, shown.words) else shown
+        )
     category = node.patients.category_of(newest)
-    if category is None and refilings(node, [copy.record]):
+    if category is None and (refilings(node, [copy.record]) or not _gave_care(node, file)):
         return replace(shown, words=say("closed"))
     node.reads.listed_soon([(newest.envelope.subject, category)] if category else [])
     return shown

@@ -478,8 +478,9 @@ class Arbitration:
         self, dispute: bytes, evidence: bytes, card: Hand | None = None
     ) -> tuple[str, bytes]:
         """The name and bytes of the file that came with a piece of evidence. Raises ``Denied``."""
-        found = showing.statements(self._desk, self._open(dispute, card)).get(evidence)
-        if found is None or not found.file:
+        file = self._open(dispute, card)
+        found = showing.statements(self._desk, file).get(evidence)
+        if not (found and found.file and showing.is_told(self._node, file, evidence, found)):
             raise Denied("no such file opens for you")
         return found.file_name, found.file
 

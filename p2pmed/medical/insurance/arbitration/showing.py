@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import AsyncIterator
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -56,8 +56,16 @@ def _reads(desk: Desk, file: DisputeFile) -> bool:
     return file.role != OFFICE
 
 
+def is_told(node: Records, file: DisputeFile, name: bytes, said: Statement) -> bool:
+    """Whether a statement is shown. One with a secret is also read where the provider wrote it."""
+    sides = {file.id: file.matter.claimant} | {each.id: each.side for each in file.steps}
+    entry = node.find(name) if sides[name] is Side.PROVIDER else None
+    is_own = entry is not None and entry.author == node.key and node.desk.reads_records()
+    return is_own or not matters.is_withheld(node, file, said.words, said.file_name)
+
+
 def statements(desk: Desk, file: DisputeFile) -> dict[bytes, Statement]:
-    """The complaint and the parties' statements that the reader may read, by their ids."""
+    """The complaint and the parties' statements by their ids, before ``is_told`` judges each."""
     if file.complaint is None or not _reads(desk, file):
         return {}
     found = {file.id: file.complaint.statement}
@@ -67,7 +75,7 @@ def statements(desk: Desk, file: DisputeFile) -> dict[bytes, Statement]:
     return found
 
 
-def _evidence(node: Records, file: DisputeFile) -> Iterator[Evidence]:
+async def _evidence(node: Records, file: DisputeFile) -> AsyncIterator[Evidence]:
     said = statements(node.desk, file)
     heads = [
         Evidence(id=file.id, by=file.matter.claimant, step="complaint", at=Moment(file.row.at))
@@ -83,26 +91,27 @@ def _evidence(node: Records, file: DisputeFile) -> Iterator[Evidence]:
         for each in file.steps
         if each.side
     ]
-    for head in heads:
-        if text := said.get(head.id):
+    async for head in node.desk.paced(heads, 10):
+        if (text := said.get(head.id)) and is_told(node, file, head.id, text):
             records = tuple(matters.checked(node, each) for each in text.copies)
             if file.role == Side.PROVIDER:
-                records = tuple(map(partial(matters.at_provider, node), text.copies, records))
+                records = tuple(map(partial(matters.at_provider, node, file), text.copies, records))
             head = replace(
                 head, words=text.words, file=text.file_name, records=records, paid=text.paid
             )
         yield head
 
 
-def _panel(desk: Desk, file: DisputeFile, panel: StepRow) -> Panel:
+def _panel(node: Records, file: DisputeFile, panel: StepRow) -> Panel:
     """Nobody sees how another has voted before the panel has decided."""
     votes = {step.people[0]: each for step, each in file.opinions(panel).items()}
     is_decided, seats = file.outcome_of(panel) is not None, []
     for person in panel.people:
-        offer, vote = ARBITERS.get(desk.state(), person), votes.get(person)
+        offer, vote = ARBITERS.get(node.state(), person), votes.get(person)
         seat = Seat(name=offer.name if offer else "?", voted=vote is not None)
         if vote and is_decided:
-            reasons = vote.reasons if _reads(desk, file) else ""
+            is_shown = _reads(node.desk, file) and not matters.is_withheld(node, file, vote.reasons)
+            reasons = vote.reasons if is_shown else ""
             seat = replace(
                 seat, upheld=vote.amount is not None, amount=vote.amount, reasons=reasons
             )
@@ -136,8 +145,8 @@ async def whole(node: Records, file: DisputeFile, card: Hand | None) -> Dispute:
         before=asked.before,
         sought=asked.sought,
         facts=tuple(facts),
-        evidence=tuple(_evidence(node, file)),
-        panels=tuple(_panel(desk, file, each) for each in file.panels),
+        evidence=tuple([each async for each in _evidence(node, file)]),
+        panels=tuple(_panel(node, file, each) for each in file.panels),
         decision=decision,
         consequence=tuple(matters.consequence(file, claim)),
     )

@@ -9,7 +9,7 @@ from p2pmed.errors import ConfigError, Denied
 from p2pmed.functions.answers import plain
 from p2pmed.identity.stretching import CHEAP
 from p2pmed.kinds.fields import DAY_MS
-from p2pmed.medical import ShredReason
+from p2pmed.medical import Category, Condition, ShredReason
 from p2pmed.medical.insurance.arbitration import rules, words
 from p2pmed.medical.insurance.arbitration.file import DisputeFile
 from p2pmed.medical.insurance.arbitration.rules import CLAIM_SCOPE, OPERATION_SCOPE
@@ -353,3 +353,51 @@ async def test_an_entry_that_is_closed_later_closes_the_claim_in_its_dispute(mad
     with node.tokens.using(clerk):
         assert "X-ray" not in await text(acts, dispute)
     assert "X-ray" in await text(acts, dispute)
+
+
+async def test_a_secret_in_a_dispute_is_as_closed_as_in_the_record(made, opened_at, meet):
+    """Neither a clerk nor a laptop without the key reads it, and nobody reads an erased entry."""
+    it, second = await made(1), await opened_at("Second laptop", "clinic", "shan/mu")
+    node, acts = it.clinic, it.clinic.arbitration
+    await node.service("staff").add("Ko Min", words=PASSPHRASE, roles=(StaffRole.RECEPTION,))
+    clerk = node.tokens.create("desk", staff="Ko Min").token
+    [wrist] = [e.id for e in await node.timelines.of(it.patient) if e.kind == "Condition"]
+    slim = await node.patients.add(
+        Condition(patient=it.patient, code="Slim"), category=Category.HIV_STI
+    )
+    await meet(node, second)
+    asked = {"claim": it.claim, "office": it.office.key, "against": rules.Side.PROVIDER}
+    async with node.cards.present(it.card) as card:
+        dispute = (await acts.open(**asked, words="My HIV test", amount="1.00", card=card)).id
+        await acts.evidence(dispute, words="Look", records=(wrist, slim.id), card=card)
+        scan = await acts.evidence(dispute, file=("syphilis.txt", b"x"), card=card)
+    await acts.evidence(dispute, words="She has depression")
+    await it.meet()
+    await qualify(it, CLAIM_SCOPE)
+    await it.office.arbitration.seat(dispute, arbiters=tuple(it.people.values()))
+    await it.meet()
+    async with arbiter(it, "Dr Hla") as judge:
+        await judge.vote(dispute, reasons="The abortion was free", amount="1.00")
+    await meet(node, second, it.north)
+
+    async def told(at):
+        seen = await text(at, dispute)
+        return {
+            e for e in ("HIV", "Slim", "syphilis", "depression", "abortion", "Look") if e in seen
+        }
+
+    assert len(await told(acts)) == 6
+    assert await told(second.arbitration) == {"Look"}
+    with node.tokens.using(clerk):
+        assert await told(acts) == {"Look"}
+        with pytest.raises(Denied):
+            acts.attached(dispute, scan.id)
+    async with node.cards.present(it.card) as card:
+        await node.erasure.erase_records(
+            (wrist,), reason=ShredReason.PATIENT_WISH, for_good=True, by=card
+        )
+        assert "wrist" not in await text(acts, dispute, card=card)
+    await it.meet()
+    async with arbiter(it, "Dr Hla") as judge:
+        assert "wrist" not in await text(judge, dispute)
+        assert len(await told(judge)) == 6
