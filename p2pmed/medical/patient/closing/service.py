@@ -19,6 +19,7 @@ from p2pmed.errors import ConfigError, Denied
 from p2pmed.functions.asked import Card, Patient, PatientRecord
 from p2pmed.functions.finding import own_place
 from p2pmed.functions.function import Says, act
+from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.asked import CategoryName
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.categories import FINDINGS, category_of
@@ -276,8 +277,17 @@ class Closing:
         entry, category = self._node.find(record), self._category(record, patient)
         if entry is None or category is None:
             return ()
-        is_nameless = self._nameless.entry(record)
-        return self.readers(patient if is_nameless else entry.envelope.subject, category)
+        if nameless := self._nameless.entry(record):
+            return self._readers_of_nameless(patient, nameless, category)
+        return self.readers(entry.envelope.subject, category)
+
+    def _readers_of_nameless(
+        self, patient: bytes, entry: Entry, category: Category
+    ) -> tuple[str, ...]:
+        """The place that wrote it reads it, also when it is closed."""
+        place = self._node.desk.describe(entry.author).place
+        writers = [f"everybody at {place}"] if place else []  # as its facility's grant is named
+        return tuple(dict.fromkeys([*self.readers(patient, category), *writers]))
 
     def _category(self, record: bytes, patient: bytes) -> Category | None:
         if entry := self._nameless.entry(record):
@@ -562,7 +572,8 @@ class Closing:
             receipt, owner, to = await self._nameless.refile(
                 patient, nameless, to, beside_others=beside_others
             )
-            return Refiled(receipt=receipt, category=to, readers=self.readers(owner, to))
+            readers = self._readers_of_nameless(owner, nameless, to)
+            return Refiled(receipt=receipt, category=to, readers=readers)
         entry = self._node.find(record)
         assert entry is not None  # it was just read
         node, owner = self._node, entry.envelope.subject

@@ -200,7 +200,9 @@ async def test_prescriptions_bookings_and_packs_are_closed_and_opened(
     assert [each.closed for each in (await clinic.closing.exposed(close=True)).entries] == [
         True
     ] * 2
-    await clinic.closing.close(patient, pack.receipt.id)
+    readers = (await clinic.closing.close(patient, pack.receipt.id)).readers
+    assert f"everybody at {clinic.desk.describe(clinic.key).place}" in readers
+    assert readers == clinic.closing.readers_of(pack.receipt.id, patient)
     assert await at_north() == set()
     assert not (await clinic.closing.exposed()).entries
     assert len(set(re.findall("Iron|Abortion|Efavirenz", await read(clinic, patient)))) == 3
