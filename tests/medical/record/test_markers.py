@@ -320,6 +320,7 @@ async def planted(nodes: Any, ask: Any, meet: Any, folder: Path) -> tuple[Plante
     known |= {"general.submit fields": recall, "token.create staff": "keeper"}
     known |= {"card.enrol family": "Win", "card.enrol age": "30y", "phone.lend pin": "47110815"}
     known["phone.lend patients"] = [patient]
+    known |= {f"certificate.{each} sure": True for each in ("fit", "born", "died")}
     known |= {"period": f"{today(clinic).replace(day=1) - timedelta(days=1):%Y-%m}"}
     known |= {"form": "Talk", "pathway": "Walk", "step": "eyes", "work": CODES["url"]}
     for name, content in (("forms", FORM), ("pathways", PATHWAY), ("codes", CODES)):

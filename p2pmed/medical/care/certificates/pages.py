@@ -9,6 +9,7 @@ from aiohttp import web
 from p2pmed.errors import ConfigError, InvalidTransaction
 from p2pmed.medical.care.certificates.answers import Issued
 from p2pmed.medical.care.certificates.papers import Fitness
+from p2pmed.medical.care.certificates.service import NamesSecret
 from p2pmed.web.pages.photos import posted
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.square_codes import drawn
@@ -18,6 +19,7 @@ BLANK: Final = dict.fromkeys(
     (
         *("since", "until", "light", "purpose", "result", "limits"),
         *("born", "child", "hour", "weight", "twin", "sex", "died", "place", "reported"),
+        "asks",
     ),
     "",
 )
@@ -40,6 +42,7 @@ def add_certificates(site: Site) -> None:
             paper = await _issue(site, patient, form)
         except (ConfigError, InvalidTransaction) as error:
             person = await site.person(request)
+            form["asks"] = "1" if isinstance(error, NamesSecret) else ""
             return site.show(
                 request, "certificate.html", 400, person=person, typed=form, fault=error
             )
@@ -71,18 +74,20 @@ async def show_paper(site: Site, request: web.Request, paper: Issued) -> web.Str
 
 async def _issue(site: Site, patient: bytes, form: dict[str, str]) -> Issued:
     """The paper that was asked for. Raises ``ConfigError``."""
-    papers = site.node.certificates
+    papers, sure = site.node.certificates, bool(form.get("sure"))
     if form.get("purpose"):
         result = choice(Fitness, form.get("result", ""))
         limits = form.get("limits", "")
-        return await papers.fit(patient, form["purpose"], result=result, limits=limits)
+        return await papers.fit(patient, form["purpose"], result=result, limits=limits, sure=sure)
     if form.get("born"):
         day = picked_day(form["born"]) or 0
         more = {name: form.get(name, "") for name in ("child", "hour", "weight", "twin")}
-        return await papers.born(patient, day, sex=form["sex"], place=form["place"], **more)
+        return await papers.born(
+            patient, day, sex=form["sex"], place=form["place"], sure=sure, **more
+        )
     if form.get("died"):
         day = picked_day(form["died"]) or 0
-        return await papers.died(patient, day, form["place"], reported=form["reported"])
+        return await papers.died(patient, day, form["place"], reported=form["reported"], sure=sure)
     until = picked_day(form.get("until", ""))
     if until is None:
         raise ConfigError("until which day, or fit for what?")

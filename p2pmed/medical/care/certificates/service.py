@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from base64 import b64encode
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Annotated, Any
+from typing import TYPE_CHECKING, Annotated, Any, TypeAlias
 
 from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import ConfigError, DecodeError, Denied
@@ -38,6 +38,7 @@ from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.sections import CERTIFICATES
 from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.fhir.resources import occurred_day
+from p2pmed.medical.fhir.secrecy import choosing, hints_at
 from p2pmed.medical.record.access.opening import parsed
 from p2pmed.medical.record.cards import fallback_number
 from p2pmed.medical.record.person import Correction
@@ -52,6 +53,22 @@ from p2pmed.values import Moment
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
+
+Sure: TypeAlias = Annotated[bool, Says(help="print it although it names a secret")]
+
+
+class NamesSecret(ConfigError):
+    """A text would tell a secret to the employer or registrar who gets the paper."""
+
+
+def _must_tell_no_secret(*texts: str, sure: bool) -> None:
+    """Raises ``NamesSecret``. A village may be called like an illness, so the writer can insist."""
+    with choosing():
+        if not sure and any(hints_at(each) for each in texts):
+            raise NamesSecret(
+                "whoever gets this paper can read it, and it names a secret",
+                hint="use other words, or confirm that it must stand there (--sure)",
+            )
 
 
 class Certificates:
@@ -82,11 +99,13 @@ class Certificates:
         *,
         result: Fitness = Fitness.FIT,
         limits: Annotated[str, Says(help="what is not possible", limit=60)] = "",
+        sure: Sure = False,
     ) -> Issued:
         """Say whether somebody is fit for one purpose.
 
         Issues a signed certificate of fitness.
         """
+        _must_tell_no_secret(purpose, limits, sure=sure)
         today = self._node.desk.days.this_day()
         return await self.issue(patient, today, fitness(today, purpose, result, limits))
 
@@ -123,8 +142,10 @@ class Certificates:
         hour: Annotated[str, Says(help="such as 04:30", limit=5)] = "",
         weight: Annotated[str, Says(help="such as 3100 g", limit=20)] = "",
         twin: Annotated[str, Says(help="such as 'first of two'", limit=20)] = "",
+        sure: Sure = False,
     ) -> Issued:
         """Write the birth notice for the registrar; it names no father and no illness."""
+        _must_tell_no_secret(place, twin, sure=sure)
         person = await self._person(mother)
         self._must_have_been(day)
         check_birth(person.birth_date, day, hour=hour, weight=weight)
@@ -140,11 +161,13 @@ class Certificates:
         place: Annotated[str, Says(help="where the person died", limit=80)],
         *,
         reported: Annotated[str, Says(help="who says so", limit=80)] = "",
+        sure: Sure = False,
     ) -> Issued:
         """Write the death notice for the registrar, without the cause.
 
         The person is then on no list of visits or calls.
         """
+        _must_tell_no_secret(place, reported, sure=sure)
         node, person = self._node, await self._person(patient)
         self._must_have_been(day)
         known = describe_person(await node.people.details(patient) or b"{}")["died"]

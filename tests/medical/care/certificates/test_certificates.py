@@ -115,3 +115,24 @@ def test_no_notice_for_a_birth_that_cannot_be(mother: str, hour: str, weight: st
     check_birth("2000", 19_000, hour="4:30", weight="3,1 kg")
     with pytest.raises(ConfigError):
         check_birth(mother, 19_000, hour=hour, weight=weight)
+
+
+async def test_a_paper_names_a_secret_only_if_its_writer_insists(opened_at):
+    """Nothing is written before the question, not even the death."""
+    mu = await opened_at("mu")
+    who = Demographics(patient=mu.patients.new_pseudonym(), names=(PatientName(text="Ana"),))
+    (patient, _), today, papers = (
+        await mu.patients.register(who),
+        mu.desk.days.this_day(),
+        mu.certificates,
+    )
+    for write in (
+        lambda: papers.fit(patient, "work despite HIV"),
+        lambda: papers.fit(patient, "work", limits="夜班，抑郁症"),
+        lambda: papers.born(patient, today, sex="female", place="HIV ward"),
+        lambda: papers.died(patient, today, "home, by suicide"),
+    ):
+        with pytest.raises(ConfigError, match="names a secret"):
+            await write()
+    assert len(await mu.timelines.of(patient, person=True)) == 1
+    assert "For: HIV counsellor" in (await papers.fit(patient, "HIV counsellor", sure=True)).lines

@@ -147,7 +147,12 @@ async def test_a_sick_note_is_printed_and_checked(served: Any) -> None:
     _, told = await page(client, "/certificate", code=["<b>something else"])
     assert "Do not trust it" in told
     async with client.post(f"{handle}/certificate", data={"until": "2020-01-01"}) as answer:
-        assert answer.status == 400
+        assert (answer.status, 'name="sure"' in await answer.text()) == (400, False)
+    typed = {"purpose": "HIV counsellor", "result": "fit"}
+    async with client.post(f"{handle}/certificate", data=typed) as answer:
+        assert (answer.status, (await answer.text()).count('name="sure"')) == (400, 1)
+    async with client.post(f"{handle}/certificate", data=typed | {"sure": "1"}) as answer:
+        assert "For: HIV counsellor" in await answer.text()
 
 
 async def test_a_high_pressure_is_not_left_without_a_next_visit(served: Any) -> None:
