@@ -66,6 +66,10 @@ _EMPTY: Final = (
     "the database holds no county yet",
     "start a seat, or run `p2pmed county move`; if a view was dropped, `p2pmed county rebuild`",
 )
+_NO_COLUMN: Final = (
+    "a table of the database lacks a column: another version of p2pmed made it, or it was altered",
+    "give the county a new, empty database, which its seats fill again",
+)
 NO_KEYS: Final = (
     "the database's tables lack keys or indexes, as after a restore that did not finish",
     "let the restore finish, or run `p2pmed county rebuild` at a seat",
@@ -101,6 +105,7 @@ _BY_CODE: Final = {
     "42P01": _EMPTY,
     "3F000": _EMPTY,
     "42P10": NO_KEYS,
+    "42703": _NO_COLUMN,
     "42501": RIGHTS,
     "42723": TAKEN,
 }

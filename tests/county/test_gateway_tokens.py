@@ -9,6 +9,7 @@ import pytest
 from counties import ask, eventually
 
 from p2pmed.county.database import DatabaseError, noted_trouble
+from p2pmed.county.tokens import write_tokens
 from p2pmed.node.assembling import ending_tokens
 from p2pmed.node.node import open_node
 from p2pmed.testing.homes import PASSPHRASE
@@ -121,3 +122,12 @@ async def test_any_act_that_ends_a_token_tells_the_database(county):
     async with ending_tokens(seat):
         with pytest.raises(DatabaseError, match="has ended here"):
             await asyncio.create_task(ask(seat, "staff.envelope"))
+
+
+async def test_a_missing_column_is_named_as_the_cause(county):
+    """As in a database that a development version made."""
+    seat = await county.seat()
+    await _tokens(county, seat, kept="")
+    await county.database.run(lambda sql: sql.execute("ALTER TABLE p2pmed.token DROP written"))
+    with pytest.raises(DatabaseError, match="lacks a column: another version"):
+        await county.database.run(lambda sql: write_tokens(seat, sql))
