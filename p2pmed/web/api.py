@@ -31,6 +31,7 @@ from p2pmed.sentences import say
 from p2pmed.web.event_ids import event_id, read_event_id
 from p2pmed.web.guard import bearer
 from p2pmed.web.idempotency import Idempotent
+from p2pmed.web.long_json import json_bytes
 from p2pmed.web.openapi import openapi
 from p2pmed.web.problems import problem, refused
 
@@ -54,7 +55,7 @@ def add_api(app: web.Application, node: Node) -> None:
 
     async def describe(request: web.Request) -> web.StreamResponse:
         server = f"{request.scheme}://{request.host}"
-        return _json(openapi(node.offered(), server))
+        return await _json(openapi(node.offered(), server))
 
     async def act(request: web.Request) -> web.StreamResponse:
         return await _act(node, request, once)
@@ -97,7 +98,7 @@ async def _act(node: Node, request: web.Request, once: Idempotent) -> web.Stream
             arguments = Arguments(values, local=False)
 
             async def serve() -> web.Response:
-                return _json(await carry_out(*found, node, arguments, lambda progress: None))
+                return await _json(await carry_out(*found, node, arguments, lambda progress: None))
 
             body, changes = await request.read(), found[1].writes or bool(found[1].does)
             return await once.answer(request, token.id, body, serve, changes=changes)
@@ -128,9 +129,9 @@ def _refuse_unknown(act: Act, values: dict[str, Any]) -> None:
         )
 
 
-def _json(answer: dict[str, Any]) -> web.Response:
+async def _json(answer: dict[str, Any]) -> web.Response:
     return web.Response(
-        body=json.dumps(answer, ensure_ascii=False).encode(),
+        body=await json_bytes(answer),
         content_type="application/json",
         headers={"Cache-Control": "no-store"},
     )

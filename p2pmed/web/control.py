@@ -13,7 +13,6 @@ machine's loopback, if a setting names a port (``web/metrics.py``).
 from __future__ import annotations
 
 import asyncio
-import json
 import logging
 import os
 import secrets
@@ -37,6 +36,7 @@ from p2pmed.node.operations import Arguments, operation_of
 from p2pmed.sentences import say, to_parts
 from p2pmed.storage.files import FILE_MODE, replace_file
 from p2pmed.web.asking import KEY_HEADER, PASSING, SOCKET, socket_path, view_of
+from p2pmed.web.long_json import json_bytes
 from p2pmed.web.program import CHANGED, program_mark
 
 REQUEST_BYTES_MAX: Final = 1024 * 1024
@@ -194,7 +194,7 @@ async def _handle(node: Node, request: web.Request) -> web.StreamResponse:
 
 
 async def _write(response: web.StreamResponse, line: dict[str, Any]) -> None:
-    await response.write(json.dumps(line, ensure_ascii=False).encode() + b"\n")
+    await response.write(await json_bytes(line) + b"\n")
 
 
 def _full_at_mb(node: Node) -> int | None:
