@@ -429,7 +429,9 @@ class NodeDesk:
 
     async def person(self, file: str, passphrase: str) -> PersonKeys:
         """A person's keys from a file on the node's machine. Raises ``Locked``, ``ConfigError``."""
-        return await asyncio.to_thread(open_person, Path(file), passphrase)
+        path = Path(file)
+        async with self._node.sessions.guesses.passphrase(await asyncio.to_thread(path.resolve)):
+            return await asyncio.to_thread(open_person, path, passphrase)
 
     def discrepancies(self) -> list[dict[str, Any]]:
         """Unresolved conflicts between transactions: in this ledger, or reported by a county."""

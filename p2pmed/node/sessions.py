@@ -32,13 +32,14 @@ from p2pmed.identity.persons import Countersignature
 from p2pmed.identity.staff import StaffFile
 from p2pmed.identity.stretching import USUAL, Cost
 from p2pmed.node.endings import Endings
+from p2pmed.node.guesses import Guesses
 from p2pmed.node.home import staff_files as files
 from p2pmed.node.home.backup import backed_up
 from p2pmed.node.owed_audits import OwedAudits
 from p2pmed.node.recovery import were_told
 from p2pmed.node.staff_roles import allowed, roles_at
 from p2pmed.node.tokens import ended_with
-from p2pmed.sentences import say, say_count, sentence_of
+from p2pmed.sentences import say
 from p2pmed.world import Space, rows_under
 
 if TYPE_CHECKING:
@@ -112,6 +113,8 @@ class Sessions:
         """What keeps removed staff and revoked tokens ended after a restore."""
         self.owed = OwedAudits(node, home)
         """Readings of synchronous methods whose audit entries are not durable yet."""
+        self.guesses = Guesses()
+        """Counts wrong PINs and passphrases, wherever this node takes one."""
         self.idle_s = idle_s
         """Seconds without a request after which the session ends; ``None``: never."""
 
@@ -348,8 +351,8 @@ class Sessions:
         """Sign in ``name`` as the staff member for commands and programs, replacing any other.
 
         Users of the web pages stay signed in. Takes 0.1 to 0.5 s. Raises ``Locked`` (a wrong
-        passphrase, or a PIN that is blocked or needs the passphrase first), ``ConfigError`` (nobody
-        of that name). A failed or cancelled call changes nothing.
+        passphrase or too many, a PIN that is blocked or needs the passphrase first),
+        ``ConfigError`` (nobody of that name). A failed or cancelled call only counts as a try.
         """
         async with self._changing:
             vault, begun = await self._opened(words, name, by_pin=by_pin)
@@ -415,16 +418,8 @@ class Sessions:
                     hint="unlock by passphrase first",
                 )
             pepper = held
-            left = files.next_try(home, file.person)
-        try:
+        async with self.guesses.staff(home, file.person, by_pin=by_pin):
             vault, begun = await asyncio.to_thread(self._open, raw, words, pepper, by_pin)
-        except Locked as locked:
-            if by_pin:
-                raise Locked(
-                    sentence_of(locked), hint=say("{0} left", say_count(left, "try", "tries"))
-                ) from None
-            raise
-        files.forget_tries(home, file.person)
         if begun.pin_pepper:
             self._pin_peppers[begun.person] = begun.pin_pepper
         return vault, begun

@@ -15,6 +15,7 @@ from typing import Any, Final
 from aiohttp import web
 
 from p2pmed.errors import P2pmedError
+from p2pmed.node.guesses import Guesses
 from p2pmed.node.home.setup import load_keys
 from p2pmed.web.control import listen_at
 
@@ -25,6 +26,7 @@ STARTING: Final = {"locked": True, "staff": None, "locks_in_s": None, "why": "th
 async def wait_for_passphrase(home: Path) -> str:
     """The passphrase that opens the home. May be cancelled at any time."""
     found: asyncio.Future[str] = asyncio.get_running_loop().create_future()
+    guesses = Guesses()
 
     async def handle(request: web.Request) -> web.Response:
         if request.match_info["operation"] != UNLOCK:
@@ -32,7 +34,8 @@ async def wait_for_passphrase(home: Path) -> str:
             return _line({"error": text, "hint": f"`p2pmed unlock --home {home}`"})
         try:
             words = str(json.loads(await request.read()).get("words", ""))
-            await asyncio.to_thread(load_keys, home, words)
+            async with guesses.passphrase(home):
+                await asyncio.to_thread(load_keys, home, words)
         except (P2pmedError, ValueError, AttributeError) as error:
             return _line({"error": str(error), "hint": getattr(error, "hint", "")})
         if not found.done():

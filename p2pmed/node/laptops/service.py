@@ -125,7 +125,8 @@ class Laptops:
         node = self._node
         if not node.inner.shell.links.is_started:
             raise ConfigError("no node runs in that home", hint="start one with `p2pmed run`")
-        issuer = await in_thread(issuing.open_key, node.sessions.folder, passphrase)
+        async with node.sessions.guesses.passphrase(issuing.FILE):
+            issuer = await in_thread(issuing.open_key, node.sessions.folder, passphrase)
         assert issuer.credential is not None
         if is_withdrawn(node.state(), issuer.key, member_of(issuer.credential)):
             raise CredentialError("the key for adding laptops was revoked")

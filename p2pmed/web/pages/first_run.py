@@ -22,6 +22,7 @@ from p2pmed.aio.http_log import HTTP_LOG
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import ConfigError, Locked, P2pmedError, from_system
 from p2pmed.functions.calendars import Calendar
+from p2pmed.node.guesses import Guesses
 from p2pmed.node.home.daily_backup import is_looked_for
 from p2pmed.node.home.staff_files import DEFAULT_NAME
 from p2pmed.node.laptops.first_run import FirstRun, Step
@@ -56,6 +57,7 @@ class FirstRunPage:
         self._token = secrets.token_urlsafe(24)
         self._cookie = ""
         self._busy = asyncio.Lock()
+        self._guesses = Guesses()
         self._fault: P2pmedError | None = None
         self._typed: dict[str, str] = {}
         self._asking: asyncio.Task[None] | None = None
@@ -190,7 +192,8 @@ class FirstRunPage:
                 about = {name: form[name] for name in ("name", "kind", "today")}
                 await in_thread(partial(run.begin, **about, passphrase=form.new_passphrase()))
             case Step.UNLOCK, _:
-                await in_thread(run.unlock, form["passphrase"])
+                async with self._guesses.passphrase(run.home):
+                    await in_thread(run.unlock, form["passphrase"])
             case Step.PAIR | Step.KEYS, "discard":
                 await self._stop_asking()
                 await in_thread(run.discard)

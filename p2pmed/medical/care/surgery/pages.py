@@ -153,7 +153,7 @@ async def _signer(
     try:
         return await stack.enter_async_context(site.node.sessions.signing(words, name))
     except Locked as error:
-        raise ConfigError(say("{0}: wrong PIN or passphrase", name)) from error
+        raise ConfigError(say("{0}: wrong PIN or passphrase", name), hint=error.hint) from error
 
 
 async def _one(

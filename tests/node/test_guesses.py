@@ -1,0 +1,78 @@
+"""Wrong passphrases are counted in one place, whichever way they come."""
+
+from __future__ import annotations
+
+import asyncio
+from pathlib import Path
+from typing import Any
+
+from p2pmed.identity.persons import PersonKeys
+from p2pmed.identity.stretching import CHEAP
+from p2pmed.node.guesses import FREE_TRIES, WAIT_S, Guesses
+from p2pmed.node.home.setup import seal_secret
+from p2pmed.testing.homes import PASSPHRASE, local_network
+from p2pmed.web.asking import ask, is_served
+from p2pmed.web.waiting import UNLOCK, wait_for_passphrase
+
+WRONG = "not the right words"
+WAITS = "too many wrong passphrases"
+
+
+async def refusals(*tries: Any) -> list[str]:
+    return [str(each) for each in await asyncio.gather(*tries, return_exceptions=True)]
+
+
+async def test_every_way_shares_one_count_for_a_person(tmp_path: Path) -> None:
+    """Then one try a minute; the PIN and colleagues go on, and the right words start over."""
+    async with local_network() as network:
+        node, now = await network.open(network.home("clinic")), [0.0]
+        sessions = node.sessions
+        sessions.guesses, sessions._cost = Guesses(lambda: now[0]), CHEAP
+        await sessions.add("Aye", PASSPHRASE)
+        await sessions.unlock(PASSPHRASE, name="Aye")
+        await sessions.new_pin("4711")
+        await sessions.unlock_default(PASSPHRASE)
+
+        async def within(block: Any) -> None:
+            async with block:
+                pass
+
+        def every_way(words: str) -> list[Any]:
+            return [
+                node.tokens.make("app", staff="Aye", pin=words),
+                sessions.unlock(words, name="Aye"),
+                sessions.sign_in(words, "Aye"),
+                within(sessions.signing(words, "Aye")),
+                within(sessions.visiting(words, "Aye")),
+            ]
+
+        said = await refusals(*every_way(WRONG), *every_way(WRONG), *every_way(WRONG))
+        assert said == ["wrong passphrase"] * FREE_TRIES + [WAITS] * 5
+        assert await refusals(*every_way(PASSPHRASE)) == [WAITS] * 5
+        await sessions.sign_in("4711", "Aye")
+        assert await sessions.unlock_default(PASSPHRASE)
+        now[0] += WAIT_S
+        assert await refusals(*every_way(WRONG)) == ["wrong passphrase", *[WAITS] * 4]
+        now[0] += WAIT_S
+        await sessions.sign_in(PASSPHRASE, "Aye")
+        assert await refusals(*every_way(WRONG)) == ["wrong passphrase"] * 5
+
+        keys = PersonKeys.generate(node.desk.entropy).to_secret_bytes()
+        (tmp_path / "nurse.keys").write_bytes(seal_secret(keys, PASSPHRASE, True))
+        spelled = (f"{tmp_path}/{f'../{tmp_path.name}/' * n}nurse.keys" for n in range(12))
+        said = await refusals(*(node.desk.person(each, WRONG) for each in spelled))
+        assert said.count(WAITS) == 12 - FREE_TRIES
+
+
+async def test_a_node_that_waits_for_its_passphrase_counts_too() -> None:
+    """Before it has any staff member's session."""
+    async with local_network() as network:
+        home = network.home("clinic")
+        waiting = asyncio.create_task(wait_for_passphrase(home))
+        while not await is_served(home):
+            assert not waiting.done()
+            await asyncio.sleep(0)
+        said = await refusals(*(ask(home, UNLOCK, {"words": WRONG}, print) for _ in range(12)))
+        waiting.cancel()
+        await asyncio.wait([waiting])
+    assert said.count(WAITS) == 12 - FREE_TRIES
