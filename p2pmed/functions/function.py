@@ -39,6 +39,7 @@ from typing import TYPE_CHECKING, Any, Final, Literal, TypeAlias, TypeVar, cast
 from p2pmed.functions.answers import Json, Written, Wrote, schema
 from p2pmed.functions.arguments import Arguments
 from p2pmed.functions.columns import answer_lines, field_lines, verdict_lines
+from p2pmed.functions.deciding import deciding
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.hooks import Link, load
 from p2pmed.functions.parameters import Parameter, Says, parameters_of
@@ -111,11 +112,22 @@ class act(_Said, kw_only=True):  # noqa: N801 (a decorator)
     """
 
     def __call__(self, method: MethodT) -> MethodT:
-        """Mark the method, and make it run the ``check`` of each argument that has one."""
+        """Mark the method, and make it run the ``check`` of each argument that has one.
+
+        A built-in act that answers with a bare receipt shows nothing of a record (``deciding.py``).
+        """
         checks = _checks(method)
-        marked = cast("MethodT", _checking(method, checks)) if checks else method
+        decides = inspect.iscoroutinefunction(method) and _only_writes(method)
+        marked = cast("MethodT", deciding(method)) if decides else method
+        marked = cast("MethodT", _checking(marked, checks)) if checks else marked
         setattr(marked, _MARK, self)
         return marked
+
+
+def _only_writes(method: Callable[..., Any]) -> bool:
+    """Whether it is built in and answers with a receipt; an application's may show more."""
+    is_built_in = method.__module__.startswith("p2pmed.")
+    return is_built_in and inspect.get_annotations(method).get("return") == "Receipt"
 
 
 def _checks(method: Callable[..., Any]) -> list[tuple[str, Callable[[Any], object]]]:

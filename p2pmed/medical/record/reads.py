@@ -219,3 +219,7 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
 BY_PROGRAM: Final = b"program."
 """With an entry's id, the row of ``Space.LOCAL`` that names the token which asked for it: JSON of
 its name, its maker, and whether it was lent to an application."""
+BY_PHONE: Final = b"carrier."
+"""With an entry's id, the row of ``Space.LOCAL`` which says that a phone fetched a list: the name
+of its carrier, padded and wrapped to this device."""
+CARRIER_DOMAIN: Final = "carrier of a list"

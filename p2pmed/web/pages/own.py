@@ -52,6 +52,8 @@ PARTS: Final = tuple(each for each in EVERY_CATEGORY if each is not Category.DEM
 """What a patient opens one by one; who it is goes with each of them."""
 DAYS: Final = {"7": 7, "365": 365}
 ENTRIES: Final = 30
+ON_A_PHONE: Final = "phone"
+"""In place of a purpose: a phone fetched a list with the patient."""
 READERS: Final = 20
 PAUSE_MS: Final = 10 * 60_000
 """Audit entries of one reader with no longer pause between them are one opening."""
@@ -283,9 +285,11 @@ def _readers(node: Node, events: Iterable[ReadEvent]) -> Iterator[Opened]:
     for event in events:
         if event.purpose != Purpose.UPKEEP:
             device = node.desk.describe(event.author).name or event.author.hex()[:8]
-            name = staff.get(event.actor)
+            carrier = node.reads.carrier(event)
+            name = staff.get(event.actor) or (None if carrier == DEFAULT_NAME else carrier)
             who = f"{name}, {device}" if name else device
-            row = date.fromtimestamp(event.time_ms / 1_000), who, event.purpose
+            purpose = event.purpose if carrier is None else ON_A_PHONE
+            row = date.fromtimestamp(event.time_ms / 1_000), who, purpose
             if row not in last_ms or event.time_ms - last_ms[row] > PAUSE_MS:
                 counted[row] += 1
             last_ms[row] = event.time_ms

@@ -375,11 +375,11 @@ class Monitoring:
         until: Annotated[Day | None, Says(help="its last day; else it has no end")] = None,
     ) -> Receipt:
         """Agree how often a patient measures something; a reading that is late becomes a task."""
+        if until is not None and until < self._node.desk.days.this_day():
+            raise ConfigError("until: that is over already", hint="leave it out for no end")
         await self._living(patient)
         about, plans = self._now(patient), (await self._history(patient)).plans
         before = [each for each in plans if each.measure is measure and each.mine]
-        if until is not None and until < self._node.desk.days.this_day():
-            raise ConfigError("until: that is over already", hint="leave it out for no end")
         if every <= 0 and not before:
             raise ConfigError("this place has no such plan for the patient")
         receipts = []

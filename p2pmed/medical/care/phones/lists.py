@@ -99,9 +99,11 @@ class Rights(Wire):
     token: str
     """The ``id`` of the token that made it; empty if none did."""
     carrier: bytes
-    """Empty if that is the lender, or nobody of the staff."""
+    """Empty if that is nobody of the staff."""
     readings: tuple[bytes, ...]
     """The carrier's audit entries (``AuditSearch``), until the list is handed out."""
+    name: bytes
+    """The carrier's name, as ``BY_PHONE`` keeps it."""
 
 
 class Carried(Discreet, kw_only=True):

@@ -6,13 +6,15 @@ Rule of this file: all but ``rights_for`` works while the device is locked.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import ConfigError
+from p2pmed.identity.sealing import pad, wrap
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.care.phones.carried import CarriedPerson
 from p2pmed.medical.care.phones.lists import RIGHTS, Rights
 from p2pmed.medical.record.keyring import Category
+from p2pmed.medical.record.reads import BY_PHONE, CARRIER_DOMAIN
 from p2pmed.medical.record.searches import SEARCHES, AuditSearch
 from p2pmed.values import replace
 from p2pmed.wire import codec
@@ -20,12 +22,16 @@ from p2pmed.wire import codec
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
 
+NAME_PAD: Final = 64
+
 
 def carrier_of(node: Records, by: str) -> bytes:
-    """The key of the staff member called ``by``; empty if there is none.
+    """The key of the staff member called ``by``, or else of the lender; empty if there is none.
 
     Raises ``ConfigError`` if that person's roles show no records.
     """
+    if not by:
+        return node.sessions.actor
     staff = node.desk.staff()
     exact = [key for key, name in staff.items() if name == by]
     found = exact or [key for key, name in staff.items() if _plain(name) == _plain(by)]
@@ -38,18 +44,17 @@ def carrier_of(node: Records, by: str) -> bytes:
 
 
 def rights_for(
-    node: Records, carrier: bytes, people: Iterable[tuple[bytes, CarriedPerson]]
+    node: Records, carrier: bytes, name: str, people: Iterable[tuple[bytes, CarriedPerson]]
 ) -> Rights:
-    """The rights of a list that this task makes for ``carrier``."""
-    lender = node.sessions.person
-    carrier = b"" if carrier == lender else carrier
+    """The rights of a list that this task makes for ``carrier``, who is called ``name``."""
     lines = [(patient, each) for patient, one in people for each in _categories(one)]
-    readings = node.reads.searches_of(lines) if carrier else []
+    padded = pad(name.encode(), NAME_PAD)
     return Rights(
-        lender=lender,
+        lender=node.sessions.person,
         token=node.tokens.asking,
         carrier=carrier,
-        readings=tuple(map(codec.encode, readings)),
+        readings=tuple(map(codec.encode, node.reads.searches_of(lines))),
+        name=wrap(node.keys.box_public, padded, domain=CARRIER_DOMAIN, context=(node.network,)),
     )
 
 
@@ -71,7 +76,7 @@ async def audit_carrier(node: Records, name: bytes, rights: Rights | None) -> No
     with node.sessions.unattended():
         await node.submit_drafts(
             [Draft(body=each, subject=SEARCHES, actor=rights.carrier) for each in bodies],
-            local=lambda _: [written],
+            local=lambda ids: [written, *((BY_PHONE + each, rights.name) for each in ids)],
         )
 
 

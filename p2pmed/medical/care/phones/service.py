@@ -127,7 +127,7 @@ class Phones:
             ),
             sealed=seal_list(carried, key, entropy),
         )
-        rights = rights_for(node, carrier, zip(chosen, carried.people, strict=True))
+        rights = rights_for(node, carrier, made.by, zip(chosen, carried.people, strict=True))
         await self.rows.keep(name, lent, rights)
         shown = f"{code[:5]}-{code[5:]}"
         return LentList(list=name, code=shown, until=Moment(lent.until_ms), count=len(chosen))

@@ -343,12 +343,12 @@ class Referrals:
         ``Denied`` (this device cannot decrypt what it would share), ``InvalidTransaction``.
         """
         self._island.must_treat()
-        node = self._node
+        node, parties = self._node, facility_parties(self._node.desk, to)  # before any reading
         if urgency is None:
             urgency = Urgency.EMERGENCY if await node.visits.dangers(patient) else Urgency.ROUTINE
         chosen, asked = tuple(dict.fromkeys(categories)), tuple(dict.fromkeys(orders))
         found = await self.duplicates(patient, asked) if asked else []
-        parties, (lent, told) = facility_parties(node.desk, to), await lend(node, patient, records)
+        lent, told = await lend(node, patient, records)
         names, text = tuple(key.record for key in lent), "\n".join(filter(None, (text, *told)))
         letter = Letter(reason=reason, text=text, records=names, categories=chosen, orders=asked)
         check_body(letter)

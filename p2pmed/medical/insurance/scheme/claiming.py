@@ -82,6 +82,12 @@ class Claiming:
         await reads.listed((patient, each) for each in (Category.GENERAL, Category.INSURANCE))
         return opened
 
+    async def open_insured(self, patient: bytes) -> Opened:
+        """As ``open``; without a policy it raises ``ConfigError``, and opens nothing."""
+        if not self._insuring.families(patient):
+            raise ConfigError(say("No policy of this person is known here."))
+        return await self.open(patient)
+
     def _counter(self, day: int) -> bytes:
         return f"counter {day} {own_place(self._desk)}".encode()
 

@@ -410,7 +410,7 @@ class Scheme:
         product: WhichProduct = "",
     ) -> Quote:
         """Show who would pay what, for care that is planned today or for a visit."""
-        opened = await self.drafts.open(patient)
+        opened = await self.drafts.open_insured(patient)
         seen = self.drafts.visit(patient, opened, visit) if visit else None
         made = self.drafts.draft(
             patient, opened, seen, items, kind=kind, nights=nights, product=product
@@ -434,7 +434,7 @@ class Scheme:
         The lines are taken from the record and priced by the list. What is closed in the record is
         claimed only if it is named as an item.
         """
-        opened = await self.drafts.open(patient)
+        opened = await self.drafts.open_insured(patient)
         async with self._one_by_one:
             seen = self.drafts.visit(patient, opened, visit, product)
             made = self.drafts.draft(

@@ -29,6 +29,9 @@ class ReadRow(Discreet, kw_only=True):
     """The member of staff who made that token, or allowed that application."""
     is_application: bool = False
     """Whether ``program`` is a SMART application, which was allowed to read this patient."""
+    is_phone_list: bool = False
+    """Whether a phone fetched a list from this device. ``name`` is then its carrier's; without a
+    ``person`` it is what the lender typed."""
 
 
 class ReadsOf(Discreet):

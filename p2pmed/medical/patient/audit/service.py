@@ -29,12 +29,14 @@ from collections.abc import (
     Sequence,
 )
 from contextvars import ContextVar
+from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from p2pmed.errors import DecodeError, Denied, LocalProtocolError, P2pmedError
+from p2pmed.errors import DecodeError, Denied, LocalProtocolError, Locked, P2pmedError
 from p2pmed.functions.asked import DeviceKey
+from p2pmed.functions.deciding import DECISION, Decision, decision
 from p2pmed.functions.function import act
-from p2pmed.identity.sealing import BoxSecret
+from p2pmed.identity.sealing import BoxSecret, unpad
 from p2pmed.kinds.roles import OVERSEERS
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
@@ -44,7 +46,15 @@ from p2pmed.medical.record.access.medicine_names import case_keys
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.keyring import Category, CategoryKey, KeyRing
 from p2pmed.medical.record.patients import patient_keys
-from p2pmed.medical.record.reads import BY_PROGRAM, READS_MAX, AuditRead, make_read, open_details
+from p2pmed.medical.record.reads import (
+    BY_PHONE,
+    BY_PROGRAM,
+    CARRIER_DOMAIN,
+    READS_MAX,
+    AuditRead,
+    make_read,
+    open_details,
+)
 from p2pmed.medical.record.searches import (
     DAY_MS,
     SEARCHED_MAX,
@@ -81,6 +91,7 @@ LISTED_KEPT: Final = 16_384
 """Lines of lists that are remembered as audited; beyond that they are audited again."""
 
 log = logging.getLogger("p2pmed.medical")
+Decision.current_task = asyncio.current_task
 
 Batch = dict[bytes, list[tuple[Category, bytes]]]
 """Category and id of records by their patient."""
@@ -158,13 +169,15 @@ class Audit:
         cannot be written, that error is raised and nothing may be decrypted. Cancelling closes the
         batch; audit entries already written stay.
         """
-        if purpose is Purpose.TREATMENT and _is_unseen():
+        if is_hidden := purpose is Purpose.TREATMENT and _is_unseen():
             purpose = Purpose.UPKEEP
         if purpose is Purpose.TREATMENT and not actor and _is_unnamed():
             async with self.searched(entries):
                 yield
             return
         with self._batch(entries) as batch:
+            if is_hidden:
+                self.if_refused(lambda: self._as_shown(batch, actor))
             told = self._not_recent(batch) if purpose is Purpose.UPKEEP else batch
             apart = told
             # No pseudonym beside what names nobody; only a program's own call names the patient.
@@ -172,6 +185,26 @@ class Audit:
                 apart = {who: rows for who, rows in told.items() if self._is_apart(who, rows)}
             async with self._audited(batch, told, apart, purpose, actor):
                 yield
+
+    def if_refused(self, drafts: Callable[[], Sequence[Draft]]) -> None:
+        """In an act that only decides, keep the audit entries that its refusal would need.
+
+        They are made at once, as for a reading that is shown: a card may be gone by then.
+        """
+        if (deciding := decision()) is not None:
+            with _outside_decision():
+                made = drafts()
+            deciding.audits.append(lambda: self._write(made))
+
+    def _as_shown(self, batch: Batch, actor: bytes = b"") -> list[Draft]:
+        """The audit entries of ``batch``; they name the patient only where they must."""
+        apart = {who: rows for who, rows in batch.items() if self._is_apart(who, rows)}
+        purpose = Purpose.TREATMENT
+        return [*self._search_drafts(batch, apart, purpose), *self._drafts(apart, purpose, actor)]
+
+    async def _write(self, drafts: Sequence[Draft]) -> None:
+        async with self._open({}, drafts):
+            pass
 
     @contextlib.contextmanager
     def once(self, earlier: Iterable[Audited] = ()) -> Iterator[set[Audited]]:
@@ -243,7 +276,8 @@ class Audit:
         """
         token = _UNSEEN.set(asyncio.current_task())
         try:
-            yield
+            with _outside_decision():  # no refusal shows this either
+                yield
         finally:
             _UNSEEN.reset(token)
 
@@ -254,11 +288,14 @@ class Audit:
     def reader(self) -> object:
         """Who sees what this task reads today: a person, through one program or none.
 
-        ``None`` for background work and within ``unseen``.
+        ``None`` for background work and within ``unseen``. Each call of an act that only decides
+        is a reader of its own, so that what it opens is not remembered as shown.
         """
         node = self._node
-        if _is_unseen() or not node.sessions.is_attended:
+        if _is_this_task(_UNSEEN) or not node.sessions.is_attended:
             return None
+        if (deciding := decision()) is not None:
+            return deciding.mark
         return node.sessions.actor, node.tokens.asking, node.desk.days.this_day()
 
     async def listed(self, lines: Iterable[tuple[bytes, Category]]) -> None:
@@ -268,6 +305,9 @@ class Audit:
         this device has no key of that category.
         """
         if (reader := self.reader()) is None:
+            return
+        if decision() is not None:
+            self.listed_soon(lines)
             return
         if len(self._listed) > LISTED_KEPT:
             self._listed.clear()
@@ -297,14 +337,16 @@ class Audit:
         sessions = self._node.sessions
         if self.reader() is None or not sessions.unlocked:
             return
+        if (deciding := decision()) is not None:
+            deciding.audits.append(partial(self._nameless, audit))
+            return
         loop, session = asyncio.get_running_loop(), sessions.number
         note = sessions.owed.keep(searches, service, shown) if searches or shown else None
 
         async def run() -> None:
             is_audited = False
             try:
-                with self.unnamed():
-                    await audit()
+                await self._nameless(audit)
                 # A locked node finds no patient, and may not raise.
                 is_audited = not shown or (sessions.unlocked and sessions.number == session)
             except P2pmedError as error:
@@ -315,6 +357,10 @@ class Audit:
         task = loop.create_task(run())
         self._pending.add(task)
         task.add_done_callback(self._pending.discard)
+
+    async def _nameless(self, audit: Callable[[], Awaitable[None]]) -> None:
+        with self.unnamed():
+            await audit()
 
     def listed_soon(self, lines: Iterable[tuple[bytes, Category]]) -> None:
         """As ``listed``, for synchronous methods: the entry is durable after ``settled``.
@@ -341,7 +387,8 @@ class Audit:
         batch = Batch()
         for patient, category in dict.fromkeys(lines):
             batch.setdefault(patient, []).append((category, b""))
-        drafts = self._search_drafts(batch, {}, Purpose.TREATMENT)
+        with _outside_decision():
+            drafts = list(self._search_drafts(batch, {}, Purpose.TREATMENT))
         return [each.body for each in drafts if isinstance(each.body, AuditSearch)]
 
     async def settled(self) -> None:
@@ -413,6 +460,8 @@ class Audit:
             apart = {who: rows for who, rows in batch.items() if self._is_apart(who, rows)}
             is_seen = self._node.sessions.is_attended or _is_unnamed()
             purpose = Purpose.TREATMENT if is_seen else Purpose.UPKEEP
+            if is_seen:
+                self.if_refused(lambda: self._as_shown(batch))
             async with self._audited(batch, batch, apart, purpose, b""):
                 yield
 
@@ -558,6 +607,21 @@ class Audit:
         names = self._node.sessions.names()
         return ReadsOf(tuple(self._row(event, names) for event in events))
 
+    def carrier(self, event: ReadEvent) -> str | None:
+        """Who carries the list that a phone fetched from this device, as its lender named them.
+
+        Empty if nobody was named or the node is locked; ``None`` for any other reading.
+        """
+        node = self._node
+        if (raw := node.desk.disk.get(Space.LOCAL, BY_PHONE + event.entry)) is None:
+            return None
+        with contextlib.suppress(Locked):
+            for box in node.sessions.boxes().values():
+                with contextlib.suppress(Denied, DecodeError):
+                    name = box.unwrap(raw, domain=CARRIER_DOMAIN, context=(node.network,))
+                    return unpad(name).decode()
+        return ""
+
     def _row(self, event: ReadEvent, names: Mapping[bytes, str]) -> ReadRow:
         categories = None
         if event.records is not None:
@@ -565,7 +629,9 @@ class Audit:
         token = self._node.desk.disk.get(Space.LOCAL, BY_PROGRAM + event.entry)
         is_shown = event.purpose != Purpose.UPKEEP.value  # upkeep gives a program nothing
         program, maker, *lent = json.loads(token) if token and is_shown else ("", "")
+        carrier = self.carrier(event)
         return ReadRow(
+            is_phone_list=carrier is not None,
             program=program,
             maker=maker,
             is_application=any(lent),
@@ -573,7 +639,7 @@ class Audit:
             patient=event.patient,
             device=self._node.desk.describe(event.author).name,
             person=event.actor,
-            name=names.get(event.actor, ""),
+            name=names.get(event.actor) or carrier or "",
             purpose=event.purpose,
             grants=event.grants,
             records=event.count,
@@ -724,18 +790,29 @@ def _done_once() -> set[Audited] | None:
 
 
 def _is_by_patient() -> bool:
-    task = _BY_PATIENT.get()
-    return task is not None and task is asyncio.current_task()
+    return _is_this_task(_BY_PATIENT)
 
 
 def _is_unseen() -> bool:
-    task = _UNSEEN.get()
-    return task is not None and task is asyncio.current_task()
+    return _is_this_task(_UNSEEN) or decision() is not None
 
 
 def _is_unnamed() -> bool:
-    task = _UNNAMED.get()
+    return _is_this_task(_UNNAMED)
+
+
+def _is_this_task(marked: ContextVar[object]) -> bool:
+    task = marked.get()
     return task is not None and task is asyncio.current_task()
+
+
+@contextlib.contextmanager
+def _outside_decision() -> Iterator[None]:
+    token = DECISION.set(None)
+    try:
+        yield
+    finally:
+        DECISION.reset(token)
 
 
 def _in_order(events: Iterable[ReadEvent]) -> list[ReadEvent]:

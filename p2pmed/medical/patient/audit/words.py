@@ -15,13 +15,16 @@ def reads(answer: Mapping[str, Any]) -> list[str]:
     for each in answer["reads"]:
         hour = each["time"][: len("2026-12-23T10")]
         reader = (each["patient"], each["device"], each["person"], each["purpose"])
-        visits.setdefault((hour, *reader, each.get("program")), []).append(each)
+        how = each.get("program"), each.get("is_phone_list"), each["name"]
+        visits.setdefault((hour, *reader, *how), []).append(each)
     return columns(list(map(_visit, visits.values())), empty=say("nobody but who wrote them"))
 
 
 def _reader(reading: Mapping[str, Any]) -> str:
     name: str = reading["name"] or reading["person"][:12]
     program, maker = reading.get("program"), reading.get("maker")
+    if reading.get("is_phone_list"):
+        return say("{0}, in a list on a phone", name or "-")
     if not program:
         return name or "-"
     if reading.get("is_application"):

@@ -69,7 +69,8 @@ async def namesakes(node: Records, raw: bytes) -> list[FoundPatient]:
 
 async def shown(node: Records, found: list[FoundPatient]) -> list[FoundPatient]:
     """Audit ``found`` as seen; those who were only compared are audited as upkeep."""
-    if node.reads.purpose_now(Purpose.TREATMENT) is Purpose.UPKEEP:  # the caller shows nobody
+    is_upkeep = node.reads.purpose_now(Purpose.TREATMENT) is Purpose.UPKEEP
+    if is_upkeep and node.reads.reader() is None:  # the caller shows nobody
         return found
     async with node.reads.searched(entries_in(node.people.lives([e.patient for e in found]))):
         return found

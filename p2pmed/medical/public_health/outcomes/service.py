@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Annotated, Final
 
 from p2pmed.errors import ConfigError
 from p2pmed.functions.asked import Day, Patient
+from p2pmed.functions.deciding import showing_nothing
 from p2pmed.functions.desk import Receipt
 from p2pmed.functions.finding import day_at, day_text, find_one, own_place
 from p2pmed.functions.function import Says, act
@@ -92,9 +93,11 @@ class Outcomes:
         """Begin a rehabilitation, with the day on which it should end; again, to move that."""
         desk, first = self._node.desk, await self._node.charts.lived_day(patient, day)
         if until > desk.days.this_day() + AHEAD_DAYS:
-            raise ConfigError(
-                "until: that is more than two years from now",
-                hint="check the year; a planned end can be moved later",
+            raise showing_nothing(
+                ConfigError(
+                    "until: that is more than two years from now",
+                    hint="check the year; a planned end can be moved later",
+                )
             )
         courses = await self._courses(patient)
         if day is None and until <= first:  # it has ended early
@@ -103,7 +106,7 @@ class Outcomes:
             )
             courses = [each for each in courses if each.goes_on_in(until, until, of)]
         if until <= first:
-            raise ConfigError("until: not later than since")
+            raise showing_nothing(ConfigError("until: not later than since"))
         same = [each for each in courses if each.goes_on_in(first, until, of)]
         if any(e.ends == until and (e.day or 0) <= first for e in same):
             raise ConfigError("this rehabilitation is in the record already")

@@ -199,11 +199,23 @@ class Islands:
         ]
         if not rows:
             return
+        reads, make = self._node.reads, partial(self._reading, patient, rows, under, actor)
+        reads.if_refused(make)
+        with reads.attributed(drafts := make()):
+            await self._node.submit_drafts(drafts)
+
+    def _reading(
+        self,
+        patient: bytes,
+        rows: Sequence[tuple[Category, bytes]],
+        under: tuple[bytes, ...],
+        actor: bytes,
+    ) -> list[Draft]:
         state = self._node.state()
         purpose = Purpose.TREATMENT if self._node.sessions.is_attended else Purpose.UPKEEP
         purpose = self._node.reads.purpose_now(purpose)
         names = [name for _, name in rows]
-        drafts = self._node.reads.unnamed_drafts(patient, names, purpose) or [
+        return self._node.reads.unnamed_drafts(patient, names, purpose) or [
             Draft(
                 body=make_read(
                     rows[at : at + READS_MAX],
@@ -220,8 +232,6 @@ class Islands:
             )
             for at in range(0, len(rows), READS_MAX)
         ]
-        with self._node.reads.attributed(drafts):
-            await self._node.submit_drafts(drafts)
 
     def entry(self, name: bytes, kind: type[Wire]) -> tuple[Entry, Wire]:
         """A transaction of ``kind`` by its id. Raises ``LocalProtocolError`` if it is not here.

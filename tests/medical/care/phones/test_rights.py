@@ -10,8 +10,11 @@ from carrying import PIN
 from window import PASSPHRASE
 
 from p2pmed.errors import ConfigError
+from p2pmed.functions.answers import plain
 from p2pmed.medical import Demographics, PatientName
+from p2pmed.medical.patient.audit.words import reads
 from p2pmed.node.staff_roles import StaffRole, keep_roles
+from p2pmed.web.pages.own import _readers
 
 
 async def asked(url: str, question: str, name: bytes) -> int:
@@ -73,3 +76,25 @@ async def test_the_carrier_is_a_reader_once_the_list_is_fetched(open_clinic: Any
     await asked(url, "take", made.list)
     node.sessions.remove("Bo")
     assert "Bo" in await readers()
+
+
+async def test_a_carrier_who_is_not_on_the_staff_is_named_and_in_no_file(open_clinic: Any) -> None:
+    """To the patient and by the command; a list that its lender carries is marked too."""
+    node, url = open_clinic
+    patient = await prepared(node)
+    made = await node.phones.lend((patient,), pin=PIN, by="Daw Zqhla")
+    assert not any(e.is_phone_list for e in node.reads.told(await node.reads.all_of(patient)).reads)
+    await node.sessions.unlock(PASSPHRASE, name="Bo")
+    own = await node.phones.lend((patient,), pin=PIN)
+    node.sessions.lock()
+    assert [await asked(url, "take", each.list) for each in (made, made, own)] == [200] * 3
+    await node.sessions.unlock(PASSPHRASE, name="Aye")
+    events = await node.reads.all_of(patient)
+    told = node.reads.told(events)
+    fetched = [(each.name, bool(each.person)) for each in told.reads if each.is_phone_list]
+    assert sorted(fetched) == [("Bo", True), ("Daw Zqhla", False)]
+    assert "Daw Zqhla, in a list on a phone" in "".join(reads(plain(told)))
+    on_page = {each.who.split(",")[0] for each in _readers(node, events) if each.purpose == "phone"}
+    assert on_page == {"Bo", "Daw Zqhla"}
+    files = [each for each in node.sessions.folder.rglob("*") if each.is_file()]
+    assert not any(b"Zqhla" in each.read_bytes() for each in files)

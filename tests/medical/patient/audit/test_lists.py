@@ -8,8 +8,9 @@ from typing import Any
 
 import pytest
 from homes import PASSPHRASE
-from markers import acts
+from markers import acts, example_of
 
+from p2pmed import Receipt
 from p2pmed.errors import P2pmedError
 from p2pmed.functions.arguments import Arguments
 from p2pmed.medical import Demographics, PatientName
@@ -224,3 +225,49 @@ async def test_each_act_about_one_patient_audits_what_it_shows(clinic: Any) -> N
             unaudited.append(act.operation)
     assert unaudited == []
     assert count >= 8
+
+
+async def test_an_act_names_its_caller_only_if_it_shows_something(clinic: Any) -> None:
+    """No bare receipt does, nor a refusal of what was typed; one that quotes the record does."""
+    node, people = clinic
+    patient, day = people["Bystander"], node.desk.days.this_day()
+    every = {
+        act.operation: (f, act) for writing in (False, True) for f, act in acts(writing=writing)
+    }
+
+    async def outcome(operation: str, **given: Any) -> tuple[str, bool]:
+        before = {each.id for each in node.desk.logs.entries(node.desk.own_log, 0, 2**20)}
+        asked, refusal = Arguments({**given, "patient": patient.hex()}), ""
+        with node.tokens.using(node.tokens.create("one", staff="keeper").token):
+            try:
+                await carry_out(*every[operation], node, asked, print)
+            except P2pmedError as error:
+                refusal = str(error)
+        node.tokens.revoke("one")
+        return refusal, bool(seen(node, {"": patient}, node.sessions.person, before))
+
+    for operation, given, says, is_reading in (
+        ("scheme.quote", {}, "No policy", False),
+        ("scheme.claim", {}, "No policy", False),
+        ("refer.send", {"to": "nowhere", "reason": "cough"}, "no clinic", False),
+        ("outcomes.begin", {"until": str(today(node) + timedelta(days=999))}, "two years", False),
+        ("messages.agree", example_of(every["messages.agree"][1]), "no such telephone", True),
+        ("visits.leave", {}, "nobody wrote", True),
+    ):
+        refusal, was_read = await outcome(operation, **given)
+        assert (says in refusal, was_read) == (True, is_reading), operation
+    done = {
+        name: await outcome(name, **example_of(act))
+        for name, (_, act) in every.items()
+        if act.answer is Receipt and any(e.name == "patient" for e in act.parameters)
+    }
+    assert done["visits.arrive"] == done["visits.leave"] == ("", False)
+    assert [name for name, each in done.items() if each == ("", True)] == []
+
+    nurse = await node.service("staff").add("Ma Aye", words=PASSPHRASE, roles=(StaffRole.NURSE,))
+    await node.sessions.unlock(PASSPHRASE, name="Ma Aye")
+    await node.visits.arrive(patient)
+    await node.visits.plan(patient, day + 9)
+    assert seen(node, people, nurse.person) == {}
+    await node.visits.today()  # the check-in left nothing in a cache that would hide this reading
+    assert "demographics" in seen(node, people, nurse.person)["Bystander"]

@@ -1,0 +1,77 @@
+"""Acts that open a record only to decide: their answer shows nothing of it.
+
+Rule of this file: while such an act runs, its readings are audited as upkeep, which names no
+person. The entries that would name the person are kept aside, and are written before a refusal
+reaches the caller, because a refusal may quote the record. Implements ``spec/reads.md``.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable
+from contextvars import ContextVar
+from functools import wraps
+from typing import Any, ClassVar, Final, TypeVar
+
+from p2pmed.errors import InvalidTransaction, LocalProtocolError, Locked
+
+ErrorT = TypeVar("ErrorT", bound=LocalProtocolError)
+_SHOWS_NOTHING: Final = "__p2pmed_shows_nothing__"
+
+
+class Decision:
+    """One call of such an act."""
+
+    current_task: ClassVar[Callable[[], object]] = object
+    """Names the running task. The audit supplies it, since this package knows no event loop."""
+
+    def __init__(self) -> None:
+        self.task = Decision.current_task()
+        self.mark = object()
+        """Stands for the call in caches, and keeps nothing of it alive."""
+        self.audits: list[Callable[[], Awaitable[None]]] = []
+        """What names the person as a reader, if the act is refused."""
+
+
+DECISION: Final[ContextVar[Decision | None]] = ContextVar("decision", default=None)
+
+
+def decision() -> Decision | None:
+    """The call that this task runs in; tasks that it starts are not part of it."""
+    found = DECISION.get()
+    return found if found is not None and found.task is Decision.current_task() else None
+
+
+def showing_nothing(refusal: ErrorT) -> ErrorT:
+    """Mark a refusal that tells nothing of a record, so that it names nobody as a reader."""
+    setattr(refusal, _SHOWS_NOTHING, True)
+    return refusal
+
+
+def deciding(method: Callable[..., Awaitable[Any]]) -> Callable[..., Awaitable[Any]]:
+    """``method``, whose readings name the person only if it raises a refusal that shows a fact."""
+
+    @wraps(method)
+    async def decided(*by_place: Any, **named: Any) -> Any:
+        outer, own = decision(), Decision()
+        try:
+            token = DECISION.set(own)
+            try:
+                return await method(*by_place, **named)
+            finally:
+                DECISION.reset(token)
+        except LocalProtocolError as refusal:
+            if _shows_something(refusal):
+                if outer is not None:
+                    outer.audits += own.audits
+                else:
+                    for audit in own.audits:
+                        await audit()
+            raise
+
+    return decided
+
+
+def _shows_something(refusal: LocalProtocolError) -> bool:
+    return not (
+        isinstance(refusal, Locked | InvalidTransaction) or hasattr(refusal, _SHOWS_NOTHING)
+    )
