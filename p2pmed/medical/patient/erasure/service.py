@@ -96,6 +96,13 @@ def _record(desk: Desk, text: str) -> bytes:
 
 
 ForGood: TypeAlias = Annotated[bool, Says(help="it cannot be taken back")]
+KeepNameless: TypeAlias = Annotated[
+    bool,
+    Says(
+        help="leave prescriptions, bookings, packs and claims for good: erasing them shows "
+        "every member that they were this patient's"
+    ),
+]
 Spoken: TypeAlias = Annotated[Hand | None, Says(name="card", form="card")]
 Two: TypeAlias = Annotated[People, Says(help="two who say it, where the patient does not")]
 
@@ -122,13 +129,20 @@ class Erasure:
         for_good: ForGood = False,
         by: Spoken = None,
         people: Two = (),
+        keep_nameless: KeepNameless = False,
     ) -> ErasureRow:
         """Permanently delete everything about a patient.
 
         It needs the card of the patient or a guardian, or two staff members, of whom one may be the
         person who is signed in. Raises as ``shred``, and ``ConfigError`` unless it is ``for_good``.
         """
-        return await self._erase(patient, (), reason, for_good, by, people)
+        if not for_good and not keep_nameless:
+            raise ConfigError(
+                "erasing cannot be undone, and shows every member which prescriptions, bookings, "
+                "packs and claims were this patient's",
+                hint="confirm that you know it (--for-good); --keep-nameless leaves these entries",
+            )
+        return await self._erase(patient, (), reason, for_good, by, people, keep_nameless)
 
     @act(
         name="records",
@@ -169,6 +183,7 @@ class Erasure:
         for_good: bool,
         by: Hand | None,
         people: Sequence[Speaker],
+        keep_nameless: bool = False,
     ) -> ErasureRow:
         if not for_good:
             raise ConfigError(
@@ -184,7 +199,9 @@ class Erasure:
                 "the patient says it, or two people do",
                 hint="give --card, or --person for each who is not unlocked here",
             )
-        receipt = await self.shred(patient, records, reason=reason, by=by, staff=staff)
+        receipt = await self.shred(
+            patient, records, reason=reason, by=by, staff=staff, keep_nameless=keep_nameless
+        )
         return _row(next(each for each in self.known(patient) if each.shred == receipt.id))
 
     @act(name="list", words=listed)
@@ -202,6 +219,7 @@ class Erasure:
         reason: ShredReason,
         by: Hand | None = None,
         staff: Sequence[Speaker] = (),
+        keep_nameless: bool = False,
     ) -> Receipt:
         """Erase ``records`` of ``patient`` on every node; the whole record if none are given.
 
@@ -211,6 +229,9 @@ class Erasure:
         cancelled call may still erase. It cannot be undone. Raises ``InvalidTransaction`` without
         enough authorization, ``LocalProtocolError`` for what is no record of the patient,
         ``Denied`` if a rule says no.
+
+        Erasing the whole record shows members which nameless entries (prescriptions, bookings,
+        packs, claims) were the patient's. With ``keep_nameless`` these stay for good.
         """
         await self._node.catch_up()
         spoken = by is not None and by.patient == patient
@@ -232,7 +253,7 @@ class Erasure:
         standing = (by.under,) if by and by.under else self._node.consent.standing(patient)
         draft = Draft(body=body, subject=patient, refs=self._node.consent.refs(patient, *standing))
         with with_card(self._node, by if spoken else None):
-            secrets = b"" if named else b"".join(secrets_used(self._node, patient))
+            secrets = b"" if named or keep_nameless else b"".join(secrets_used(self._node, patient))
         rows = [(NAMES, secrets)] if secrets else []
         (receipt,) = await self._node.submit_drafts(
             [draft], local=lambda ids: [(key + ids[-1], value) for key, value in rows]

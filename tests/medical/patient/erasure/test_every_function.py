@@ -298,3 +298,32 @@ async def test_a_reaction_is_still_reported_under_older_rules(opened_at: Any) ->
     receipt = (await clinic.vaccines.reaction(dose.receipt.id, "fever")).receipt
     envelope = receipt.entry.envelope
     assert (receipt.verdict.code, envelope.kind_version, envelope.subject) == ("applied", 1, b"")
+
+
+@pytest.mark.slow
+async def test_nameless_entries_that_are_kept_are_not_joined_to_the_pseudonym(
+    opened_at: Any, meet: Any, ask: Any, tmp_path: Path
+) -> None:
+    """The record goes, nothing is written under another name, and only addressees read on."""
+    clinic = await opened_at("clinic", ("clinic", "county"), "shan/mu")
+    hospital = await opened_at("County hospital", ("hospital", "insurer"), "shan/county")
+    await prepare(clinic, tmp_path)
+    await running_trial(opened_at, meet, clinic)
+    await meet(clinic, hospital)
+    enrolled = await clinic.cards.enrol(named(clinic, WORD), cost=CHEAP)
+    async for _ in story(clinic, hospital, meet, ask, enrolled, tmp_path):
+        await meet(clinic, hospital)
+    patient, before = enrolled.patient, entries(clinic)
+    staff = [PersonKeys.generate(clinic.desk.entropy) for _ in range(2)]
+    await clinic.erasure.shred(
+        patient, reason=ShredReason.PATIENT_WISH, staff=staff, keep_nameless=True
+    )
+    for node in (clinic, hospital):
+        await meet(clinic, hospital)
+        await answered(node, patient)
+    known = {each.id for each in before}
+    assert {e.envelope.subject for e in entries(clinic) if e.id not in known} <= {patient, b""}
+    keyed = [each for each in before if each.loose]
+    assert {e.envelope.subject for e in keyed if hospital.find(e.id).is_blank} == {patient}
+    assert await telling(clinic, ask, patient) == {"vaccines.events"}  # it is the county, too
+    assert await telling(hospital, ask, patient) == set()
