@@ -12,6 +12,7 @@ Faults name the field, never its contents.
 from __future__ import annotations
 
 from collections.abc import Iterable
+from functools import lru_cache
 from typing import Annotated, Final
 
 import msgspec
@@ -52,6 +53,7 @@ def gtin_check_digit(first_13: str) -> str:
     return str(-weighted % 10)
 
 
+@lru_cache(maxsize=256)  # the packs of a shipment share a few
 def check_gtin(gtin: str) -> None:
     """Raises ``FieldFault`` unless ``gtin`` is 14 digits of which the last checks the others."""
     digits = len(gtin) == 14 and gtin.isascii() and gtin.isdigit()

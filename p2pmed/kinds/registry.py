@@ -14,7 +14,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import cached_property
-from typing import Any, Generic, TypeVar
+from typing import Any, Final, Generic, TypeVar
 
 from p2pmed.errors import ConfigError, DecodeError
 from p2pmed.kinds.editions import editions_of
@@ -144,6 +144,13 @@ class Kind(Value, Generic[BodyT], kw_only=True):
     in_turn: bool = False
     """It is a step in the life of a thing that is also spent: a county executes it only after the
     steps that its ``refs`` name (``mesh/outcomes.py``)."""
+    changes: Callable[[BodyT, Readable], int] | None = None
+    """How many things it changes, where that can be hundreds. A node executes fewer such
+    transactions at once, so that its event loop is not held; no verdict depends on it."""
+
+
+CHANGE_WEIGHT: Final = 4
+"""Of each thing that a transaction changes: 128 packs fill a block that this program builds."""
 
 
 class Registry:
@@ -273,6 +280,13 @@ class Registry:
             return False
         body = self.body(entry)
         return body is not None and kind.urgent(body)
+
+    def weight(self, entry: Entry, state: Readable) -> int:
+        """How many ordinary transactions ``entry`` counts for when work is paced; at least 1."""
+        kind = self._kinds.get((entry.envelope.kind, entry.envelope.kind_version))
+        if kind is None or kind.changes is None or (body := self.body(entry)) is None:
+            return 1
+        return max(1, kind.changes(body, state) * CHANGE_WEIGHT)
 
     @cached_property
     def rules_hash(self) -> bytes:

@@ -31,7 +31,7 @@ from p2pmed.ledger.logs import Lane, Logs
 from p2pmed.ledger.ordering import leads_to
 from p2pmed.ledger.overlay import Waits
 from p2pmed.ledger.picking import Picker
-from p2pmed.ledger.state import Readable, StateMachine, Verdict
+from p2pmed.ledger.state import Readable, StateMachine, Verdict, Weight, ordinary
 from p2pmed.ledger.stored import (
     STATE_SUM,
     STORED_BYTES_MAX,
@@ -40,7 +40,7 @@ from p2pmed.ledger.stored import (
     StoredBlock,
 )
 from p2pmed.ledger.transaction import Entry, LaneKey
-from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX
+from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX, PROPOSED_ENTRIES_MAX
 from p2pmed.quorum.certificate import Certificate, Epoch
 from p2pmed.values import Value
 from p2pmed.wire import cbor, codec
@@ -65,7 +65,8 @@ class Chain:
 
     ``available(lane)`` is the seq below which enough nodes hold that log; ``ready(entry)`` says
     whether what the entry's execution reads outside the state is here. To who builds only matter
-    ``seat``, the own one, and, for what waits, ``now``, ``heard``, ``halfway`` and ``waits``.
+    ``seat``, the own one, and, for what waits, ``now``, ``heard``, ``halfway`` and ``waits``;
+    also the entries' ``weight``.
     """
 
     def __init__(
@@ -83,6 +84,7 @@ class Chain:
         heard: Callable[[LaneKey], int] = lambda lane: 0,
         halfway: Callable[[Entry], bool] = lambda entry: False,
         waits: Waits | None = None,
+        weight: Weight = ordinary,
     ) -> None:
         self.genesis = genesis
         self.ledger = ledger_id(genesis)
@@ -91,6 +93,7 @@ class Chain:
         self._wall = wall
         self._available = available
         self._waits = waits
+        self._weight = weight
         self.seat = seat
         """The own one in ``epoch``, for who builds."""
         self.epoch = genesis.epoch()
@@ -98,7 +101,7 @@ class Chain:
         self.epochs = Epochs(disk, self.epoch)
         self.patience = Patience(logs, now, heard, halfway)
         self._unordered = Backlog(logs, self.ordered_next)
-        self._picker = Picker(logs, self._unordered, self._orderable, ready, self.patience)
+        self._picker = Picker(logs, self._unordered, self._orderable, ready, self.patience, weight)
         self._executor = Executor(genesis, machine, self._is_ordered)
         self._machine_under = machine.under
         self.state = DurableState(disk, self.ledger)
@@ -208,6 +211,18 @@ class Chain:
             return Verdict(code="applied")
         code, other = cbor.decode(raw)
         return Verdict(code=code, other=other)
+
+    def weight_of(self, header: Header) -> int:
+        """The weight of a block's entries; 0 unless it was just executed."""
+        done = self._executed.get(header_digest(header))
+        return sum(self._weight(entry, self.state) for entry in done.entries) if done else 0
+
+    def waits_heavy(self, digest: bytes) -> bool:
+        """Whether this block is not decided yet, and heavy entries fill it."""
+        done = None if digest == self.head_digest else self._executed.get(digest)
+        if done is None:
+            return False
+        return self.weight_of(done.header) - len(done.entries) >= PROPOSED_ENTRIES_MAX // 2
 
     def block_at(self, height: int) -> StoredBlock | None:
         """A decided block, or ``None``."""

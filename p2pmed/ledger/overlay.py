@@ -29,7 +29,15 @@ from typing import Final, Protocol
 from p2pmed.engine import Instant
 from p2pmed.ledger.backlog import Backlog
 from p2pmed.ledger.logs import Logs
-from p2pmed.ledger.state import BlockContext, Layer, Readable, StateMachine, Verdict
+from p2pmed.ledger.state import (
+    BlockContext,
+    Layer,
+    Readable,
+    StateMachine,
+    Verdict,
+    Weight,
+    ordinary,
+)
 from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.values import Value
 
@@ -41,6 +49,7 @@ ANEW_MAX: Final = 65_536
 weeks has 30,000, which take it four seconds."""
 ANEW_PER_S: Final = 500
 """So many are made up for: at most a fifteenth of its time."""
+_ALL: Final = 2**63
 _UNCONNECTED: Final = Verdict(code="reference_missing")
 
 
@@ -90,7 +99,9 @@ class Overlay:
         now: Callable[[], Instant],
         waits: Waits | None = None,
         kept: Kept | None = None,
+        weight: Weight = ordinary,
     ) -> None:
+        self._weight = weight
         self._afresh = base, ordered_next
         self.base = kept.state if kept else base
         """The final state, or what is kept of one that was provisional."""
@@ -201,7 +212,7 @@ class Overlay:
         return True
 
     def approach(self, entries_max: int) -> bool:
-        """Take at most ``entries_max`` entries towards ``state``; whether there may be more.
+        """Take entries of weight ``entries_max`` towards ``state``; whether there may be more.
 
         For who must not be held up by a long import: call it until ``False``, then ``state``.
         """
@@ -225,9 +236,9 @@ class Overlay:
         return dict(self._refused)
 
     def _advance(
-        self, context: BlockContext, *, patient: bool, limited: bool = True, room: int = 2**63
+        self, context: BlockContext, *, patient: bool, limited: bool = True, room: int = _ALL
     ) -> int:
-        """One round over the unfinished logs; how many entries were taken, ``room`` at most.
+        """One round over the unfinished logs; what it took, by weight if ``room`` limits that.
 
         Each waits for what it refers to: in a ``patient`` round for all, else for what is here.
         If ``limited``, a log stops where it waits for others.
@@ -245,10 +256,10 @@ class Overlay:
                     break
                 if limit is not None and entry.seq >= limit:
                     break
+                moved += 1 if room == _ALL else self._weight(entry, self._layer)
                 self._take(entry, lacks, context)
                 self._cursors[lane.key] = entry.seq + 1  # the next may refer to it
-                moved += 1
-        self._count += moved
+                self._count += 1
         return moved
 
     def _take(self, entry: Entry, lacks: Sequence[bytes], context: BlockContext) -> None:

@@ -16,7 +16,7 @@ from p2pmed.ledger.block import Body, Tip
 from p2pmed.ledger.deferring import Patience
 from p2pmed.ledger.executing import TIP_ROWS, tip_in
 from p2pmed.ledger.logs import Lane, Logs
-from p2pmed.ledger.state import Readable
+from p2pmed.ledger.state import Readable, Weight
 from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.limits import (
     BLOCK_BYTES_MAX,
@@ -44,7 +44,9 @@ class Picker:
         orderable: Callable[[Lane], int],
         ready: Callable[[Entry], bool],
         patience: Patience,
+        weight: Weight,
     ) -> None:
+        self._weight = weight
         self._logs = logs
         self._unordered = unordered
         self._orderable = orderable
@@ -55,7 +57,7 @@ class Picker:
         """Entries to order next: a fair share for each log, within the block's limits.
 
         A log stops before an entry that refers to what is not ordered yet (``deferring.py``), and
-        goes on where this very block takes that.
+        goes on where this very block takes that. Entries count by their weight.
         """
         spans = deque(sorted(self._spans(below), key=lambda span: span[2] - span[1]))
         fresh = len(spans)
@@ -65,19 +67,21 @@ class Picker:
         taken: dict[bytes, None] = {}
         stopped: dict[bytes, list[_Span]] = {}
         """By what they wait for."""
-        while spans and room:
+        while spans and room > 0:
             key, start, end = spans.popleft()
+            for_others = 0
             if fresh:
-                end, fresh = min(end, start + max(1, room // fresh)), fresh - 1
+                share, fresh = max(1, room // fresh), fresh - 1
+                end, for_others = min(end, start + share), room - share
             if key not in tips and len(tips) == BLOCK_TIPS_MAX:
                 continue
             for entry in self._logs.entries(key, start, end):
-                if room == 0 or len(entry.raw) > space or not self._ready(entry):
+                if room <= for_others or len(entry.raw) > space or not self._ready(entry):
                     break
                 if (lacks := self._patience.lacks(entry, below, taken)) is not None:
                     stopped.setdefault(lacks, []).append((key, entry.seq, end))
                     break
-                room, space = room - 1, space - len(entry.raw)
+                room, space = room - self._weight(entry, below), space - len(entry.raw)
                 entries.append(entry)
                 taken[entry.id] = None
                 tips[key] = Tip(

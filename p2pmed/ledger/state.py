@@ -11,9 +11,9 @@ for what is provisional. A layer reads through to the one below.
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from itertools import islice
-from typing import Final, Protocol
+from typing import Final, Protocol, TypeAlias
 
 from p2pmed.ledger.transaction import Entry
 from p2pmed.values import Value
@@ -93,6 +93,15 @@ class StateMachine(Protocol):
 
     def apply(self, entry: Entry, view: View, context: BlockContext) -> Verdict:
         """Apply one entry. Refused: nothing was written. Never raises on an entry's account."""
+
+
+Weight: TypeAlias = Callable[[Entry, Readable], int]
+"""How many ordinary entries this one counts for; it only paces the work."""
+
+
+def ordinary(entry: Entry, state: Readable) -> int:
+    """The ``Weight`` where all entries cost about the same."""
+    return 1
 
 
 class Layer:

@@ -25,6 +25,7 @@ from p2pmed.kinds.tables import Table
 from p2pmed.ledger.epochs import epoch_of
 from p2pmed.ledger.state import BlockContext, Layer, Readable, Verdict, View
 from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.limits import PROPOSED_ENTRIES_MAX
 from p2pmed.mesh.membership import is_revoked, revocations_of
 from p2pmed.mesh.outcomes import (
     awaited_by,
@@ -286,9 +287,19 @@ class CountyMachine:
         may_wait = needed <= start and end - start < BLOCKS_PER_ANCHOR_MAX
         if may_wait and all(entry.kind == ANCHOR for entry in news):
             return None
+        end = self._light_end(state, ledger, start, end)
         blocks = self._villages.blocks(ledger, start, end)
         early = (b.height for b in blocks if self._is_early(state, ledger, b, is_anchorable))
         return self.execute(state, network, ledger, start, next(early, end + 1) - 1)
+
+    def _light_end(self, state: Readable, ledger: bytes, start: int, end: int) -> int:
+        """Where an anchor ends so that its heavy entries take as long as one block at most."""
+        extra = 0
+        for block in self._villages.blocks(ledger, start, end):
+            extra += sum(self._registry.weight(entry, state) - 1 for entry in block.entries)
+            if extra > PROPOSED_ENTRIES_MAX:
+                return max(start + 1, block.height - 1)
+        return end
 
     def _is_early(
         self,

@@ -465,6 +465,24 @@ def test_a_backlog_is_ordered_in_few_blocks_and_a_short_log_is_not_kept_waiting(
     assert node.propose() is None
 
 
+def test_heavy_entries_fill_a_block_sooner_and_leave_the_others_their_share() -> None:
+    """The log of heavy entries is the shorter one, which is served first."""
+    heavy, light = Writer(SEATS[0]), Writer(SEATS[1])
+    node = ToyNode(GENESIS, weight=lambda entry, state: 128 if entry.lane == heavy.lane else 1)
+    node.hold(*heavy.many(10))
+    node.hold(*light.many(20))
+    decided = node.order()
+    assert [node.chain.ordered_next(each.lane) for each in (heavy, light)] == [2, 20]
+    assert node.chain.weight_of(decided.header) == 276
+    assert [len(node.order().entries) for _ in range(2)] == [4, 4]
+
+
+def test_an_entry_heavier_than_a_block_is_ordered_alone() -> None:
+    node = ToyNode(GENESIS, weight=lambda entry, state: 2_000)
+    node.hold(*Writer(SEATS[0]).many(2))
+    assert [len(node.order().entries) for _ in range(2)] == [1, 1]
+
+
 def test_a_block_as_full_as_a_released_program_builds_it_is_valid(monkeypatch) -> None:
     """This program proposes fewer entries than the rules allow."""
     old, new = ToyNode(GENESIS), ToyNode(GENESIS)

@@ -35,6 +35,7 @@ def overlay_of(node: ToyNode, now: Callable[[], int] = lambda: 0) -> Overlay:
             provisional=True,
         ),
         now=lambda: Instant(now()),
+        weight=node.weight,
     )
 
 
@@ -50,6 +51,15 @@ def test_what_is_stored_is_seen_at_once_and_the_durable_state_is_not_touched() -
     overlay.restart()
     assert overlay.state().get(b"toyk") == b"v"
     assert node.chain.state.get(b"toyk") == b"v"
+
+
+def test_a_step_towards_the_state_takes_fewer_heavy_entries() -> None:
+    """Twenty are a step of ordinary entries; of these, two are."""
+    node = ToyNode(GENESIS, weight=lambda entry, state: 10)
+    node.hold(*Writer(SEATS[0]).many(5))
+    overlay = overlay_of(node)
+    assert [overlay.approach(20) for _ in range(3)] == [True, True, False]
+    assert overlay.is_current
 
 
 def test_logs_are_gone_through_only_when_something_came(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -18,7 +18,7 @@ from p2pmed.engine import Instant
 from p2pmed.ledger.chain import Chain, Decided
 from p2pmed.ledger.genesis import Founding, Genesis, sign_genesis
 from p2pmed.ledger.logs import Logs
-from p2pmed.ledger.state import APPLIED, BlockContext, Verdict, View
+from p2pmed.ledger.state import APPLIED, BlockContext, Verdict, View, Weight, ordinary
 from p2pmed.ledger.transaction import GENESIS_PREV, Entry, Envelope, LaneKey, sign_entry
 from p2pmed.quorum.certificate import (
     Certificate,
@@ -215,6 +215,7 @@ class ToyNode:
     halfway: Callable[[Entry], bool] = field(default=lambda entry: False)
 
     machine_type: type[ToyMachine] = ToyMachine
+    weight: Weight = field(default=ordinary)
 
     def __post_init__(self) -> None:
         self.machine = self.machine_type()
@@ -235,6 +236,7 @@ class ToyNode:
             now=self.now,
             heard=lambda lane: self.heard(lane),
             halfway=lambda entry: self.halfway(entry),
+            weight=self.weight,
         )
 
     def hold(self, *entries: Entry) -> None:

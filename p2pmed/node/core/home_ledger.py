@@ -149,10 +149,11 @@ class HomeLedger:
             heard=lambda lane: max((holds(peer, lane) for peer in links), default=0),
             halfway=anchoring.is_halfway,
             waits=anchoring.ended_logs,
+            weight=anchoring.registry.weight,
         )
         self.proven = ProvenBlocks(self.chain, carried_height(world.disk, self.ledger), end)
         self._room = ENTRIES_A_TURN
-        """How many entries of proven blocks may be applied before the next flush."""
+        """What weight of proven blocks may be applied before the next flush."""
         if not self.chain.knows_rules:
             self.halted = self.halted or OTHER_RULES
         self.durable_height = self.chain.height
@@ -339,7 +340,8 @@ class HomeLedger:
             if not run:
                 return
             for stored in run:
-                self._room -= 1 + self._apply(turn, stored)
+                self._room -= 1 + self.chain.weight_of(stored.block.header)
+                self._apply(turn, stored)
             if self._room <= 0:
                 turn.when_durable(self._go_on)
 
@@ -351,8 +353,8 @@ class HomeLedger:
     def _go_on(self, turn: Turn) -> None:
         self._room, turn.work = ENTRIES_A_TURN, True
 
-    def _apply(self, turn: Turn, stored: StoredBlock, *, is_own: bool = False) -> int:
-        """Decide a block that was checked; how many entries it orders.
+    def _apply(self, turn: Turn, stored: StoredBlock, *, is_own: bool = False) -> None:
+        """Decide a block that was checked.
 
         The engine is told, unless the decision is its own.
         """
@@ -363,15 +365,14 @@ class HomeLedger:
         if self._ended:
             if not self._stepping:
                 self._hand_over(turn)
-            return len(decided.entries)
+            return
         if is_own:
-            return len(decided.entries)
+            return
         self._unproven.append(stored.block.header)
         if stored.certificate is not None:
             headers, self._unproven = self._unproven, []
             for header in headers:  # an ancestor is proven by its descendant's certificate
                 self.run(turn, Certified(header, stored.certificate))
-        return len(decided.entries)
 
     # --- from epoch to epoch ------------------------------------------------------------------
 

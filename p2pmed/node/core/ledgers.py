@@ -465,4 +465,5 @@ class Ledgers:
             network=self.identity.network,
             clock=self._world.clock,
             kept=kept_state(self._world.disk, self.machine) if home is None else None,
+            weight=self._anchoring.registry.weight,
         )

@@ -63,6 +63,8 @@ class Proposing:
 
     def build(self, parent: bytes, view: int) -> Content | None:
         """See ``Application.build``."""
+        if self.chain.genesis.engine == "raft" and self.chain.waits_heavy(parent):
+            return None  # a follower would execute all blocks of one flush in one step
         self._early = self._is_calm(parent, view)
         try:
             return self.chain.build(parent, view)
@@ -137,7 +139,9 @@ class Proposing:
     def is_large(self, block: Block) -> bool:
         """See ``Bodies.is_large``."""
         body = self._body(block.content)
-        return body is not None and body.summary.count >= LARGE_ENTRIES
+        if body is not None and body.summary.count >= LARGE_ENTRIES:
+            return True
+        return self.chain.weight_of(block.header) >= LARGE_ENTRIES
 
     def _tips(self, content: bytes) -> tuple[Tip, ...]:
         body = self._body(content)

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from p2pmed.ledger.logs import Logs
 from p2pmed.ledger.overlay import Kept, Overlay, Waits
-from p2pmed.ledger.state import BlockContext, Readable, StateMachine
+from p2pmed.ledger.state import BlockContext, Readable, StateMachine, Weight, ordinary
 from p2pmed.node.core.home_ledger import HomeLedger
 from p2pmed.world import Clock
 
@@ -23,6 +23,7 @@ def make_overlay(
     network: bytes,
     clock: Clock,
     kept: Kept | None = None,
+    weight: Weight = ordinary,
 ) -> Overlay:
     """Over ``home``; without one everything that is stored is provisional: over ``empty``, or over
     what was ``kept`` of it (``kept_state.py``).
@@ -48,6 +49,7 @@ def make_overlay(
             now=clock.now,
             waits=waits,
             kept=kept,
+            weight=weight,
         )
     chain = home.chain
     return Overlay(
@@ -58,4 +60,5 @@ def make_overlay(
         context=lambda: context(chain.ledger, chain.height + 1, chain.time_ms, chain.rules),
         now=clock.now,
         waits=waits,
+        weight=weight,
     )

@@ -93,8 +93,10 @@ class Views:
         await self._node.catch_up()
         with self._guarded():
             for view in views:
-                while view.is_public and self._public_view(view).step():  # noqa: ASYNC110 (it works)
+                while view.is_public and self._public_view(view).step():
+                    self._save_if_due()
                     await asyncio.sleep(0)
+                    await self._node.catch_up()  # after a block, what waits is executed again
             self._save_if_due()
             if not (sealed := [view for view in views if not view.is_public]):
                 return 0

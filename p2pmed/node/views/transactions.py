@@ -76,9 +76,10 @@ class TransactionView:
 
     def _map(self, lane: LaneKey, start: int, end: int) -> int:
         """Map entries of a log; returns the first that is left."""
-        logs = self._node.desk.logs
+        logs, sql = self._node.desk.logs, self._store.sql
+        enough = sql.total_changes + ROWS_AT_ONCE
         for mapped, entry in enumerate(logs.of_kinds(lane, start, end, self._view.kinds)):
-            if mapped == MAPPED_AT_ONCE or self._rest is not None:
+            if mapped == MAPPED_AT_ONCE or self._rest is not None or sql.total_changes >= enough:
                 return entry.seq
             self._add(entry)
         return end

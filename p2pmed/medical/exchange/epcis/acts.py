@@ -14,7 +14,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from itertools import count
-from typing import Any, Final, TypeAlias
+from typing import Any, Final, TypeAlias, TypeVar
 
 from p2pmed.errors import InvalidTransaction
 from p2pmed.functions.desk import Desk
@@ -26,6 +26,7 @@ from p2pmed.medical.exchange.epcis.contexts import expanded, prefixes
 from p2pmed.medical.exchange.epcis.history import device_at
 from p2pmed.medical.exchange.epcis.identifiers import box_of, canonical, pack_of, pack_uri
 from p2pmed.medical.exchange.epcis.members import CONTEXT
+from p2pmed.medical.exchange.epcis.rules import ACTS_MAX
 from p2pmed.medical.supply.drugs.codes import expiry_day
 from p2pmed.medical.supply.drugs.custody import UNITS_MAX, PartialReceive, Receive, Ship
 from p2pmed.medical.supply.drugs.ending import DestroyPacks
@@ -48,6 +49,9 @@ DESTROYED: Final = "destroyed"
 """The reason that such an event gives."""
 LEVELS_MAX: Final = 8
 """Containers within each other."""
+PACKS_AT_ONCE: Final = 128
+"""In a transaction that commissions, receives or destroys: a block cannot execute less than one."""
+T = TypeVar("T")
 
 
 def lot_of(event: Event) -> Lot | None:
@@ -154,9 +158,9 @@ class Movements:
         for pack, lot in packs:
             if not self._is_known(pack):
                 by_lot.setdefault((pack.gtin, lot), []).append(pack.serial)
+        total = sum(map(len, by_lot.values()))
         for (gtin, (name, expiry)), serials in by_lot.items():
-            for at in range(0, len(serials), UNITS_MAX):
-                some = tuple(serials[at : at + UNITS_MAX])
+            for some in _slices(serials, total):
                 yield Commission(
                     gtin=gtin, lot=name, expiry=expiry, serials=some, maker=self._desk.key
                 )
@@ -171,8 +175,8 @@ class Movements:
 
     def _destroyed(self, event: Event) -> Iterator[DestroyPacks]:
         packs = self._here(event) if self._is_here(event) else []
-        for at in range(0, len(packs), UNITS_MAX):
-            yield DestroyPacks(units=tuple(packs[at : at + UNITS_MAX]), reason=DESTROYED)
+        for some in _slices(packs, len(packs)):
+            yield DestroyPacks(units=some, reason=DESTROYED)
 
     def _received(self, event: Event) -> Iterator[Wire]:
         if not self._is_here(event):
@@ -181,9 +185,12 @@ class Movements:
         shelf, there = shelf_of(self._view, self._desk.key), set(come)
         for key, row in under_way(self._desk):
             units = tuple(unit for unit in row.units if unit in there)
-            if units and row.to in shelf:
-                whole = len(units) == len(row.units)
-                yield Receive(shipment=key) if whole else PartialReceive(shipment=key, units=units)
+            if not units or row.to not in shelf:
+                continue
+            *first, last = _slices(units, len(come))
+            yield from (PartialReceive(shipment=key, units=some) for some in first)
+            whole = len(units) == len(row.units)
+            yield Receive(shipment=key) if whole else PartialReceive(shipment=key, units=last)
         told = ((pack, self._lot(pack)) for pack in come if not _is_case(pack))
         yield from self._taken_in((pack, lot) for pack, lot in told if lot is not None)
 
@@ -252,6 +259,14 @@ class Movements:
         for key, value in tried.writes.items():
             self._view.delete(key) if value is None else self._view.put(key, value)
         return True
+
+
+def _slices(packs: Sequence[T], of: int) -> Iterator[tuple[T, ...]]:
+    """Packs for one transaction each: few, unless their event, ``of`` so many packs, could not
+    name all these transactions.
+    """
+    size = PACKS_AT_ONCE if of <= PACKS_AT_ONCE * ACTS_MAX // 2 else UNITS_MAX
+    return (tuple(packs[at : at + size]) for at in range(0, len(packs), size))
 
 
 def _nothing(uri: str) -> Iterable[str]:

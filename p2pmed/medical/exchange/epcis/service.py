@@ -50,6 +50,8 @@ __all__ = ["EVENTS_MAX", "FILE_BYTES_MAX", "Doubled", "Epcis"]
 
 FILE_BYTES_MAX: Final = 16 * 1024 * 1024
 TOLD_MAX: Final = 50
+CODES_TOLD_MAX: Final = 50_000
+"""``events`` lists no further event once it has listed so many codes."""
 A_SLICE: Final = 32
 ACTS_AT_ONCE_MAX: Final = 4_096
 """That a node writes together."""
@@ -107,7 +109,10 @@ class Epcis:
             tuple[str, ...], Says(help="as EPCIS 2.0 names them: MATCH_anyEPC=...")
         ] = (),
     ) -> FoundEvents:
-        """Find events, the newest first."""
+        """Find events, the newest first.
+
+        The list ends after 50 events or 50,000 codes, and says how many events it leaves out.
+        """
         asked = dict(each.partition("=")[::2] for each in conditions)
         await self.index.catch_up()
         query = read_query({"orderBy": "eventTime", **asked}, self.index.prefixes)
@@ -117,7 +122,8 @@ class Epcis:
             event = await self.index.read(number)
             if event is not None:
                 found.append(words.seen(event))
-            if len(found) >= min(TOLD_MAX, query.first or TOLD_MAX):
+            codes = sum(len(each.about) for each in found)
+            if len(found) >= min(TOLD_MAX, query.first or TOLD_MAX) or codes >= CODES_TOLD_MAX:
                 break
         return FoundEvents(events=tuple(found), more=max(0, len(numbers) - len(found)))
 
@@ -226,7 +232,7 @@ class Epcis:
 
     async def _drafts(self, bodies: Sequence[Body]) -> list[Draft]:
         drafts = []
-        for body in bodies:
+        async for body in self._desk.paced(bodies, 2):  # each may name hundreds of packs
             refs = await references(self._node, body, b"", ()) if isinstance(body, Wire) else ()
             drafts.append(Draft(body=body, refs=refs))
         return drafts

@@ -207,6 +207,16 @@ def _check_part(act: Act[PartialReceive], view: View) -> Checked:
     return Rejection.REFERENCE_MISMATCH if strange else None
 
 
+def packs_named(body: Any, state: Readable) -> int:
+    """``Kind.changes`` of a transaction that lists its packs as ``units``."""
+    return len(body.units)
+
+
+def _packs_shipped(body: Receive, state: Readable) -> int:
+    shipment = SHIPMENTS.get(state, body.shipment)
+    return len(shipment.units) if shipment else 0
+
+
 def _shipment(body: Any, state: Readable) -> tuple[bytes, ...]:
     """What a receipt follows."""
     return (body.shipment,)
@@ -240,6 +250,7 @@ _SHIP: Final = Kind(
     check=_check_ship,
     apply=_apply_ship,
     follows=_before_ship,
+    changes=packs_named,
     everywhere=True,
     in_turn=True,
     refusals=DrugRefusal,
@@ -257,6 +268,7 @@ _RECEIVE: Final = Kind(
     check=_check_receive,
     apply=_apply_receive,
     follows=_shipment,
+    changes=_packs_shipped,
     everywhere=True,
     in_turn=True,
     roles=STOCKISTS,
@@ -279,6 +291,7 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         check=_check_part,
         apply=_apply_receive,
         follows=_shipment,
+        changes=packs_named,
         everywhere=True,
         in_turn=True,
         roles=STOCKISTS,

@@ -25,7 +25,14 @@ from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.roles import CARERS
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.supply.drugs.boxes import take_out
-from p2pmed.medical.supply.drugs.custody import STOCKISTS, UNITS_MAX, move, rows_of, shares_shelf
+from p2pmed.medical.supply.drugs.custody import (
+    STOCKISTS,
+    UNITS_MAX,
+    move,
+    packs_named,
+    rows_of,
+    shares_shelf,
+)
 from p2pmed.medical.supply.drugs.refusals import DrugRefusal
 from p2pmed.medical.supply.drugs.rows import (
     OPENED,
@@ -262,6 +269,7 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         check=_check_destroy,
         apply=_apply_destroy,
         follows=_before_destroy,
+        changes=packs_named,
         everywhere=True,
         in_turn=True,
         roles=STOCKISTS,
@@ -277,6 +285,7 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         check=_check_count,
         apply=_apply_count,
         follows=_before_count,
+        changes=lambda body, state: len(body.missing) + len(body.found) + len(body.loose),
         everywhere=True,
         in_turn=True,
         roles=STOCKISTS,

@@ -286,6 +286,7 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         body=Commission,
         check=_check_commission,
         apply=_apply_commission,
+        changes=lambda body, state: len(body.serials),
         everywhere=True,
         roles=STOCKISTS,
         rules="Refused `not_the_party` if a manufacturer calls itself the maker of another's GTIN, "

@@ -47,8 +47,13 @@ def packs_of_lot(state: Readable, gtin: str, lot: str) -> Iterator[Pack]:
         yield Pack(gtin=gtin, serial=serial.decode("ascii"))
 
 
+def _packs(state: Readable, body: Redate) -> list[Pack]:
+    """The packs of the lot, and at most one more than can be redated."""
+    return list(islice(packs_of_lot(state, body.gtin, body.lot), UNITS_MAX + 1))
+
+
 def _check(act: Act[Redate], view: View) -> Checked:
-    packs = list(islice(packs_of_lot(view, act.body.gtin, act.body.lot), UNITS_MAX + 1))
+    packs = _packs(view, act.body)
     if not packs:
         return Rejection.UNIT_UNKNOWN
     if len(packs) > UNITS_MAX:
@@ -81,6 +86,7 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         body=Redate,
         check=_check,
         apply=_apply,
+        changes=lambda body, state: len(_packs(state, body)),
         everywhere=True,
         roles=STOCKISTS,
         since=5,

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import hmac
 import json
+import sys
 import threading
 from typing import Any
 
@@ -351,6 +352,9 @@ async def test_a_pallet_that_an_event_only_names_is_gone_through_off_the_loop(
     watch(index, "read_kept", lambda kept: len(kept.get("childEPCs", ())))
     found = await service.events(("EQ_bizStep=packing",))
     assert [len(each.about) for each in found.events] == [2, 2, 601]
+    with monkeypatch.context() as few:
+        few.setattr(sys.modules[type(service).__module__], "CODES_TOLD_MAX", 4)
+        assert (await service.events(("EQ_bizStep=packing",))).more == 1
     searching, on_loop[:] = on_loop[:], []
     destroying = event(4, epcList=[pallet], bizStep="destroying", action="DELETE")
     assert (await epcis.capture(document(destroying)))["success"]
