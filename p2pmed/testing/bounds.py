@@ -278,6 +278,7 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
     (PASSIVE_MAX, "gossip.contacts.Contacts passive"),
     (SHUNNED_MAX, "gossip.faults.Faults _known"),
     (ENTRIES_MAX, "node.core.ended_logs.EndedLogs _found[]"),
+    (LANES_MAX, "node.core.ended_logs.EndedLogs _accounts _accounts[]"),
     (RUNS_MAX, "node.core.given_logs.GivenLogs _runs[]"),
     (LANES_MAX * ENTRIES_MAX, "node.core.ended_logs.EndedLogs _revocations _revocations[]"),
     (BUCKETS, "gossip.frontier.Clipped _known _stale"),

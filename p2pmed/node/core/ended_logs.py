@@ -5,6 +5,9 @@ arrive: all that somebody held who heard of the revocation (``mesh/held_logs.py`
 for a revocation of its author behind the last entry that was held, and the revocation waits for the
 entries before. A thief can neither add to the log nor, by a fork, hold up the revocation.
 
+An insurer's accounts log waits for its older ones. If a restored insurer gave its journal a second
+branch, the earlier branch counts wherever neither is final, whatever the logs' keys are.
+
 Rule: this is an order of taking entries, and nobody's verdict. Where nothing else is left to take,
 nothing waits. Only a revocation by somebody who may revoke the device makes a log wait.
 """
@@ -18,7 +21,7 @@ from p2pmed.errors import DecodeError
 from p2pmed.identity.revocation import EVERY_SERIAL, Revocation, RevocationReason, may_revoke
 from p2pmed.identity.roles import Role
 from p2pmed.kinds.registry import Member
-from p2pmed.ledger.lane import Lane, accounts_log_of, first_entry, rows_of
+from p2pmed.ledger.lane import Lane, accounts_log_of, first_entry, is_accounts_log, rows_of
 from p2pmed.ledger.logs import Logs
 from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.limits import REFS_MAX
@@ -65,9 +68,14 @@ class EndedLogs:
         """By author."""
         self._revocations: dict[bytes, list[Entry]] = {}
         """By the device that they speak of."""
+        self._accounts: dict[bytes, dict[LaneKey, int]] = {}
+        """By author: its accounts logs, and the hybrid time at which each was opened."""
         self.some = False
-        """Whether there are any."""
+        """Whether any log may wait."""
         self._load()
+        for lane in logs:
+            if is_accounts_log(lane.key) and (opening := first_entry(disk, lane.key, network)):
+                self._note_accounts(opening)
 
     def _load(self) -> None:
         if self._disk.get(Space.LOCAL, _SOUGHT) is None:
@@ -92,17 +100,26 @@ class EndedLogs:
     def note(self, entries: Iterable[Entry]) -> bool:
         """Stage where those stand that say how logs end.
 
-        Whether others may have been taken too early or too late: it is a revocation, or of a
-        device that was revoked.
+        Whether others may have been taken too early or too late: it is a revocation, of a
+        device that was revoked, or of an accounts log that has a successor.
         """
         noted = False
         for entry in entries:
             noted |= self.some and entry.author in self._revocations
+            noted |= is_accounts_log(entry.lane) and self._note_accounts(entry)
             if entry.kind in (REVOKE, HELD) and self._remember(entry):
                 key = _ROW + entry.lane.to_bytes() + entry.seq.to_bytes(8, "big")
                 self._disk.stage(Space.LOCAL, key, b"")
                 noted = True
         return noted
+
+    def _note_accounts(self, entry: Entry) -> bool:
+        """Note when an accounts log was opened; whether its author has opened a later one."""
+        opened = self._accounts.setdefault(entry.author, {})
+        if entry.seq == 0:
+            opened[entry.lane] = entry.envelope.hlc
+        self.some |= len(opened) > 1
+        return entry.lane in opened and opened[entry.lane] < max(opened.values())
 
     def _remember(self, entry: Entry) -> bool:
         found = self._found.setdefault(entry.author, [])
@@ -120,6 +137,15 @@ class EndedLogs:
 
     def limit(self, lane: LaneKey, reached: Reached, reachable: Reached) -> int | None:
         """See ``ledger/overlay.py``."""
+        opened = self._accounts.get(lane.author, {})
+        for older in (key for key, hlc in opened.items() if hlc < opened.get(lane, 0)):
+            # Not for what waits for a revocation: that may wait for this log.
+            end, free = self._revocation_limit(older, reached, reachable), reachable(older)
+            if reached(older) < (free if end is None else min(end, free)):
+                return reached(lane)
+        return self._revocation_limit(lane, reached, reachable)
+
+    def _revocation_limit(self, lane: LaneKey, reached: Reached, reachable: Reached) -> int | None:
         waiting = [
             self._end(lane, revocation)
             for revocation in self._revocations.get(lane.author, ())

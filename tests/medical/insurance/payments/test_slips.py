@@ -198,10 +198,11 @@ async def test_a_claim_that_a_restored_insurer_settles_again_is_owed_once(
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("is_final", [False, True])
 async def test_a_restored_insurer_that_booked_alone_is_stopped_and_finds_back(
-    meet: Any, tmp_path: Path
+    meet: Any, tmp_path: Path, is_final: bool
 ) -> None:
-    """It had paid after its backup. Restored once more, it writes when it has caught up."""
+    """The earlier branch counts, unless the device's own ledger made the later one final."""
     async with local_network() as network:
         home = network.home("insurer", place="shan")
         insurer = await network.open(home, connect=False)
@@ -216,13 +217,18 @@ async def test_a_restored_insurer_that_booked_alone_is_stopped_and_finds_back(
         alone = await network.open(tmp_path / "alone", connect=False)
         with pytest.raises(ConfigError, match="booked already"):
             await alone.payments.book(alone=True)
-        await alone.payments.adjust("shan/mu", "2.00", "interest", currency="CNY")
+        booked = await alone.payments.adjust("shan/mu", "2.00", "interest", currency="CNY")
+        if is_final:
+            await alone.resume_voting()
+            await alone.found_mesh()
+            await booked.receipt.final()
         await meet(alone, clinic)
         found = await alone.payments.owed()
-        assert found.parted
-        assert "Restore that backup" in debts({"owed": [], "payments": [], "parted": True})[0]
-        with pytest.raises(ConfigError, match="Restore that backup"):
-            await alone.payments.pay()
+        assert (found.parted, found.discarded) == (is_final, not is_final)
+        if is_final:
+            assert "Restore that backup" in debts({"owed": [], "payments": [], "parted": True})[0]
+            with pytest.raises(ConfigError, match="Restore that backup"):
+                await alone.payments.pay()
 
         linked = await network.open(tmp_path / "linked")
         await until(lambda: has_caught_up(linked.inner.replica), "catching up")
