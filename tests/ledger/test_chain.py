@@ -478,6 +478,7 @@ def test_heavy_entries_fill_a_block_sooner_and_leave_the_others_their_share() ->
 
 
 def test_an_entry_heavier_than_a_block_is_ordered_alone() -> None:
+    """Its weight is no reason to leave it out."""
     node = ToyNode(GENESIS, weight=lambda entry, state: 2_000)
     node.hold(*Writer(SEATS[0]).many(2))
     assert [len(node.order().entries) for _ in range(2)] == [1, 1]
