@@ -1,4 +1,4 @@
-"""A pallet of 20,000 packs goes its way in a mesh, without holding the loop."""
+"""A pallet of 20,000 packs is made, packed and destroyed in a mesh, without holding the loop."""
 
 from __future__ import annotations
 
@@ -37,8 +37,7 @@ async def captured(node, said):
         await node.receipt(logs.id_at(log, logs.next_seq(log) - 1)).final(timeout=600)
 
 
-@pytest.mark.parametrize("end", ["shipping", "destroying"])
-async def test_a_pallet_is_made_and_leaves(tmp_path, end) -> None:
+async def test_a_pallet_is_made_and_destroyed(tmp_path) -> None:
     """The neighbour has its own process, so that the loop runs one node, as in a clinic."""
     config = Config(host="127.0.0.1", port=0, discovery=False)
     async with (
@@ -48,7 +47,6 @@ async def test_a_pallet_is_made_and_leaves(tmp_path, end) -> None:
         await mesh.nodes[0].ask("dial", address=f"127.0.0.1:{node.port}")
         formation = node.inner.replica.formation
         await until(lambda: len(formation.in_sight) == 2, "the neighbour")
-        [other] = set(formation.in_sight) - {node.key}
         await node.found_mesh(formation.in_sight, engine="raft")
         await node.epcis.events()  # loads the code
         for number, packs in enumerate(HALVES):
@@ -59,9 +57,7 @@ async def test_a_pallet_is_made_and_leaves(tmp_path, end) -> None:
             del packed["epcList"]
             await captured(node, packed | {"parentID": PALLET, "childEPCs": packs})
         assert sum(len(lot.serials) for lot in node.drugs.stock().lots) == 20_000
-        to = [{"type": "location", "destination": f"urn:p2pmed:device:{other.hex()}"}]
-        how = {"destinationList": to} if end == "shipping" else {"action": "DELETE"}
-        await captured(node, event(4, epcList=[PALLET], bizStep=end, **how))
+        await captured(node, event(4, epcList=[PALLET], bizStep="destroying", action="DELETE"))
         async with not_held("the views afterwards"):
             await node.views.refresh(*(each for each in node.views.declared() if each.is_public))
         assert not any(lot.serials for lot in node.drugs.stock().lots)

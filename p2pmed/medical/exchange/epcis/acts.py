@@ -50,7 +50,9 @@ DESTROYED: Final = "destroyed"
 LEVELS_MAX: Final = 8
 """Containers within each other."""
 PACKS_AT_ONCE: Final = 128
-"""In a transaction that commissions, receives or destroys: a block cannot execute less than one."""
+"""In a transaction that commissions or destroys: a block cannot execute less than one.
+
+Shipments are not divided so finely, since a box is unpacked when only a part of it moves."""
 T = TypeVar("T")
 
 
@@ -185,12 +187,9 @@ class Movements:
         shelf, there = shelf_of(self._view, self._desk.key), set(come)
         for key, row in under_way(self._desk):
             units = tuple(unit for unit in row.units if unit in there)
-            if not units or row.to not in shelf:
-                continue
-            *first, last = _slices(units, len(come))
-            yield from (PartialReceive(shipment=key, units=some) for some in first)
-            whole = len(units) == len(row.units)
-            yield Receive(shipment=key) if whole else PartialReceive(shipment=key, units=last)
+            if units and row.to in shelf:
+                whole = len(units) == len(row.units)
+                yield Receive(shipment=key) if whole else PartialReceive(shipment=key, units=units)
         told = ((pack, self._lot(pack)) for pack in come if not _is_case(pack))
         yield from self._taken_in((pack, lot) for pack, lot in told if lot is not None)
 
