@@ -18,6 +18,20 @@ from p2pmed.node.staff_roles import StaffRole
 WORDS = "seven other words"
 SECRET = {"extension": [{"url": "http://x.example/programme", "valueString": "HIV positive"}]}
 ORDER = {"status": "active", "intent": "order", "medicationCodeableConcept": {"text": "Zinc"}}
+CONDITION = "http://hl7.org/fhir/StructureDefinition/Condition"
+EXTRACT = {
+    "url": "http://hl7.org/fhir/uv/sdc/StructureDefinition/sdc-questionnaire-definitionExtract",
+    "extension": [{"url": "definition", "valueCanonical": CONDITION}],
+}
+QUESTIONS = [
+    {"linkId": "how", "type": "string", "definition": f"{CONDITION}#Condition.code.text"},
+    {"linkId": "day", "type": "date", "definition": f"{CONDITION}#Condition.onset[x]"},
+]
+DIAGNOSIS_FORM = {
+    "resourceType": "Questionnaire",
+    "url": "urn:test:end",
+    "item": [{"linkId": "diagnosis", "type": "group", "extension": [EXTRACT], "item": QUESTIONS}],
+}
 
 
 def program(clinic: Any, secret: str) -> Any:
@@ -283,17 +297,21 @@ async def test_a_correction_and_a_history_decrypt_once(clinic: Any, monkeypatch:
 
 
 async def test_pages_and_fhir_tell_which_pregnancy_entries_stay_open(
-    clinic: Any, monkeypatch: Any
+    clinic: Any, monkeypatch: Any, tmp_path: Any
 ) -> None:
     """The entry counts as another place's, which this one cannot close."""
     node = clinic.node
+    (tmp_path / "form.json").write_text(json.dumps(DIAGNOSIS_FORM))
+    await node.forms.load(str(tmp_path / "form.json"))
     patient = (await node.patients.receive(family="Htun", gender="female", age="28")).patient
     await node.visits.record(patient, last_period=node.desk.days.this_day() - 60)
     monkeypatch.setattr(node.closing, "_why_not", lambda record: "elsewhere")
     page, day = await clinic.find("Htun"), str(today(node))
+    answers = {'["how"]': "Miscarriage", '["day"]': day}
     for path, typed in (
         ("end", {"how": "miscarriage", "day": day}),
         ("visit", {"diagnosis": "Miscarriage"}),
+        ("form/urn:test:end", answers | {"seen": list(answers)}),
     ):
         text = (await clinic.post(f"{page}/{path}", **typed))[2]
         assert "still say that she is pregnant" in text
