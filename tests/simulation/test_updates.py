@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any, Final, Literal
 
 import pytest
+from changing_mesh import restore
 
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind, Registry
@@ -161,6 +162,26 @@ def test_who_does_not_know_the_rules_carries_the_ledger_and_votes_again_when_upd
     assert _rules(late) == newest
     mesh.until(lambda: asker.replica is not None and not asker.replica.ledgers.updating.behind())
     mesh.simulation.check_everywhere()
+
+
+@both
+def test_a_seat_that_went_back_by_its_backup_votes_again_when_updated(engine) -> None:
+    """The ledger refuses the vote keys that it published before it knew of the newer rules."""
+    mesh = Mesh(4, engine)
+    first, last = _rules(mesh.seats[0]), mesh.seats[-1]
+    mesh.round()
+    backup = last.disk.image()
+    for node in mesh.seats:
+        mesh.give(node, NEW)
+    mesh.until(lambda: all(_rules(each) != first for each in mesh.seats))
+    mesh.round()
+    last.registry = OLD
+    restore(mesh, last, backup)
+    mesh.until(lambda: last.home.halted == OTHER_RULES)
+    mesh.simulation.run_for(5_000)
+    mesh.give(last, NEW)
+    mesh.until(lambda: not last.replica.identity.muted and last.home.engine is not None)
+    mesh.round()
 
 
 def test_too_few_updated_seats_change_nothing() -> None:

@@ -433,7 +433,7 @@ class Ledgers:
                 later.notify(alarm)
             self.updating.hear(later, final)
             self._carry_out(later, self.chains.settle(final.ledger, later.now))
-            self.seating.look_back(later)
+            self.seating.look_back(later, final)
             self._again.hear(later, home, final)
             if home is self.home:
                 self.resuming.hear(later, home, final)

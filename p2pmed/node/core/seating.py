@@ -76,6 +76,8 @@ class Seating:
         """By seat: when the engine was last told that it lives."""
         self._asked = False
         """Whether another epoch was asked for because this one's engine has forgotten."""
+        self._repeated = False
+        """Whether keys were published again after a refusal; once an epoch, or it might not end."""
         self._clock_at: Instant | None = None
         """When to look whether the ledger knows this seat's clock."""
         self._tending = Tending(
@@ -97,6 +99,7 @@ class Seating:
     def take(self, home: HomeLedger) -> None:
         """Know who sits where in this epoch of the home ledger; who cannot judge it carries it."""
         self._lived_at, self._asked = {}, False  # its engine is a new one, and has heard nobody
+        self._repeated = False
         self.seats = {
             validator.node: seat
             for seat, validator in enumerate(home.epoch.validators)
@@ -196,18 +199,28 @@ class Seating:
         lost = self._is_lost(home, home.epoch.validators[home.seat].vote_key)
         return lost or home.has_forgotten
 
-    def look_back(self, turn: Turn) -> None:
+    def look_back(self, turn: Turn, final: events.Final) -> None:
         """A block was decided, and may have shown the engine that it has forgotten promises.
 
         Then it has no voice any more, and in the next epoch, with another key, it has.
+        Or the block has refused vote keys on which this node's request for that epoch relied.
         """
         self._tending.soon(turn)
         home = self._ledgers.home
-        if home is None or home.seat is None or self._asked:
+        if home is None or home.seat is None:
             return
-        if home.has_forgotten:
+        if not self._asked and home.has_forgotten:
             self._asked = True
             self.publish_keys(turn)
+        elif not self._repeated and home.needs_fresh_key and self._refuses_own_keys(final):
+            self._repeated = True
+            self.publish_keys(turn)
+
+    def _refuses_own_keys(self, final: events.Final) -> bool:
+        return any(
+            entry.author == self._me and entry.kind == "mesh.keys" and not verdict.applied
+            for entry, verdict in final.judged
+        )
 
     def _is_lost(self, home: HomeLedger, key: bytes) -> bool:
         return self.vote_keys.signer(key, fresh=home.needs_fresh_key) is None
