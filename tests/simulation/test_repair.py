@@ -128,6 +128,20 @@ def test_rotten_blocks_of_a_ledger_that_is_carried_are_fetched_again() -> None:
     assert story.van.up
 
 
+def test_a_rotten_block_that_was_found_alone_is_fetched_from_the_first_peer() -> None:
+    """A node finds it before it has a link; its next round of checks can be hours away."""
+    story = Van()
+    simulation, van, before = story.simulation, story.van, story.rows()
+    simulation.crash(van)
+    van.disk.rot(Space.BLOCK, before[1][0][0])
+    simulation.cut([van], [each for each in simulation.nodes if each is not van])
+    simulation.start(van)
+    simulation.run_for(5_000)
+    assert story.rows() == []
+    simulation.mend()
+    assert simulation.run_until(lambda: story.rows() == before, 20_000)
+
+
 @pytest.mark.parametrize("space", [Space.LEDGER, Space.BLOCK, Space.TIP])
 def test_a_carrier_whose_rows_rotted_while_it_was_off_has_them_again(space: Space) -> None:
     """It forgets what rotted when it opens, works it out, or asks for it; and keeps its voice."""

@@ -474,6 +474,7 @@ class Replica:
         self.shredding.mending.met(turn, peer)
         self.attaching.run(turn, PeerUp(peer))
         self.snapshots.peer_up(turn, peer)
+        self.scrubbing.peer_up(turn, peer)
         self.meeting.look(turn)
 
     def _on_link_down(self, turn: Turn, peer: bytes) -> None:

@@ -43,7 +43,7 @@ if TYPE_CHECKING:
 REPAIRED: Final = (Space.CONSENSUS, Space.TIP, Space.VERDICT, Space.STATE)
 """What ``repair.py`` makes again."""
 BLOCKS: Final = 16
-"""Read in one go: they may be long."""
+"""Read, or asked of a new peer, in one go: they may be long."""
 AWAITED_MAX: Final = 1_024
 """Rotten blocks that are asked for at once; a later round finds the others."""
 ENTRIES: Final = 256
@@ -183,13 +183,21 @@ class Scrubbing:
         if is_block:
             then = "it is fetched from a peer"
             self._awaited[rotten.key] = None
-            ledger, height = rotten.key[:32], int.from_bytes(rotten.key[32:], "big")
             for peer in self._replica.links:
-                turn.send(peer, ChainAsk(ledger=ledger, height=height - 1), control=False)
+                self._ask(turn, peer, rotten.key)
         elif rotten.space in [space.name for space in REPAIRED]:
             then = "it is made again when the node starts next"
         turn.notify(events.Alarm("rotten_row", (), f"{rotten.space}: {then}"))
         return is_block  # whoever needs an old block has other peers
+
+    def peer_up(self, turn: Turn, peer: bytes) -> None:
+        """Ask a new peer for rotten blocks: after a start they are found before any link is up."""
+        for key in list(self._awaited)[-BLOCKS:]:
+            self._ask(turn, peer, key)
+
+    def _ask(self, turn: Turn, peer: bytes, key: bytes) -> None:
+        ledger, height = key[:32], int.from_bytes(key[32:], "big")
+        turn.send(peer, ChainAsk(ledger=ledger, height=height - 1), control=False)
 
     def take_blocks(self, turn: Turn, answer: ChainBlocks) -> None:
         """Put blocks back that rotted; what does not hold is for ``Chains`` to blame.
