@@ -60,6 +60,7 @@ from p2pmed.medical.exchange.fhir_server.calls import read_parameters
 from p2pmed.medical.exchange.fhir_server.path_patch import is_path_patch, path_patched
 from p2pmed.medical.exchange.fhir_server.smart import read_launch
 from p2pmed.medical.fhir.display import describe
+from p2pmed.medical.fhir.embedded_text import texts_in_file
 from p2pmed.medical.fhir.json import gunzip_bounded, parse
 from p2pmed.medical.fhir.resources import read_resource
 from p2pmed.medical.fhir.rest import changes, patching, subscribing
@@ -606,6 +607,14 @@ def _spaced_out(n: int) -> bytes:
 PARSERS: Final[dict[str, Parser]] = {
     # what people type and scan
     "secrets in words": typed(hints_at, "HIV抗体 (B20) 7918-6 فحص الايدز", limit=65_536),
+    "text of an embedded file": typed(
+        lambda text: list(
+            texts_in_file(base64.b64encode(text.encode(errors="replace")).decode(), "")
+        ),
+        r"{\rtf1 d\'e9pression\par \u-32130?}",
+        r'<b code="F32">&#33406;\u6ecb</b>',
+        limit=65_536,
+    ),
     "words of a visit": typed(
         _visit_words, "Zinc 20 mg, 30 tablets, 2 a day", "?Gout (M10)", limit=10_000
     ),

@@ -8,18 +8,18 @@ not there are not found.
 
 from __future__ import annotations
 
-import base64
-import html
 import re
 import unicodedata
 from collections.abc import Iterable, Iterator, Mapping
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from contextvars import ContextVar
 from functools import cache
+from itertools import chain
 from typing import Any, Final
 
 from p2pmed.medical.fhir import secrecy_lists as lists
 from p2pmed.medical.fhir.category import Category
+from p2pmed.medical.fhir.embedded_text import WINDOW, texts_in_file, unmarked, windows
 from p2pmed.medical.fhir.labels import NARROWEST
 
 _UNWRITTEN: Final = re.compile(
@@ -38,13 +38,11 @@ _ICD: Final = re.compile(
 )
 """Where a letter and two digits are a code, and no size of a catheter or number of a room."""
 _LOINC: Final = re.compile(r"(?<![\d-])\d{4,6}-\d(?![\d-])")
+_QUOTED_CODE: Final = re.compile(r"""\bcode"? ?[=:] ?["']([a-z]\d{2,4}|\d{6,18})["']""")
+"""Of ICD-10 or SNOMED CT, in an XML or JSON file."""
 _TWO_DIGITS: Final = re.compile(r"\d\d")
 _UUID: Final = re.compile(r"[0-9a-fA-F]{8}(?:-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}")
 """Narratives hold them, and their digits can spell CD4."""
-_REFERENCE: Final = re.compile(r"&#?[0-9A-Za-z]{1,32};")
-_INLINE_TAG: Final = re.compile(r"</?(?:b|i|u|em|strong|span|sub|sup|font)(?:\s[^<>]*)?>")
-_CODE_PAGES: Final = ("cp1252", "gb18030", "cp1256")
-"""In which programs write the pages' languages, where they do not write Unicode."""
 _HEAD: Final = re.compile(r"[^:,;(]*")
 _BETWEEN: Final = " 0 ("
 """Joins texts so that no phrase spans two, and a code at the beginning of each is found."""
@@ -134,12 +132,12 @@ def secret_of(text: str, codes: Iterable[str] = ()) -> Category | None:
 
     ``codes`` are of ICD-10, LOINC or SNOMED CT; the first two are also found in the text.
     """
-    return _judged(text, codes, medicines=False)
+    return _judged([text], codes, medicines=False)
 
 
 def hints_at(text: str, codes: Iterable[str] = ()) -> Category | None:
     """As ``secret_of``, and also by a medicine that is given for little else."""
-    return _judged(text, codes, medicines=True)
+    return _judged([text], codes, medicines=True)
 
 
 def secret_in(members: Mapping[str, Any]) -> Category | None:
@@ -152,10 +150,18 @@ def secret_in(members: Mapping[str, Any]) -> Category | None:
     if kind in ("Flag", "Observation") and any(each in str(code) for each in _DANGER_SYSTEMS):
         return None
     name = code.get("text") if isinstance(code, dict) else None
-    texts, codes = _said({**members, "": _services(kind, members)})
+    texts, embedded, codes = _said({**members, "": _services(kind, members)})
     if isinstance(name, str) and name in texts:
         texts.insert(0, name)  # some words are secrets only as the whole name of a test
-    return _judged(_BETWEEN.join(texts), codes, medicines=not kind.startswith("Medication"))
+    return _judged(
+        _joined(chain(texts, *embedded)), codes, medicines=not kind.startswith("Medication")
+    )
+
+
+def _joined(texts: Iterable[str]) -> Iterator[str]:
+    for number, text in enumerate(texts):
+        for window in windows([text]):
+            yield (_BETWEEN if number or len(text) > WINDOW else "") + _UUID.sub(" ", window)
 
 
 def secrets_in_details(patient: Mapping[str, Any]) -> dict[str, Category]:
@@ -179,15 +185,17 @@ def secrets_in_details(patient: Mapping[str, Any]) -> dict[str, Category]:
             waiting += ((k, v, is_name or k in _NAMES_IN_DETAILS) for k, v in part.items())
             if name == "telecom" and part.get("system") not in ("email", "url"):
                 waiting.append(("text", part.get("value"), is_name))  # a note beside a number
-        elif isinstance(part, str) and is_name:
+        elif isinstance(part, str) and is_name and name != "data":
             names.update(_PIECE.findall(_plain(part)))
         elif isinstance(part, str) and name != "div" and _TEXTS.fullmatch(name):
             said[part] = None
     found = {text: hints_at(_UUID.sub(" ", text)) for text in said}
     found |= {code: hints_at("", [code]) for code in coded}
     if isinstance(told := patient.get("text"), dict) and isinstance(told.get("div"), str):
-        words = _PIECE.findall(_plain(_UUID.sub(" ", _unmarked(told["div"])[1])))
-        found["Patient.text"] = hints_at(" ".join("-" if e in names else e for e in words))
+        shown = (_UUID.sub(" ", unmarked(each)[-1]) for each in windows([told["div"]]))
+        words = (word for each in shown for word in _PIECE.findall(_plain(each)))
+        nameless = ("- " if word in names else f"{word} " for word in words)
+        found["Patient.text"] = _judged(nameless, (), medicines=True)
     return {text: secret for text, secret in found.items() if secret}
 
 
@@ -200,9 +208,10 @@ def _services(kind: str, members: Mapping[str, Any]) -> list[Any]:
     return [each.get("location") for each in listed if isinstance(each, dict)]
 
 
-def _said(members: Mapping[str, Any]) -> tuple[list[str], list[str]]:
-    """The texts and the codes of a resource, without what its writer left open."""
+def _said(members: Mapping[str, Any]) -> tuple[list[str], list[Iterator[str]], list[str]]:
+    """A resource's texts, narratives and files, and codes, without what its writer left open."""
     texts: list[str] = []
+    embedded: list[Iterator[str]] = []
     codes: list[str] = []
     waiting: list[Any] = [members]
     while waiting:
@@ -215,40 +224,23 @@ def _said(members: Mapping[str, Any]) -> tuple[list[str], list[str]]:
                     continue
                 if not isinstance(value, str):
                     waiting.append(value)
+                elif name == "div" and not _is_opened(value):
+                    embedded.append(chain.from_iterable(map(unmarked, windows([value]))))
                 elif _TEXTS.fullmatch(name):
-                    shown = _unmarked(value) if name == "div" else [value]
-                    texts += () if _is_opened(value) else (_UUID.sub(" ", e) for e in shown)
+                    texts += () if _is_opened(value) else (value,)
                 elif name == "code" and _CODE_SYSTEMS.search(str(part.get("system", ""))):
                     codes.append(value)
-                elif name == "data" and str(part.get("contentType")).startswith("text/"):
-                    with suppress(ValueError):
-                        for each in _decoded(base64.b64decode(value)):
-                            texts += _unmarked(each)
-    return list(dict.fromkeys(texts)), codes
-
-
-def _unmarked(markup: str) -> list[str]:
-    """HTML with its character references resolved, and again without tags that may split a word."""
-    text = _REFERENCE.sub(lambda found: html.unescape(found[0]), markup)
-    return [text, _INLINE_TAG.sub("", text)]
-
-
-def _decoded(raw: bytes) -> list[str]:
-    """Each text that a file may hold: its declared charset is often missing or wrong."""
-    if raw[:2] in (b"\xff\xfe", b"\xfe\xff"):
-        return [raw.decode("utf-16", "replace")]
-    others = ("utf-16-le", "utf-16-be") if b"\0" in raw else ()
-    try:
-        raw.decode()
-    except UnicodeDecodeError:
-        return [raw.decode(each, "replace") for each in ("utf-8", *(others or _CODE_PAGES))]
-    return [raw.decode(each, "replace") for each in ("utf-8", *others)]
+                elif name == "data":
+                    embedded.append(texts_in_file(value, str(part.get("contentType"))))
+    return list(dict.fromkeys(texts)), embedded, codes
 
 
 def _is_opened(text: Any) -> bool:
     """Whether the writer left it open, or a longer text of which it is a part."""
     choices = _CHOICES.get()
     if not choices or not choices.opened or not isinstance(text, str):
+        return False
+    if len(text) > WINDOW + max(map(len, choices.opened)):
         return False
     words = _words(_plain(text))
     is_part = any(words in _words(each) for each in choices.opened)
@@ -264,7 +256,16 @@ def _is_shut(words: str) -> bool:
     return any(each in words for each in choices.closed) or any(kept)
 
 
-def _judged(text: str, codes: Iterable[str], *, medicines: bool) -> Category | None:
+def _judged(pieces: Iterable[str], codes: Iterable[str], *, medicines: bool) -> Category | None:
+    """The first window that names a secret decides."""
+    for window in windows(pieces):
+        if secret := _judged_window(window, codes, medicines=medicines):
+            return secret
+        codes = ()
+    return None
+
+
+def _judged_window(text: str, codes: Iterable[str], *, medicines: bool) -> Category | None:
     plain, choices = _plain(text), _CHOICES.get()
     words = _words(plain)
     is_shut = _is_shut(words)
@@ -278,6 +279,7 @@ def _judged(text: str, codes: Iterable[str], *, medicines: bool) -> Category | N
     written = []
     if _TWO_DIGITS.search(plain):
         written = ["".join(groups) for groups in _ICD.findall(plain)] + _LOINC.findall(plain)
+        written += _QUOTED_CODE.findall(plain)
     head = _HEAD.match(plain.partition(_BETWEEN)[0])
     return (
         _coded({code.upper().replace(".", "") for code in (*codes, *written)})

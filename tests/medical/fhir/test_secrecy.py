@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import base64
+import json
+import random
 
 import pytest
 
+from p2pmed.medical.fhir.embedded_text import WINDOW, texts_in_file
 from p2pmed.medical.fhir.secrecy import hints_at, is_of_pregnancy, secret_in, secret_of
 from p2pmed.medical.record.category_keys import Category
 
@@ -90,6 +93,55 @@ def test_a_text_file_is_judged_in_any_usual_charset(text: str, charset: str) -> 
         data = base64.b64encode(words.encode(charset)).decode()
         form = [{"contentType": "text/plain", "data": data}]
         assert secret_in({"resourceType": "DiagnosticReport", "presentedForm": form}) is category
+
+
+def with_file(content_type, text):
+    form = [{"contentType": content_type, "data": base64.encodebytes(text.encode()).decode()}]
+    return {"resourceType": "DiagnosticReport", "presentedForm": form}
+
+
+@pytest.mark.parametrize("content_type", ["application/xml", "Text/RTF", "application/msword", ""])
+@pytest.mark.parametrize(
+    ("text", "secret"),
+    [
+        ("<text>HIV disease</text>", Category.HIV_STI),
+        ('<value code="F32"/>', Category.MENTAL_HEALTH),
+        ('<value code="I10" postalCode="F32"/>', None),
+        (json.dumps({"code": "86406008"}), Category.HIV_STI),
+        (json.dumps({"dx": "艾滋病"}), Category.HIV_STI),
+        (json.dumps({"dx": "Cough\nHIV"}), Category.HIV_STI),
+        (r"{\rtf1\ansi d\'e9pression}", Category.MENTAL_HEALTH),
+        (r"{\rtf1 \'b0\'ac\'d7\'cc\'b2\'a1}", Category.HIV_STI),
+        (r"{\rtf1 \u-32130?\u28363\'3f\u30149 }", Category.HIV_STI),
+        (r"{\rtf1 Cough\par {\b H}IV}", Category.HIV_STI),
+        (r"{\rtf1 {\fonttbl\f20 Arial;}toux s\'e8che}", None),
+        ("Hypertension/Diabetes/Tuberculosis/Asthma/Epilepsy/Malaria/HIV", Category.HIV_STI),
+    ],
+)
+def test_a_file_is_judged_by_its_content_whatever_its_type(content_type, text, secret) -> None:
+    """Hospitals send letters as CDA, JSON and RTF."""
+    assert secret_in(with_file(content_type, text)) is secret
+
+
+def test_a_picture_inside_a_letter_names_no_secret() -> None:
+    """Its digits spell CD4 by chance."""
+    picture = random.Random(1).randbytes(100_000)
+    assert secret_of(picture.hex()) is Category.HIV_STI
+    for text in (r"{\rtf1{\pict " + picture.hex("\n", -39), base64.encodebytes(picture).decode()):
+        assert secret_in(with_file("text/plain", text)) is None
+
+
+@pytest.mark.parametrize(("filler", "secret"), [("archive ", " self harm "), ("咳", "抑郁症")])
+def test_a_long_text_is_judged_in_windows_that_split_no_secret(filler, secret) -> None:
+    """Nor does a cut make one of a harmless word."""
+    text = filler * (2 * WINDOW // len(filler))
+    assert secret_of(text) is None
+    for before_the_cut in (0, 1, 8, 256, 257, 264, 768):
+        at = (WINDOW * 5 // 4 - before_the_cut) // len(filler) * len(filler)
+        assert secret_of(text[:at] + secret + text[at:]) is Category.MENTAL_HEALTH
+    letter = with_file("text/plain", text + secret)
+    assert secret_in(letter) is Category.MENTAL_HEALTH
+    assert max(map(len, texts_in_file(letter["presentedForm"][0]["data"], ""))) < 1.3 * WINDOW
 
 
 @pytest.mark.parametrize(
