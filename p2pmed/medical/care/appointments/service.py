@@ -30,6 +30,7 @@ from p2pmed.medical.care.appointments.answers import (
     Offered,
     OnPaper,
     Received,
+    Time,
     Times,
     Visit,
     Visits,
@@ -224,7 +225,7 @@ class Appointments:
         known = self._desk.find(name) is not None
         return Received(
             receipt=await self._note(slot.id, Note.ARRIVED, name),
-            time=time_of(slot.id, row),
+            time=self._shown(time_of(slot.id, row)),
             standby=self._standby(slot, name, row),
             known=known,
         )
@@ -320,7 +321,10 @@ class Appointments:
     def _for_role(self, found: Visits) -> Visits:
         if self._desk.reads_records():
             return found
-        return Visits(tuple(map(_without_secret_service, found.visits)))
+        return Visits(tuple(replace(e, time=_without_secret(e.time)) for e in found.visits))
+
+    def _shown(self, time: Time) -> Time:
+        return time if self._desk.reads_records() else _without_secret(time)
 
     def booked(self) -> Visits:
         """As ``show_booked``; the audit entry is written on the loop's next turn."""
@@ -425,14 +429,18 @@ class Appointments:
     def slip(self, booking: Booking) -> OnPaper:
         """What the patient takes along: when, where, what to bring, and a code.
 
-        Returns the appointment slip to print for the patient.
+        Returns the appointment slip to print for the patient. Raises ``Denied`` if its service
+        names a secret and the current user's role reads no records.
         """
         slot, name = find_booking(self._desk, booking)
         if slot.row is None:
             raise ConfigError("the hospital's time is not known here yet")
+        time = time_of(slot.id, slot.row)
+        if self._shown(time) != time:  # its code holds the service too
+            raise Denied("this slip names a closed service", hint="ask a nurse to print it")
         return OnPaper(
             booking=name,
-            time=time_of(slot.id, slot.row),
+            time=time,
             clinic=self._clinic,
             code=self._code(slot.id, slot.row, name),
         )
@@ -538,11 +546,11 @@ def _told_by(found: Visits) -> Iterator[tuple[bytes, Category]]:
     return ((visit.patient, each) for visit in found.visits if visit.patient for each in told)
 
 
-def _without_secret_service(visit: Visit) -> Visit:
+def _without_secret(time: Time) -> Time:
     """Beside a name, "HIV clinic" is a diagnosis."""
-    if not hints_at(f"{visit.time.service}; {visit.time.bring}"):
-        return visit
-    return replace(visit, time=replace(visit.time, service=say("closed"), bring=""))
+    if not hints_at(f"{time.service}; {time.bring}"):
+        return time
+    return replace(time, service=say("closed"), bring="")
 
 
 def free_slots(desk: Desk) -> tuple[list[Slot], list[Slot]]:

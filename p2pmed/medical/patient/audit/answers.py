@@ -22,7 +22,7 @@ class ReadRow(Discreet, kw_only=True):
     grants: tuple[bytes, ...]
     records: int
     categories: tuple[Category, ...] | None
-    """``None`` if the patient's key is not here."""
+    """``None`` if the patient's key is not here, or the asker's role reads no records."""
     program: str = ""
     """The token that read, if one did at this device."""
     maker: str = ""

@@ -603,8 +603,13 @@ class Audit:
         return self.told(await _beside_others(self._by(device)))
 
     def told(self, events: Iterable[ReadEvent]) -> ReadsOf:
-        """Add each reader's name to audit entries, where this device knows it."""
+        """Add each reader's name to audit entries, where this device knows it.
+
+        Staff whose role reads no records get no categories: these tell who has closed entries.
+        """
         names = self._node.sessions.names()
+        if not self._node.desk.reads_records():
+            events = (replace(event, records=None) for event in events)
         return ReadsOf(tuple(self._row(event, names) for event in events))
 
     def carrier(self, event: ReadEvent) -> str | None:

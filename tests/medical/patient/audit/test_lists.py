@@ -11,7 +11,7 @@ from homes import PASSPHRASE
 from markers import acts, example_of
 
 from p2pmed import Receipt
-from p2pmed.errors import P2pmedError
+from p2pmed.errors import Denied, P2pmedError
 from p2pmed.functions.arguments import Arguments
 from p2pmed.medical import Demographics, PatientName
 from p2pmed.medical.care.monitoring.resources import Measure
@@ -141,6 +141,31 @@ async def test_reception_is_not_audited_for_what_it_is_not_shown(clinic: Any) ->
             await node.visits.arrive(people["Bystander"], signs=("Convulsions",))
     every = set().union(*seen(node, people, clerk.person).values())
     assert every <= {"demographics", "general", "immunization"}
+
+
+async def test_reception_learns_no_secret_from_a_slip_an_arrival_or_the_audit(clinic: Any) -> None:
+    """A nurse gets all three."""
+    node, people = clinic
+    await node.visits.record(people["Booked"], diagnoses=("HIV disease",))
+    booking = node.appointments.booked().visits[0].booking.hex()
+    for role in (StaffRole.NURSE, StaffRole.RECEPTION):
+        await node.service("staff").add(role.value, words=PASSPHRASE, roles=(role,))
+
+    async def categories():
+        rows = node.reads.told(await node.reads.all_of(people["Booked"])).reads
+        assert rows
+        return {each for row in rows for each in row.categories or ()}
+
+    with node.tokens.using(node.tokens.create("ward", staff="nurse").token):
+        await node.timelines.of(people["Booked"])
+        assert "hiv_sti" in await categories()
+        assert "HIV" in node.appointments.slip(booking).time.service
+        assert "HIV" in (await node.appointments.arrive(booking)).time.service
+    with node.tokens.using(node.tokens.create("desk", staff="reception").token):
+        assert await categories() == set()
+        with pytest.raises(Denied, match="closed service"):
+            node.appointments.slip(booking)
+        assert (await node.appointments.arrive(booking)).time.service == "closed"
 
 
 async def test_a_revoked_grant_takes_the_patient_off_what_has_its_own_key(
