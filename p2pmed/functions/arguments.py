@@ -4,17 +4,21 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping
-from typing import Any
+from typing import Any, Final
 
 from p2pmed.errors import ConfigError
 from p2pmed.sentences import say
 from p2pmed.wire.typed_codes import read_hex
 
 _MISSING = object()
+VALUES_MAX: Final = 2**20
+"""Commas and brackets in a request: they, and not its long texts, make parsing slow."""
 
 
 def read_values(raw: bytes) -> dict[str, Any]:
     """What was asked, as it came. Raises ``ConfigError``."""
+    if sum(map(raw.count, (b",", b"{", b"["))) > VALUES_MAX:
+        raise ConfigError(say("more than {0} values", VALUES_MAX), hint="send it in parts")
     try:
         values = json.loads(raw)
     except (ValueError, RecursionError):

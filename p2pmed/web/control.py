@@ -39,7 +39,8 @@ from p2pmed.web.asking import KEY_HEADER, PASSING, SOCKET, socket_path, view_of
 from p2pmed.web.long_json import json_bytes
 from p2pmed.web.program import CHANGED, program_mark
 
-REQUEST_BYTES_MAX: Final = 1024 * 1024
+REQUEST_BYTES_MAX: Final = 16 * 1024 * 1024
+"""Room for the longest table; a letter beyond ASCII takes six bytes."""
 
 MARK_S: Final = 5
 """A node inside a program notes its files so much later, for a quicker start."""
@@ -227,6 +228,9 @@ async def _run(
             return {"result": await operation(node, Arguments(values), report)}
     except P2pmedError as error:
         return _failed(error)
+    except web.HTTPRequestEntityTooLarge:
+        too_long = say("more than {0} bytes", REQUEST_BYTES_MAX)
+        return _failed(ConfigError(too_long, hint="send it in parts"))
     except OSError as error:  # a file that the caller named, mostly
         return _failed(from_system(error))
     except Exception as error:

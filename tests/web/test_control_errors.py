@@ -46,6 +46,19 @@ async def test_a_wrong_argument_is_named() -> None:
             read_values(b"[" * 100_000)
 
 
+async def test_a_long_table_arrives_and_a_longer_one_is_told_the_limit() -> None:
+    """A register in Burmese has megabytes well within its limit of lines."""
+    table = "name,sex,age,address\n" + f"မြမြ,f,30,{'မူကျေးရွာ' * 20}\n" * 1_000
+    async with local_network() as network:
+        home = network.home("clinic")
+        async with serve_control(await network.open(home), home):
+            answer = await ask(home, "roster.preview", {"table": table}, ignore)
+            assert len(answer["lines"]) == 1_000
+            for longer, limit in ((table * 20, "16777216 bytes"), ("," * 2**20, "1048576 values")):
+                with pytest.raises(LocalProtocolError, match=limit):
+                    await ask(home, "roster.preview", {"table": longer}, ignore)
+
+
 async def test_a_file_that_is_not_there_is_named() -> None:
     """A key file mistyped while the node runs is told as it is when none runs."""
     async with local_network() as network:
