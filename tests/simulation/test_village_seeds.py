@@ -70,6 +70,12 @@ def test_what_a_seed_once_found_stays_mended(seed: int) -> None:
 
 
 @pytest.mark.timeout(300)
+def test_a_record_that_was_refused_below_a_snapshot_is_written_again() -> None:
+    """In this seed its author never hears of the block that ordered it before its patient."""
+    assert restored_village.play(2_700_053, SeedOptions()).violations == ()
+
+
+@pytest.mark.timeout(300)
 @pytest.mark.parametrize("engine", ENGINES)
 def test_the_same_seed_gives_the_same_trace_under_any_hash_seed(
     engine: Literal["bft", "raft"],

@@ -12,9 +12,9 @@ erases one erases both.
 * Never a copy of a copy: it refers to nothing that comes later. It is judged like any entry, and
   may be refused for what it says.
 
-States of an entry: *early*, in memory, found again in the verdicts after a start; *written*: a row
-names its copy, durable with it. Failure table: a device that is gone repairs nothing, and its
-facility writes again by hand; a log that forked takes nothing more.
+States of an entry: *early*, in memory, found again in the verdicts after a start or a snapshot;
+*written*: a row names its copy, durable with it. Failure table: a device that is gone repairs
+nothing, and its facility writes again by hand; a log that forked takes nothing more.
 """
 
 from __future__ import annotations
@@ -67,6 +67,7 @@ class Again:
         self._registry = registry
         self._write = write
         self._ledger = b""
+        self._heard = 0
         self._early: dict[bytes, Entry] = {}
 
     def hear(self, turn: Turn, home: HomeLedger, final: SaidFinal) -> None:
@@ -74,6 +75,9 @@ class Again:
         if self._ledger != home.ledger:
             self._ledger, self._early = home.ledger, {}
             self._recall(home)
+        elif final.height > self._heard + 1:  # a snapshot brought the verdicts in between
+            self._recall(home)
+        self._heard = final.height
         for entry, verdict in zip(final.entries, final.verdicts, strict=True):
             if not verdict.applied:
                 self._consider(home, entry, verdict.code, final.height)
@@ -84,7 +88,7 @@ class Again:
                 self._write_again(turn, entry)
 
     def _recall(self, home: HomeLedger) -> None:
-        """After a start: what was refused before."""
+        """After a start or a snapshot: what was refused before."""
         start, end = home.ledger, home.ledger + b"\xff" * 33
         while rows := self._disk.scan(Space.VERDICT, start, end, limit=_PAGE):
             for key, raw in rows:
