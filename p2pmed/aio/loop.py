@@ -1,11 +1,12 @@
-"""Programs of ours choose the event loop and the garbage collector's pace here; the library never
-does.
+"""Programs of ours choose the event loop, the garbage collector's pace and the threads' switch
+interval here; the library never does.
 """
 
 from __future__ import annotations
 
 import asyncio
 import gc
+import sys
 from collections.abc import Coroutine
 from typing import Any, Final, TypeVar
 
@@ -14,12 +15,16 @@ T = TypeVar("T")
 GARBAGE_AFTER: Final = 10_000
 """New objects until garbage is looked for. Python's 700 looks so often among modules that are being
 loaded, and stay, that it takes a third of a node's start."""
+SWITCH_S: Final = 0.0002
+"""How long the event loop waits for a busy thread to release the interpreter lock. It waits after
+each query and system call, so Python's 5 ms can add up to a second in one step."""
 
 
 def run(work: Coroutine[Any, Any, T]) -> T:
     """Run an asyncio program, on uvloop if it is installed, else on the standard event loop."""
     gc.freeze()  # what is loaded by now stays
     gc.set_threshold(GARBAGE_AFTER)
+    sys.setswitchinterval(SWITCH_S)
     try:
         import uvloop
     except ImportError:

@@ -1,10 +1,11 @@
-"""A pallet of 20,000 packs is made, packed and destroyed in a mesh, without holding the loop."""
+"""A pallet of 20,000 packs, and the largest shipment, move in a mesh without holding the loop."""
 
 from __future__ import annotations
 
 import asyncio
 import json
 import sys
+from contextlib import asynccontextmanager
 
 import pytest
 from test_parsers_at_size import not_held
@@ -13,6 +14,7 @@ from p2pmed import Config, open_node
 from p2pmed.bench import worker
 from p2pmed.bench.village import village
 from p2pmed.medical.exchange.epcis.documents import read_document
+from p2pmed.medical.supply.drugs.custody import UNITS_MAX
 from p2pmed.testing import until
 from tests.medical.exchange.epcis_server.epcis_events import document, event
 
@@ -37,7 +39,8 @@ async def captured(node, said):
         await node.receipt(logs.id_at(log, logs.next_seq(log) - 1)).final(timeout=600)
 
 
-async def test_a_pallet_is_made_and_destroyed(tmp_path) -> None:
+@asynccontextmanager
+async def in_a_mesh(tmp_path):
     """The neighbour has its own process, so that the loop runs one node, as in a clinic."""
     config = Config(host="127.0.0.1", port=0, discovery=False)
     async with (
@@ -48,6 +51,36 @@ async def test_a_pallet_is_made_and_destroyed(tmp_path) -> None:
         formation = node.inner.replica.formation
         await until(lambda: len(formation.in_sight) == 2, "the neighbour")
         await node.found_mesh(formation.in_sight, engine="raft")
+        yield node, bytes.fromhex((await mesh.nodes[0].ask("status"))["key"])
+
+
+async def test_the_largest_shipment_leaves_in_its_box_and_comes_back(tmp_path) -> None:
+    """Each step is one transaction, which no block can divide."""
+    gtin, box = "09506000134352", "00106141412345678908"
+    serials = tuple(f"{n:020}" for n in range(UNITS_MAX))
+
+    async def final(what, act):
+        async with not_held(what):
+            receipt = (await act).receipt
+            await receipt.final(timeout=600)
+        assert receipt.verdict.code == "applied"
+        return receipt.id
+
+    async with in_a_mesh(tmp_path) as (node, neighbour):
+        drugs = node.drugs
+        await drugs.commission(gtin, "L", "2099-01-01", ("first",))  # loads the code
+        await drugs.pack("00106141412345678915", (f"(01){gtin}(21)first",))
+        await final("commission", drugs.commission(gtin, "L", "2099-01-01", serials))
+        await final("pack", drugs.pack(box, tuple(f"(01){gtin}(21){each}" for each in serials)))
+        shipment = await final("ship", drugs.ship(neighbour, box))
+        await final("receive", drugs.receive(shipment))
+        await final("destroy", drugs.destroy(gtin, "expired", serials))
+        assert [each for lot in drugs.stock().lots for each in lot.serials] == ["first"]
+
+
+async def test_a_pallet_is_made_and_destroyed(tmp_path) -> None:
+    """Over EPCIS, which writes it in many transactions."""
+    async with in_a_mesh(tmp_path) as (node, _):
         await node.epcis.events()  # loads the code
         for number, packs in enumerate(HALVES):
             await captured(

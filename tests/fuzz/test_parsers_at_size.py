@@ -58,6 +58,8 @@ pytestmark = [
 MEMORY: Final = 1024 * MIB
 """Beyond what the process has when a test begins."""
 HELD_S: Final = 0.1
+WAITED_S: Final = 0.5
+"""With the work of other threads, which may hold the interpreter lock meanwhile."""
 JSON_TABLE_MAX: Final = MIB - 50_000
 """What fits into the arguments of an act."""
 PUBLISHERS: Final = {
@@ -211,13 +213,21 @@ class Watch:
     """The longest stretch in which the loop's thread worked without a turn for others."""
 
     def __init__(self) -> None:
-        self.longest = 0.0
+        self.longest = self.waited = 0.0
+
+    def __str__(self) -> str:
+        return f"held {self.longest:.3f} s, {self.waited:.3f} s with threads"
+
+    @property
+    def is_short(self) -> bool:
+        return self.longest < HELD_S and self.waited < WAITED_S
 
     async def run(self) -> None:
         while True:
-            before = time.thread_time()
+            before, of_all = time.thread_time(), time.process_time()
             await asyncio.sleep(0.001)
             self.longest = max(self.longest, time.thread_time() - before)
+            self.waited = max(self.waited, time.process_time() - of_all)
 
 
 @pytest.mark.parametrize("name", doors(""))
@@ -284,9 +294,9 @@ async def test_the_loop_is_not_held_and_the_mesh_goes_on(name: str, tmp_path: Pa
                 await asyncio.sleep(0.01)  # or the last stretch of the work is not seen
                 watching.cancel()
                 gc.unfreeze()
-                told = f"{len(raw)} bytes: {await work}; held {watch.longest:.3f} s; {final} final"
+                told = f"{len(raw)} bytes: {await work}; {watch}; {final} final"
                 print(f"{name}, {told}")
-                assert share < 0.01 or watch.longest < HELD_S, told
+                assert share < 0.01 or watch.is_short, told
                 most = re.search(r"(?:1 to|more than|at most|<=) (\d+)", str(await work))
                 if most and share == 1 and "." in name:  # also the longest table that is taken
                     grown = [PARSERS[FILES[name]].grown] if name in FILES else []
@@ -308,8 +318,8 @@ async def not_held(what: str) -> AsyncIterator[None]:
     finally:
         watching.cancel()
         gc.unfreeze()
-    print(f"{what}: held {watch.longest:.3f} s")
-    assert watch.longest < HELD_S, what
+    print(f"{what}: {watch}")
+    assert watch.is_short, what
 
 
 async def test_the_largest_import_does_not_hold_the_loop(tmp_path: Path) -> None:
@@ -417,13 +427,13 @@ class Beside:
         await asyncio.sleep(0.01)
         watching.cancel()
         gc.unfreeze()
-        self.held[what], took = watch.longest, time.process_time() - began
-        print(f"{what}: {took:.1f} s; held {watch.longest:.3f} s; {final} final")
+        self.held[what], took = watch, time.process_time() - began
+        print(f"{what}: {took:.1f} s; {watch}; {final} final")
         return await work
 
     @property
     def too_long(self) -> list[str]:
-        return [what for what, held in self.held.items() if held >= HELD_S]
+        return [what for what, watch in self.held.items() if not watch.is_short]
 
 
 async def _everywhere(receipt: Any, *nodes: Any) -> None:

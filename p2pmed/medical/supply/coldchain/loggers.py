@@ -113,9 +113,11 @@ def read_logger(
     ``dates`` and ``unit`` count where the file does not tell. Raises ``ConfigError`` if there are
     no readings, if a line is not understood, or with a question.
     """
-    text = _MONTH_AND_DAY.sub(r"\1 \2", re.sub(r"\r\n?", "\n", normalize("NFKC", text)))
+    text = text.replace("\r\n", "\n").replace("\r", "\n")
     if text.count("\n") > READINGS_MAX:
         raise ConfigError(say("more than {0} readings: export a shorter time", READINGS_MAX))
+    # Line by line: one pattern over the whole file would hold the interpreter lock.
+    text = "\n".join(_MONTH_AND_DAY.sub(r"\1 \2", normalize("NFKC", e)) for e in text.split("\n"))
     tables = [each for sheet in text.split(NEXT_SHEET) if (each := _table(sheet))]
     if len(tables) > 1:
         raise ConfigError("table: several sheets have such a table", hint="keep one in a copy")
