@@ -207,7 +207,7 @@ class Tokens:
         return replace(
             row,
             until_ms=min(filter(None, (row.until_ms, parent.until_ms)), default=0),
-            maker=parent.staff or parent.maker,
+            maker=parent.staff or parent.maker or parent.name,
             maker_key=parent.person or parent.maker_key,
             parents=(parent.digest, *parent.parents),
         )

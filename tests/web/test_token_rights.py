@@ -142,6 +142,15 @@ async def test_a_token_makes_none_that_is_wider_or_lives_longer(served: Any) -> 
     assert node.tokens.of(secret) is None
 
 
+async def test_a_token_without_a_maker_is_itself_named_as_one(served: Any) -> None:
+    """Released versions recorded no maker, and neither does a locked node."""
+    node, _ = served
+    node.sessions.lock()
+    old = node.tokens.create("old lab").token
+    with node.tokens.using(old):
+        assert (old.maker, node.tokens.create("new").token.maker) == ("", "old lab")
+
+
 async def test_the_audit_names_everybody_who_saw_a_patient(served: Any) -> None:
     """A program with its maker; and a colleague who is shown a list that was in memory."""
     node, client = served
