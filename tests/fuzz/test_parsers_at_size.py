@@ -400,7 +400,7 @@ class Beside:
     """Measures acts while a clinic's entries become final."""
 
     def __init__(self, clinic: Any) -> None:
-        self._clinic, self.held = clinic, dict[str, float]()
+        self._clinic, self.held = clinic, dict[str, Watch]()
 
     async def begin(self) -> Beside:
         patients = self._clinic.patients

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
 from p2pmed.errors import ConfigError, DecodeError
@@ -13,7 +13,6 @@ from p2pmed.functions.function import Says, act
 from p2pmed.identity.credentials import covers
 from p2pmed.kinds.roles import SUPERVISORS
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.care.vaccines import words
 from p2pmed.medical.care.vaccines.answers import AdverseEvent, AdverseEvents
 from p2pmed.medical.care.vaccines.events import (
     ErasableEvent,
@@ -29,6 +28,7 @@ from p2pmed.medical.care.vaccines.publishing import VaccineStore
 from p2pmed.medical.record.category_keys import Category
 from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.medical.record.sealed import Place, open_body, seal_body
+from p2pmed.medical.record.shredding import is_erased
 from p2pmed.medical.record.telling import READERS_MAX, key_of_one, tell_key, told_key
 from p2pmed.medical.supply.coldchain import ColdHold
 from p2pmed.medical.supply.stockbook import kept_cold, own_place
@@ -62,12 +62,10 @@ class EventDesk:
         self._desk = desk
         self._store = store
 
-    @act(words=words.events)
-    def events(self) -> AdverseEvents:
-        """Adverse events of this place, and of those that this office oversees.
-
-        These are the reported reactions after vaccinations.
-        """
+    def listed(
+        self, shows: Callable[[Entry, Reaction], bool] = lambda entry, told: False
+    ) -> AdverseEvents:
+        """Adverse events of this place and below it, with details only where ``shows`` agrees."""
         place = own_place(self._desk)
         found = [pair for pair in events_in(self._desk.state()) if covers(place, pair[1].place)]
         found.sort(key=lambda pair: (pair[1].day, pair[0]), reverse=True)
@@ -75,7 +73,7 @@ class EventDesk:
         seen = Counter[bytes]()
         for (_, dose), event, row in sorted((self._order(e), e, row) for e, row in found):
             seen[dose] += 1
-            one = self._event_shown(event, row)
+            one = self._event_shown(event, row, shows)
             shown[event] = replace(one, first=first.setdefault(dose, event), number=seen[dose])
         return AdverseEvents(events=tuple(shown[event] for event, _ in found))
 
@@ -218,9 +216,11 @@ class EventDesk:
         nearest = min(found, default=None)
         return {each: found[each] for each in sorted(found) if nearest and each[1] == nearest[1]}
 
-    def _event_shown(self, event: bytes, row: EventRow) -> AdverseEvent:
+    def _event_shown(
+        self, event: bytes, row: EventRow, shows: Callable[[Entry, Reaction], bool]
+    ) -> AdverseEvent:
         known = next((each for each in self._store.schedule if each.code == row.vaccine), None)
-        reaction = self._opened(event)
+        entry, reaction = self._entry(event), self._opened(event)
         return AdverseEvent(
             event=event,
             day=day_text(row.day),
@@ -232,7 +232,9 @@ class EventDesk:
             held=row.held,
             found=row.found,
             classified=row.classified,
-            details=tuple(_details(reaction)) if reaction else (),
+            details=tuple(_details(reaction))
+            if entry and reaction and shows(entry, reaction)
+            else (),
             withdrawn=bool(voided_by(self._desk.state(), event)),
         )
 
@@ -242,6 +244,8 @@ class EventDesk:
         body = desk.body(entry) if entry is not None else None
         if entry is None or not isinstance(body, VaccineEvent):
             return None
+        if entry.envelope.subject and is_erased(desk.state(), entry.envelope.subject):
+            return None  # a report that still waits has its key
         key = told_key(
             body.told, desk.secrets(), domain=DOMAIN, network=desk.network, name=body.name
         )

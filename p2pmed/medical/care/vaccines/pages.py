@@ -142,7 +142,7 @@ async def _session(site: Site, request: web.Request, told: Told, typed: Form) ->
     always = {
         "told": told,
         "typed": dict.fromkeys(FIELDS, "") | dict(typed),
-        "held": [each for each in vaccines.events().events if each.held],
+        "held": [each for each in vaccines.event_facts().events if each.held],
         "schedule": vaccines.schedule,
     }
     status = 400 if told.fault else 200

@@ -19,6 +19,7 @@ from p2pmed.medical.care.vaccines.events import Reaction, VaccineEvent, events_i
 from p2pmed.medical.fhir.labels import meta_of
 from p2pmed.medical.fhir.secrecy import hints_at
 from p2pmed.medical.record.access.case_texts import Islands
+from p2pmed.medical.record.access.ended import revoking
 from p2pmed.medical.record.access.medicine_names import closed_keys, open_keys, sealing_key
 from p2pmed.medical.record.keyring import Category, CategoryKey
 from p2pmed.medical.record.records import first_version
@@ -48,15 +49,15 @@ def dose_id(node: Records, patient: bytes, dose: bytes) -> bytes:
     return next((each for each in (*(e for e in ids if e in used), *ids)), b"")
 
 
-def last_told(node: Records, patient: bytes, dose: bytes) -> tuple[Reaction, str] | None:
-    """The newest report about a dose that still counts, and why any is serious."""
+def last_told(node: Records, patient: bytes, dose: bytes) -> tuple[Reaction, str, bytes] | None:
+    """The newest report about a dose that still counts, why any is serious, and its subject."""
     about, found = dose_id(node, patient, dose), None
     for key, entry in sorted(_of(node, patient, _reports(node)), key=lambda e: e[1].envelope.hlc):
         body, stands = node.body(entry), not voided_by(node.state(), entry.id)
         if stands and isinstance(body, VaccineEvent) and body.sealed.key_id == about:
             with suppress(DecodeError):
                 told = open_reaction(body, key, network=node.network, author=entry.author)
-                found = told, body.serious or (found[1] if found else "")
+                found = told, body.serious or (found[1] if found else ""), entry.envelope.subject
     return found
 
 
@@ -100,7 +101,22 @@ def _of(
     """A patient's reports, each with its key."""
     if not reports:
         return
-    for under in (*open_keys(node, patient, Category.IMMUNIZATION), *closed_keys(node, patient)):
+    keys = *open_keys(node, patient, Category.IMMUNIZATION), *closed_keys(node, patient)
+    yield from _under(keys, patient, reports)
+
+
+def revoked(node: Records) -> Iterator[Entry]:
+    """The reports about patients who have ended this device's access; they still open."""
+    reports = _reports(node)
+    for patient in revoking(node.desk) if reports else ():
+        keys = (each for each in node.opener.revoked_ring(patient) if each.key)
+        yield from (entry for _, entry in _under(keys, patient, reports))
+
+
+def _under(
+    keys: Iterable[CategoryKey], patient: bytes, reports: Mapping[bytes, list[Entry]]
+) -> Iterator[tuple[bytes, Entry]]:
+    for under in keys:
         for key, name in _secrets(under, patient):
             if name not in reports:
                 break

@@ -21,6 +21,7 @@ from p2pmed.medical.care.certificates.papers import vaccination_card
 from p2pmed.medical.care.certificates.words import issued
 from p2pmed.medical.care.vaccines import words
 from p2pmed.medical.care.vaccines.answers import (
+    AdverseEvents,
     DueList,
     OpenVial,
     Reported,
@@ -42,6 +43,7 @@ from p2pmed.medical.care.vaccines.doses import (
 )
 from p2pmed.medical.care.vaccines.doubts import CheckFirst, against, judged
 from p2pmed.medical.care.vaccines.engine import Verdict, accepts, standings
+from p2pmed.medical.care.vaccines.event_readers import EventReaders
 from p2pmed.medical.care.vaccines.event_service import EventDesk
 from p2pmed.medical.care.vaccines.events import Reaction, SeriousReaction, VaccineEvent
 from p2pmed.medical.care.vaccines.outreach import summed, team_days
@@ -96,6 +98,7 @@ class Vaccines:
         self._node = node
         self._store = VaccineStore(node.desk)
         self._events = EventDesk(node.desk, self._store)
+        self._readers = EventReaders(node, self._events)
         self._vials = VialDesk(node.desk, self._store, self.drawn, self.singles)
         self._sums = VaccineSums(node.desk, self._vials)
         self.book = VaccineBook(node)
@@ -123,7 +126,12 @@ class Vaccines:
     product = delegate("_store", VaccineStore.product)
     publish = delegate("_store", VaccineStore.publish)
 
-    events = delegate("_events", EventDesk.events)
+    def event_facts(self) -> AdverseEvents:
+        """As ``events``, without the details about patients, and so without an audit entry."""
+        return self._events.listed()
+
+    events = delegate("_readers", EventReaders.events)
+    audit_lines = delegate("_readers", EventReaders.audit_lines)
     investigate = delegate("_events", EventDesk.investigate)
     classify = delegate("_events", EventDesk.classify)
     retract = delegate("_events", EventDesk.retract)
@@ -632,8 +640,9 @@ class Vaccines:
         """
         if (found := last_told(self._node, patient, dose)) is None:
             return None
-        (was, serious), waiting = found, self._desk.held_back
+        (was, serious, subject), waiting = found, self._desk.held_back
         told, said = await self._to_report(dose, was.symptoms, was.began, was.diluent)
+        said["under"] = subject or said["under"]  # which an erasure finds at any device
         older = [
             each
             for each in waiting.entries()

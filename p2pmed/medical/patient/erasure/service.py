@@ -38,6 +38,7 @@ from p2pmed.medical.record.shredding import (
     RecordShred,
     ShredReason,
     ShredRow,
+    is_erased,
     receipts,
     shred_digest,
     shreds,
@@ -267,7 +268,17 @@ class Erasure:
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(WAIT_S):
                 await self._done_here(receipt.id)
+        await self.release_erased()
         return receipt
+
+    async def release_erased(self) -> None:
+        """Internal: write what is held back under an erased name, which destroys its key."""
+
+        def is_due(entry: Entry) -> bool:
+            name = entry.envelope.subject
+            return bool(name) and is_erased(self._node.state(), name)
+
+        await self._node.desk.held_back.release(is_due)
 
     async def _done_here(self, shred: bytes) -> None:
         """Wait until this node has answered for it."""

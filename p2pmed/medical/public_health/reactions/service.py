@@ -281,7 +281,7 @@ class Reactions:
     def _of_doses(self) -> dict[bytes, list[AdverseEvent]]:
         """The reports about each dose of a vaccine that count, the newest last."""
         found = defaultdict(list)
-        for each in sorted(self._node.vaccines.events().events, key=lambda each: each.number):
+        for each in sorted(self._node.vaccines.event_facts().events, key=lambda each: each.number):
             if not each.withdrawn:
                 found[each.first].append(each)
         return found

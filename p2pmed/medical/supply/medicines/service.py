@@ -732,6 +732,7 @@ class Medicines:
         await self.loose.book(before=day)
         await self.loose.catch_up()
         await desk.held_back.release(lambda entry: entry.envelope.wall < begun)
+        await self._node.erasure.release_erased()
 
     # --- the starter set --------------------------------------------------------------------
 

@@ -1,0 +1,96 @@
+"""Who is shown the words of a reported reaction, and the audit of that.
+
+The overseeing office reads a report without knowing the patient. At the reporting place the words
+are part of a record, and follow its rules.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Final
+
+from p2pmed.functions.function import act
+from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.care.vaccines import words
+from p2pmed.medical.care.vaccines.answers import AdverseEvents
+from p2pmed.medical.care.vaccines.book import DOSES
+from p2pmed.medical.care.vaccines.event_service import EventDesk
+from p2pmed.medical.care.vaccines.events import Reaction, VaccineEvent
+from p2pmed.medical.care.vaccines.reactions import reported, revoked
+from p2pmed.medical.fhir.secrecy import hints_at
+from p2pmed.medical.record.keyring import Category
+from p2pmed.medical.record.patients import PATIENTS
+from p2pmed.medical.supply.stockbook import own_place
+
+if TYPE_CHECKING:
+    from p2pmed.medical.ports import Records
+
+AT_ONCE: Final = 16
+"""Patients whose keys are tried before other tasks get their turn."""
+
+
+class EventReaders:
+    """The part of ``node.vaccines`` that lists adverse events with their details."""
+
+    def __init__(self, node: Records, events: EventDesk) -> None:
+        self._node, self._events = node, events
+        self._owners: dict[bytes, bytes] = {}
+        """The patient of each dose that has a report, as far as it was looked for."""
+        node.sessions.at_lock.append(self._owners.clear)
+        node.erasure.at_erasure.append(self._owners.clear)
+
+    @act(words=words.events)
+    def events(self) -> AdverseEvents:
+        """Adverse events of this place, and of those that this office oversees.
+
+        These are the reported reactions after vaccinations. Only staff who read records get their
+        details; the audit entry is written on the loop's next turn.
+        """
+        node, desk = self._node, self._node.desk
+        if not desk.reads_records():
+            return self._events.listed()
+        ended, shown = set(map(self._dose, revoked(node))), list[bytes]()
+
+        def shows(entry: Entry, told: Reaction) -> bool:
+            if desk.describe(entry.author).place != own_place(desk):
+                return True
+            is_closed = entry.author != desk.key and hints_at(f"{told.symptoms}; {told.began}")
+            if is_closed or (dose := self._dose(entry)) in ended:
+                return False
+            shown.append(dose)
+            return True
+
+        async def audit() -> None:
+            await node.reads.listed(await self.audit_lines(shown))
+
+        found = self._events.listed(shows)
+        if shown:
+            node.reads.soon(audit, service="vaccines", shown=shown)
+        return found
+
+    def _dose(self, entry: Entry) -> bytes:
+        """What all reports about one dose share, also one that is not in the log yet."""
+        body = self._node.body(entry)
+        assert isinstance(body, VaccineEvent)
+        return body.sealed.key_id
+
+    async def audit_lines(self, shown: Sequence[bytes]) -> list[tuple[bytes, Category]]:
+        """Internal: patient and category that showing the reports about these doses tells of."""
+        node, owners = self._node, dict(self._owners)
+        patients = await self._likeliest_first() if set(shown) - owners.keys() else []
+        async for at in node.desk.paced(range(0, len(patients), AT_ONCE), 1):
+            found = reported(node, patients[at : at + AT_ONCE])
+            owners |= {body.sealed.key_id: patient for patient, _, body in found}
+            if owners.keys() >= set(shown):
+                break
+        self._owners.update(owners)
+        return [(owners[each], Category.IMMUNIZATION) for each in shown if each in owners]
+
+    async def _likeliest_first(self) -> list[bytes]:
+        """All patients, since a dose may have been undone; the lately vaccinated come first."""
+        views = self._node.views
+        await views.refresh(DOSES)
+        sql = "SELECT patient FROM vaccine_dose WHERE is_new = 1 ORDER BY written_ms DESC LIMIT ?"
+        lately = [patient for (patient,) in views.query(DOSES, sql, (10_000,))]
+        everybody = self._node.desk.paced(PATIENTS.scan(self._node.state()), 1_000)
+        return list(dict.fromkeys([*lately, *[patient async for patient, _ in everybody]]))

@@ -1,0 +1,93 @@
+"""The words of a reported reaction follow the rules of the patient's record."""
+
+from __future__ import annotations
+
+import pytest
+from homes import PASSPHRASE
+
+from p2pmed.medical.record.shredding import ShredReason
+from p2pmed.node.staff_roles import StaffRole
+from tests.medical.care.vaccines.test_vaccines import born
+
+
+async def fell_ill(clinic, child, symptoms):
+    dose = (await clinic.vaccines.give(child, "penta", lot="L42")).receipt.id
+    await clinic.vaccines.reaction(dose, symptoms)
+    return dose
+
+
+def symptoms_at(node):
+    details = (line for each in node.vaccines.events().events for line in each.details)
+    return sorted(each.removeprefix("symptoms: ") for each in details if "symptoms" in each)
+
+
+@pytest.fixture
+async def places(opened_at, meet):
+    """A county, and two devices of one clinic."""
+    office = await opened_at("office", "county", "shan")
+    nodes = office, *[await opened_at(name, "clinic", "shan/mu") for name in ("clinic", "tablet")]
+    await office.vaccines.publish(since=0)
+    await meet(*nodes)
+    return nodes
+
+
+async def test_a_nurse_reads_them_and_is_audited_and_a_storekeeper_neither(places):
+    """The storekeeper still sees the lot."""
+    _, clinic, _ = places
+    child, bystander = await born(clinic, 60), await born(clinic, 61, "Lan")
+    await fell_ill(clinic, child, "seizure")
+    for role, shown in ((StaffRole.STOREKEEPER, []), (StaffRole.NURSE, ["seizure"])):
+        added = await clinic.service("staff").add(role.value, words=PASSPHRASE, roles=(role,))
+        with clinic.tokens.using(clinic.tokens.create(role.value, staff=role.value).token):
+            assert symptoms_at(clinic) == shown
+            assert [each.lot for each in clinic.vaccines.events().events] == ["L42"]
+        for patient, is_read in ((child, bool(shown)), (bystander, False)):
+            readers = {each.actor for each in await clinic.reads.all_of(patient)}
+            assert (added.person in readers) == is_read
+
+
+async def test_a_secret_is_listed_for_its_writer_and_the_county(places, meet):
+    """Another device of the clinic gets only ordinary words."""
+    office, clinic, tablet = places
+    for name, symptoms in (("Mei", "HIV positive"), ("Lan", "seizure")):
+        await fell_ill(clinic, await born(clinic, 60, name), symptoms)
+    await meet(*places)
+    assert symptoms_at(clinic) == symptoms_at(office) == ["HIV positive", "seizure"]
+    assert symptoms_at(tablet) == ["seizure"]
+
+
+async def test_they_end_with_a_revocation(places, opened_at, meet):
+    """Also those of a corrected report that is not sent yet."""
+    _, clinic, _ = places
+    north = await opened_at("north", "clinic", "shan/north")
+    await meet(*places, north)
+    child = await born(clinic, 60)
+    await clinic.consent.grant(child, north.keys.box_public)
+    await meet(clinic, north)
+    await north.vaccines.correct(await fell_ill(north, child, "seizure"), lot="L43")
+    assert symptoms_at(north) == ["seizure", "seizure"]
+    await clinic.consent.revoke(child, north.opener.grants(child)[0].id)
+    await meet(clinic, north)
+    assert symptoms_at(north) == []
+
+
+@pytest.mark.parametrize("erases_itself", [True, False])
+async def test_an_erasure_reaches_a_report_that_is_not_sent_yet(places, meet, ask, erases_itself):
+    """The county still learns the corrected lot."""
+    office, clinic, tablet = places
+    made = await ask(clinic, "card.enrol", family="Wang", age="3m", gender="female")
+    child, card = bytes.fromhex(made["patient"]), made["printed"]["text"]
+    await clinic.vaccines.correct(await fell_ill(clinic, child, "seizure"), lot="L43")
+    await meet(*places)
+    eraser = clinic if erases_itself else tablet
+    hand = await eraser.cards.open(card)
+    await eraser.erasure.shred(child, reason=ShredReason.PATIENT_WISH, by=hand)
+    await meet(*places)
+    assert symptoms_at(clinic) == []
+    if not erases_itself:
+        await clinic.medicines.book_earlier_days()
+        await meet(*places)
+    assert clinic.desk.held_back.entries() == []
+    events = office.vaccines.events().events
+    assert sorted(each.lot for each in events) == ["L42", "L43"]
+    assert all(node.find(each.event).is_blank for each in events for node in places)
