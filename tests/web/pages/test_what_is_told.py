@@ -326,3 +326,18 @@ async def test_pages_and_fhir_tell_which_pregnancy_entries_stay_open(
         bundle = {"resourceType": "Bundle", "type": kind, "entry": entry}
         _, told = await ask("POST", "/fhir/", bundle)
         assert "open entries still say" in str(told["entry"][0]["response"]["outcome"])
+
+
+async def test_searches_with_as_many_values_as_allowed_are_answered(clinic: Any) -> None:
+    """SQLite limits the depth of an expression, and the selects in a union."""
+    node = clinic.node
+    patient = (await node.patients.receive(family="Htun")).patient
+    await node.visits.record(patient, diagnoses=("Gout",))
+    ask = program(clinic, node.tokens.create("lab").secret)
+    names = ",".join([*(f"a{n}" for n in range(499)), "Htun"])
+    answer, found = await ask("GET", f"/fhir/Condition?subject:Patient.name={names}")
+    assert (answer.status, len(found["entry"])) == (200, 1)
+    patterns = [f"urn:epc:idpat:sgtin:0614141.{n:06}.*" for n in range(1_000)]
+    query = {"MATCH_epc": patterns, "EQ_value": list(range(1_000))}
+    assert (await ask("POST", "/epcis/queries", {"name": "wide", "query": query}))[0].status == 201
+    assert (await ask("GET", "/epcis/queries/wide/events"))[0].status == 200

@@ -216,7 +216,10 @@ def _matching(field: str, texts: Sequence[str]) -> Condition:
     plain = _among(field, texts)
     globs = ["SELECT n FROM term WHERE name = ? AND text GLOB ?"] * len(patterns)
     values = [value for each in patterns for value in (field, each)]
-    return Condition(" UNION ".join([plain.sql, *globs]), (*plain.values, *values))
+    # SQLite joins at most 500 selects at one level.
+    groups = (" UNION ".join(globs[at : at + 100]) for at in range(0, len(globs), 100))
+    selects = [plain.sql, *(f"SELECT n FROM ({each})" for each in groups)]
+    return Condition(" UNION ".join(selects), (*plain.values, *values))
 
 
 def _below(field: str, texts: Sequence[str]) -> Condition:
@@ -268,8 +271,8 @@ def _measured(name: str, operator: str, field: str, value: Any) -> Condition:
     numbers = [number_of(each) for each in _texts(name, value)]
     if None in numbers or (operator != "EQ" and len(numbers) > 1):
         raise QueryFault(say("{0}: not a number", name))
-    sign = OPERATORS[operator]
-    either = " OR ".join([f"number {sign} ?"] * len(numbers))
+    sign = "IN" if operator == "EQ" else OPERATORS[operator]
+    either = f"number {sign} ({', '.join('?' * len(numbers))})"
     return Condition(f"SELECT n FROM term WHERE name = ? AND ({either})", (field, *numbers))
 
 

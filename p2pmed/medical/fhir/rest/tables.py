@@ -276,7 +276,10 @@ def _table(asked: Condition) -> str:
 
 
 def _any(alternatives: Iterable[str]) -> str:
-    return f"({' OR '.join(alternatives)})"
+    """In groups: SQLite allows an expression a depth of 1,000, and each OR of a row adds one."""
+    every = list(alternatives)
+    groups = (" OR ".join(every[at : at + 24]) for at in range(0, len(every), 24))
+    return f"(({') OR ('.join(groups)}))" if len(every) > 24 else f"({' OR '.join(every)})"
 
 
 def _marks(name: str, values: Sequence[Any]) -> str:
