@@ -23,7 +23,7 @@ from p2pmed.functions.function import Act, Function
 from p2pmed.node.assembling import ending_tokens
 from p2pmed.node.functions import all_functions, no_medicine
 from p2pmed.node.node import Node
-from p2pmed.node.staff_roles import allowed_for, require_role
+from p2pmed.node.staff_roles import CARE, allowed_for, require_role
 from p2pmed.values import Value, replace
 
 PLAIN_AT_ONCE: Final = 1_000
@@ -72,8 +72,7 @@ async def carry_out(
 
         telling = telling_whom()
     with telling as found, node.reads.unnamed() if node.has_medicine else nullcontext():
-        closes = node.has_medicine and any(each.name == "leave_open" for each in act.parameters)
-        about = node.visits.as_closed if closes else None
+        about = node.visits.as_closed if node.has_medicine and _judges_words(act) else None
         async with ending_tokens(node):
             answer = await act.call(service, node.desk, arguments, report, about)
     if node.has_medicine:
@@ -83,6 +82,14 @@ async def carry_out(
             await answer.receipt.final(timeout=seconds)
     told = await _plain_in_parts(node, answer)
     return {**told, "found": found} if found else told
+
+
+def _judges_words(act: Act) -> bool:
+    """Whether it writes a carer's words into a record, or previews that."""
+    if act.operation == "patient.audience" or any(e.name == "leave_open" for e in act.parameters):
+        return True
+    has_words = any(each.type is str or each.says.form == "text" for each in act.parameters)
+    return act.writes and has_words and set(allowed_for(act)) <= set(CARE)
 
 
 async def _plain_in_parts(node: Node, answer: Any) -> dict[str, Any]:

@@ -61,21 +61,24 @@ class NamesSecret(ConfigError):
     """A text would tell a secret to the employer or registrar who gets the paper."""
 
 
-def _must_tell_no_secret(*texts: str, sure: bool) -> None:
-    """Raises ``NamesSecret``. A village may be called like an illness, so the writer can insist."""
-    with choosing():
-        if not sure and any(hints_at(each) for each in texts):
-            raise NamesSecret(
-                "whoever gets this paper can read it, and it names a secret",
-                hint="use other words, or confirm that it must stand there (--sure)",
-            )
-
-
 class Certificates:
     """``node.certificates``: issue and verify signed sick notes and other certificates."""
 
     def __init__(self, node: Records) -> None:
         self._node = node
+
+    async def _must_tell_no_secret(self, patient: bytes, *texts: str, sure: bool) -> None:
+        """Raises ``NamesSecret``, also for a diagnosis that was closed by hand.
+
+        A village may be called like an illness, so the writer can insist.
+        """
+        closed_before = await self._node.visits.as_closed(patient)
+        with choosing(), closed_before:
+            if not sure and any(hints_at(each) for each in texts):
+                raise NamesSecret(
+                    "whoever gets this paper can read it, and it names a secret",
+                    hint="use other words, or confirm that it must stand there (--sure)",
+                )
 
     @act(example="3f2a 2027-03-31", words=words.issued)
     async def sick(
@@ -105,7 +108,7 @@ class Certificates:
 
         Issues a signed certificate of fitness.
         """
-        _must_tell_no_secret(purpose, limits, sure=sure)
+        await self._must_tell_no_secret(patient, purpose, limits, sure=sure)
         today = self._node.desk.days.this_day()
         return await self.issue(patient, today, fitness(today, purpose, result, limits))
 
@@ -145,7 +148,7 @@ class Certificates:
         sure: Sure = False,
     ) -> Issued:
         """Write the birth notice for the registrar; it names no father and no illness."""
-        _must_tell_no_secret(place, twin, sure=sure)
+        await self._must_tell_no_secret(mother, place, twin, sure=sure)
         person = await self._person(mother)
         self._must_have_been(day)
         check_birth(person.birth_date, day, hour=hour, weight=weight)
@@ -167,7 +170,7 @@ class Certificates:
 
         The person is then on no list of visits or calls.
         """
-        _must_tell_no_secret(place, reported, sure=sure)
+        await self._must_tell_no_secret(patient, place, reported, sure=sure)
         node, person = self._node, await self._person(patient)
         self._must_have_been(day)
         known = describe_person(await node.people.details(patient) or b"{}")["died"]

@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 from carrying import PIN, Phone
 
+from p2pmed.errors import ConfigError
 from p2pmed.functions.answers import plain
 from p2pmed.medical.patient.closing.words import refiled
 from tests.medical.patient.closing.test_closing import read, registered
@@ -90,6 +91,23 @@ async def test_later_texts_are_closed_by_page_and_command(clinic: Any, ask: Any)
     slot = node.appointments.free().times[0].slot.hex()
     await clinic.post(f"{await clinic.find('Htun')}/book", slot=slot, why="Leprosy ulcer")
     assert node.closing.is_closed(node.appointments.booked().visits[0].booking, patient)
+
+
+async def test_acts_without_leave_open_and_the_preview_heed_a_moved_diagnosis(clinic, ask) -> None:
+    """A certificate asks first; confirmed, its entry is closed."""
+    node = clinic.node
+    wrong, patient = await registered(node), await registered(node)
+    visit = await node.visits.record(wrong, reasons=("Cough",), diagnoses=("Leprosy",))
+    await node.closing.close(wrong, *await standing(node, wrong, "Condition"))
+    await ask(node, "visits.move", visit=visit.receipt.id.hex(), patient=patient.hex())
+    who, text = {"patient": patient.hex()}, "Leprosy: no kitchen work"
+    assert (await ask(node, "patient.audience", **who, texts=[text]))["texts"][0]["closed"]
+    fit = {"purpose": "work", "result": "with-limits", "limits": text}
+    with pytest.raises(ConfigError, match="names a secret"):
+        await ask(node, "certificate.fit", **who, **fit)
+    note = json.dumps({"resourceType": "Observation", "status": "final", "code": {"text": text}})
+    for act, given in (("certificate.fit", fit | {"sure": True}), ("patient.add", {"fhir": note})):
+        assert node.closing.is_closed(bytes.fromhex((await ask(node, act, **who, **given))["id"]))
 
 
 async def test_a_phone_carries_no_closed_illness(places: Any) -> None:
