@@ -14,6 +14,7 @@ import json
 import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from decimal import Decimal
+from itertools import islice
 from typing import Any, Final
 
 from p2pmed.errors import ConfigError
@@ -59,6 +60,11 @@ ASKED_IF: Final = "sdc-questionnaire-enableWhenExpression"
 PARTLY: Final = "some of the questions that count for it are not answered"
 _NUMBERS: Final = ("integer", "decimal", "quantity")
 _CLOCK: Final = re.compile(r"\b(now|timeOfDay)\s*\(")
+
+
+LISTED_MAX: Final = 4_000
+"""Choices on one page, which take the event loop 40 ms to write."""
+FITTING_MAX: Final = 30
 
 
 class Offer(Value):
@@ -154,6 +160,19 @@ class Filled(Mutable):
         """All items, in their order."""
         for each in self.top:
             yield from each.every()
+
+    def shorten_lists(self) -> None:
+        """For a page: the longest lists of choices are searched by words, until the rest fits."""
+        room = LISTED_MAX
+        for asked in sorted(self.every(), key=lambda each: len(each.offer.options)):
+            if len(options := asked.offer.options) > max(room, 0):
+                typed = set(asked.typed)
+                chosen = [each for each in options if each.key in typed or each.text in typed]
+                words = asked.typed[-1].casefold() if asked.fault and typed else None
+                fitting = (e for e in options if words and words in e.text.casefold())
+                found = {each.key: each for each in (*chosen, *islice(fitting, FITTING_MAX))}
+                asked.offer = Offer(options=tuple(found.values()), is_searched=True)
+            room -= len(asked.offer.options) * asked.is_asked
 
     def faults(self) -> list[Asked]:
         """What must be answered otherwise."""

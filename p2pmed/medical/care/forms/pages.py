@@ -145,6 +145,7 @@ async def _show(
     """The form; faults are told of fields that were ``seen``. ``more``: there is something new."""
     status = 400 if seen and not more else 200
     person = await site.person(request)
+    filled.shorten_lists()
     return site.show(
         request,
         "form.html",

@@ -168,3 +168,25 @@ async def test_a_page_shows_what_was_calculated_and_what_was_not(clinic: Any, pa
     assert 'value="42"' in text
     assert '<b class="big">777' in text
     assert "not calculated: the units do not fit each other" in text
+
+
+async def test_a_very_long_list_of_choices_is_searched(clinic, patient, tmp_path) -> None:
+    """Writing all of it would hold the event loop; a short list beside it stays."""
+    items = [
+        {
+            "linkId": name,
+            "type": "choice",
+            "answerOption": [{"valueString": f"{name} {n}x"} for n in range(count)],
+        }
+        for name, count in (("Village", 4_100), ("Ward", 2))
+    ]
+    (tmp_path / "f.json").write_text(json.dumps(FORM | {"url": "urn:long", "item": items}))
+    await clinic.node.forms.load(str(tmp_path / "f.json"))
+    path, seen = f"{patient}/form/urn:long", ['["Village"]', '["Ward"]']
+    page = await clinic.get(path)
+    assert ("Ward 1x" in page, "Village 1x" in page) == (True, False)
+    _, _, page = await clinic.post(path, seen=seen, **{seen[0]: "llage 409"})
+    assert ("Village 4099x" in page, "Village 1x" in page) == (True, False)
+    await clinic.post(path, seen=seen, **{seen[0]: "Village 4099x"})
+    [saved] = await responses(clinic)
+    assert saved["item"][0]["answer"] == [{"valueString": "Village 4099x"}]
