@@ -117,6 +117,7 @@ class Reactions:
             (is_known or not medicine, words.NOT_LISTED),
             (not again, words.same_event(again)),
             (not dose or serious in (None, Seriousness.NOT), words.WITH_DOSE),
+            (not (medicine and hints_at(what)) or serious == Seriousness.NOT, words.CLOSED),
             (is_recorded, words.DEATH),
         )
         raw = records.event(patient, what, medicine, lot, serious or "", began, is_given=is_given)

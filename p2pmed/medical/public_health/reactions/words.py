@@ -12,6 +12,7 @@ SEVERAL = say("If these are several medicines, report each by itself to give its
 NO_LOT = say("This lot may be a telephone number or a name, so the county does not get it.")
 NOT_LISTED = say("No table knows this medicine. If it is misspelled, withdraw and report again.")
 WITH_DOSE = say("Report it with the vaccine's dose too: that tells the county and holds the lot.")
+CLOSED = say("This report is closed. Record an allergy too, so that other places are warned.")
 DEATH = say("Record the death in the patient's details.")
 
 

@@ -581,7 +581,13 @@ class Medicines:
         )
         opened = replace(opened, items=tuple(public))
         chart = node.charts.of(opened, day=day, unwritten=told)
-        return whole, known_of(chart, opened.records, day, closed=closed)
+        shared = known_of(chart, opened.records, day, closed=closed)
+        if not node.desk.reads_records():  # a pharmacist learns what is barred, and not why
+            bare = (
+                e if e in shared.allergies else replace(e, reaction="") for e in whole.allergies
+            )
+            whole = replace(whole, allergies=tuple(bare))
+        return whole, shared
 
     def agreed(self, second: Sequence[Signer], said: Sequence[str]) -> tuple[Countersignature, ...]:
         """Get a second person's signature for overriding a warning; ``said`` is the patient,
