@@ -41,7 +41,7 @@ from p2pmed.web.pages.languages import LANGUAGES, Language, chosen
 from p2pmed.web.pages.once import FIELD, Once, SentBefore, with_tokens
 from p2pmed.web.pages.person import Person, person_of
 from p2pmed.web.pages.rights import desks_of, place_named
-from p2pmed.web.pages.uploads import take_choices
+from p2pmed.web.pages.uploads import CHOSEN, take_choices
 from p2pmed.web.pages.visitors import Visitors
 
 log = logging.getLogger(__name__)
@@ -287,6 +287,7 @@ class Site:
             "reads_records": self.node.desk.reads_records(),
             "is_public": self._is_public(request.path),
             "closing": self.node.closing,
+            "chosen_texts": CHOSEN.get(),
             "adds_laptops": lambda: self.node.laptops.has_key,
             "place_named": partial(place_named, self.node),
         }

@@ -9,6 +9,7 @@ from __future__ import annotations
 import hashlib
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
+from contextvars import ContextVar
 from pathlib import Path, PurePosixPath, PureWindowsPath
 from tempfile import TemporaryDirectory
 from typing import Final
@@ -38,14 +39,17 @@ class Sent(Discreet, kw_only=True):
 CLOSE: Final = "close_text"
 LEAVE_OPEN: Final = "open_text"
 """Fields of any form: texts that its writer closes or opens by hand."""
+CHOSEN: Final = ContextVar[tuple[tuple[str, str], ...]]("chosen", default=())
+"""Those of the current request, so that a form that is shown again keeps them."""
 
 
 async def take_choices(request: web.Request) -> None:
     """Heed what a form without files closes or opens; ``parts`` does it for the others."""
-    if request.method == "POST" and not request.content_type.startswith("multipart/"):
-        for name, text in (await request.post()).items():
-            if name in (CLOSE, LEAVE_OPEN):
-                _choose(name, str(text))
+    is_form = request.method == "POST" and not request.content_type.startswith("multipart/")
+    fields = (await request.post()).items() if is_form else ()
+    CHOSEN.set(tuple((k, str(text)) for k, text in fields if k in (CLOSE, LEAVE_OPEN) and text))
+    for name, text in CHOSEN.get():
+        _choose(name, text)
 
 
 def _choose(field: str, text: str) -> None:

@@ -341,3 +341,37 @@ async def test_searches_with_as_many_values_as_allowed_are_answered(clinic: Any)
     query = {"MATCH_epc": patterns, "EQ_value": list(range(1_000))}
     assert (await ask("POST", "/epcis/queries", {"name": "wide", "query": query}))[0].status == 201
     assert (await ask("GET", "/epcis/queries/wide/events"))[0].status == 200
+
+
+async def test_a_pharmacist_is_warned_without_the_words_of_a_closed_reaction(clinic: Any) -> None:
+    """Its writer is told that other places are not warned."""
+    node = clinic.node
+    await node.medicines.adopt()
+    who = {"patient": (await node.patients.receive(family="Htun", age="30")).patient.hex()}
+    await node.service("staff").add("U Ba", words=WORDS, roles=(StaffRole.PHARMACIST,))
+    nurse, pharmacist = (
+        program(clinic, node.tokens.create(name, staff=name).secret) for name in ("keeper", "U Ba")
+    )
+    report = {"what": "Rash; has HIV", "medicine": "amoxicillin", "serious": "hospital"}
+    assert "an allergy too" in str((await nurse("POST", "/v1/reactions.report", who | report))[1])
+    for ask, reads_it in ((nurse, True), (pharmacist, False)):
+        _, told = await ask("POST", "/v1/medicines.check", who | {"medicine": "Amoxicillin"})
+        assert (told["grave"], "HIV" in str(told)) == (True, reads_it)
+
+
+async def test_pages_name_the_readers_and_keep_a_choice_when_shown_again(clinic: Any) -> None:
+    """A preview of too much text is refused."""
+    node = clinic.node
+    patient = (await node.patients.receive(family="Htun", age="30")).patient
+    page = await clinic.find("Htun")
+    for each in ("reaction", "outcome", "certificate", "traditional", "allergy"):
+        assert "Who will read this" in await clinic.get(f"{page}/{each}"), each
+    typed = {"diagnoses": "Damp heat", "close_text": "Damp heat", "act": "check"}
+    _, _, again = await clinic.post(f"{page}/traditional", **typed, ingredients="Da Zao 3 g")
+    assert 'name="close_text" value="Damp heat" checked' in again
+    assert 'value="Damp heat" checked' not in await clinic.get(f"{page}/reaction")
+    await clinic.post(f"{page}/traditional", **typed)
+    [saved] = [e for e in await node.timelines.of(patient) if b"Damp heat" in e.resource]
+    assert node.closing.is_closed(saved.id)
+    with pytest.raises(ConfigError, match="65536 characters"):
+        node.closing.audience(patient, ("cough " * 1_000,) * 11)

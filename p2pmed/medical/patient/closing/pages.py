@@ -27,9 +27,10 @@ def add_closing(site: Site) -> None:
     async def preview(request: web.Request) -> web.StreamResponse:
         patient, form = site.handles.patient(request.match_info["handle"]), await request.post()
         typed = {
-            str(text).strip(): name
-            for name, text in list(form.items())[:TEXTS_MAX]
-            if name not in (CLOSE, LEAVE_OPEN) and re.search(r"[^\W\d]", str(text))
+            text.strip(): name
+            for name, value in list(form.items())[:TEXTS_MAX]
+            for text in (str(value).splitlines() if name == "diagnoses" else [str(value)])
+            if name not in (CLOSE, LEAVE_OPEN, "ingredients") and re.search(r"[^\W\d]", text)
         }
         with choosing():  # by the words alone: the ticks show what the writer chose
             found = site.node.closing.audience(

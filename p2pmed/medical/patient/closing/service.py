@@ -71,6 +71,8 @@ if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
 
 TEXTS_MAX: Final = 200
+PREVIEW_CHARS_MAX: Final = 65_536
+"""Of all texts of one preview, which are judged without a pause."""
 ELSEWHERE: Final = "only the place that wrote it can close or open it"
 
 _TOLD: Final[ContextVar[list[StillRead] | None]] = ContextVar("still_read", default=None)
@@ -97,6 +99,10 @@ class Closing:
         self, patient: Patient, texts: Texts = (), *, medicines: Medicines = ()
     ) -> Audiences:
         """Who would read these texts, if they were written now; nothing is saved."""
+        if sum(map(len, (*texts, *medicines))) > PREVIEW_CHARS_MAX:
+            raise ConfigError(say("{0}: longer than {1} characters", "texts", PREVIEW_CHARS_MAX))
+        if len(texts) > TEXTS_MAX:
+            raise ConfigError(say("more than {0} values", TEXTS_MAX))
         with also_closing(self._node.visits.agenda.closed_words(patient)):
             judged = [
                 *((text, hints_at(text), Category.GENERAL) for text in texts),
