@@ -59,6 +59,16 @@ class Arguments:
             raise ConfigError(say("{0}: a whole number from {1} to {2} is needed", name, low, high))
         return value
 
+    def numbers(self, name: str, *, count_max: int, high: int) -> list[int]:
+        """A list of whole numbers in ``0..high``; a page sends each as a line of digits."""
+        value = self._take(name, [])
+        if not isinstance(value, list) or len(value) > count_max:
+            raise ConfigError(say("{0}: a list of at most {1} numbers is needed", name, count_max))
+        read = (
+            int(e) if isinstance(e, str) and e.isdecimal() and len(e) < 20 else e for e in value
+        )
+        return [Arguments({name: each}).number(name, high=high) for each in read]
+
     def flag(self, name: str, default: bool = False) -> bool:
         """True or false."""
         value = self._take(name, default)

@@ -136,10 +136,7 @@ class Parameter(Value, kw_only=True):
         if self.says.form == "people":
             return await self._people(desk, arguments)
         if self.many:
-            paths = self.is_path
-            given = (arguments.paths if paths else arguments.texts)(
-                self.name, count_max=self.says.items
-            )
+            given = self._listed(arguments)
             if self.needed and not given:
                 raise ConfigError(say("{0}: at least one is needed", self.name))
             return tuple([await self._found(desk, each, *whose) for each in given])
@@ -159,6 +156,12 @@ class Parameter(Value, kw_only=True):
                 arguments.text(self.name), arguments.text(self.pin, "", limit=256)
             )
         return await self._found(desk, arguments.text(self.name, limit=self.says.limit), *whose)
+
+    def _listed(self, arguments: Arguments) -> list[str] | list[int]:
+        if self.type is int and self.says.find is None and self.choices is None:
+            return arguments.numbers(self.name, count_max=self.says.items, high=self.says.limit)
+        listed = arguments.paths if self.is_path else arguments.texts
+        return listed(self.name, count_max=self.says.items)
 
     async def _people(self, desk: Desk, arguments: Arguments) -> tuple[Any, ...]:
         """Whose key files were given; as pairs with what each signs for, if that is asked."""
