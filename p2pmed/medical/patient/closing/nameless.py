@@ -1,4 +1,4 @@
-"""Closing and opening what names no patient: a prescription, a booking or a pack."""
+"""Closing and opening nameless entries: a prescription, a booking, a pack, a trial's entry."""
 
 from __future__ import annotations
 
@@ -53,8 +53,11 @@ class NamelessEntries:
         """
         own_key = self._node.timelines.apart.own_key
         found = key_of_name(self._node, patient, entry.envelope.subject)
-        if found is None or own_key(entry, found[1]) != b"":
-            return found[0] if found else None, b""
+        if found is None:
+            return None, b""
+        usual = found[1], *open_keys(self._node, patient, found[0])  # a name may outlast its key
+        if any(own_key(entry, key) != b"" for key in usual):
+            return found[0], b""
         for key in closed_keys(self._node, patient):
             if own := own_key(entry, key):
                 return key.category, own

@@ -17,14 +17,15 @@ from p2pmed.functions.hooks import Result, TimelineSource, Withdrawal
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.fhir.json import parse, spelled
-from p2pmed.medical.fhir.labels import meta_of
+from p2pmed.medical.fhir.labels import NARROWEST, meta_of
 from p2pmed.medical.public_health.trials import packets
 from p2pmed.medical.public_health.trials.outline import outline
 from p2pmed.medical.public_health.trials.rules import STEPS, TRIALS, TrialEntry, TrialRow, What
 from p2pmed.medical.public_health.trials.tally import Board
 from p2pmed.medical.record.access.case_texts import Islands
 from p2pmed.medical.record.access.medicine_names import closed_keys, named, open_keys
-from p2pmed.medical.record.category_keys import CategoryKey
+from p2pmed.medical.record.access.refiled import filing_of, opening_key
+from p2pmed.medical.record.category_keys import Category, CategoryKey
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.telling import Use, names_for
 from p2pmed.medical.record.typed_fields import filled, reference
@@ -89,14 +90,17 @@ async def _notes(node: Records, patient: bytes, entries: Sequence[Entry]) -> lis
         board = boards[row.id + name] = boards.get(row.id + name) or _board_of(node, row, name)
         step = board.retracted.get(entry.id)
         ended = Withdrawal(id=step.id, reason="entered-in-error") if step else None
-        for under in keys:
-            item = packets.opened(entry.id, body.packet, [key_of(under, body.packet.commitment)])
+        tried = [(each.category, key_of(each, body.packet.commitment)) for each in keys]
+        if opening := opening_key(node, patient, entry):
+            tried = [(Use.TRIAL.category, opening)]
+        for category, key in tried:
+            item = packets.opened(entry.id, body.packet, [key])
             with suppress(InvalidTransaction, KeyError, TypeError):  # no honest site wrote that
                 if item is not None:
                     members = _fhir(
                         body, row.terms.title, parse(item.content.encode(), "record"), patient
                     )
-                    label = meta_of(under.category if under.category in SENSITIVE else None)
+                    label = meta_of(category if category in SENSITIVE else None)
                     note = Result(
                         id=entry.id,
                         author=entry.author,
@@ -107,6 +111,23 @@ async def _notes(node: Records, patient: bytes, entries: Sequence[Entry]) -> lis
                     )
                     notes.append(note)
     return notes
+
+
+def _own_key(node: Records, entry: Entry, under: CategoryKey) -> bytes:
+    if not isinstance(body := node.body(entry), TrialEntry):
+        return b""
+    key = key_of(under, body.packet.commitment)
+    return key if packets.opened(entry.id, body.packet, [key]) else b""
+
+
+def closed_as(node: Records, patient: bytes, step: bytes) -> Category | None:
+    """The closed category of an entry, if it has one; one that does not open here is closed."""
+    if (entry := node.find(step)) is None:
+        return None
+    filing = filing_of(node, patient, entry)
+    sealed = (key.category for key in _keys(node, patient) if _own_key(node, entry, key))
+    category = filing.category if filing else next(sealed, NARROWEST)
+    return category if category in SENSITIVE else None
 
 
 def _fhir(body: TrialEntry, title: str, said: Mapping[str, Any], patient: bytes) -> dict[str, Any]:
@@ -143,5 +164,5 @@ def _fhir(body: TrialEntry, title: str, said: Mapping[str, Any], patient: bytes)
 
 
 TIMELINE: Final = TimelineSource(
-    kinds=frozenset({"trial.entry", "trial.safety"}), open=_notes, find=_entries
+    kinds=frozenset({"trial.entry", "trial.safety"}), open=_notes, find=_entries, own_key=_own_key
 )

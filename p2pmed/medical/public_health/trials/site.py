@@ -21,7 +21,13 @@ from p2pmed.medical.fhir.json import Number, spelled
 from p2pmed.medical.fhir.secrecy import hints_at
 from p2pmed.medical.public_health.trials import packets, words
 from p2pmed.medical.public_health.trials.answers import TrialParticipant, TrialVisit, TrialWritten
-from p2pmed.medical.public_health.trials.in_records import NAMES, grades, key_of, names_of
+from p2pmed.medical.public_health.trials.in_records import (
+    NAMES,
+    closed_as,
+    grades,
+    key_of,
+    names_of,
+)
 from p2pmed.medical.public_health.trials.rules import (
     SITE_READERS_MAX,
     Step,
@@ -507,7 +513,8 @@ class TrialSite:
         is_told = is_safety or (target is not None and target.what == What.SAFETY)
         told = (board.sponsor, *([board.terms.board] if is_told else ()))
         readers = [each.box_key for device in told if (each := member(desk.state(), device))]
-        key = self._key(seat, hints_at(_texts(dict(said))), item.commitment)
+        before = closed_as(self._node, seat.patient, target.id) if target else None
+        key = self._key(seat, hints_at(_texts(dict(said))) or before, item.commitment)
         body = (TrialSafety if is_safety else TrialEntry)(
             trial=board.id,
             version=version.id,

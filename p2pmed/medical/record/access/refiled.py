@@ -113,6 +113,8 @@ def _naming_keys(node: Records, patient: bytes) -> Iterator[tuple[Use, CategoryK
         yield from ((Use.PRESCRIPTION, key), (Use.PACK, key))
     for key in open_keys(node, patient, Category.GENERAL):
         yield Use.APPOINTMENT, key
+    for key in open_keys(node, patient, Use.TRIAL.category):
+        yield Use.TRIAL, key
 
 
 def key_of_name(node: Records, patient: bytes, name: bytes) -> tuple[Category, CategoryKey] | None:
