@@ -166,9 +166,9 @@ class Filled(Mutable):
         room = LISTED_MAX
         for asked in sorted(self.every(), key=lambda each: len(each.offer.options)):
             if len(options := asked.offer.options) > max(room, 0):
-                typed = set(asked.typed)
-                chosen = [each for each in options if each.key in typed or each.text in typed]
-                words = asked.typed[-1].casefold() if asked.fault and typed else None
+                ticked = set(asked.typed)
+                chosen = [each for each in options if each.key in ticked or each.text in ticked]
+                words = asked.typed[-1].casefold() if asked.fault and ticked else None
                 fitting = (e for e in options if words and words in e.text.casefold())
                 found = {each.key: each for each in (*chosen, *islice(fitting, FITTING_MAX))}
                 asked.offer = Offer(options=tuple(found.values()), is_searched=True)
