@@ -103,6 +103,7 @@ class Couriers:
         """As ``pack``. Raises ``ConfigError`` beyond ``size`` bytes, and forgets the parcel."""
         node, readers = self._node, self._readers(to)
         theirs = route_to(node.desk.disk, to).last
+        await node.desk.give_way()  # a label may be megabytes
         if theirs is not None and not self._lacking(theirs):
             await self._anchored(theirs.ledger)
         await node.desk.give_way()
@@ -110,6 +111,7 @@ class Couriers:
         if theirs is not None and self._has_newcomer(to, theirs):
             held = theirs.known.ledgers
             known = Known(ledgers={at: top for at, top in known.ledgers.items() if at not in held})
+        await node.desk.give_way()
         logs, files = frozenset[LaneKey](), frozenset[bytes]()
         if is_abroad := self._is_in_another_county(to):  # it would execute and anchor our blocks
             logs, files = await staying(node, to, known.lanes)
