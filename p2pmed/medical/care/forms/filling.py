@@ -63,7 +63,7 @@ _CLOCK: Final = re.compile(r"\b(now|timeOfDay)\s*\(")
 
 
 LISTED_MAX: Final = 4_000
-"""Choices on one page, which take the event loop 40 ms to write."""
+"""Choices on one page, which the event loop writes without a pause."""
 FITTING_MAX: Final = 30
 
 
