@@ -94,6 +94,8 @@ class _Said(Value, kw_only=True):
     reads: bool = False
     """Nothing is written, and part of a patient's name is enough where one patient has it; the
     answer says who that is."""
+    previews: bool = False
+    """It tells how a patient's texts would be filed, so it heeds words that were closed by hand."""
     does: str = ""
     """What its page's button says instead of Save, where a transaction is written, or else Show."""
     within: Callable[..., AbstractContextManager[Any]] | None = None
@@ -194,8 +196,12 @@ class Act(_Said, kw_only=True):
     @property
     def public(self) -> tuple[Parameter, ...]:
         """The texts that it writes where every member of the network reads them."""
+        return self.seen_by("members")
+
+    def seen_by(self, readers: str) -> tuple[Parameter, ...]:
+        """The texts that it writes with this ``Says.seen_by``."""
         texts = (each for each in self.parameters if each.type is str and not each.choices)
-        return tuple(each for each in texts if self.writes and each.says.seen_by == "members")
+        return tuple(each for each in texts if self.writes and each.says.seen_by == readers)
 
     @property
     def _is_receipt(self) -> bool:

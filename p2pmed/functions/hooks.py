@@ -51,6 +51,8 @@ class Result(Discreet, kw_only=True):
     occurred_ms: int | None
     """When it happened, in milliseconds since 1970, if that is known."""
     withdrawal: Withdrawal | None = None
+    is_redacted: bool = False
+    """The entry is closed to this device, and ``resource`` holds only what is no secret."""
 
 
 class TimelineSource(Value, kw_only=True):
@@ -68,6 +70,9 @@ class TimelineSource(Value, kw_only=True):
     own_key: Callable[[Any, Entry, Any], bytes] | None = None
     """Only for such types that may be sealed as a secret: the key of one entry, if it was made
     from the given key of the patient; else empty."""
+    redacts: bool = False
+    """``open`` also gets entries that were closed to this device; of its results for them, only
+    redacted ones are shown."""
 
 
 class Erased(Discreet, kw_only=True):

@@ -141,6 +141,7 @@ class EventDesk:
         *,
         secret: tuple[bytes, bytes] | None = None,
         dose: bytes = b"",
+        closed: bool = False,
     ) -> Receipt:
         """Send an encrypted report of an adverse event to this facility and its county.
 
@@ -148,9 +149,11 @@ class EventDesk:
         ``under`` is an opaque id, derived from the patient's keys, by which an erasure finds it.
         ``secret`` is the report's encryption key and the opaque id by which the patient's timeline
         finds it; both are random if it is left out. ``dose`` is the opaque id that all reports
-        about one dose share.
+        about one dose share. Other devices of this facility get no key of a ``closed`` report.
         """
-        body, under = self.written(reaction, vaccine, day, serious, under, secret=secret, dose=dose)
+        body, under = self.written(
+            reaction, vaccine, day, serious, under, secret=secret, dose=dose, closed=closed
+        )
         receipt = await self._desk.submit(built(lambda: body), patient=under)
         if serious:
             await self._hold(reaction.lot)
@@ -166,6 +169,7 @@ class EventDesk:
         *,
         secret: tuple[bytes, bytes] | None,
         dose: bytes,
+        closed: bool,
     ) -> tuple[VaccineEvent, bytes]:
         """What ``report`` sends, and its subject."""
         desk = self._desk
@@ -173,7 +177,9 @@ class EventDesk:
         place, county = own_place(desk), self._county()
         key, name = secret or (desk.entropy.token(32), desk.entropy.token(16))
         own = [row.box_key for device, row in MEMBERS.scan(desk.state()) if device == desk.key]
-        readers = [*own, *county.values(), *desk.readers_at(place)][:READERS_MAX]
+        readers = [*own, *county.values(), *(() if closed else desk.readers_at(place))][
+            :READERS_MAX
+        ]
         if not readers:
             raise ConfigError("nobody here could read it later", hint="enrol this device first")
         body = (ErasableEvent if under else VaccineEvent)(

@@ -1,29 +1,34 @@
 """Reported reactions in the patient's timeline.
 
 A report names no patient, and nothing is written beside it that does: its name and its key derive
-from a key of the patient, so whoever reads the record finds and opens it.
+from a key of the patient, so whoever reads the record finds and opens it. Of a closed report they
+learn only what every member knows, and only if it is serious: that still bars the next dose.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from itertools import count
+from itertools import count, takewhile
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import DecodeError
+from p2pmed.functions.finding import day_text
 from p2pmed.functions.hooks import Result, TimelineSource, Withdrawal
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.care.vaccines.event_service import open_reaction
 from p2pmed.medical.care.vaccines.events import Reaction, VaccineEvent, events_in, voided_by
+from p2pmed.medical.care.vaccines.publishing import VaccineStore, usual_vaccines
 from p2pmed.medical.fhir.labels import meta_of
-from p2pmed.medical.fhir.secrecy import hints_at
 from p2pmed.medical.record.access.case_texts import Islands
 from p2pmed.medical.record.access.ended import revoking
 from p2pmed.medical.record.access.medicine_names import closed_keys, open_keys, sealing_key
+from p2pmed.medical.record.access.refiled import is_shut, opening_key
 from p2pmed.medical.record.keyring import Category, CategoryKey
+from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.records import first_version
 from p2pmed.medical.record.typed_fields import fhir_json, reference
+from p2pmed.values import Discreet
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
@@ -32,12 +37,15 @@ EVENT: Final = "vaccine.event"
 DAY_MS: Final = 86_400_000
 
 
-def next_secret(node: Records, patient: bytes, symptoms: str) -> tuple[bytes, bytes]:
-    """The key and the name of a patient's next report. Raises ``Denied``."""
-    closing = sealing_key(node, patient, hints_at(symptoms), needed=False)
-    under = closing or node.opener.ring(patient).current(Category.IMMUNIZATION)
-    taken = _reports(node)
-    return next(pair for pair in _secrets(under, patient) if pair[1] not in taken)
+def next_secret(node: Records, patient: bytes, closed_as: Category | None) -> tuple[bytes, bytes]:
+    """The key and the name of a patient's next report. Raises ``Denied``.
+
+    A report waits for no card: without the key of its closed category, it gets a random one.
+    """
+    usual, taken = node.opener.ring(patient).current(Category.IMMUNIZATION), _reports(node)
+    name = next(each for each in _names(usual, patient) if each not in taken)
+    under = sealing_key(node, patient, closed_as, needed=False) if closed_as else usual
+    return _key_of(under, name) if under else node.desk.entropy.token(32), name
 
 
 def dose_id(node: Records, patient: bytes, dose: bytes) -> bytes:
@@ -49,23 +57,57 @@ def dose_id(node: Records, patient: bytes, dose: bytes) -> bytes:
     return next((each for each in (*(e for e in ids if e in used), *ids)), b"")
 
 
-def last_told(node: Records, patient: bytes, dose: bytes) -> tuple[Reaction, str, bytes] | None:
-    """The newest report about a dose that still counts, why any is serious, and its subject."""
-    about, found = dose_id(node, patient, dose), None
-    for key, entry in sorted(_of(node, patient, _reports(node)), key=lambda e: e[1].envelope.hlc):
-        body, stands = node.body(entry), not voided_by(node.state(), entry.id)
-        if stands and isinstance(body, VaccineEvent) and body.sealed.key_id == about:
-            with suppress(DecodeError):
-                told = open_reaction(body, key, network=node.network, author=entry.author)
-                found = told, body.serious or (found[1] if found else ""), entry.envelope.subject
-    return found
+class Report(Discreet, kw_only=True):
+    """A report that this device could open."""
+
+    entry: Entry
+    body: VaccineEvent
+    told: Reaction
+    key: bytes
+    closed_as: Category | None
 
 
-def _secrets(key: CategoryKey, patient: bytes) -> Iterator[tuple[bytes, bytes]]:
+def last_told(node: Records, patient: bytes, dose: bytes) -> tuple[Report, str] | None:
+    """The newest report about a dose that still counts, if it opens, and why any is serious."""
+    about = dose_id(node, patient, dose)
+    own = [(e, body) for _, e, body in standing(node, [patient]) if body.sealed.key_id == about]
+    own.sort(key=lambda each: each[0].envelope.hlc, reverse=True)
+    report = _opened(node, patient, own[0][0]) if own else None
+    return (report, next((e.serious for _, e in own if e.serious), "")) if report else None
+
+
+def _names(key: CategoryKey, patient: bytes) -> Iterator[bytes]:
     for number in count():
         salt = patient + number.to_bytes(4, "big")
-        name = key.derive(salt=salt, info=b"p2pmed/1 reaction name")[:16]
-        yield key.derive(salt=name, info=b"p2pmed/1 reaction key")[:32], name
+        yield key.derive(salt=salt, info=b"p2pmed/1 reaction name")[:16]
+
+
+def _key_of(under: CategoryKey, name: bytes) -> bytes:
+    return under.derive(salt=name, info=b"p2pmed/1 reaction key")[:32]
+
+
+def _own_key(node: Records, entry: Entry, under: CategoryKey) -> bytes:
+    if isinstance(body := node.body(entry), VaccineEvent):
+        with suppress(DecodeError):
+            key = _key_of(under, body.name)
+            open_reaction(body, key, network=node.network, author=entry.author)
+            return key
+    return b""
+
+
+def _opened(node: Records, patient: bytes, entry: Entry) -> Report | None:
+    if not isinstance(body := node.body(entry), VaccineEvent) or is_shut(node, patient, entry):
+        return None
+    keys = *open_keys(node, patient, Category.IMMUNIZATION), *closed_keys(node, patient)
+    tried = [(each.category, _key_of(each, body.name)) for each in keys]
+    if opening := opening_key(node, patient, entry):
+        tried = [(Category.IMMUNIZATION, opening)]
+    for category, key in tried:
+        with suppress(DecodeError):
+            told = open_reaction(body, key, network=node.network, author=entry.author)
+            closed_as = category if category in SENSITIVE else None
+            return Report(entry=entry, body=body, told=told, key=key, closed_as=closed_as)
+    return None
 
 
 def _reports(node: Records) -> Mapping[bytes, list[Entry]]:
@@ -83,7 +125,7 @@ def reported(
     """The reports about each of the ``patients``, unopened."""
     reports = _reports(node)
     for patient in patients:
-        for _, entry in _of(node, patient, reports):
+        for entry in _of(node, patient, reports):
             if isinstance(body := node.body(entry), VaccineEvent):
                 yield patient, entry, body
 
@@ -95,14 +137,9 @@ def standing(
     return (each for each in reported(node, patients) if not voided_by(node.state(), each[1].id))
 
 
-def _of(
-    node: Records, patient: bytes, reports: Mapping[bytes, list[Entry]]
-) -> Iterator[tuple[bytes, Entry]]:
-    """A patient's reports, each with its key."""
-    if not reports:
-        return
-    keys = *open_keys(node, patient, Category.IMMUNIZATION), *closed_keys(node, patient)
-    yield from _under(keys, patient, reports)
+def _of(node: Records, patient: bytes, reports: Mapping[bytes, list[Entry]]) -> Iterator[Entry]:
+    keys = open_keys(node, patient, Category.IMMUNIZATION) if reports else ()
+    return _under(keys, patient, reports)
 
 
 def revoked(node: Records) -> Iterator[Entry]:
@@ -110,56 +147,60 @@ def revoked(node: Records) -> Iterator[Entry]:
     reports = _reports(node)
     for patient in revoking(node.desk) if reports else ():
         keys = (each for each in node.opener.revoked_ring(patient) if each.key)
-        yield from (entry for _, entry in _under(keys, patient, reports))
+        yield from _under(keys, patient, reports)
 
 
 def _under(
     keys: Iterable[CategoryKey], patient: bytes, reports: Mapping[bytes, list[Entry]]
-) -> Iterator[tuple[bytes, Entry]]:
+) -> Iterator[Entry]:
     for under in keys:
-        for key, name in _secrets(under, patient):
-            if name not in reports:
-                break
-            yield from ((key, entry) for entry in reports[name])
+        for name in takewhile(reports.__contains__, _names(under, patient)):
+            yield from reports[name]
 
 
 def _entries(node: Records, patient: bytes) -> list[Entry]:
-    return [entry for _, entry in _of(node, patient, _reports(node))]
+    return list(_of(node, patient, _reports(node)))
 
 
 async def _notes(node: Records, patient: bytes, entries: Sequence[Entry]) -> list[Result]:
     await Islands(node, EVENT).announce(patient, entries, under=node.opener.leave(patient)[0])
     wanted, notes = {entry.id for entry in entries}, []
-    for key, entry in _of(node, patient, _reports(node)):
-        body = node.body(entry)
-        if entry.id in wanted and isinstance(body, VaccineEvent):
-            with suppress(DecodeError):
-                told = open_reaction(body, key, network=node.network, author=entry.author)
-                ended = voided_by(node.state(), entry.id)
-                note = Result(
-                    id=entry.id,
-                    author=entry.author,
-                    resource=_adverse(patient, told, body.serious),
-                    kind="AdverseEvent",
-                    occurred_ms=body.day * DAY_MS,
-                    withdrawal=Withdrawal(id=ended, reason="entered-in-error") if ended else None,
-                )
-                notes.append(note)
+    for _, entry, body in reported(node, [patient]):
+        if entry.id in wanted and ((report := _opened(node, patient, entry)) or body.serious):
+            ended = voided_by(node.state(), entry.id)
+            note = Result(
+                id=entry.id,
+                author=entry.author,
+                resource=_adverse(node, patient, body, report),
+                kind="AdverseEvent",
+                occurred_ms=body.day * DAY_MS,
+                withdrawal=Withdrawal(id=ended, reason="entered-in-error") if ended else None,
+                is_redacted=report is None,
+            )
+            notes.append(note)
     return notes
 
 
-def _adverse(patient: bytes, told: Reaction, serious: str) -> bytes:
-    lot = f", lot {told.lot}" if told.lot else ""
+def _adverse(node: Records, patient: bytes, body: VaccineEvent, report: Report | None) -> bytes:
+    if report:
+        symptoms, vaccine = report.told.symptoms, report.told.vaccine
+    else:
+        known = *VaccineStore(node.desk).schedule, *usual_vaccines()
+        vaccine = next((each.name for each in known if each.code == body.vaccine), body.vaccine)
+        symptoms = "Serious reaction"
+    lot = f", lot {body.lot}" if body.lot else ""
     return fhir_json(
         resourceType="AdverseEvent",
-        meta=meta_of(hints_at(told.symptoms)),
+        meta=meta_of(report.closed_as if report else None),
         actuality="actual",
-        event={"text": f"{told.symptoms} (after {told.vaccine}{lot})"},
+        event={"text": f"{symptoms} (after {vaccine}{lot})"},
         subject=reference(patient),
-        date=told.given,
-        seriousness={"text": serious.replace("-", " ") or "not serious"},
-        suspectEntity=[{"instance": {"type": "Immunization", "display": told.vaccine}}],
+        date=day_text(body.day),
+        seriousness={"text": body.serious.replace("-", " ") or "not serious"},
+        suspectEntity=[{"instance": {"type": "Immunization", "display": vaccine}}],
     )
 
 
-TIMELINE: Final = TimelineSource(kinds=frozenset({EVENT}), open=_notes, find=_entries)
+TIMELINE: Final = TimelineSource(
+    kinds=frozenset({EVENT}), open=_notes, find=_entries, own_key=_own_key, redacts=True
+)

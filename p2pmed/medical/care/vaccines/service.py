@@ -55,6 +55,7 @@ from p2pmed.medical.care.vaccines.showing import Judged, card_of, due_list
 from p2pmed.medical.care.vaccines.sums_service import VaccineSums
 from p2pmed.medical.care.vaccines.vial_service import VialDesk
 from p2pmed.medical.clinic_time import local_time, today
+from p2pmed.medical.fhir.secrecy import hints_at
 from p2pmed.medical.parts import delegate
 from p2pmed.medical.record.access.medicine_names import free_name, open_keys
 from p2pmed.medical.record.keyring import Category
@@ -369,7 +370,10 @@ class Vaccines:
         The event is added to the patient's record. If it is serious, the county is notified at
         once, and the lot is put on hold here until it has been investigated.
         """
-        told, said = await self._to_report(dose, symptoms, began, diluent)
+        patient, told, said = await self._to_report(dose, symptoms, began, diluent)
+        with await self._node.visits.as_closed(patient):
+            closed_as = next(filter(None, map(hints_at, (symptoms, began, diluent))), None)
+        said |= {"secret": next_secret(self._node, patient, closed_as), "closed": bool(closed_as)}
         receipt = await self.report(told, serious=serious.value if serious else "", **said)
         return Reported(receipt=receipt, held=told.lot if serious else "", county=self.overseer())
 
@@ -384,8 +388,8 @@ class Vaccines:
 
     async def _to_report(
         self, dose: bytes, symptoms: str, began: str, diluent: str
-    ) -> tuple[Reaction, dict[str, Any]]:
-        """What is sealed, and the other arguments of ``report``."""
+    ) -> tuple[bytes, Reaction, dict[str, Any]]:
+        """The patient, what is sealed, and further arguments of ``report``."""
         with self._node.reads.unnamed():
             child, given = await self._dose(dose)
             number = await self.number_of(child.patient, dose, given.series) or given.number
@@ -410,13 +414,16 @@ class Vaccines:
         key = next(open_keys(self._node, child.patient, Use.REACTION.category), None)
         names = partial(names_for, Use.REACTION)
         under = free_name(self._node, key, child.patient, names) if key else b""
-        return told, {
-            "vaccine": vaccine.code,
-            "day": (day - EPOCH).days,
-            "under": under,
-            "secret": next_secret(self._node, child.patient, symptoms),
-            "dose": dose_id(self._node, child.patient, dose),
-        }
+        return (
+            child.patient,
+            told,
+            {
+                "vaccine": vaccine.code,
+                "day": (day - EPOCH).days,
+                "under": under,
+                "dose": dose_id(self._node, child.patient, dose),
+            },
+        )
 
     @act(example="3f2a", words=issued)
     async def paper(self, patient: Patient) -> Issued:
@@ -640,9 +647,12 @@ class Vaccines:
         """
         if (found := last_told(self._node, patient, dose)) is None:
             return None
-        (was, serious, subject), waiting = found, self._desk.held_back
-        told, said = await self._to_report(dose, was.symptoms, was.began, was.diluent)
-        said["under"] = subject or said["under"]  # which an erasure finds at any device
+        (last, serious), waiting = found, self._desk.held_back
+        was = last.told
+        _, told, said = await self._to_report(dose, was.symptoms, was.began, was.diluent)
+        # With the same subject and key it is erased, closed and opened with the first one.
+        said["under"] = last.entry.envelope.subject or said["under"]
+        said |= {"secret": (last.key, last.body.name), "closed": bool(last.closed_as)}
         older = [
             each
             for each in waiting.entries()

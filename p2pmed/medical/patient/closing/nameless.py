@@ -1,4 +1,4 @@
-"""Closing and opening nameless entries: a prescription, a booking, a pack, a trial's entry."""
+"""Closing and opening nameless entries, such as a prescription, a booking or a pack."""
 
 from __future__ import annotations
 

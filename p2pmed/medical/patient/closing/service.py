@@ -94,7 +94,7 @@ class Closing:
         self._node = node
         self._nameless = NamelessEntries(node)
 
-    @act(example="3f2a 'HIV test: negative' Cough", reads=True, words=words.audience)
+    @act(example="3f2a 'HIV test: negative' Cough", reads=True, previews=True, words=words.audience)
     def audience(
         self, patient: Patient, texts: Texts = (), *, medicines: Medicines = ()
     ) -> Audiences:
@@ -290,9 +290,11 @@ class Closing:
     def _readers_of_nameless(
         self, patient: bytes, entry: Entry, category: Category
     ) -> tuple[str, ...]:
-        """The place that wrote it reads it, also when it is closed."""
+        """The place that wrote it reads it, also when it is closed; so does a report's county."""
         place = self._node.desk.describe(entry.author).place
         writers = [f"everybody at {place}"] if place else []  # as its facility's grant is named
+        if county := getattr(self._node.body(entry), "county", ""):
+            writers.append(f"the county office of {county}")
         return tuple(dict.fromkeys([*self.readers(patient, category), *writers]))
 
     def _category(self, record: bytes, patient: bytes) -> Category | None:

@@ -58,9 +58,10 @@ class Apart:
     async def open(self, patient: bytes, entries: Sequence[Entry]) -> list[Result]:
         """What ``entries`` say of ``patient``, as far as this device may read them."""
         found: list[Result] = []
-        entries = [each for each in entries if not is_shut(self._node, patient, each)]
+        shut = {each.id for each in entries if is_shut(self._node, patient, each)}
         for source, context in self._sources:
-            if own := [entry for entry in entries if entry.kind in source.kinds]:
+            given = (each for each in entries if source.redacts or each.id not in shut)
+            if own := [entry for entry in given if entry.kind in source.kinds]:
                 try:
                     found += await source.open(context, patient, own)
                 except P2pmedError:
@@ -71,13 +72,14 @@ class Apart:
                     # Its entries are shown as closed, and the rest of the record stays readable.
                     name, where = type(error).__name__, places_of(error)
                     log.error("a timeline hook failed: %s at %s", name, where)
+        found = [each for each in found if each.is_redacted or each.id not in shut]
         by_id = {entry.id: entry for entry in entries}
         return [await self._as_filed(patient, by_id.get(each.id), each) for each in found]
 
     async def _as_filed(self, patient: bytes, entry: Entry | None, result: Result) -> Result:
         """With the label of what was closed since: what is made of it is then as closed."""
         filing = filing_of(self._node, patient, entry) if entry and result.resource else None
-        if filing is None:
+        if filing is None or result.is_redacted:
             return result
         raw = result.resource or b""
         return replace(result, resource=await by_size(len(raw), _labelled, raw, filing.category))

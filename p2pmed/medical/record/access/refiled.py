@@ -111,10 +111,8 @@ def closed_since(node: Records, patient: bytes, copy: Entry, since_ms: int) -> l
 def _naming_keys(node: Records, patient: bytes) -> Iterator[tuple[Use, CategoryKey]]:
     for key in medicine_keys(node, patient):
         yield from ((Use.PRESCRIPTION, key), (Use.PACK, key))
-    for key in open_keys(node, patient, Category.GENERAL):
-        yield Use.APPOINTMENT, key
-    for key in open_keys(node, patient, Use.TRIAL.category):
-        yield Use.TRIAL, key
+    for use in (Use.APPOINTMENT, Use.TRIAL, Use.REACTION):
+        yield from ((use, key) for key in open_keys(node, patient, use.category))
 
 
 def key_of_name(node: Records, patient: bytes, name: bytes) -> tuple[Category, CategoryKey] | None:
@@ -126,9 +124,21 @@ def key_of_name(node: Records, patient: bytes, name: bytes) -> tuple[Category, C
 
 
 def first_of(node: Records, entry: Entry) -> Entry:
-    """The prescription of what was given for it; else the entry itself."""
+    """The prescription of what was given for it, or the first report of a reaction that was sent
+    again; else the entry itself.
+    """
+    if entry.kind == "vaccine.event" and entry.envelope.subject:
+        same = (e for e in node.desk.about(entry.envelope.subject) if _repeats(node, entry, e))
+        return min(same, key=lambda each: (each.envelope.hlc, each.id), default=entry)
     named_by = getattr(node.body(entry), "prescription", b"")
     return (node.find(named_by) if named_by else None) or entry
+
+
+def _repeats(node: Records, report: Entry, other: Entry) -> bool:
+    """Devices that were cut off can give reports about different doses one name."""
+    sealed = (getattr(node.body(each), "sealed", None) for each in (report, other))
+    doses = {getattr(each, "key_id", None) for each in sealed}
+    return len(doses) == 1 and _same_place(node, report, other)
 
 
 def filing_of(node: Records, patient: bytes, entry: Entry) -> Filing | None:

@@ -2,9 +2,15 @@
 
 from __future__ import annotations
 
+import json
+
 import pytest
 from homes import PASSPHRASE
 
+from p2pmed.medical.care.vaccines.events import SeriousReaction
+from p2pmed.medical.fhir.secrecy import choosing
+from p2pmed.medical.record.keyring import Category
+from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.shredding import ShredReason
 from p2pmed.node.staff_roles import StaffRole
 from tests.medical.care.vaccines.test_vaccines import born
@@ -91,3 +97,65 @@ async def test_an_erasure_reaches_a_report_that_is_not_sent_yet(places, meet, as
     events = office.vaccines.events().events
     assert sorted(each.lot for each in events) == ["L42", "L43"]
     assert all(node.find(each.event).is_blank for each in events for node in places)
+
+
+@pytest.fixture
+async def shared(places, opened_at, meet):
+    """A child of the clinic, whose open categories a neighbour reads."""
+    clinic, north = places[1], await opened_at("north", "clinic", "shan/north")
+    await meet(*places, north)
+    child = await born(clinic, 60)
+    await clinic.consent.grant(child, north.keys.box_public, categories=set(Category) - SENSITIVE)
+    await meet(clinic, north)
+    return clinic, north, child
+
+
+async def in_record(node, child):
+    items = [e for e in await node.timelines.of(child) if e.kind == "AdverseEvent" and e.resource]
+    return [json.loads(each.resource)["event"]["text"].split(" (")[0] for each in items]
+
+
+async def is_barred(node, child):
+    card = await node.vaccines.show(child, on=node.desk.days.this_day() + 30)
+    return any("Pentavalent" in each for each in card.against)
+
+
+@pytest.mark.parametrize("serious", [None, SeriousReaction.HOSPITAL])
+@pytest.mark.parametrize("words", ["seizure", "HIV positive"])
+async def test_a_report_is_closed_and_opened_with_its_correction(shared, meet, words, serious):
+    """A serious one bars the next dose at the neighbour all the while."""
+    clinic, north, child = shared
+    dose = (await clinic.vaccines.give(child, "penta", lot="L42")).receipt.id
+    report = (await clinic.vaccines.reaction(dose, words, serious=serious)).receipt.id
+    redacted = ["Serious reaction"] if serious else []
+    await meet(clinic, north)
+    assert await in_record(north, child) == ([words] if words == "seizure" else redacted)
+    await clinic.vaccines.correct(dose, lot="L43")
+    await clinic.desk.held_back.release(lambda each: True)
+    for change, shown in 2 * ((clinic.closing.close, redacted), (clinic.closing.open, [words])):
+        done = await change(child, report)
+        await meet(clinic, north)
+        assert "the county office of shan" in done.readers
+        assert await in_record(clinic, child) == [words] * 2
+        assert await in_record(north, child) == shown * 2
+        assert await is_barred(north, child) == bool(serious)
+
+
+async def test_a_secret_without_its_key_reaches_only_the_county(shared, places, meet):
+    """The report is neither refused nor left open."""
+    clinic, north, child = shared
+    dose = (await north.vaccines.give(child, "penta", lot="L42")).receipt.id
+    await north.vaccines.reaction(dose, "HIV positive", serious=SeriousReaction.HOSPITAL)
+    await meet(*places, north)
+    assert symptoms_at(north) == symptoms_at(places[0]) == ["HIV positive"]
+    assert await in_record(places[2], child) == ["Serious reaction"]
+    assert await is_barred(clinic, child)
+
+
+async def test_words_closed_before_saving_are_not_listed_at_another_device(places, meet):
+    """That device cannot tell by the words that they are closed."""
+    _, clinic, tablet = places
+    with choosing(close=["seizure"]):
+        await fell_ill(clinic, await born(clinic, 60), "seizure")
+    await meet(*places)
+    assert (symptoms_at(clinic), symptoms_at(tablet)) == (["seizure"], [])
