@@ -177,6 +177,8 @@ def _manifest(parsed: argparse.Namespace) -> bytes | None:
 
 
 def _lines(answer: Mapping[str, Any]) -> list[str]:
+    from p2pmed.node.audit.findings import DO_FETCH, DO_ROW
+
     counts = answer["counts"]
     told = [f"{counts[name]} {text}" for name, text in COUNTS if counts.get(name)]
     seconds = counts.get("milliseconds", 0) / 1_000
@@ -188,4 +190,6 @@ def _lines(answer: Mapping[str, Any]) -> list[str]:
         lines += [f"WRONG  {finding['where']}", f"       {finding['what']}"]
     lines.append(f"{counted(answer['findings_total'], 'finding')}; what to do:")
     advice = dict.fromkeys(finding["do"] for finding in answer["findings"])
+    if DO_ROW in advice:  # which forbids running the node, as a fetch would need
+        advice.pop(DO_FETCH, None)
     return [*lines, *(f"  {text}" for text in advice)]
