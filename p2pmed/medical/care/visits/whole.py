@@ -25,6 +25,7 @@ from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart import GONE
 from p2pmed.medical.patient.chart.service import Opened
 from p2pmed.medical.patient.timelines.service import TimelineItem
+from p2pmed.medical.record.access.refiled import as_refiled
 from p2pmed.medical.record.access.sent_back import SENT_BACK
 from p2pmed.medical.record.access.writing import Together, must_be_short
 from p2pmed.medical.record.public_reasons import CareReason
@@ -101,7 +102,7 @@ class WholeVisits:
         """
         node = self._node
         opened, whole = await self._open(visit)
-        wrong, old = whole.visit.patient, _visit_named(opened, visit)
+        wrong, old = whole.visit.patient, _visit_named(opened, whole.visit.id)
         if patient in (wrong, *node.linking.person(wrong)):
             raise ConfigError("the visit is in this patient's record already")
         if not VISIT_ID.fullmatch(old):
@@ -119,7 +120,7 @@ class WholeVisits:
         for raw, each in zip(copies, copied, strict=False):
             written.add(raw, about=each.id)
         danger, against = await self._rejudge(written, patient, new, copies)
-        written.add(copies[-1], about=visit)
+        written.add(copies[-1], about=whole.visit.id)
         for each in (*whole.parts, whole.visit):
             written.withdraw(each.id, wrong, reason=MOVED)
         whole, void = await self._cancelled(opened, whole, MOVED)
@@ -223,6 +224,7 @@ class WholeVisits:
 
     async def _open(self, visit: bytes, *, is_twice: bool = False) -> tuple[Opened, Whole]:
         """Raises ``ConfigError`` unless it is a visit of this place that stands."""
+        visit = as_refiled(self._node, visit)
         if (entry := self._node.find(visit)) and entry.kind in WRITTEN:
             opened = await self._node.charts.open(entry.envelope.subject)
             for item in opened.items:
