@@ -12,12 +12,16 @@ from p2pmed.wire.typed_codes import read_hex
 
 _MISSING = object()
 VALUES_MAX: Final = 2**20
-"""Commas and brackets in a request: they, and not its long texts, make parsing slow."""
+
+
+def count_values(raw: bytes) -> int:
+    """The commas and brackets in JSON: they, and not its long texts, make parsing slow."""
+    return sum(map(raw.count, (b",", b"{", b"[")))
 
 
 def read_values(raw: bytes) -> dict[str, Any]:
     """What was asked, as it came. Raises ``ConfigError``."""
-    if sum(map(raw.count, (b",", b"{", b"["))) > VALUES_MAX:
+    if count_values(raw) > VALUES_MAX:
         raise ConfigError(say("more than {0} values", VALUES_MAX), hint="send it in parts")
     try:
         values = json.loads(raw)

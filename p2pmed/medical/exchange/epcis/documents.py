@@ -12,6 +12,7 @@ from typing import Any, Final
 
 import msgspec
 
+from p2pmed.functions.arguments import count_values
 from p2pmed.medical.exchange.epcis.contexts import GS1_CONTEXT, merged
 from p2pmed.medical.exchange.epcis.from_xml import document_from_xml
 from p2pmed.medical.exchange.epcis.hashing import event_hash
@@ -68,7 +69,7 @@ def read_document(raw: bytes, *, xml: bool = False) -> Document:
     """What a program sent: a document, or one event by itself. Raises ``Fault`` if it is neither;
     events of a document that are not as they should be are told beside the others.
     """
-    if not xml and sum(map(raw.count, (b",", b"{", b"["))) > VALUES_MAX:
+    if not xml and count_values(raw) > VALUES_MAX:
         raise TooLarge(say("more than {0} values", VALUES_MAX), hint="send it in parts")
     document = document_from_xml(raw) if xml else from_json(raw)
     if isinstance(document, dict | list):

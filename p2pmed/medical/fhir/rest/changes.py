@@ -12,6 +12,7 @@ from typing import Final
 import msgspec
 
 from p2pmed.errors import InvalidTransaction
+from p2pmed.functions.arguments import count_values
 from p2pmed.medical.fhir.json import typed
 from p2pmed.medical.fhir.rest.outcomes import RestError
 from p2pmed.medical.fhir.schema import check_resource
@@ -77,7 +78,7 @@ def check_size(raw: bytes, limit: int = VALUES_MAX) -> None:
     """Refuse JSON of very many values before it is read: each takes time and memory, however short
     it is. They are counted by their commas and braces. Raises ``RestError``.
     """
-    if len(raw) > limit and raw.count(b",") + raw.count(b"{") + raw.count(b"[") > limit:
+    if len(raw) > limit and count_values(raw) > limit:
         raise RestError(413, f"resource: more than {limit} values", hint="send it in parts")
 
 
