@@ -72,7 +72,7 @@ async def carry_out(
 
         telling = telling_whom()
     with telling as found, node.reads.unnamed() if node.has_medicine else nullcontext():
-        about = node.visits.as_closed if node.has_medicine and _judges_words(act) else None
+        about = node.visits.as_closed if node.has_medicine and judges_words(act) else None
         async with ending_tokens(node):
             answer = await act.call(service, node.desk, arguments, report, about)
     if node.has_medicine:
@@ -84,9 +84,9 @@ async def carry_out(
     return {**told, "found": found} if found else told
 
 
-def _judges_words(act: Act) -> bool:
+def judges_words(act: Act) -> bool:
     """Whether it writes a carer's words into a record, or previews that."""
-    if act.operation == "patient.audience" or any(e.name == "leave_open" for e in act.parameters):
+    if act.previews or any(e.name == "leave_open" for e in act.parameters):
         return True
     has_words = any(each.type is str or each.says.form == "text" for each in act.parameters)
     return act.writes and has_words and set(allowed_for(act)) <= set(CARE)

@@ -21,7 +21,7 @@ from p2pmed.functions.saved_tables import json_or_sheet, read_json
 from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.mesh.membership import member
 from p2pmed.node.functions import functions
-from p2pmed.node.operations import Arguments, carry_out
+from p2pmed.node.operations import Arguments, carry_out, judges_words
 from p2pmed.node.staff_roles import ANYBODY, allowed_for, own_roles, require_role
 from p2pmed.sentences import joined, say
 from p2pmed.web.pages import pickers
@@ -130,6 +130,7 @@ async def _form(
         fault=fault,
         asks=asks,
         kind=_kind,
+        writes_words=function.context == "records" and judges_words(act),
         patients=patients,
         options=partial(pickers.options, site.node, act),
         suggestions=partial(pickers.suggestions, site.node, act),
