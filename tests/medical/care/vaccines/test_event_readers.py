@@ -104,10 +104,15 @@ async def shared(places, opened_at, meet):
     """A child of the clinic, whose open categories a neighbour reads."""
     clinic, north = places[1], await opened_at("north", "clinic", "shan/north")
     await meet(*places, north)
-    child = await born(clinic, 60)
+    child = await born(clinic, 100)
     await clinic.consent.grant(child, north.keys.box_public, categories=set(Category) - SENSITIVE)
     await meet(clinic, north)
     return clinic, north, child
+
+
+async def given_a_month_ago(node, child):
+    day = node.desk.days.this_day() - 35
+    return (await node.vaccines.give(child, "penta", lot="L42", on=day)).receipt.id
 
 
 async def in_record(node, child):
@@ -116,7 +121,7 @@ async def in_record(node, child):
 
 
 async def is_barred(node, child):
-    card = await node.vaccines.show(child, on=node.desk.days.this_day() + 30)
+    card = await node.vaccines.show(child)
     return any("Pentavalent" in each for each in card.against)
 
 
@@ -125,7 +130,7 @@ async def is_barred(node, child):
 async def test_a_report_is_closed_and_opened_with_its_correction(shared, meet, words, serious):
     """A serious one bars the next dose at the neighbour all the while."""
     clinic, north, child = shared
-    dose = (await clinic.vaccines.give(child, "penta", lot="L42")).receipt.id
+    dose = await given_a_month_ago(clinic, child)
     report = (await clinic.vaccines.reaction(dose, words, serious=serious)).receipt.id
     redacted = ["Serious reaction"] if serious else []
     await meet(clinic, north)
@@ -144,11 +149,11 @@ async def test_a_report_is_closed_and_opened_with_its_correction(shared, meet, w
 async def test_a_secret_without_its_key_reaches_only_the_county(shared, places, meet):
     """The report is neither refused nor left open."""
     clinic, north, child = shared
-    dose = (await north.vaccines.give(child, "penta", lot="L42")).receipt.id
+    dose = await given_a_month_ago(north, child)
     await north.vaccines.reaction(dose, "HIV positive", serious=SeriousReaction.HOSPITAL)
     await meet(*places, north)
     assert symptoms_at(north) == symptoms_at(places[0]) == ["HIV positive"]
-    assert await in_record(places[2], child) == ["Serious reaction"]
+    assert await in_record(clinic, child) == ["Serious reaction"]
     assert await is_barred(clinic, child)
 
 
