@@ -259,12 +259,12 @@ class _Run:
         number = value.value if isinstance(value, Amount) else value
         if isinstance(value, str):
             if len(value) > TEXT_MAX:
-                raise ConfigError(TOO_MUCH)
+                raise ConfigError(say("a text grows too large: over {0} characters", TEXT_MAX))
             self._pay(len(value) // 100)
         elif is_number(number):
             exact = Decimal(number)
             if not exact.is_finite() or abs(exact.adjusted()) > DIGITS_MAX:
-                raise ConfigError(TOO_MUCH)
+                raise ConfigError(say("a number grows too large: over {0} digits", DIGITS_MAX))
 
     def _member(self, one: Found, name: str) -> list[Found]:
         data = one.data

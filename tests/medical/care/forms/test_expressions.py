@@ -106,8 +106,8 @@ TEN = "(0|1|2|3|4|5|6|7|8|9)"
     ("text", "why"),
     [
         ("(1).repeat($this + 1).count()", "too many steps"),
-        ("'a'.repeat($this + $this).count()", "too many steps"),
-        (f"{TEN}.aggregate($total * $total, 99)", "too many steps"),
+        ("'a'.repeat($this + $this).count()", "over 100000 characters"),
+        (f"{TEN}.aggregate($total * $total, 99)", "over 100 digits"),
         ("9.power(9.power(9))", "too many steps"),
         ("1.5.round(999999999)", "too many steps"),
         (f"{TEN}.aggregate($total.replace('a', $total), 'aaaa')", "too many steps"),
