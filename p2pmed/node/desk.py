@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from p2pmed.aio.threads import LONG_BYTES, OnLoop, by_size, in_thread
+from p2pmed.aio.turns import give_way
 from p2pmed.engine import Entropy
 from p2pmed.errors import ConfigError, LocalProtocolError
 from p2pmed.functions.desk import Desk, Device
@@ -90,7 +91,7 @@ class NodeDesk:
     async def find_parts(self, patient: bytes) -> None:
         """Prepare ``about`` in small steps, so that a long record does not make it block."""
         for _ in self._node.inner.replica.subjects.find_parts(patient):
-            await asyncio.sleep(0)
+            await give_way()
 
     @property
     def own_log(self) -> LaneKey:
@@ -453,7 +454,7 @@ class NodeDesk:
 
     async def give_way(self) -> None:
         """Let other tasks run. The state may be another one afterwards."""
-        await asyncio.sleep(0)
+        await give_way()
 
     async def rows(self, table: Table[RowT], *parts: bytes) -> AsyncIterator[tuple[bytes, RowT]]:
         """As ``table.scan``, giving way meanwhile; a hash must follow ``parts`` in each key."""

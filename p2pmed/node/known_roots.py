@@ -8,11 +8,11 @@ the statements in its home, too. Implements ``spec/identity.md``, section 11.
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
+from p2pmed.aio.turns import give_way
 from p2pmed.errors import LocalProtocolError
 from p2pmed.identity.roots import RetirementSigned
 from p2pmed.ledger.genesis import Founding
@@ -45,7 +45,7 @@ async def known_retirements(node: Writing) -> tuple[RetirementSigned, ...]:
     for lane in logs:
         for seq, raw in enumerate(rows_of(node.desk.disk, lane, 0, lane.durable_next)):
             if seq % ENTRIES_A_SLICE == 0:
-                await asyncio.sleep(0)
+                await give_way()
             entry = logs.entry(lane.key, seq) if raw and _NAME in raw else None
             body = None if entry is None else node.body(entry)
             if isinstance(body, RootsRetire):

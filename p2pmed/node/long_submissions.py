@@ -10,6 +10,7 @@ import asyncio
 from collections.abc import Sequence
 from typing import Final
 
+from p2pmed.aio.turns import give_way
 from p2pmed.ledger.drafts import Draft, LocalRows
 from p2pmed.ledger.transaction import Entry
 from p2pmed.node.core import events
@@ -50,7 +51,7 @@ class Submissions:
         for _ in range(TRIES):
             entries: list[Entry] = []
             while True:
-                await asyncio.sleep(0)
+                await give_way()
                 self._inner.refuse_if_stopped()
                 admission = self._inner.replica.admission
                 if entries and not admission.is_next(entries[0]):

@@ -27,6 +27,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal, TypeVar, cast
 
 from p2pmed.aio.receipts import FinalPlace, Receipt
+from p2pmed.aio.turns import give_way
 from p2pmed.discovery.events import Source
 from p2pmed.discovery.records import format_address, parse_address
 from p2pmed.errors import (
@@ -658,8 +659,8 @@ class Node(MedicalServices):
 
         Worth calling after many transactions came at once. May be cancelled at any time.
         """
-        while self.inner.replica.overlay.approach(CATCH_UP_ENTRIES):  # noqa: ASYNC110 (works, not waits)
-            await asyncio.sleep(0)
+        while self.inner.replica.overlay.approach(CATCH_UP_ENTRIES):
+            await give_way()
 
     def final_state(self) -> Readable:
         """The state with final transactions only; empty while the node has no ledger."""

@@ -12,11 +12,11 @@ the only one that is of use.
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Final
 
+from p2pmed.aio.turns import give_way
 from p2pmed.consensus.interface import Header, header_digest
 from p2pmed.errors import LocalProtocolError
 from p2pmed.identity.retired import wrap
@@ -107,7 +107,7 @@ class Prover:
                 continue
             for at in range(first, watch.height + 1):
                 if at % BLOCKS_A_SLICE == 0:
-                    await asyncio.sleep(0)
+                    await give_way()
                 for block in self._villages.blocks(county, at - 1, at):
                     for entry in block.entries:
                         anchor = self._covers(entry, ledger, height)
@@ -123,7 +123,7 @@ class Prover:
         assert founding is not None  # it is watched
         for count, proof in enumerate(proving.proofs(county, ledger), 1):
             if count % BLOCKS_A_SLICE == 0:
-                await asyncio.sleep(0)
+                await give_way()
             entry = open_entry(proof.entry, network=self._node.network)
             if (anchor := self._covers(entry, ledger, height)) is None:
                 continue

@@ -27,6 +27,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.aio.hardening import slept_s
+from p2pmed.aio.turns import give_way
 from p2pmed.errors import ConfigError, Locked
 from p2pmed.identity.persons import Countersignature
 from p2pmed.identity.staff import StaffFile
@@ -231,7 +232,7 @@ class Sessions:
 
     async def give_way(self) -> None:
         """Yield between two steps of long work, so that pages and other tasks come first."""
-        await asyncio.sleep(0)
+        await give_way()
         if asyncio.current_task() in self._hurrying:
             return
         for ended, until in list(self._hurrying.values()):

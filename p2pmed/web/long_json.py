@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-import asyncio
 import json
 from typing import Any, Final
+
+from p2pmed.aio.turns import give_way
 
 AT_ONCE: Final = 1_000
 """Items of a list that are written before other tasks get their turn: a few milliseconds."""
@@ -20,7 +21,7 @@ async def json_bytes(value: Any) -> bytes:
             parts.append(_whole(str(name)) + b": " + await json_bytes(each))
         return b"{" + b", ".join(parts) + b"}"
     for at in range(0, len(value), AT_ONCE):
-        await asyncio.sleep(0)
+        await give_way()
         parts.append(_whole(value[at : at + AT_ONCE])[1:-1])
     return b"[" + b", ".join(parts) + b"]"
 

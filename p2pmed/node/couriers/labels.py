@@ -12,6 +12,7 @@ from typing import Annotated, Final
 
 import msgspec
 
+from p2pmed.aio.threads import by_size
 from p2pmed.ledger.transaction import LaneKey
 from p2pmed.limits import LANES_MAX
 from p2pmed.node.stick.contents import Known
@@ -107,6 +108,12 @@ def route_to(disk: Disk, place: str) -> Route:
     """What is remembered of one place."""
     raw = disk.get(Space.LOCAL, _PLACE + place.encode())
     return _read(raw) if raw else Route()
+
+
+async def read_ahead(disk: Disk, place: str) -> None:
+    """Decode a long route in a thread, so that ``route_to`` is quick."""
+    if raw := disk.get(Space.LOCAL, _PLACE + place.encode()):
+        await by_size(len(raw), _read, raw)
 
 
 def keep(disk: Disk, place: str, route: Route) -> None:

@@ -43,6 +43,7 @@ from p2pmed.node.couriers.labels import (
     Reach,
     Route,
     keep,
+    read_ahead,
     route_to,
     routes,
 )
@@ -101,6 +102,7 @@ class Couriers:
         self, to: str, file: Path, *, attachments: bool = False, size: int | None = None
     ) -> PackedParcel:
         """As ``pack``. Raises ``ConfigError`` beyond ``size`` bytes, and forgets the parcel."""
+        await read_ahead(self._node.desk.disk, to)
         node, readers = self._node, self._readers(to)
         theirs = route_to(node.desk.disk, to).last
         await node.desk.give_way()  # a label may be megabytes
@@ -283,6 +285,7 @@ class Couriers:
             raise ConfigError(say("{0} cannot be read: {1}", path, error.strerror)) from None
         unfit: list[bytes] = []
         told = await import_bundle(node, path, unseal=lambda file: Parcel(node, file), unfit=unfit)
+        await read_ahead(node.desk.disk, sender.place)
         lacking = self._lacking(label)
         whole = told["complete"] and not told["refusals"] and not lacking
         route = route_to(node.desk.disk, sender.place)

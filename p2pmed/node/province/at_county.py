@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Iterator
 from typing import Final
 
+from p2pmed.aio.turns import give_way
 from p2pmed.consensus.interface import header_digest
 from p2pmed.errors import ConfigError
 from p2pmed.identity.revocation import Revocation
@@ -139,7 +139,7 @@ async def report(node: Operator) -> Report:
         height += 1
         for entry in list(_brought(node, ledger, height)):
             news.add(entry)
-        await asyncio.sleep(0)
+        await give_way()
     head = lighten(lambda at: chains.block_at(ledger, at), height) if height else None
     founding, epochs = chains.founding(ledger), chains.epochs(ledger)
     if head is None or founding is None or epochs is None:

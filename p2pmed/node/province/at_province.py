@@ -7,7 +7,6 @@ that has lost its disk is told everything again.
 
 from __future__ import annotations
 
-import asyncio
 from contextlib import suppress
 from itertools import islice
 from typing import Final
@@ -139,8 +138,8 @@ class ProvinceBooks:
         if report.start <= known.height < header.height:
             for number, mark in enumerate(report.marks, 1):
                 self._compare(county, mark)
-                if not number % MARKS_A_TURN:
-                    await asyncio.sleep(0)
+                if not number % MARKS_A_TURN:  # one commit of all would hold the loop
+                    await self._node.desk.flush()
             known = replace(known, height=header.height, digest=digest)
         self.heads.put(known, county)
         await self._node.desk.flush()

@@ -28,6 +28,7 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
+from p2pmed.aio.turns import give_way
 from p2pmed.errors import Locked
 from p2pmed.functions.views import View
 from p2pmed.ledger.backlog import Backlog
@@ -124,7 +125,7 @@ class Follower:
                 raise Locked("the session ended meanwhile", hint="unlock again: `p2pmed unlock`")
             if not self.step():
                 return
-            await asyncio.sleep(0)
+            await give_way()
 
     def step(self) -> bool:
         """Do a few milliseconds of the work; whether there may be more."""

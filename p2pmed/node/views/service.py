@@ -20,6 +20,7 @@ from itertools import count
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
+from p2pmed.aio.turns import give_way
 from p2pmed.errors import ConfigError, DecodeError, Denied, Locked, P2pmedError, StorageError
 from p2pmed.functions.hooks import load
 from p2pmed.functions.views import Row, View
@@ -95,7 +96,7 @@ class Views:
             for view in views:
                 while view.is_public and self._public_view(view).step():
                     self._save_if_due()
-                    await asyncio.sleep(0)
+                    await give_way()
                     await self._node.catch_up()  # after a block, what waits is executed again
             self._save_if_due()
             if not (sealed := [view for view in views if not view.is_public]):
@@ -107,8 +108,8 @@ class Views:
             else:
                 unread, wanted = 0, list(patients)
                 while some := [each for each in wanted if _is_queued(follower, sealed, each)]:
-                    give_way = self._node.sessions.give_way
-                    await Batch(self._node, follower, sealed, give_way).read(wanted := some)
+                    pause = self._node.sessions.give_way
+                    await Batch(self._node, follower, sealed, pause).read(wanted := some)
                     await follower.catch_up()
             self._save_if_due()
             return unread
@@ -225,7 +226,7 @@ class Views:
 
     async def _give_way(self) -> None:
         """Let pages come first, until somebody waits for the feeding itself."""
-        await asyncio.sleep(0)
+        await give_way()
         if not self._awaited:
             self._yielding = asyncio.create_task(self._node.sessions.give_way())
             await asyncio.wait([self._yielding])
@@ -320,7 +321,9 @@ class Views:
             if turn >= due + (STATE_TURNS if is_busy else 0):
                 due = turn + STATE_TURNS
                 try:
-                    await self.refresh(*(view for view in self.declared() if view.state))
+                    async for view in self._node.desk.paced(self.declared(), 1):
+                        if view.state:
+                            await self.refresh(view)
                 except Exception as error:  # whoever asks is told; erasures must go on
                     log.error("the views are not complete: %s", type(error).__name__)
 

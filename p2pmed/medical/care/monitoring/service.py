@@ -12,6 +12,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
 from p2pmed.aio.receipts import Receipt
+from p2pmed.aio.turns import give_way
 from p2pmed.errors import ConfigError, Denied
 from p2pmed.functions.asked import Day, Patient, Record
 from p2pmed.functions.desk import Desk
@@ -220,7 +221,7 @@ class Monitoring:
                     new.append(taken)
                     parts[-1].add(raw)
                 if number % LINES_AT_ONCE == 0:
-                    await asyncio.sleep(0)
+                    await give_way()
             if not (new or known):
                 raise ConfigError("there is no reading in it", hint="give at least one number")
             _refuse_a_missing_unit(new, history)
@@ -336,7 +337,7 @@ class Monitoring:
                 alarms += await self._judged(person, history)
                 late += (each for each in self._plans(person, history) if each.late)
             if number % AT_ONCE == 0:
-                await asyncio.sleep(0)
+                await give_way()
         await node.visits.people([each.patient for each in alarms] + [e.patient for e in late])
         await node.visits.announce(each.reading.record for each in alarms)
         await node.reads.listed((each.patient, Category.GENERAL) for each in late)
@@ -434,19 +435,23 @@ class Monitoring:
             trends=await desk.by_size(size, tuple, _trends(history)),
             alarms=await self._judged(person, history),
             plans=tuple(self._plans(person, history)),
-            advice=self.advice_of(opened, history),
+            advice=await self.advice_of(opened, history),
         )
 
     @act(example="3f2a", words=words.advice, reads=True)
     async def advice(self, patient: Patient) -> Advice:
         """Advice on food, movement and sleep that fits the patient's chart, with its sources."""
         opened = await self._node.charts.open(patient)
-        return self.advice_of(opened, await self.history_of(opened))
+        return await self.advice_of(opened, await self.history_of(opened))
 
-    def advice_of(self, opened: Opened, history: History, *, shown: Opened | None = None) -> Advice:
+    async def advice_of(
+        self, opened: Opened, history: History, *, shown: Opened | None = None
+    ) -> Advice:
         """The advice for a record that is open already; it tells only what is in ``shown``."""
         alarmed = any(e.topic and e.urgency is not Urgency.SOON for e in history.alarms())
+        await give_way()
         chart = self._node.charts.of(opened)
+        await give_way()
         alarmed = alarmed or needs_asking(chart, opened.records, clinic_day(self._node))
         told = chart if shown is None else self._node.charts.of(shown)
         lines = tuple(advice_within(chart, told, alarmed=alarmed))

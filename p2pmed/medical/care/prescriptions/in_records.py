@@ -6,11 +6,11 @@ pharmacy has none of them. Each reading is announced as any other.
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import AsyncIterator, Container, Iterable, Iterator, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
+from p2pmed.aio.turns import give_way
 from p2pmed.errors import ConfigError, Denied
 from p2pmed.functions.hooks import Result, TimelineSource
 from p2pmed.ledger.transaction import Entry
@@ -136,7 +136,7 @@ async def _candidates(node: Records, found: Found) -> AsyncIterator[bytes]:
     if is_own:
         for patient in [key for key, _ in PATIENTS.scan(node.state())]:
             yield patient
-            await asyncio.sleep(0)
+            await give_way()
 
 
 def _opened(node: Records, patient: bytes, prescription: bytes, key: bytes) -> Found | None:

@@ -105,7 +105,7 @@ class TakeHome:
         opened = await node.charts.open(patient, every)  # advice must fit all of the chart
         part = await node.charts.open(patient, items) if len(items) < len(every) else None
         history = await node.monitoring.history_of(opened)
-        advice = node.monitoring.advice_of(opened, history, shown=part)
+        advice = await node.monitoring.advice_of(opened, history, shown=part)
         dates = [each async for each in self._dates(patient)] or [say("No visit is planned.")]
         headings = [(say("Next visit"), dates)]
         for each in printed.summary.headings:

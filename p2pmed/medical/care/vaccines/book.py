@@ -5,7 +5,6 @@ Lists come from the view. One person's card is read from the record itself, and 
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Iterator, Sequence
 from datetime import date, timedelta
 from functools import partial
@@ -13,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
+from p2pmed.aio.turns import give_way
 from p2pmed.errors import Denied
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.views import OpenedRecord, Row, View
@@ -107,7 +107,7 @@ class VaccineBook:
         for number, (person,) in enumerate(sorted(views.query(DOSES, sql, (value,))), 1):
             found.append(self._stored(person, day))
             if number % AT_ONCE == 0:
-                await asyncio.sleep(0)
+                await give_way()
         return [child.seen_on(day) for child in found if child]
 
     def _stored(self, person: bytes, day: date) -> Child | None:

@@ -6,7 +6,6 @@ that a day reads the facts of a few patients, however many there are.
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from hashlib import blake2b
@@ -14,6 +13,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
+from p2pmed.aio.turns import give_way
 from p2pmed.functions.hooks import Erased
 from p2pmed.functions.views import OpenedRecord, View
 from p2pmed.medical.care.visits.facts import DATED, Fact, What, facts_of, has_facts, kept
@@ -161,7 +161,7 @@ class Agenda:
         for number, (patient, version) in enumerate(self._listed(today), 1):
             self._rows_of(patient, version, today)
             if number % AT_ONCE == 0:
-                await asyncio.sleep(0)
+                await give_way()
         # Asked again: a revocation may have come meanwhile.
         found = {who: self._rows_of(who, version, today) for who, version in self._listed(today)}
         self._rows = {patient: self._rows[patient] for patient in found}

@@ -6,7 +6,6 @@ of it. Nothing that somebody typed stops the rest from being saved.
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager
 from datetime import date, timedelta
@@ -16,6 +15,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias, TypedDict, U
 import msgspec
 
 from p2pmed.aio.receipts import Receipt
+from p2pmed.aio.turns import give_way
 from p2pmed.errors import ConfigError, Denied
 from p2pmed.functions.asked import Day, Patient, Record, When
 from p2pmed.functions.calendars import EPOCH
@@ -822,7 +822,7 @@ async def _offer_words(written: VisitRecords, now: Standing, said: _Said, danger
         (fhir.sign, _unsaid(now, said.signs, danger, pregnant=said.pregnant)),
     ):
         for text in filter(None, texts):
-            await asyncio.sleep(0)  # judging and sealing a long visit must not hold the loop
+            await give_way()  # judging and sealing a long visit must not hold the loop
             written.offer_words(now.about, resource, (text,))
 
 

@@ -7,12 +7,12 @@ place of its author's transactions that it names: they would say the same again.
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from hashlib import blake2b
 from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.aio.threads import by_size
+from p2pmed.aio.turns import give_way
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.views import Row, View
 from p2pmed.ledger.transaction import Entry, LaneKey
@@ -217,7 +217,7 @@ class Index:
 
     async def read(self, number: int) -> dict[str, Any] | None:
         """As ``open``; other tasks run first, and a long event is parsed in a thread."""
-        await asyncio.sleep(0)
+        await give_way()
         entry = self._counted(number)
         if entry is None or not isinstance(body := self._desk.body(entry), Captured):
             return self.open(number)
@@ -276,7 +276,7 @@ class Index:
             found += dict.fromkeys(text for (text,) in rows)
             if len(rows) < VALUES_AT_ONCE:
                 return found
-            await asyncio.sleep(0)
+            await give_way()
 
     def has(self, name: str, text: str) -> bool:
         """Whether an event has this in a field."""
@@ -287,7 +287,7 @@ class Index:
         found: dict[str, list[str]] = {}
         left = list(codes)
         while left:
-            await asyncio.sleep(0)
+            await give_way()
             some = ["parentID", *map(canonical, left[-CODES_AT_ONCE:])]
             del left[-CODES_AT_ONCE:]
             places = ", ".join("?" * (len(some) - 1))

@@ -12,6 +12,7 @@ from functools import cache, cached_property
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias, cast
 
 from p2pmed.aio.threads import OnLoop, by_size, in_thread
+from p2pmed.aio.turns import give_way
 from p2pmed.errors import ConfigError
 from p2pmed.functions.answers import Written
 from p2pmed.functions.finding import built
@@ -179,7 +180,7 @@ class Epcis:
         faults: list[Fault] = []
         for number, event in enumerate(events):
             if number % A_SLICE == 0:
-                await asyncio.sleep(0)
+                await give_way()
             whole, raw, mark = await by_size(_weight(event), _spelled, event)
             name = str(event["eventID"])
             declared = "errorDeclaration" in event  # that may be said several times
@@ -203,7 +204,7 @@ class Epcis:
         bodies: list[Body] = []
         for number, (event, raw) in enumerate(events):
             if number % A_SLICE == 0:
-                await asyncio.sleep(0)
+                await give_way()
             acts = next(movements)
             if len(acts) > ACTS_MAX:
                 raise Fault(

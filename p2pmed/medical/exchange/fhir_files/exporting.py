@@ -20,6 +20,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
+from p2pmed.aio.turns import give_way
 from p2pmed.errors import (
     DecodeError,
     Denied,
@@ -237,7 +238,7 @@ class Exporter:
     async def _give_way(self) -> None:
         self._opened += 1
         if self._opened % RECORDS_A_SLICE == 0:
-            await asyncio.sleep(0)
+            await give_way()
 
     # --- writing ------------------------------------------------------------------------------
 

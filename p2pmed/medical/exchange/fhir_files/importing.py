@@ -23,6 +23,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.aio.threads import by_size
+from p2pmed.aio.turns import give_way
 from p2pmed.engine import Entropy
 from p2pmed.errors import P2pmedError, StorageError
 from p2pmed.medical.exchange.fhir_files.sources import FoundFile, Reader
@@ -212,7 +213,7 @@ class Importer:
         erased = set()
         for number, each in enumerate([*names, *await by_size(size, document.addresses)], 1):
             if number % 128 == 0:
-                await asyncio.sleep(0)
+                await give_way()
             if self._journal.was_erased(*each):
                 erased.add(each)
         if not erased:

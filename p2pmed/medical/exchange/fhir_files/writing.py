@@ -14,6 +14,7 @@ from collections.abc import Iterator, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
+from p2pmed.aio.turns import give_way
 from p2pmed.engine import Entropy
 from p2pmed.ledger.drafts import Draft, LocalRows
 from p2pmed.medical.exchange.fhir_files.sources import FoundFile
@@ -99,7 +100,7 @@ class Writer:
             self._flight.clear()
 
     async def _write(self, plan: Plan, file: FoundFile) -> None:
-        await asyncio.sleep(0)  # planning ended with passes over the whole document
+        await give_way()  # planning ended with passes over the whole document
         plan.ids.update((i, step.record) for i, step in enumerate(plan.steps) if step.record)
         await self._must_have_role(plan)
         await self._follow_sources(plan)
@@ -185,7 +186,7 @@ class Writer:
                 drafts += self._node.patients.registration(
                     resource, subject, ring=ring, before=len(drafts), ahead=ahead
                 )
-                await asyncio.sleep(0)  # each takes a millisecond or two
+                await give_way()  # each takes a millisecond or two
             else:
                 before, supersedes = len(drafts), plan.steps[index].supersedes
                 if supersedes:
@@ -247,6 +248,7 @@ class Writer:
             record = seal_record(resource, ring=ring, place=place, entropy=self._entropy)
             return record.added()
 
+        await self.planner.remember_people(plan)
         self.things.meet(plan.document, file.folder, plan.ids.items())
         named = self.things.rows(plan, file.folder)
 

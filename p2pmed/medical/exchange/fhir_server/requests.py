@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import AsyncIterator
 from email.utils import formatdate
 from typing import Any, Final
@@ -12,6 +11,7 @@ import msgspec
 from aiohttp import web
 
 from p2pmed.aio.threads import by_size
+from p2pmed.aio.turns import give_way
 from p2pmed.medical.exchange.fhir_server.store import Given
 from p2pmed.medical.fhir.rest import sets
 from p2pmed.medical.fhir.rest.asking import QUERY_CHARS_MAX, pairs_of
@@ -223,7 +223,7 @@ def in_pieces(answer: web.StreamResponse) -> web.StreamResponse:
     async def pieces() -> AsyncIterator[bytes]:
         for at in range(0, len(raw), PIECE_BYTES):
             yield raw[at : at + PIECE_BYTES]
-            await asyncio.sleep(0)
+            await give_way()
 
     if len(raw) > PIECE_BYTES:
         answer.body = pieces()

@@ -7,7 +7,6 @@ too many, and names with nothing behind them.
 
 from __future__ import annotations
 
-import asyncio
 import logging
 import re
 from collections.abc import Awaitable, Callable
@@ -21,6 +20,7 @@ from aiohttp import web
 
 from p2pmed import __version__
 from p2pmed.aio.threads import by_size
+from p2pmed.aio.turns import give_way
 from p2pmed.errors import P2pmedError
 from p2pmed.medical.exchange.fhir_server.calls import Called, read_parameters
 from p2pmed.medical.exchange.fhir_server.confined import confined, reading_only
@@ -433,7 +433,7 @@ class _Server:
         room = ANSWER_MIB_MAX * 2**20
         for change in changes:
             if change.number not in responses:
-                await asyncio.sleep(0)  # a long batch must not hold the loop
+                await give_way()  # a long batch must not hold the loop
                 responses[change.number] = await self._entry(asked, change, is_full=room <= 0)
                 room -= len(responses[change.number].get("resource", b""))
         told = [responses[change.number] for change in changes]

@@ -10,7 +10,6 @@ withheld is told by the reader's keys alone, never by what was asked for. Implem
 
 from __future__ import annotations
 
-import asyncio
 import secrets
 from array import array
 from collections import OrderedDict
@@ -22,6 +21,7 @@ from urllib.parse import urlencode
 
 import msgspec
 
+from p2pmed.aio.turns import give_way
 from p2pmed.medical.exchange.fhir_server.confined import limit
 from p2pmed.medical.exchange.fhir_server.store import PATIENT, Given, Store
 from p2pmed.medical.exchange.resources.index_table import Row
@@ -321,10 +321,10 @@ class Searching:
                 )
                 for include in (each for each in asked if each.source in ("*", given.type)):
                     rows += self._referred(include, given.type, members)
-                    await asyncio.sleep(0)  # matches times includes: the loop goes on voting
+                    await give_way()  # matches times includes: the loop goes on voting
             for given, include in product(latest, back):
                 rows += self._referring([include], [given])
-                await asyncio.sleep(0)
+                await give_way()
             new = {(row.type, row.id): row for row in rows if (row.type, row.id) not in seen}
             seen |= new.keys()
             rows = list(new.values())[: INCLUDED_MAX - len(every)]

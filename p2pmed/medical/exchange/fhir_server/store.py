@@ -7,10 +7,10 @@ Implements ``spec/fhir-rest.md``, clauses 1 to 8.
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, Final
 
+from p2pmed.aio.turns import give_way
 from p2pmed.errors import Denied
 from p2pmed.limits import SEALED_PART_BYTES_MAX
 from p2pmed.medical.exchange.fhir_server.confined import is_given
@@ -141,7 +141,7 @@ class Store:
         async with announced([*entries_in(lives), *(e for e in entries if e.id not in apart)]):
             for number, row in enumerate(rows, 1):
                 if number % ROWS_A_SLICE == 0:
-                    await asyncio.sleep(0)  # a long life must not hold the loop
+                    await give_way()  # a long life must not hold the loop
                 if row.type == PATIENT:
                     raw = await self._node.people.whole(lives[row.patient])
                 elif not row.patient:

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 
 from p2pmed.aio.threads import by_size
+from p2pmed.aio.turns import give_way
 from p2pmed.errors import InvalidTransaction
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.exchange.fhir_server.chosen_ids import can_be_chosen
@@ -91,7 +92,7 @@ class Transactions:
         async with self._writing.one_by_one:
             steps = {}
             for change in written:
-                await asyncio.sleep(0)  # a long life must not hold the loop
+                await give_way()  # a long life must not hold the loop
                 steps[change.number] = await self._step(change, base)
             _refuse_twice(steps)
             steps = await self._filed(await self._named(await self._linked(steps, base)))
@@ -107,7 +108,7 @@ class Transactions:
         told = {}
         for at, (number, step) in enumerate(steps.items(), 1):
             if at % STEPS_A_SLICE == 0:
-                await asyncio.sleep(0)
+                await give_way()
             told[number] = self._told(step, plan, receipts)
             person = step.resource if step.change.type == PATIENT else None
             if person and (warning := await left_open_outcome(person.raw)):
@@ -192,7 +193,7 @@ class Transactions:
         }
         found = {}
         for number, step in steps.items():
-            await asyncio.sleep(0)
+            await give_way()
             if step.resource is None:
                 found[number] = step
                 continue
@@ -227,7 +228,7 @@ class Transactions:
         found = dict(steps)
         for index, step in enumerate(listed):
             if index % STEPS_A_SLICE == 0:
-                await asyncio.sleep(0)
+                await give_way()
             if step.resource:
                 resource = await self._writing.named(step.resource, partial(beside, index))
                 found[step.change.number] = replace(step, resource=resource)
@@ -256,7 +257,7 @@ class Transactions:
                 plan.rings[pseudonym] = patients.new_ring(pseudonym)
                 plan.steps[number] = replace(step, subject=pseudonym)
         for index, number in enumerate(numbers):
-            await asyncio.sleep(0)
+            await give_way()
             step = plan.steps[number]
             if step.resource is None or step.resource.type == PATIENT:
                 continue

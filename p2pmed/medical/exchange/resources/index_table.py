@@ -15,13 +15,14 @@ from weakref import WeakKeyDictionary
 
 import msgspec
 
+from p2pmed.aio.turns import give_way
 from p2pmed.medical.exchange.resources.record import Held, How
 from p2pmed.medical.fhir.rest.given import CHOSEN
 from p2pmed.medical.fhir.rest.parameters import parameters
 from p2pmed.medical.fhir.rest.questions import Question
 from p2pmed.medical.fhir.rest.ranges import Begins
 from p2pmed.medical.fhir.rest.tables import TABLES, Part
-from p2pmed.medical.fhir.rest.terms import terms
+from p2pmed.medical.fhir.rest.terms import Terms, add_terms, terms
 from p2pmed.values import Discreet
 
 ADDED: Final = (
@@ -33,6 +34,7 @@ MANY: Final = 5_000
 COUNTED_MAX: Final = 200_000
 """Rows that are counted to choose where a search begins."""
 A_PAGE: Final = 50
+VALUES_AT_ONCE: Final = 1_000
 FORMER_MAX: Final = 100_000
 """Numbers of deleted resources by which pages that were found go on."""
 KEPT: Final = b"\0"
@@ -253,22 +255,31 @@ class IndexTable:
         """Forget one resource of a record."""
         self.sql.execute("DELETE FROM resource WHERE patient = ? AND id = ?", (patient, name))
 
+    async def terms_of(self, members: Mapping[str, Any], led: Mapping[str, str]) -> Terms:
+        """What a resource is found by; other tasks run meanwhile if it has very many values."""
+        found = Terms([], [], [], [])
+        steps = add_terms(found, members, self._begins, lambda each: led.get(each, each))
+        for number, _ in enumerate(steps, 1):
+            if not number % VALUES_AT_ONCE:
+                await give_way()
+        return found
+
     def add(
         self,
         patient: bytes,
         each: Held,
         led: Mapping[str, str] = MappingProxyType({}),
-        members: dict[str, Any] | None = None,
+        found: Terms | None = None,
     ) -> None:
-        """Take in a resource; ``led`` says where its references lead. ``members`` is its JSON, if
-        the caller has decoded it.
+        """Take in a resource; ``led`` says where its references lead. ``found`` are its terms, if
+        the caller has them.
         """
         marks = ",".join(each.marks)
         where = (each.type, each.id, patient, each.record, each.version)
         execute, many = self.sql.execute, self.sql.executemany
         number = execute(ADDED, (*where, each.updated_ms, each.how, marks, len(each.raw))).lastrowid
-        members = members or msgspec.json.decode(each.raw)
-        found = terms(members, self._begins, lambda written: led.get(written, written))
+        if found is None:
+            found = terms(msgspec.json.decode(each.raw), self._begins, lambda e: led.get(e, e))
         many(
             "INSERT OR IGNORE INTO token VALUES (?, ?, ?, ?)",
             ((p, code, number, system) for p, system, code in found.tokens),

@@ -118,7 +118,8 @@ async def _add(
         subjects = subjects_of(members) if own else []
         called = {one.reference: own for one in subjects[:1] if one.type in ("", "Patient")}
         led = leading.led(number, await by_size(len(each.raw), references, each.raw), called)
-        table.add(patient, each, {**led, **{name: own for name in called if not name}}, members)
+        led = {**led, **{name: own for name in called if not name}}
+        table.add(patient, each, led, await table.terms_of(members, led))
 
 
 def _lacks(node: Records, patient: bytes) -> bool:
@@ -143,12 +144,12 @@ async def _named(
     origins, raws = came_with(items), {item.id: item.resource for item in items}
     beside = directory_of(node) or b""  # staff and places, which came with the record
     named, seen = [], set()
-    for each in found:
+    async for each in node.desk.paced(found):
         first = bytes.fromhex(each.id)
         origin = origins.get(each.record) or origins.get(first, ALONE)
         named.append(await _called(f"{each.type}/{each.id}", each.raw, origin.url, origin.document))
         seen |= {each.record, first}
-    for record, origin in origins.items():
+    async for record, origin in node.desk.paced(origins.items()):
         target = own if record in versions else ""
         if record not in seen and (
             target := target

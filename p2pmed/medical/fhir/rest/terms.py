@@ -68,6 +68,15 @@ def terms(
     where its patient is who is named by a number only.
     """
     found = Terms([], [], [], [])
+    for _ in add_terms(found, members, begins, led):
+        pass
+    return found
+
+
+def add_terms(
+    found: Terms, members: Mapping[str, Any], begins: Begins, led: Callable[[str], str]
+) -> Iterator[None]:
+    """As ``terms``, into ``found``; it yields before each value, so that its caller can pause."""
     resource = str(members.get("resourceType"))
     if resource == "Patient":  # R4 counts whoever lacks the element as living
         members = (
@@ -78,6 +87,7 @@ def terms(
             continue
         number, kind = parameter.number, parameter.kind
         for value in values_at(members, path):
+            yield
             if kind == "token":
                 told = _died(value) if parameter.name == "deceased" else _tokens(value)
                 found.tokens.extend((number, *each) for each in told)
@@ -99,7 +109,6 @@ def terms(
                     found.links.append((number, led(name)))
                 if isinstance(value, dict) and "identifier" in value:
                     found.tokens.extend((number, *each) for each in _tokens(value["identifier"]))
-    return found
 
 
 @cache

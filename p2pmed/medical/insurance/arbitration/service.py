@@ -8,6 +8,7 @@ from contextlib import AbstractContextManager, nullcontext
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
+from p2pmed.aio.turns import give_way
 from p2pmed.errors import ConfigError, Denied
 from p2pmed.functions.asked import Card, DeviceKey, Record
 from p2pmed.functions.columns import money
@@ -456,7 +457,7 @@ class Arbitration:
         await self._node.catch_up()
         found = []
         for key in [key for key, _ in rules.DISPUTES.scan(self._desk.state())]:
-            await asyncio.sleep(0)
+            await give_way()
             if (file := DisputeFile(self._node, key, card)).role:
                 found.append(showing.line(self._desk, file))
         return Disputes(tuple(sorted(found, key=lambda each: (not each.is_due, -each.opened))))

@@ -10,6 +10,7 @@ from itertools import pairwise
 from typing import TYPE_CHECKING, Annotated, Final
 
 from p2pmed.aio.threads import in_thread
+from p2pmed.aio.turns import give_way
 from p2pmed.errors import ConfigError, Denied
 from p2pmed.functions.asked import Day, DeviceKey
 from p2pmed.functions.desk import Receipt
@@ -101,7 +102,7 @@ class Fraud:
         """
         node, names = self._node, dict[bytes, str]()
         for patient in node.patients.known():
-            await asyncio.sleep(0)
+            await give_way()
             with suppress(Denied):
                 for family, keys in node.scheme.book.families_of(patient):
                     if family.insurer == insurer:
@@ -209,7 +210,7 @@ class Fraud:
             if e.insurer == self._desk.key and e.hlc >> 16 >= since_ms
         ]
         for family, claims in by_family(own).items():
-            await asyncio.sleep(0)
+            await give_way()
             opened = list(self._node.scheme.book.judged((family, each) for each in claims))
             closed += len(claims) - len(opened)
             cares += [

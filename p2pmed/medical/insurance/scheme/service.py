@@ -8,6 +8,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Annotated, Final
 
+from p2pmed.aio.turns import give_way
 from p2pmed.errors import ConfigError
 from p2pmed.functions.answers import Written
 from p2pmed.functions.asked import Day, Facility, Patient, PatientRecord
@@ -685,7 +686,7 @@ class Scheme:
         for number, some in by_family((row.family, key) for key, row in heads).items():
             family, opened = self.book.open(number, some)
             found += _tried(product, family, opened, meant) if family else []
-            await asyncio.sleep(0)
+            await give_way()
         return Tried(
             claims=len(found),
             currency=product.currency,

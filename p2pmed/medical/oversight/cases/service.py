@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Final
 
 from p2pmed.aio.receipts import Receipt
+from p2pmed.aio.turns import give_way
 from p2pmed.errors import ConfigError, DecodeError, Denied, InvalidTransaction, LocalProtocolError
 from p2pmed.functions.arguments import Arguments
 from p2pmed.functions.asked import Patient
@@ -168,7 +169,7 @@ class Cases:
         for lane, next_seq in logs.frontier():
             for number, entry in enumerate(logs.entries(lane, 0, next_seq)):
                 if number % ENTRIES_A_SLICE == 0:
-                    await asyncio.sleep(0)
+                    await give_way()
                 if entry.kind not in QUALIFYING:
                     continue
                 body = self._node.body(entry)

@@ -5,11 +5,11 @@ The ledger says who was given a patient's keys, and not of which categories.
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import AsyncIterator, Collection, Iterable
 from itertools import groupby
 from typing import TYPE_CHECKING
 
+from p2pmed.aio.turns import give_way
 from p2pmed.functions.function import CLINICS
 from p2pmed.identity.sealing import box_id
 from p2pmed.medical.insurance.claims.adjudication import CLAIMS
@@ -61,7 +61,7 @@ class Readership:
         ones of clinics that stay.
         """
         for first in range(256):
-            await asyncio.sleep(0)
+            await give_way()
             rows = list(GRANTS.scan(self._desk.state(), bytes([first])))
             for rest, own in groupby(rows, key=lambda each: each[0][:15]):
                 patient = bytes([first]) + rest

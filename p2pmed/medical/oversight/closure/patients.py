@@ -6,11 +6,11 @@ category, one behind a passphrase, or a patient who objects.
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Collection
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
+from p2pmed.aio.turns import give_way
 from p2pmed.errors import Denied
 from p2pmed.identity.sealing import box_id
 from p2pmed.medical.oversight.closure.holdings import Readership, keys_of
@@ -55,7 +55,7 @@ async def sort_patients(node: Records, leaving: Collection[bytes], to: bytes) ->
     usual = [c for c in EVERY_CATEGORY if c not in SENSITIVE and Audience.READERS in policy[c]]
     readership, found = Readership(node.desk, leaving), Patients()
     async for patient, every, others in readership.patients():
-        await asyncio.sleep(0)
+        await give_way()
         try:
             ring = node.opener.ring(patient)
         except Denied:

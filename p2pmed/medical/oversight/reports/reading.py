@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 from datetime import date
 from typing import TYPE_CHECKING, Final
 
 import msgspec
 
+from p2pmed.aio.turns import give_way
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.care.referrals.views import SENT
@@ -107,7 +107,7 @@ async def _histories(
         facts += [_FACT.decode(raw) for (raw,) in node.views.query(FACTS, sql, (person,))]
         yield History(person_of(node, person), facts, lines)
         if number % AT_ONCE == 0:
-            await asyncio.sleep(0)
+            await give_way()
 
 
 def _followed(node: Records, period: Period, lines: Sequence[Line]) -> Iterator[bytes]:

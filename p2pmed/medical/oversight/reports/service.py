@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
 import msgspec
 
+from p2pmed.aio.turns import give_way
 from p2pmed.errors import ConfigError, Denied
 from p2pmed.functions.answers import plain
 from p2pmed.functions.asked import Day
@@ -169,9 +170,9 @@ class Reports:
     ) -> tuple[Report, Sums]:
         self._must_read_records()
         node = self._node
-        await asyncio.sleep(0)  # after a start, the definition and the schedule are each read once
+        await give_way()  # after a start, the definition and the schedule are each read once
         vaccines = self._vaccines
-        await asyncio.sleep(0)
+        await give_way()
         gaps = await reading.not_counted(node, period, patience_s)
         await node.views.refresh(SENT, BOOK)
         cells = tally.zeros(definition)
@@ -275,7 +276,7 @@ class Reports:
             some = found[at : at + AUDITED_AT_ONCE]
             records = dict.fromkeys(fact.record for _, _, facts in some for fact in facts)
             async with node.reads.searched(list(filter(None, map(node.find, records)))):
-                await asyncio.sleep(0)
+                await give_way()
         await node.reads.listed((line.patient, Category.DEMOGRAPHICS) for _, line, _ in found)
         lines = (replace(each[1], number=number) for number, each in enumerate(found, 1))
         return Register(period=span.name, cell=cell, lines=tuple(lines), not_counted=gaps)

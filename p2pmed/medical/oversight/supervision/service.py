@@ -7,6 +7,7 @@ from collections import Counter
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Annotated
 
+from p2pmed.aio.turns import give_way
 from p2pmed.errors import ConfigError
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.desk import Receipt
@@ -90,7 +91,7 @@ class Supervision:
         async with self._sealing:
             heads = []
             for lane in self._lanes(at):
-                await asyncio.sleep(0)
+                await give_way()
                 if head := seals.head_of(desk.logs, lane, until):
                     heads.append(head)
             if not heads:

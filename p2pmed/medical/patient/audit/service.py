@@ -32,6 +32,7 @@ from contextvars import ContextVar
 from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from p2pmed.aio.turns import give_way
 from p2pmed.errors import DecodeError, Denied, LocalProtocolError, Locked, P2pmedError
 from p2pmed.functions.asked import DeviceKey
 from p2pmed.functions.deciding import DECISION, Decision, decision
@@ -455,7 +456,7 @@ class Audit:
             with contextlib.suppress(Denied):
                 self._node.opener.ring(patient)  # unwrapped here, a few at a time
             if number % RINGS_AT_ONCE == 0:
-                await asyncio.sleep(0)
+                await give_way()
         with self._batch(entries) as batch:
             apart = {who: rows for who, rows in batch.items() if self._is_apart(who, rows)}
             is_seen = self._node.sessions.is_attended or _is_unnamed()
@@ -829,7 +830,7 @@ async def _beside_others(found: Iterable[ReadEvent | None]) -> list[ReadEvent]:
     events = []
     for each in found:
         if each is None:
-            await asyncio.sleep(0)
+            await give_way()
         else:
             events.append(each)
     return _in_order(events)

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import AsyncIterator
 from typing import TYPE_CHECKING, Final
 
+from p2pmed.aio.turns import give_way
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.patient.closing.answers import ExposedEntry
 from p2pmed.medical.record.public_reasons import PUBLIC_FIELDS, reason_in, secret_in_reason
@@ -49,4 +49,4 @@ async def _all(node: Records) -> AsyncIterator[Entry]:
             end = start + ENTRIES_A_SLICE
             for entry in list(logs.of_kinds(lane.key, start, end, PUBLIC_FIELDS)):
                 yield entry
-            await asyncio.sleep(0)
+            await give_way()

@@ -7,7 +7,6 @@ prescription, a booking or a pack has no versions: ``nameless.py``.
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
@@ -15,6 +14,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
 from p2pmed.aio.threads import by_size
+from p2pmed.aio.turns import give_way
 from p2pmed.errors import ConfigError, Denied
 from p2pmed.functions.asked import Card, Patient, PatientRecord
 from p2pmed.functions.finding import own_place
@@ -204,7 +204,7 @@ class Closing:
                 )
             found += await self._exposed_pregnancy(each, ours, items, {*named}, close=close)
             found += await self._exposed_details(each)
-            await asyncio.sleep(0)
+            await give_way()
         # The answer tells whose secret of which kind each is: that is a reading.
         for told in found:
             if self._nameless.entry(told.record):

@@ -15,11 +15,11 @@ Rule of this file: nobody reads who could not read, or was not handed the keys, 
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, Final
 
+from p2pmed.aio.turns import give_way
 from p2pmed.errors import Denied, LocalProtocolError, P2pmedError
 from p2pmed.functions.upkeep import PAUSE_S, Upkeep
 from p2pmed.identity.sealing import box_id
@@ -116,7 +116,7 @@ class OwnPlace:
         done = 0
         for at in range(0, len(waiting), AT_ONCE):
             done += await self._give(waiting[at : at + AT_ONCE])
-            await asyncio.sleep(0)
+            await give_way()
         self._fresh = {}
         return done
 

@@ -16,6 +16,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from p2pmed.aio.threads import by_size
+from p2pmed.aio.turns import give_way
 from p2pmed.errors import DecodeError, Denied, LocalProtocolError, P2pmedError
 from p2pmed.functions.upkeep import PAUSE_S, Upkeep
 from p2pmed.ledger.drafts import Draft
@@ -105,7 +106,7 @@ class Resealing:
                     # A full disk, say: the next news is another chance.
                     with contextlib.suppress(P2pmedError):
                         seen[patient] = count + len(await self.run(patient))
-                await asyncio.sleep(0)
+                await give_way()
 
     def _begun_here(self) -> list[bytes]:
         """Patients whose newest epoch this device began: it surely holds both keys."""

@@ -12,13 +12,13 @@ patient.
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Iterable, Mapping, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
+from p2pmed.aio.turns import give_way
 from p2pmed.errors import InvalidTransaction
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.fhir.bundles import links_of
@@ -217,7 +217,7 @@ class Known:
         steps: list[Step] = []
         for at in range(0, len(items), 128):
             steps += map(self._named, items[at : at + 128])
-            await asyncio.sleep(0)
+            await give_way()
         desk = self._node.desk
         await desk.by_size(len(items) * ENTRY_BYTES, self._settle_within, items, steps, bundle)
         if bundle.type == "document":
@@ -232,7 +232,7 @@ class Known:
         moved: list[tuple[int, Imported]] = []
         for index, step in enumerate(steps):
             if index % 128 == 127:
-                await asyncio.sleep(0)
+                await give_way()
             if step.like >= 0 or step.record:
                 continue
             key = step.row, step.server

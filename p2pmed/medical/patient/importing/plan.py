@@ -27,11 +27,13 @@ from p2pmed.medical.record.keyring import KeyRing
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.records import all_versions, record_row
 from p2pmed.values import replace
+from p2pmed.world import Space
 
 if TYPE_CHECKING:
     from p2pmed.aio.receipts import Receipt
     from p2pmed.medical.ports import Records
 
+PEOPLE_A_COMMIT: Final = 256
 AT_ONCE: Final = 32
 """Patients before other tasks get their turn."""
 _DIRECTORY: Final = (
@@ -304,18 +306,25 @@ class Planner:
                 rows.append(self._journal.is_known(patient, record))
         return [self._journal.begun(plan.key), *rows, *self._journal.added(added).items()]
 
+    async def remember_people(self, plan: Plan) -> None:
+        """Stage the names of a document's patients, once all its resources are durable."""
+        desk, journal = self._node.desk, self._journal
+        for number, (index, person) in enumerate(plan.people.items(), 1):
+            patient = plan.subjects[index]
+            rows = journal.added(self._persons.names(plan.key, person, patient))
+            rows.update((journal.place(name), patient) for name in person.names)
+            if person.server and person.id:
+                rows.update([journal.id_row(patient, person.server, person.id)])
+            for key, value in rows.items():
+                desk.disk.stage(Space.LOCAL, key, value)
+            if not number % PEOPLE_A_COMMIT:
+                await desk.flush()
+
     def complete(self, plan: Plan, made: Sequence[bytes]) -> list[Row]:
         """Rows of a document that is complete with ``made``: its skeleton and its file record."""
         added = [self._known.frame(plan.home, record) for record in made]
-        rows: list[Row] = []
-        for index, person in plan.people.items():
-            patient = plan.subjects[index]
-            added += self._persons.names(plan.key, person, patient)
-            rows += [(self._journal.place(name), patient) for name in person.names]
-            if person.server and person.id:
-                rows.append(self._journal.id_row(patient, person.server, person.id))
         faults = bool(plan.document.bundle.faults)
-        rows += self._journal.complete(plan.key, made[-1], faults=faults)
+        rows = self._journal.complete(plan.key, made[-1], faults=faults)
         return [*rows, *self._journal.added(added).items()]
 
     async def _open_directory(self, rings: dict[bytes, KeyRing]) -> bytes:

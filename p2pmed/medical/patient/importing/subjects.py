@@ -6,12 +6,12 @@ files it, never a guess; ``Sure`` is the answer to it.
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Iterable
 from functools import partial
 from typing import TYPE_CHECKING, Annotated, Final, TypedDict
 
 from p2pmed.aio.threads import by_size
+from p2pmed.aio.turns import give_way
 from p2pmed.errors import InvalidTransaction
 from p2pmed.functions.function import Says
 from p2pmed.medical.clinic_time import today
@@ -77,7 +77,7 @@ async def check_entries(
     inside: set[str] = set()
     for number, entry in enumerate(entries, 1):
         if number % 64 == 0:
-            await asyncio.sleep(0)
+            await give_way()
         await check_days(node, entry.resource, sure, entry.path)
         subject = await by_size(len(entry.resource.raw), subject_of, entry.resource.raw)
         if subject is not None:
@@ -93,7 +93,7 @@ async def _check(node: Records, patient: bytes, subjects: Iterable[Subject], sur
     known: bytes | None = None
     for number, subject in enumerate(subjects, 1):
         if number % 64 == 0:
-            await asyncio.sleep(0)
+            await give_way()
         if subject.type != "Patient":
             raise InvalidTransaction(
                 say("{0}: it is about a {1}, not about a patient", subject.path, subject.type),

@@ -13,6 +13,7 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING, Annotated
 
 from p2pmed.aio.receipts import Receipt
+from p2pmed.aio.turns import give_way
 from p2pmed.errors import DecodeError, Denied, LocalProtocolError
 from p2pmed.functions.asked import Patient
 from p2pmed.functions.finding import find_one
@@ -182,7 +183,7 @@ class Linking:
             if len(drafts) >= count_max:
                 break
             if at % SLICE == SLICE - 1:
-                await asyncio.sleep(0)
+                await give_way()
             life = self._node.people.versions(patient)
             async with reads.announced((entry for _, entry in life), purpose=Purpose.UPKEEP):
                 raw = await self._node.people.brief(life)
@@ -208,7 +209,7 @@ class Linking:
         encodings: dict[bytes, Encoding] = {}
         for number, (patient, entry_id) in enumerate(list(self._node.search.table.matches())):
             if number % SLICE == SLICE - 1:
-                await asyncio.sleep(0)
+                await give_way()
             entry = self._node.find(entry_id)
             body = self._node.body(entry) if entry else None
             if isinstance(body, MatchEntry):

@@ -6,7 +6,6 @@ may read. Nothing is written in the clear. Results hold decrypted data: never lo
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import AsyncGenerator, AsyncIterator, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from itertools import islice
@@ -14,6 +13,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias, TypeVar, Unp
 
 from p2pmed.aio.receipts import Receipt
 from p2pmed.aio.threads import LONG_BYTES, by_size
+from p2pmed.aio.turns import give_way
 from p2pmed.errors import ConfigError, DecodeError, Denied, InvalidTransaction, LocalProtocolError
 from p2pmed.functions.asked import Resource as ResourceFile
 from p2pmed.functions.function import Says, act
@@ -695,7 +695,7 @@ class Registration:
                 for at in range(0, len(some), SLICE):
                     part = {each: lives[each] for each in some[at : at + SLICE]}
                     rows += [row async for row in self._rows(part)]
-                    await asyncio.sleep(0)
+                    await give_way()
         linked = (
             [each for row in rows for each in node.linking.person(row.patient)]
             if limit or after

@@ -9,6 +9,7 @@ from datetime import timedelta
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias, TypedDict, Unpack
 
+from p2pmed.aio.turns import give_way
 from p2pmed.errors import ConfigError, InvalidTransaction
 from p2pmed.functions.asked import Day
 from p2pmed.functions.calendars import EPOCH, calendar_day
@@ -100,7 +101,7 @@ class _Earlier:
                 if len(found) == SHOWN:
                     break
             if number % COMPARED_AT_ONCE == 0:
-                await asyncio.sleep(0)
+                await give_way()
         return found
 
 
@@ -162,7 +163,7 @@ class Roster:
             found.append(line)
             if report:
                 report(len(found), len(sheets.lines), "lines")
-            await asyncio.sleep(0)
+            await give_way()
         await self._audit([*dict.fromkeys(earlier.told)])
         return RosterRead(
             columns=sheets.columns,
@@ -176,7 +177,7 @@ class Roster:
         for at in range(0, len(patients), AT_ONCE):
             lives = self._node.people.lives(patients[at : at + AT_ONCE])
             async with self._node.reads.searched(entries_in(lives)):
-                await asyncio.sleep(0)
+                await give_way()
 
     async def _judged(
         self, known: _Known, raw: bytes, earlier: _Earlier, *, is_different: bool
@@ -216,7 +217,7 @@ class Roster:
                 found.append([cells[name] for name in HEAD])
             if report:
                 report(min(at + AT_ONCE, len(known)), len(known), "lines")
-            await asyncio.sleep(0)
+            await give_way()
         return [HEAD, *sorted(found)], closed
 
     @act(example="patients.xlsx", progress="report", does="Save")

@@ -27,6 +27,7 @@ from collections.abc import Awaitable, Callable, Container, Iterator
 from itertools import islice
 from typing import Any, Final
 
+from p2pmed.aio.turns import give_way
 from p2pmed.functions.hooks import Erased
 from p2pmed.ledger.logs import Logs
 from p2pmed.ledger.transaction import Entry
@@ -99,7 +100,7 @@ class IndexTable:
                     count += until - at
                     at = until
                     self._disk.stage(Space.LOCAL, key, at.to_bytes(8, "big"))
-                    await asyncio.sleep(0)
+                    await give_way()
                     if count % FLUSH_EVERY < SLICE:
                         await self._flush()
             if count:

@@ -8,11 +8,11 @@ made from; tokens of former details are replaced, and no longer found. Implement
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import AsyncIterator, Iterable, Iterator, Sequence
 from itertools import chain
 from typing import TYPE_CHECKING, Final, TypeAlias
 
+from p2pmed.aio.turns import give_way
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.fhir.resources import Resource
@@ -156,7 +156,7 @@ class Indexing:
         async with self._node.reads.announced(opened.values(), purpose=Purpose.UPKEEP):
             for number, ((place, patient), group) in enumerate(groups.items()):
                 if number % SLICE == SLICE - 1:
-                    await asyncio.sleep(0)
+                    await give_way()
                 entries = [entry for entry, _ in group.values()]
                 life = lives.get(patient, ())
                 drafts += [e async for e in self._drafts(place, patient, entries, life, done)]

@@ -9,12 +9,12 @@ a name.
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 from collections.abc import Iterable, Iterator
 from contextvars import ContextVar
 from typing import TYPE_CHECKING, Final
 
+from p2pmed.aio.turns import give_way
 from p2pmed.errors import ConfigError, DecodeError
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import DIGITS_MIN
@@ -149,7 +149,7 @@ async def _fitting(node: Records, patients: Iterable[bytes], text: str) -> dict[
     found: dict[bytes, _Named] = {}
     async with node.reads.searched(entries_in(lives)):
         for patient, life in lives.items():
-            await asyncio.sleep(0)  # votes must not wait for a name
+            await give_way()  # votes must not wait for a name
             raw = await node.people.whole(life)
             names: list[str] = await node.desk.by_size(len(raw or b""), list, names_in(raw))
             for name in names:

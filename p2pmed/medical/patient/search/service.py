@@ -7,13 +7,13 @@ counted and not named. Implements ``spec/search.md``, clauses 18 to 20.
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Container, Iterable, Iterator, Sequence
 from datetime import date
 from itertools import islice
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
 from p2pmed.aio.receipts import Receipt
+from p2pmed.aio.turns import give_way
 from p2pmed.errors import ConfigError, Denied
 from p2pmed.functions.asked import DeviceKey
 from p2pmed.functions.calendars import typed_date
@@ -192,7 +192,7 @@ class Search:
         async with self._node.reads.searched(entries_in(lives)):
             for number, (patient, life) in enumerate(lives.items()):
                 if number % SLICE == SLICE - 1:
-                    await asyncio.sleep(0)
+                    await give_way()
                 raw = await self._node.people.whole(life)
                 if raw is None:
                     closed.add(patient)
@@ -229,7 +229,7 @@ class Search:
         for key_category in [category] if category else list(Category):
             for found in self._named(terms, key_category):
                 named[found] = None
-            await asyncio.sleep(0)
+            await give_way()
         records: list[FoundRecord] = []
         wanted = [
             (patient, record)
@@ -284,7 +284,7 @@ class Search:
                 for patient, record in dict.fromkeys(self._named([term], Category.DEMOGRAPHICS)):
                     if not record:
                         votes[patient] = votes.get(patient, 0) + WEIGHT[term[0]]
-                await asyncio.sleep(0)
+                await give_way()
         return votes
 
     def _named(self, terms: Iterable[Term], category: Category) -> Iterator[tuple[bytes, bytes]]:

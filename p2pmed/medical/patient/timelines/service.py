@@ -10,12 +10,12 @@ Answers hold what this device's keys open: they are for the requester, and for n
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from contextlib import nullcontext
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Annotated, Any, Final
 
+from p2pmed.aio.turns import give_way
 from p2pmed.errors import DecodeError, Denied, LocalProtocolError
 from p2pmed.functions.asked import Patient, PatientRecord, Until
 from p2pmed.functions.finding import moment_text
@@ -138,6 +138,8 @@ class Timelines:
             await self._node.desk.find_parts(name)
         for name in names:
             self._gather(name, story)
+        if len(story.entries) > ENTRIES_A_SLICE:
+            await give_way()
         entries = [
             entry
             for entry in causal_order(story.entries)
@@ -181,7 +183,7 @@ class Timelines:
         items = []
         for start in range(0, len(entries), ENTRIES_A_SLICE):
             if start:
-                await asyncio.sleep(0)  # a long life must not hold the loop
+                await give_way()  # a long life must not hold the loop
             some = entries[start : start + ENTRIES_A_SLICE]
             async with self._node.opener.ahead(some):
                 for reader in readers.values():

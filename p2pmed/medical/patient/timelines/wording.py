@@ -7,11 +7,11 @@ which did; what was retracted or superseded explains nothing. The words are
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
+from p2pmed.aio.turns import give_way
 from p2pmed.errors import InvalidTransaction
 from p2pmed.medical.fhir.display import Described
 from p2pmed.medical.fhir.display.references import Filed, References
@@ -90,7 +90,7 @@ async def describe_items(
     found = {}
     for number, item in enumerate(filter(_is_read, items)):
         if not number % DESCRIBED_AT_ONCE:
-            await asyncio.sleep(0)  # a long life must not hold the loop
+            await give_way()  # a long life must not hold the loop
         filed = references[item.id]
         found[item.id] = references.describe(filed, today), references.named(filed)
     return found

@@ -10,6 +10,7 @@ from datetime import date
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
 from p2pmed.aio.receipts import Receipt
+from p2pmed.aio.turns import give_way
 from p2pmed.errors import ConfigError, Denied, P2pmedError
 from p2pmed.functions.asked import Day, Patient
 from p2pmed.functions.calendars import EPOCH
@@ -172,7 +173,7 @@ class Outbreaks:
                     counting.add_cells(counts, each, week, sums.cells)
                     newest = sums.not_counted
             lacking = [one + more for one, more in zip(lacking, newest, strict=True)]
-            await asyncio.sleep(0)
+            await give_way()
         return counts, replace(gaps, closed=lacking[0], undated=lacking[1], phones=lacking[2])
 
     def _mark(self) -> str:

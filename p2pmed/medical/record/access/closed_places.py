@@ -6,10 +6,10 @@ without an end, when it closed or at any time before.
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import AsyncIterator, Collection, Iterator
 from typing import TYPE_CHECKING, Final
 
+from p2pmed.aio.turns import give_way
 from p2pmed.errors import ConfigError
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import CLINICS
@@ -60,7 +60,7 @@ async def taken_over(node: Records, closed: Collection[str]) -> AsyncIterator[by
         for patient in granted_at(node.state(), closed, bytes([first])):
             if is_taken_over(node.state(), node.opener, patient, closed):
                 yield patient
-            await asyncio.sleep(0)
+            await give_way()
 
 
 def must_not_be_revoked(desk: Desk, to: bytes) -> None:

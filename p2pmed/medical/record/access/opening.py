@@ -22,6 +22,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Literal
 
 from p2pmed.aio.threads import LONG_BYTES, by_size, in_thread
+from p2pmed.aio.turns import give_way
 from p2pmed.errors import DecodeError, Denied, InvalidTransaction, LocalProtocolError, Locked
 from p2pmed.identity.sealing import box_id, box_public
 from p2pmed.ledger.state import Readable
@@ -513,7 +514,7 @@ class Opener:
         parts = list[Part]()
         for at in range(0, len(sealed.parts), PARTS_AT_ONCE):
             parts += self.parts(sealed.parts[at : at + PARTS_AT_ONCE])
-            await asyncio.sleep(0)
+            await give_way()
         place = self.place(entry.envelope.subject, entry.author)
         work = partial(open_body_with, sealed, key=key, place=place, parts=parts)
         return await in_thread(work) if _is_long(sealed) else work()
