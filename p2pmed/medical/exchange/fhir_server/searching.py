@@ -196,7 +196,7 @@ class Searching:
         index = self._store.index
         patients = _patients(search)
         if patients is not None:
-            await index.whole(patients)
+            await index.with_nameless(patients)
         elif any(map(_looks_back, search.conditions)):
             await index.everybody()
         elif search.type == PATIENT and not any(each.then for each in search.conditions):

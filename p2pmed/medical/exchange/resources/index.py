@@ -55,6 +55,8 @@ class Index:
         self.begins: Final = lru_cache(4_096)(self._begins)
         self._table: IndexTable | None = None
         self._seen: object = None
+        self._nameless: dict[bytes, int] = {}
+        """By patient: a hash of the nameless entries with which the record was last indexed."""
         self.known: dict[tuple[str, str], Held] = {}
         """What is known of members and staff, by type and id."""
 
@@ -86,6 +88,22 @@ class Index:
         """
         await self._prepare()
         await self._node.views.refresh(RESOURCES, PEOPLE, patients=patients)
+
+    async def with_nameless(self, patients: Iterable[bytes]) -> None:
+        """As ``whole``, with new prescriptions and other entries that name no patient: the views
+        cannot tell whose they are when they arrive.
+        """
+        node, wanted = self._node, list(patients)
+        await self._prepare()
+        async for patient in node.desk.paced(filter(node.patients.is_known, wanted), 1):
+            entries = node.timelines.apart.entries(patient)
+            names = sorted({each.envelope.subject for each in entries} - {b"", patient})
+            ids = {e.id for e in entries} | {e.id for name in names for e in node.desk.about(name)}
+            if ids and self._nameless.get(patient) != (mark := hash(frozenset(ids))):
+                if (self.table.looked(patient) or (False,))[0]:
+                    node.views.read_again(patient)
+                self._nameless[patient] = mark
+        await self.whole(wanted)
 
     async def follow(self, patients: Iterable[bytes]) -> None:
         """Update the FHIR index with what was written about ``patients`` since they were
