@@ -70,6 +70,9 @@ class TimelineSource(Value, kw_only=True):
     own_key: Callable[[Any, Entry, Any], bytes] | None = None
     """Only for such types that may be sealed as a secret: the key of one entry, if it was made
     from the given key of the patient; else empty."""
+    matter: Callable[[Any, Entry], bytes] | None = None
+    """Only for such types: what an entry shares with its corrections, which are closed with it;
+    empty if it can have none."""
     redacts: bool = False
     """``open`` also gets entries that were closed to this device; of its results for them, only
     redacted ones are shown."""

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from functools import partial
 from itertools import islice
-from typing import Any, TypeAlias
+from typing import Any, Final, TypeAlias
 
 from aiohttp import web
 
@@ -32,6 +32,8 @@ from p2pmed.web.pages.uploads import Sent, sent
 from p2pmed.wire.saved_text import saved_text
 
 Listed: TypeAlias = tuple[Function, list[Act]]
+ALSO_WORDS: Final = ("medicines.give", "patient.dispute")
+"""Acts by which others than carers write words into a record."""
 
 
 def add_acts(site: Site) -> None:
@@ -130,7 +132,8 @@ async def _form(
         fault=fault,
         asks=asks,
         kind=_kind,
-        writes_words=function.context == "records" and judges_words(act),
+        writes_words=function.context == "records"
+        and (judges_words(act) or act.operation in ALSO_WORDS),
         patients=patients,
         options=partial(pickers.options, site.node, act),
         suggestions=partial(pickers.suggestions, site.node, act),

@@ -375,3 +375,51 @@ async def test_pages_name_the_readers_and_keep_a_choice_when_shown_again(clinic:
     assert node.closing.is_closed(saved.id)
     with pytest.raises(ConfigError, match="65536 characters"):
         node.closing.audience(patient, ("cough " * 1_000,) * 11)
+
+
+async def test_a_preview_tells_a_closed_diagnosis_only_to_carers(clinic: Any) -> None:
+    """That counts as a reading."""
+    node = clinic.node
+    patient = (await node.patients.receive(family="Htun", age="30")).patient
+    visit = await node.visits.record(patient, reasons=("Leprosy",), diagnoses=("Leprosy",))
+    [illness] = [e.id for e in await node.timelines.of(patient) if e.kind == "Condition"]
+    await node.closing.close(patient, illness)
+    asked = {"patient": patient.hex(), "texts": ["Gout", "Leprosy"]}
+    for role, is_told in ((StaffRole.RECEPTION, False), (StaffRole.NURSE, True)):
+        added = await node.service("staff").add(role.value, words=WORDS, roles=(role,))
+        ask = program(clinic, node.tokens.create(role.value, staff=role.value).secret)
+        _, told = await ask("POST", "/v1/patient.audience", asked)
+        assert [each["closed"] for each in told["texts"]] == [False, is_told]
+        assert (added.person in {e.actor for e in await node.reads.all_of(patient)}) == is_told
+    other = (await node.patients.receive(family="Wang", age="30")).patient
+    assert (await node.visits.move(visit.receipt.id, other)).moved_to == other, "by its old id"
+
+
+async def test_generated_forms_name_their_readers(clinic: Any) -> None:
+    """With those who read even a secret."""
+    for act, said in {
+        "patient.add": "All who read this record will read this",
+        "medicines.give": "names of medicines stay open",
+        "vaccines.give": "even if they name a secret",
+        "vaccines.reaction": "The county reads your words",
+        "trials.fill": "The sponsor reads it in any case",
+        "prescription.issue": "the pharmacy or hospital that gets it",
+        "refer.result": "Both facilities read this",
+    }.items():
+        assert said in await clinic.get(f"/acts/{act}"), act
+
+
+async def test_fhir_finds_a_nameless_entry_that_came_after_its_index(clinic: Any) -> None:
+    """By a search for the patient, and in the whole record."""
+    node = clinic.node
+    await node.medicines.adopt()
+    child = (await node.patients.receive(family="Htun", age="3m")).patient
+    dose = (await node.vaccines.give(child, "penta", lot="L1", happened=True)).receipt.id
+    ask = program(clinic, node.tokens.create("lab").secret)
+    for words, path in (
+        ("seizure", f"/fhir/AdverseEvent?subject=Patient/{child.hex()}"),
+        ("abscess", f"/fhir/Patient/{child.hex()}/$everything"),
+    ):
+        assert words not in str((await ask("GET", path))[1])
+        await node.vaccines.reaction(dose, words)
+        assert words in str((await ask("GET", path))[1])

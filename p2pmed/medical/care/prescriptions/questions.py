@@ -114,8 +114,9 @@ def unanswered(said: Prescribed, judged: Judged) -> list[Finding]:
 
     def is_seen(each: Finding) -> bool:
         # A sheet does not say which closed finding it was; a grave one had a second person.
-        is_closed = each not in judged.shared.found and (each.level < Level.STOP or said.agreed)
-        texts = (each.text, CONSIDERED) if is_closed else (each.text,)
+        written = each.as_written()
+        is_closed = written not in judged.shared.found and (each.level < Level.STOP or said.agreed)
+        texts = (each.text, written.text, *((CONSIDERED,) if is_closed else ()))
         return any(line.startswith(text[:200].rstrip(".")) for line in seen for text in texts)
 
     return [each for each in judged.whole.found if each.level > Level.NOTE and not is_seen(each)]

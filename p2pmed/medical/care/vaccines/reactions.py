@@ -23,7 +23,7 @@ from p2pmed.medical.fhir.labels import meta_of
 from p2pmed.medical.record.access.case_texts import Islands
 from p2pmed.medical.record.access.ended import revoking
 from p2pmed.medical.record.access.medicine_names import closed_keys, open_keys, sealing_key
-from p2pmed.medical.record.access.refiled import is_shut, opening_key
+from p2pmed.medical.record.access.refiled import filing_of, is_shut, opening_key
 from p2pmed.medical.record.keyring import Category, CategoryKey
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.records import first_version
@@ -74,6 +74,20 @@ def last_told(node: Records, patient: bytes, dose: bytes) -> tuple[Report, str] 
     own.sort(key=lambda each: each[0].envelope.hlc, reverse=True)
     report = _opened(node, patient, own[0][0]) if own else None
     return (report, next((e.serious for _, e in own if e.serious), "")) if report else None
+
+
+def closed_before(node: Records, patient: bytes, dose: bytes) -> Category | None:
+    """The closed category of an earlier report about ``dose``, which is a ``dose_id``."""
+    for entry in _entries(node, patient):
+        if _dose_of(node, entry) == dose and (report := _opened(node, patient, entry)):
+            filing = filing_of(node, patient, entry)
+            if (category := filing.category if filing else report.closed_as) in SENSITIVE:
+                return category
+    return None
+
+
+def _dose_of(node: Records, entry: Entry) -> bytes:
+    return body.sealed.key_id if isinstance(body := node.body(entry), VaccineEvent) else b""
 
 
 def _names(key: CategoryKey, patient: bytes) -> Iterator[bytes]:
@@ -202,5 +216,10 @@ def _adverse(node: Records, patient: bytes, body: VaccineEvent, report: Report |
 
 
 TIMELINE: Final = TimelineSource(
-    kinds=frozenset({EVENT}), open=_notes, find=_entries, own_key=_own_key, redacts=True
+    kinds=frozenset({EVENT}),
+    open=_notes,
+    find=_entries,
+    own_key=_own_key,
+    matter=_dose_of,
+    redacts=True,
 )

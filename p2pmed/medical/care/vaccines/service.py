@@ -49,7 +49,13 @@ from p2pmed.medical.care.vaccines.events import Reaction, SeriousReaction, Vacci
 from p2pmed.medical.care.vaccines.outreach import summed, team_days
 from p2pmed.medical.care.vaccines.products import Product, line_for, named, product_in
 from p2pmed.medical.care.vaccines.publishing import VaccineStore, shipped_schedule
-from p2pmed.medical.care.vaccines.reactions import dose_id, last_told, next_secret, standing
+from p2pmed.medical.care.vaccines.reactions import (
+    closed_before,
+    dose_id,
+    last_told,
+    next_secret,
+    standing,
+)
 from p2pmed.medical.care.vaccines.schedule import Vaccine, schedule_on
 from p2pmed.medical.care.vaccines.showing import Judged, card_of, due_list
 from p2pmed.medical.care.vaccines.sums_service import VaccineSums
@@ -373,6 +379,7 @@ class Vaccines:
         patient, told, said = await self._to_report(dose, symptoms, began, diluent)
         with await self._node.visits.as_closed(patient):
             closed_as = next(filter(None, map(hints_at, (symptoms, began, diluent))), None)
+        closed_as = closed_as or closed_before(self._node, patient, said["dose"])
         said |= {"secret": next_secret(self._node, patient, closed_as), "closed": bool(closed_as)}
         receipt = await self.report(told, serious=serious.value if serious else "", **said)
         return Reported(receipt=receipt, held=told.lot if serious else "", county=self.overseer())

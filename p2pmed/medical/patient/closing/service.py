@@ -73,6 +73,10 @@ if TYPE_CHECKING:
 TEXTS_MAX: Final = 200
 PREVIEW_CHARS_MAX: Final = 65_536
 """Of all texts of one preview, which are judged without a pause."""
+SENT_TO: Final = {
+    "trial.entry": ("the trial's sponsor",),
+    "trial.safety": ("the trial's sponsor", "the trial's board"),
+}
 ELSEWHERE: Final = "only the place that wrote it can close or open it"
 
 _TOLD: Final[ContextVar[list[StillRead] | None]] = ContextVar("still_read", default=None)
@@ -103,11 +107,12 @@ class Closing:
             raise ConfigError(say("{0}: longer than {1} characters", "texts", PREVIEW_CHARS_MAX))
         if len(texts) > TEXTS_MAX:
             raise ConfigError(say("more than {0} values", TEXTS_MAX))
-        with also_closing(self._node.visits.agenda.closed_words(patient)):
-            judged = [
-                *((text, hints_at(text), Category.GENERAL) for text in texts),
-                *((text, secret_of(text), Category.MEDICATION) for text in medicines),
-            ]
+        node, judged = self._node, _judged(texts, medicines, ())
+        # That a text repeats a diagnosis which was closed by hand tells that diagnosis.
+        if node.desk.reads_records() and (closed := node.visits.agenda.closed_words(patient)):
+            by_words, judged = judged, _judged(texts, medicines, closed)
+            if judged != by_words:
+                node.reads.listed_soon([(patient, NARROWEST)])
         needed = {Category.GENERAL, NARROWEST, *(secret or usual for _, secret, usual in judged)}
         readers = {each: self.readers(patient, each) for each in needed}
         held = {each for each in needed if any(open_keys(self._node, patient, each))}
@@ -129,6 +134,9 @@ class Closing:
     def readers(self, patient: bytes, category: Category) -> tuple[str, ...]:
         """Names of those who can read a category now, besides the patient."""
         rows = self._node.consent.overview(patient, category=category).readers
+        if category in SENSITIVE and not any(open_keys(self._node, patient, category)):
+            own = {each.id for each in self._node.opener.grants(patient)}
+            rows = tuple(row for row in rows if row.grant not in own)
         return tuple(dict.fromkeys(row.name or row.grant.hex()[:12] for row in rows))
 
     @act(example="3f2a 77c0", words=words.refiled, does="Close")
@@ -290,11 +298,12 @@ class Closing:
     def _readers_of_nameless(
         self, patient: bytes, entry: Entry, category: Category
     ) -> tuple[str, ...]:
-        """The place that wrote it reads it, also when it is closed; so does a report's county."""
+        """The place that wrote it reads it, also when it is closed; so do its recipients."""
         place = self._node.desk.describe(entry.author).place
         writers = [f"everybody at {place}"] if place else []  # as its facility's grant is named
         if county := getattr(self._node.body(entry), "county", ""):
             writers.append(f"the county office of {county}")
+        writers += SENT_TO.get(entry.kind, ())
         return tuple(dict.fromkeys([*self.readers(patient, category), *writers]))
 
     def _category(self, record: bytes, patient: bytes) -> Category | None:
@@ -464,13 +473,17 @@ class Closing:
         self, items: list[TimelineItem], record: bytes, raw: bytes, to: Category
     ) -> list[tuple[TimelineItem, Steps]]:
         """The entries that repeat ``record``; of a prescription's entries only the first."""
-        versions = all_versions(self._node.state(), record)
+        versions, apart = all_versions(self._node.state(), record), self._node.timelines.apart
         source, own = Source(await parsed(raw), versions), self._nameless.entry(record)
         found: dict[bytes, tuple[TimelineItem, Steps]] = {}
         async for item in self._node.desk.paced(items, 50):
             if item.resource is None or item.superseded or item.retracted or item.id in versions:
                 continue
             first = self._nameless.entry(item.id)
+            if own and first and own.id != first.id and apart.are_versions(own, first):
+                if to in SENSITIVE and not self.is_closed(item.id, item.patient):
+                    found.setdefault(first.id, (item, [(item.resource, to)]))
+                continue
             if own and first and own.envelope.subject == first.envelope.subject:
                 continue  # what stands under its name follows it by itself
             is_closed = self.is_closed(item.id, item.patient)
@@ -593,6 +606,17 @@ class Closing:
         )
         receipt = (await node.submit_drafts(drafts))[-1]
         return Refiled(receipt=receipt, category=to, readers=self.readers(owner, to))
+
+
+def _judged(
+    texts: Iterable[str], medicines: Iterable[str], closed: Iterable[str]
+) -> list[tuple[str, Category | None, Category]]:
+    """Each text with its secret, and its usual category."""
+    with also_closing(closed):
+        return [
+            *((text, hints_at(text), Category.GENERAL) for text in texts),
+            *((text, secret_of(text), Category.MEDICATION) for text in medicines),
+        ]
 
 
 def _secret_of(raw: bytes) -> Category | None:

@@ -84,6 +84,13 @@ class Apart:
         raw = result.resource or b""
         return replace(result, resource=await by_size(len(raw), _labelled, raw, filing.category))
 
+    def are_versions(self, one: Entry, other: Entry) -> bool:
+        """Whether two nameless entries tell of the same, as a form and its correction do."""
+        for source, context in self._sources:
+            if source.matter and {one.kind, other.kind} <= source.kinds:
+                return source.matter(context, one) == source.matter(context, other) != b""
+        return False
+
     def own_key(self, entry: Entry, key: CategoryKey) -> bytes | None:
         """The key of a nameless entry, if it was made from the patient's ``key``; else empty.
 

@@ -120,6 +120,13 @@ def _own_key(node: Records, entry: Entry, under: CategoryKey) -> bytes:
     return key if packets.opened(entry.id, body.packet, [key]) else b""
 
 
+def _visit_of(node: Records, entry: Entry) -> bytes:
+    body = node.body(entry)
+    if not isinstance(body, TrialEntry) or body.what != What.FORM:
+        return b""
+    return body.trial + str(body.number).encode()
+
+
 def closed_as(node: Records, patient: bytes, step: bytes) -> Category | None:
     """The closed category of an entry, if it has one; one that does not open here is closed."""
     if (entry := node.find(step)) is None:
@@ -164,5 +171,9 @@ def _fhir(body: TrialEntry, title: str, said: Mapping[str, Any], patient: bytes)
 
 
 TIMELINE: Final = TimelineSource(
-    kinds=frozenset({"trial.entry", "trial.safety"}), open=_notes, find=_entries, own_key=_own_key
+    kinds=frozenset({"trial.entry", "trial.safety"}),
+    open=_notes,
+    find=_entries,
+    own_key=_own_key,
+    matter=_visit_of,
 )

@@ -77,6 +77,12 @@ class Finding(Discreet, kw_only=True):
     level: Level
     text: str
     is_allergy: bool = False
+    unquoted: str = ""
+    """``text`` without the words of an entry that may be closed later, if it has such words."""
+
+    def as_written(self) -> Finding:
+        """As another entry may repeat it."""
+        return replace(self, text=self.unquoted or self.text, unquoted="")
 
 
 class Checked(Discreet, kw_only=True):
@@ -306,6 +312,11 @@ def _against(
     allergy: Allergy, to: Sequence[Substance], medicine: str, own: Sequence[Substance]
 ) -> Finding | None:
     """``to`` is what the tables know of the allergy, ``own`` what they know of the medicine."""
+    if allergy.is_event:
+        told = replace(allergy, is_event=False)
+        bare = _against(replace(told, reaction="a serious reaction"), to, medicine, own)
+        found = _against(told, to, medicine, own)
+        return replace(found, unquoted=bare.text) if found and bare else None
     codes, same = {each.code for each in to}, Level.ASK if allergy.mild else Level.STOP
     if codes & _with_groups(own) or _is_named(allergy, own):
         return Finding(level=same, text=say("{0}. This contains it.", _had(allergy)))

@@ -56,6 +56,8 @@ class Allergy(Discreet, kw_only=True):
     year: str
     to_medicine: bool
     """Unless the record says that it is to food or surroundings only."""
+    is_event: bool = False
+    """It is a reported reaction, which unlike an allergy may be closed."""
 
 
 class Taken(Discreet, kw_only=True):
@@ -169,6 +171,7 @@ def _reaction(item: Item) -> Allergy:
     return Allergy(
         words=(", ".join(suspects) or item.name,),
         reaction=concept_text(item.resource.get("event")).partition(" (after ")[0],
+        is_event=True,
         grave=True,
         mild=False,
         year=item.day[:4],

@@ -543,10 +543,10 @@ class Medicines:
     ) -> tuple[Checked, Checked]:
         """By all that opens here, and as others may read it."""
         tables = self.tables
-        whole = check(order, known[0], tables).plus(more, gaps)
-        if known[0] == known[1]:
-            return whole, whole
-        return whole, for_others(whole, check(order, known[1], tables).plus(more, gaps))
+        whole = shared = check(order, known[0], tables).plus(more, gaps)
+        if known[0] != known[1]:
+            shared = for_others(whole, check(order, known[1], tables).plus(more, gaps))
+        return whole, replace(shared, found=tuple(each.as_written() for each in shared.found))
 
     async def _known(
         self, patient: bytes, day: date, extra: Sequence[bytes], opened: Opened | None = None

@@ -164,3 +164,21 @@ async def test_words_closed_before_saving_are_not_listed_at_another_device(place
         await fell_ill(clinic, await born(clinic, 60), "seizure")
     await meet(*places)
     assert (symptoms_at(clinic), symptoms_at(tablet)) == (["seizure"], [])
+
+
+async def test_no_other_entry_keeps_the_words_of_a_closed_report(shared, meet):
+    """Not an earlier or later report, nor the warning of a dose that was given in spite of it."""
+    clinic, north, child = shared
+    dose, serious = await given_a_month_ago(clinic, child), SeriousReaction.HOSPITAL
+    await clinic.vaccines.reaction(dose, "seizure")
+    worse = await clinic.vaccines.reaction(dose, "long seizure", serious=serious)
+    given = await clinic.vaccines.give(child, "penta", lot="L50", happened=True)
+    assert "long seizure" in str(given.doubts)
+    await clinic.closing.close(child, worse.receipt.id)
+    await clinic.vaccines.reaction(dose, "another seizure")
+    await meet(clinic, north)
+    read = b"".join(each.resource or b"" for each in await north.timelines.of(child))
+    assert b"had a serious reaction" in read
+    assert b"seizure" not in read
+    assert "north" in {*north.closing.audience(child).open_to}
+    assert "north" not in north.closing.audience(child).closed_to

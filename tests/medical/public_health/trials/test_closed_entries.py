@@ -47,6 +47,9 @@ async def test_entries_follow_their_diagnosis_and_corrections_their_form(opened_
     await clinic.closing.open(patient, corrected)
     assert await read_at(north) == ["Third"]
     assert len(await read_at(clinic)) == 4
+    closed = await clinic.closing.close(patient, await filled(2, "ZqFifth", reason="typing"))
+    assert (closed.copies, await read_at(north)) == (1, [])
+    assert "the trial's sponsor" in closed.readers
 
 
 @pytest.mark.parametrize("days", [[0, 30], ["0", "30"]])
