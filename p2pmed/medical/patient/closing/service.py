@@ -447,8 +447,8 @@ class Closing:
         if to not in SENSITIVE:
             return replace(done, copies=copies)
         left_open, stay = len(told), {each.record for each in told}
-        closed = {record, *(item.id for item, _ in others)} - stay
-        sent = [await self._sent(each) for each in items if each.id in closed]
+        refiled = {record, *(item.id for item, _ in others)} - stay
+        sent = [await self._sent(each) for each in items if each.id in refiled]
         told += filter(None, sent)
         return replace(done, copies=copies, left_open=left_open, still_read=tuple(told))
 
