@@ -113,7 +113,9 @@ class Closing:
             by_words, judged = judged, _judged(texts, medicines, closed)
             if judged != by_words:
                 node.reads.listed_soon([(patient, NARROWEST)])
-        needed = {Category.GENERAL, NARROWEST, *(secret or usual for _, secret, usual in judged)}
+        needed = sorted(
+            {Category.GENERAL, NARROWEST, *(secret or usual for _, secret, usual in judged)}
+        )
         readers = {each: self.readers(patient, each) for each in needed}
         held = {each for each in needed if any(open_keys(self._node, patient, each))}
         return Audiences(
