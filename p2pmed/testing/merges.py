@@ -407,19 +407,30 @@ class Merges:
         target = self._admit(host, guest, closes=True)
         self.simulation.oracle.admitted.add((_home(guest[0]).ledger, target))
         self._forge(self._dice.choice(self._honest(guest)), target)
-        for node in self._voices(guest):
-            self._write(node, MeshClose(into=target))
+        asked = [(node, self._write(node, MeshClose(into=target))) for node in self._voices(guest)]
         self._live(4)
         while self.report().struck < FAULTS_MIN:
             self._live(1)
         host += guest
         guest.clear()
-        self._calm(
-            lambda: (
-                all(_home(node).ledger == target for node in self._honest(host))
-                and self._is_at_rest()
-            )
-        )
+
+        def has_merged() -> bool:
+            is_there = all(_home(node).ledger == target for node in self._honest(host))
+            return is_there and self._is_at_rest()
+
+        self._calm(lambda: has_merged() or any(self._met_a_change(*each) for each in asked))
+        if not has_merged():  # people ask again after that refusal
+            for node in [node for node, request in asked if self._met_a_change(node, request)]:
+                self._write(node, MeshClose(into=target))
+            self._calm(has_merged)
+
+    def _met_a_change(self, node: SimNode, request: Entry) -> bool:
+        """Whether a request to merge was refused because a seat changed in the same block."""
+        home = _home(node)
+        if home.ledger != request.envelope.ledger or closed_into(home.epoch):
+            return False
+        verdict = home.chain.verdict_of(request)
+        return verdict is not None and verdict.code == "change_pending" and self._is_at_rest()
 
     def _forge(self, node: SimNode, target: bytes) -> None:
         """Claim that the mesh has applied nothing."""
