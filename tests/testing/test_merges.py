@@ -8,9 +8,9 @@ from p2pmed.testing.merges import DEFECTS, play
 from p2pmed.testing.scenario import SeedOptions
 
 
-@pytest.mark.parametrize("seed", [0, 6, 44])
+@pytest.mark.parametrize("seed", [0, 6, 44, 2712682])
 def test_nothing_is_lost_or_doubled(seed):
-    """All invariants hold: with a move, a closed clinic, and a liar ousted during an update."""
+    """All invariants hold: with a move, a closed clinic, a liar ousted in an update or a merge."""
     report = play(seed, SeedOptions())
     assert report.violations == ()
     assert report.notes["tickets"] > 10
