@@ -10,7 +10,7 @@ from p2pmed.testing.scenario import SeedOptions
 
 @pytest.mark.parametrize("seed", [0, 6, 44, 2712682])
 def test_nothing_is_lost_or_doubled(seed):
-    """All invariants hold: with a move, a closed clinic, a liar ousted in an update or a merge."""
+    """All invariants hold when a device moves, a clinic closes or a faulty validator is removed."""
     report = play(seed, SeedOptions())
     assert report.violations == ()
     assert report.notes["tickets"] > 10
