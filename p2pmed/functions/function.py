@@ -96,6 +96,8 @@ class _Said(Value, kw_only=True):
     answer says who that is."""
     previews: bool = False
     """It tells how a patient's texts would be filed, so it heeds words that were closed by hand."""
+    writes_words: bool = False
+    """By it others than carers write words into a record, so its form says who will read them."""
     does: str = ""
     """What its page's button says instead of Save, where a transaction is written, or else Show."""
     within: Callable[..., AbstractContextManager[Any]] | None = None

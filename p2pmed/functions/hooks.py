@@ -73,6 +73,8 @@ class TimelineSource(Value, kw_only=True):
     matter: Callable[[Any, Entry], bytes] | None = None
     """Only for such types: what an entry shares with its corrections, which are closed with it;
     empty if it can have none."""
+    recipients: Callable[[Any, Entry], Sequence[str]] | None = None
+    """Only for such types: who else reads an entry, also when it is closed."""
     redacts: bool = False
     """``open`` also gets entries that were closed to this device; of its results for them, only
     redacted ones are shown."""

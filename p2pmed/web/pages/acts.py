@@ -6,10 +6,10 @@ Whatever people sign with key files, or write into a file of this computer, is d
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from itertools import islice
-from typing import Any, Final, TypeAlias
+from typing import Any, TypeAlias
 
 from aiohttp import web
 
@@ -32,8 +32,6 @@ from p2pmed.web.pages.uploads import Sent, sent
 from p2pmed.wire.saved_text import saved_text
 
 Listed: TypeAlias = tuple[Function, list[Act]]
-ALSO_WORDS: Final = ("medicines.give", "patient.dispute")
-"""Acts by which others than carers write words into a record."""
 
 
 def add_acts(site: Site) -> None:
@@ -132,8 +130,8 @@ async def _form(
         fault=fault,
         asks=asks,
         kind=_kind,
-        writes_words=function.context == "records"
-        and (judges_words(act) or act.operation in ALSO_WORDS),
+        writes_words=function.context == "records" and (judges_words(act) or act.writes_words),
+        audience=_audience(site, given.get(pickers.CHOSEN.format("patient"), "")),
         patients=patients,
         options=partial(pickers.options, site.node, act),
         suggestions=partial(pickers.suggestions, site.node, act),
@@ -146,6 +144,13 @@ async def _form(
             for each in act.parameters
         ),
     )
+
+
+def _audience(site: Site, handle: str) -> Callable[[], Any] | None:
+    """Finds who reads the chosen patient's record, if one is chosen."""
+    if handle not in site.handles:
+        return None
+    return partial(site.node.closing.audience, site.handles.patient(handle))
 
 
 def _kind(parameter: Parameter) -> str:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -10,6 +11,7 @@ import pytest
 
 from p2pmed.errors import Denied
 from p2pmed.medical import Demographics, PatientName
+from p2pmed.medical.record.access.case_texts import Islands
 from p2pmed.medical.supply.medicines.table_file import example
 
 
@@ -136,3 +138,36 @@ async def test_secret_letters_and_answers_stay_with_the_device_that_asked(
     assert (await second.referrals.letter(sent)).reason == "Cough"
     with pytest.raises(Denied):
         await second.referrals.letter(closed)
+
+
+async def test_a_colleague_with_a_letters_key_reads_none_of_its_secrets(
+    opened_at: Any, meet: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Version 0.2.0 gave every key to the facility; a record can be closed after it was sent."""
+    monkeypatch.setattr(Islands, "is_closed", lambda *_: False)
+    clinic, second = await opened_at("clinic"), await opened_at("second")
+    north = await opened_at("north", place="shan/north")
+    await meet(clinic, second, north)
+    await clinic.consent.renew()
+    patient = (await clinic.patients.receive(family="Htun", age="40")).patient
+    await clinic.visits.record(patient, diagnoses=("Leprosy", "Syphilis", "Eczema"))
+    found = (each for each in await clinic.timelines.of(patient) if each.kind == "Condition")
+    ids = {json.loads(each.resource)["code"]["text"]: each.id for each in found}
+    send = partial(clinic.referrals.send, patient, "shan/north")
+    ask = partial(clinic.consultations.ask, patient, north.keys.box_public)
+    told, brings = await send(reason="B20"), await send(reason="Rash", records=ids.values())
+    asked = {name: await ask("What now?", records=(each,)) for name, each in ids.items()}
+    asked["words"] = await ask("Is it HIV?")
+    await clinic.closing.close(patient, ids["Leprosy"])
+    await meet(clinic, second, north)
+    with pytest.raises(Denied):
+        await second.referrals.letter(told.receipt.id)
+    assert [e.id for e in await second.referrals.records(brings.receipt.id)] == [ids["Eczema"]]
+    assert (await second.consultations.question(asked.pop("Eczema").id)).attachments
+    for each in asked.values():
+        assert (await north.consultations.question(each.id)).words
+        with pytest.raises(Denied):
+            await second.consultations.question(each.id)
+    for node in (clinic, north):
+        assert (await node.referrals.letter(told.receipt.id)).reason == "B20"
+        assert len(await node.referrals.records(brings.receipt.id)) == 3

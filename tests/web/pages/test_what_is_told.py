@@ -10,6 +10,8 @@ from multidict import MultiDict
 
 from p2pmed.errors import ConfigError
 from p2pmed.medical.care.forms.pages import answers_of
+from p2pmed.medical.care.referrals.pages import ON_PAPER
+from p2pmed.medical.care.vaccines.events import SeriousReaction
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.secrecy import secrets_in_details
 from p2pmed.medical.patient.audit.words import reads
@@ -407,6 +409,39 @@ async def test_generated_forms_name_their_readers(clinic: Any) -> None:
         "refer.result": "Both facilities read this",
     }.items():
         assert said in await clinic.get(f"/acts/{act}"), act
+    patient = (await clinic.node.patients.receive(family="Htun", age="30")).patient
+    page = await clinic.get(f"/acts/patient.add?for={(await clinic.find('Htun')).split('/')[-1]}")
+    assert f"Who will read this: <bdi>{clinic.node.closing.audience(patient).open_to[0]}" in page
+
+
+async def test_a_closed_prescription_is_audited_as_closed(clinic: Any) -> None:
+    node = clinic.node
+    patient = (await node.patients.receive(family="Htun", age="30")).patient
+    await node.prescriptions.issue(patient, "Zinc 20 mg", "1", days=3, directions="for HIV")
+    added = await node.service("staff").add("Nu", words=WORDS, roles=(StaffRole.NURSE,))
+    ask = program(clinic, node.tokens.create("Nu", staff="Nu").secret)
+    await ask("POST", "/v1/patient.timeline", {"patient": patient.hex()})
+    hers = [each for each in await node.reads.all_of(patient) if each.actor == added.person]
+    assert "hiv_sti" in {category for each in hers for category, _ in each.records}
+
+
+async def test_a_serious_reaction_is_in_the_summary_and_the_letter(clinic: Any) -> None:
+    """A mild one bars nothing."""
+    node = clinic.node
+    await node.medicines.adopt()
+    child = (await node.patients.receive(family="Htun", age="3m")).patient
+    for vaccine, words, serious in (("penta", "seizure", "hospital"), ("bcg", "swelling", None)):
+        dose = (await node.vaccines.give(child, vaccine, lot="L1", happened=True)).receipt.id
+        await node.vaccines.reaction(dose, words, serious=serious and SeriousReaction(serious))
+    summary = await node.summaries.assemble(child)
+    [(line,)] = [each.lines for each in summary.headings if each.section.name == "not_to_be_given"]
+    assert "Serious reaction to Penta" in line
+    assert "seizure" in line
+    letter = f"/refer?for={(await clinic.find('Htun')).split('/')[-1]}"
+    typed = {"name": "Lashio", "question": "Why?", "with": "needed"}
+    *_, page = await clinic.post(letter, to=ON_PAPER, **typed)
+    assert "seizure" in page.partition("<h3>Do not give")[2].partition("</ul>")[0]
+    assert "swelling" not in page
 
 
 async def test_fhir_finds_a_nameless_entry_that_came_after_its_index(clinic: Any) -> None:

@@ -59,6 +59,7 @@ from p2pmed.medical.care.consultations.rules import (
 )
 from p2pmed.medical.care.consultations.teaching import without_identifiers
 from p2pmed.medical.care.consultations.words import listed
+from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.labels import labelled_category, labels_in
 from p2pmed.medical.fhir.secrecy import hints_at, secret_in
@@ -76,6 +77,7 @@ from p2pmed.medical.record.access.files import (
 )
 from p2pmed.medical.record.access.patient_keys import Hand
 from p2pmed.medical.record.access.pieces import must_be_whole
+from p2pmed.medical.record.access.refiled import is_closed_now
 from p2pmed.medical.record.case_keys import Attachment, CaseKeys, new_case_key, wrap_case
 from p2pmed.medical.record.facilities import current_facility_key
 from p2pmed.medical.record.proofs import said
@@ -514,8 +516,31 @@ class Consultations:
         await self._island.announce(patient, [entry], under=(consult,))
         self._refuse_stranger(patient, consult)
         question = await self._island.decoded(entry, body.sealed, case.key, Question)
+        if self._island.is_colleagues(entry) and not self.one(consult).mine:
+            await self._refuse_secret(entry, question)
         self._refuse_stranger(patient, consult)  # it may have been closed meanwhile
         return question
+
+    async def _refuse_secret(self, entry: Entry, question: Question) -> None:
+        """A colleague of the asker holds the key of a question whose record was closed later, and
+        of every question that an earlier version wrote.
+        """
+        node, patient = self._node, entry.envelope.subject
+        copied = filter(None, map(node.find, entry.envelope.refs))
+        is_closed = any(is_closed_now(node, each, [patient]) for each in copied)
+        if is_closed or self._island.lacks_key(patient, await self._secret_in(question)):
+            raise Denied("this entry is closed to this device")
+
+    async def _secret_in(self, question: Question) -> Category | None:
+        raws = [each.content for each in question.attachments if each.type == FHIR_TYPE]
+        words = "; ".join([question.words, *(each.name for each in question.attachments)])
+
+        def first() -> Category | None:
+            copies = (parse(raw, "record") for raw in raws)
+            secrets = (secret_in(each) or labelled_category(labels_in(each)) for each in copies)
+            return hints_at(words) or next(filter(None, secrets), None)
+
+        return await self._node.desk.by_size(len(words) + sum(map(len, raws)), first)
 
     async def answers(self, consult: bytes) -> list[Answered]:
         """Decrypt a consultation's replies; one that cannot be decrypted is left out.
@@ -573,13 +598,9 @@ class Consultations:
         state, (entry, body) = self._node.state(), self._asked(consult)
         asker, parties = member(state, entry.author), {each.grantee for each in body.wraps}
         shared = current_facility_key(state, asker.place) if asker else None
-        raws = [each.content for each in question.attachments if each.type == FHIR_TYPE]
-        copies = (parse(raw, "record") for raw in raws)
-        secrets = (secret_in(each) or labelled_category(labels_in(each)) for each in copies)
-        words = "; ".join([question.words, *(each.name for each in question.attachments)])
         return (
-            self._island.is_closed(words, entry.envelope.refs)
-            or await self._node.desk.by_size(sum(map(len, raws)), any, secrets)
+            self._island.is_closed("", entry.envelope.refs)
+            or await self._secret_in(question) is not None
             or (shared is not None and box_id(shared) not in parties)
         )
 

@@ -24,6 +24,7 @@ from p2pmed.medical.fhir.display.sections import SECTIONS, is_certificate, secti
 from p2pmed.medical.fhir.labels import labelled_category, labels_in
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart import GONE, chart_of
+from p2pmed.medical.patient.chart.allergies import reacted_to
 from p2pmed.medical.patient.timelines.wording import describe_together
 from p2pmed.medical.record.access.people import entries_in
 from p2pmed.medical.record.policy import SENSITIVE
@@ -196,10 +197,10 @@ def _along(node: Node, person: Person, wanted: frozenset[str]) -> list[bytes]:
             continue
         section = section_of(members)
         moment = moment_of(item)
-        if (section in NEEDED and "needed" in wanted and person.chart.holds(members)) or (
-            "needed" in wanted
-            and item.id in pregnancy
-            and item.kind in ("Observation", "Condition")
+        if "needed" in wanted and (
+            (section in NEEDED and person.chart.holds(members))
+            or reacted_to(members)
+            or (item.id in pregnancy and item.kind in ("Observation", "Condition"))
         ):
             needed.append(item.id)
         elif section in RESULTS and "results" in wanted and moment > now_ms - YEAR_MS:
@@ -289,10 +290,12 @@ def _contents(node: Node, along: Sequence[Said]) -> dict[str, Any]:
         "allergies": allergies(along),
         "now": now(along, chart),
         "pregnancy": chart.pregnancy,
+        "reactions": [(to, said, day) for said, day, each in dated if (to := reacted_to(each))],
         "done": [
             (described, day)
             for described, day, members in dated
             if section_of(members) not in (*NEEDED, VITAL) and not is_certificate(members)
+            if not reacted_to(members)
         ],
         "measured": [(said, day) for said, day, members in dated if section_of(members) == VITAL],
     }

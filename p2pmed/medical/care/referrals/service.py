@@ -18,7 +18,7 @@ from p2pmed.aio.receipts import Receipt
 from p2pmed.aio.threads import by_size
 from p2pmed.errors import ConfigError, DecodeError, Denied, InvalidTransaction, LocalProtocolError
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.finding import find_one
+from p2pmed.functions.finding import find_one, own_place
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.hooks import Result
 from p2pmed.functions.typed_numbers import whole_number
@@ -60,6 +60,8 @@ from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.sections import SECTIONS, section_of
 from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.fhir.resources import occurred_day, read_resource, reread_resource
+from p2pmed.medical.fhir.secrecy import hints_at
+from p2pmed.medical.patient.chart.allergies import reacted_to
 from p2pmed.medical.patient.importing.subjects import Sure, check_record
 from p2pmed.medical.patient.timelines.wording import describe_items, describe_together
 from p2pmed.medical.record.access.case_texts import (
@@ -72,6 +74,7 @@ from p2pmed.medical.record.access.case_texts import (
 from p2pmed.medical.record.access.lent_records import person_keys, record_keys
 from p2pmed.medical.record.access.people import entries_in
 from p2pmed.medical.record.access.pieces import must_be_whole
+from p2pmed.medical.record.access.refiled import is_closed_now
 from p2pmed.medical.record.access.sent_back import standing, with_withdrawals
 from p2pmed.medical.record.case_keys import (
     RECORDS_MAX,
@@ -191,7 +194,19 @@ class Referrals:
     async def letter(self, referral: bytes) -> Letter:
         """Decrypt a referral's letter. Raises ``Denied`` if it is not addressed to this device."""
         entry, body = self._sent(referral)
-        patient = entry.envelope.subject
+        letter = await self._read(entry, body)
+        if self._is_colleagues(entry, body):  # earlier versions gave them every letter's key
+            words = f"{letter.reason}; {letter.text}"
+            secret = await by_size(len(words), hints_at, words)
+            if self._island.lacks_key(entry.envelope.subject, secret):
+                raise Denied("this entry is closed to this device")
+        return letter
+
+    def _is_colleagues(self, entry: Entry, body: ReferralSend) -> bool:
+        return self._island.is_colleagues(entry) and body.to != own_place(self._node.desk)
+
+    async def _read(self, entry: Entry, body: ReferralSend) -> Letter:
+        patient, referral = entry.envelope.subject, entry.id
         case = self._island.keys(patient, body.wraps)
         await self._announce_open(patient, referral, [entry])
         return self._letter(entry, body, case)
@@ -216,8 +231,19 @@ class Referrals:
         await self._announce_open(patient, referral, [entry, *(found for _, found in here)])
         along = frozenset(self._letter(entry, body, case).records)
         opened = [await self._lent(key, found) for key, found in here if key.record in along]
+        shown = list(filter(None, opened))
+        if self._is_colleagues(entry, body):
+            shown = [each for each in shown if not await self._is_closed_here(patient, each)]
         self._refuse_ended(patient, referral)  # a long record takes seconds
-        return list(filter(None, opened))
+        return shown
+
+    async def _is_closed_here(self, patient: bytes, lent: Result) -> bool:
+        if (entry := self._node.find(lent.id)) and is_closed_now(self._node, entry, [patient]):
+            return True
+        if self._node.patients.category_of(entry) is not None:
+            return False
+        secret = await by_size(len(lent.resource), _secret_of, lent.resource)
+        return self._island.lacks_key(patient, secret)
 
     async def _announce_open(
         self, patient: bytes, referral: bytes, entries: Sequence[Entry]
@@ -505,7 +531,7 @@ class Referrals:
         Only the letter tells that there are any; others written shortly before are the patient's.
         """
         try:
-            if not (await self.letter(referral)).categories:
+            if not (await self._read(entry, body)).categories:
                 return []
         except Denied:  # not addressed to this device, or closed
             return []
@@ -660,7 +686,8 @@ async def lend(
     for name in apart:
         if name in said:
             told, members = said[name]
-            title = TITLES.get(section_of(members)) or str(members.get("resourceType"))
+            section = "not_to_be_given" if reacted_to(members) else section_of(members)
+            title = TITLES.get(section) or str(members.get("resourceType"))
             lines.append(f"{title}: {told.line(LINE_CHARS_MAX, before=occurred_day(members))}")
     in_words = said.keys() & set(apart)
     return record_keys(node, patient, (n for n in chosen if n not in in_words)), tuple(lines)

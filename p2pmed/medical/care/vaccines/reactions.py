@@ -215,11 +215,17 @@ def _adverse(node: Records, patient: bytes, body: VaccineEvent, report: Report |
     )
 
 
+def _recipients(node: Records, entry: Entry) -> list[str]:
+    county = getattr(node.body(entry), "county", "")
+    return [f"the county office of {county}"] if county else []
+
+
 TIMELINE: Final = TimelineSource(
     kinds=frozenset({EVENT}),
     open=_notes,
     find=_entries,
     own_key=_own_key,
     matter=_dose_of,
+    recipients=_recipients,
     redacts=True,
 )

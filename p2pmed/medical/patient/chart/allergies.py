@@ -31,8 +31,8 @@ def must_not_have(records: Iterable[Source], *, closed: bool) -> Listed:
         kind = members.get("resourceType") if stands_in_summary(members) else ""
         if kind in MEDICINES and members.get("doNotPerform") is True:
             items.append(item_of(record, members))
-        elif kind == REACTION and _is_serious(members) and (suspects := suspects_of(members)):
-            items.append(replace(item_of(record, members), name=", ".join(suspects)))
+        elif suspects := reacted_to(members):
+            items.append(replace(item_of(record, members), name=suspects))
         elif kind == ALLERGY and (none := none_of(members)) != UNSAID:
             into = past if is_over(members) else denials if none else items
             into.append(item_of(record, members))
@@ -42,6 +42,12 @@ def must_not_have(records: Iterable[Source], *, closed: bool) -> Listed:
     if denied and allergic and max(denied) >= min(allergic):
         return replace(found, state=State.CONFLICT)
     return replace(found, state=State.NONE) if denied and found.state is State.UNKNOWN else found
+
+
+def reacted_to(members: Mapping[str, Any]) -> str:
+    """What a serious reaction bars, by name; empty for any other resource."""
+    counts = members.get("resourceType") == REACTION and stands_in_summary(members)
+    return ", ".join(suspects_of(members)) if counts and _is_serious(members) else ""
 
 
 def suspects_of(event: Mapping[str, Any]) -> list[str]:

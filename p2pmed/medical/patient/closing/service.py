@@ -73,10 +73,6 @@ if TYPE_CHECKING:
 TEXTS_MAX: Final = 200
 PREVIEW_CHARS_MAX: Final = 65_536
 """Of all texts of one preview, which are judged without a pause."""
-SENT_TO: Final = {
-    "trial.entry": ("the trial's sponsor",),
-    "trial.safety": ("the trial's sponsor", "the trial's board"),
-}
 ELSEWHERE: Final = "only the place that wrote it can close or open it"
 
 _TOLD: Final[ContextVar[list[StillRead] | None]] = ContextVar("still_read", default=None)
@@ -303,9 +299,7 @@ class Closing:
         """The place that wrote it reads it, also when it is closed; so do its recipients."""
         place = self._node.desk.describe(entry.author).place
         writers = [f"everybody at {place}"] if place else []  # as its facility's grant is named
-        if county := getattr(self._node.body(entry), "county", ""):
-            writers.append(f"the county office of {county}")
-        writers += SENT_TO.get(entry.kind, ())
+        writers += self._node.timelines.apart.recipients(entry)
         return tuple(dict.fromkeys([*self.readers(patient, category), *writers]))
 
     def _category(self, record: bytes, patient: bytes) -> Category | None:

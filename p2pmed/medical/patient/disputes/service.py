@@ -91,7 +91,11 @@ class Disputes:
 
     # --- as people say it -------------------------------------------------------------------
 
-    @act(name="dispute", example="--card wang.txt 77c0 --words 'I never took this drug'")
+    @act(
+        name="dispute",
+        example="--card wang.txt 77c0 --words 'I never took this drug'",
+        writes_words=True,
+    )
     async def object_to(
         self,
         record: Annotated[str, Says(help="first digits of the record")],

@@ -28,7 +28,7 @@ from p2pmed.medical.fhir.display.standing import is_over
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.resources import read_skeleton, shown_day
 from p2pmed.medical.patient.chart import MEDICINES, State, chart_of
-from p2pmed.medical.patient.chart.allergies import ALLERGY
+from p2pmed.medical.patient.chart.allergies import ALLERGY, REACTION, reacted_to
 from p2pmed.medical.patient.chart.medicines import Bars, bars_by_name
 from p2pmed.medical.patient.summaries.summary_document import Writer, is_earlier, references_in
 from p2pmed.medical.patient.summaries.summary_parts import BRIEF_CHARS_MAX, Heading, Kept, Maker
@@ -58,6 +58,7 @@ USED_UP: Final = "the days for which it was given are over"
 """Marks any other medicine: one for a lasting illness may need a refill, and is not over."""
 ALLERGIC: Final = "but an allergy is recorded"
 """Marks a "no known allergy" that stands beside an allergy."""
+REACTED: Final = "Serious reaction to {0}: {1}"
 FROM_HOME: Final = "from home"
 """Marks what the patient, a relative or their meter measured: it is no laboratory's result."""
 FORMULA_CHARS_MAX: Final = 8_000
@@ -206,7 +207,10 @@ class _Document(Mutable):
         placed: dict[str, list[Kept]] = {}
         for each in self.kept:
             section = section_of(each.members)
-            if section == "problems" and each.record in past:
+            if each.type == REACTION and (suspects := reacted_to(self.references.named(each))):
+                words = REACTED.format(suspects, self._described(each).what)
+                section, each = "not_to_be_given", replace(each, words=words)
+            elif section == "problems" and each.record in past:
                 section, each = "past_problems", replace(each, marks=(*each.marks, PAST))
             elif section == "medications" and each.type in MEDICINES:
                 is_barred = each.members.get("doNotPerform") is True

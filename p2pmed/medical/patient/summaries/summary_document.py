@@ -50,6 +50,7 @@ DEMANDED: Final[Mapping[str, Mapping[str, tuple[str, Any]]]] = {
 """By type: how a member begins that IPS demands and R4 does not, and how it is said to be unknown
 (IPS 2.0, Required Data Elements)."""
 SUBJECT: Final = {
+    "AdverseEvent": "subject",
     "AllergyIntolerance": "patient",
     "Immunization": "patient",
     "CarePlan": "subject",

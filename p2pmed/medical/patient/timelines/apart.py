@@ -17,8 +17,9 @@ from p2pmed.functions.hooks import Result, TimelineSource, load
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.json import parse, spelled
-from p2pmed.medical.fhir.labels import kept_as, without_secrecy
+from p2pmed.medical.fhir.labels import kept_as, labelled_category, labels_in, without_secrecy
 from p2pmed.medical.functions import functions
+from p2pmed.medical.record.access.opening import parsed
 from p2pmed.medical.record.access.refiled import filing_of, is_shut
 from p2pmed.medical.record.category_keys import CategoryKey
 from p2pmed.values import replace
@@ -74,7 +75,20 @@ class Apart:
                     log.error("a timeline hook failed: %s at %s", name, where)
         found = [each for each in found if each.is_redacted or each.id not in shut]
         by_id = {entry.id: entry for entry in entries}
-        return [await self._as_filed(patient, by_id.get(each.id), each) for each in found]
+        found = [await self._as_filed(patient, by_id.get(each.id), each) for each in found]
+        await self._audit_closed(patient, found)
+        return found
+
+    async def _audit_closed(self, patient: bytes, results: Sequence[Result]) -> None:
+        """A function announces its entries before it knows which of them are closed."""
+        node = self._node
+        labelled = (each for each in results if b'"security"' in (each.resource or b""))
+        closed = [
+            labelled_category(labels_in(await parsed(each.resource)))
+            async for each in node.desk.paced(labelled, 50)
+            if (entry := node.find(each.id)) and not node.reads.is_own(entry)
+        ]
+        await node.reads.listed((patient, each) for each in closed if each)
 
     async def _as_filed(self, patient: bytes, entry: Entry | None, result: Result) -> Result:
         """With the label of what was closed since: what is made of it is then as closed."""
@@ -90,6 +104,15 @@ class Apart:
             if source.matter and {one.kind, other.kind} <= source.kinds:
                 return source.matter(context, one) == source.matter(context, other) != b""
         return False
+
+    def recipients(self, entry: Entry) -> list[str]:
+        """Who reads a nameless entry also when it is closed, besides the place that wrote it."""
+        return [
+            name
+            for source, context in self._sources
+            if source.recipients and entry.kind in source.kinds
+            for name in source.recipients(context, entry)
+        ]
 
     def own_key(self, entry: Entry, key: CategoryKey) -> bytes | None:
         """The key of a nameless entry, if it was made from the patient's ``key``; else empty.

@@ -170,10 +170,15 @@ def _fhir(body: TrialEntry, title: str, said: Mapping[str, Any], patient: bytes)
     }
 
 
+def _recipients(node: Records, entry: Entry) -> list[str]:
+    return ["the trial's sponsor", *(["the trial's board"] if entry.kind == "trial.safety" else [])]
+
+
 TIMELINE: Final = TimelineSource(
     kinds=frozenset({"trial.entry", "trial.safety"}),
     open=_notes,
     find=_entries,
     own_key=_own_key,
     matter=_visit_of,
+    recipients=_recipients,
 )

@@ -144,9 +144,16 @@ class Islands:
 
         The key of an open case went to all the facility's devices before the answer was known.
         """
-        if not self.is_for_colleague(answer, asker) or not (found := secret()):
-            return False
-        return next(open_keys(self._node, answer.envelope.subject, found), None) is None
+        patient = answer.envelope.subject
+        return self.is_for_colleague(answer, asker) and self.lacks_key(patient, secret())
+
+    def is_colleagues(self, case: Entry) -> bool:
+        """Whether another device of this facility wrote the letter or question ``case``."""
+        return case.author != self._node.key and is_of_this_place(self._node.desk, case.author)
+
+    def lacks_key(self, patient: bytes, secret: Category | None) -> bool:
+        """Whether there is a ``secret``, and this device has no key of its category."""
+        return secret is not None and not any(open_keys(self._node, patient, secret))
 
     def is_for_colleague(self, answer: Entry, asker: bytes) -> bool:
         """Whether another facility wrote ``answer`` for another device of this one."""

@@ -304,7 +304,7 @@ class Medicines:
         opened = await self._node.charts.open(patient)  # as the chart: nothing is written beside it
         return _told((await self.judge(patient, [wish], opened=opened))[0])
 
-    @act(example='3f2a "Zinc 20 mg" 1 --times 1 --days 10', words=words.given)
+    @act(example='3f2a "Zinc 20 mg" 1 --times 1 --days 10', words=words.given, writes_words=True)
     async def give(
         self,
         patient: Patient,
