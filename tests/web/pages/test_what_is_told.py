@@ -415,6 +415,7 @@ async def test_generated_forms_name_their_readers(clinic: Any) -> None:
 
 
 async def test_a_closed_prescription_is_audited_as_closed(clinic: Any) -> None:
+    """The patient sees that a secret was read, though the entry has no name."""
     node = clinic.node
     patient = (await node.patients.receive(family="Htun", age="30")).patient
     await node.prescriptions.issue(patient, "Zinc 20 mg", "1", days=3, directions="for HIV")
