@@ -393,7 +393,10 @@ class Closure:
         node, seats = self._node, self._seats()
         receipts = [node.receipt(entry.id) for entry in self._own_entries()]
         levels = [receipt.level for receipt in receipts]
-        if node.ledger and (count := sum(each not in ("final", "anchored") for each in levels)):
+        # A merge ends by offering to take a seat: that entry counts before it is on the disk.
+        staged = sum(log.next_seq - log.durable_next for log in self._desk.logs.of_author(node.key))
+        count = staged + sum(each not in ("final", "anchored") for each in levels)
+        if node.ledger and count:
             yield say("entries that are not final yet: {0}", count)
         elif self._desk.counties and (count := sum(each != "anchored" for each in levels)):
             yield say("entries that the county has not anchored yet: {0}", count)
