@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import errno
 import logging
+import re
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
 from contextlib import asynccontextmanager
 from ipaddress import ip_address
@@ -127,6 +128,8 @@ def _add_routes(
             if error.status < 400:
                 _kept_apart(request, error)
                 raise
+            if error.status == 413 and (most := re.search(r"fields (\d+)", error.text or "")):
+                return refused(request, 413, say("more than {0} values", most[1]))
             if error.status == 413:
                 return refused(request, 413, say("more than {0} bytes", request.client_max_size))
             return refused(request, error.status, error.reason.lower())

@@ -6,6 +6,7 @@ and is deleted when the request ends.
 
 from __future__ import annotations
 
+import asyncio
 import hashlib
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -27,6 +28,7 @@ BYTES_MAX: Final = 64 * 1024 * 1024
 """Of all files together; a terminal takes larger ones."""
 IN_MEMORY: Final = Path("/dev/shm")  # noqa: S108 (a new private folder below it)
 NAME_MAX: Final = 100
+PARTS_MAX: Final = 10_000
 
 
 class Sent(Discreet, kw_only=True):
@@ -41,18 +43,29 @@ LEAVE_OPEN: Final = "open_text"
 """Fields of any form: texts that its writer closes or opens by hand."""
 CHOSEN: Final = ContextVar[tuple[tuple[str, str], ...]]("chosen", default=())
 """Those of the current request, so that a form that is shown again keeps them."""
+CHOSEN_MAX: Final = 200
+CHOSEN_CHARS_MAX: Final = 65_536
 
 
 async def take_choices(request: web.Request) -> None:
     """Heed what a form without files closes or opens; ``parts`` does it for the others."""
     is_form = request.method == "POST" and not request.content_type.startswith("multipart/")
     fields = (await request.post()).items() if is_form else ()
-    CHOSEN.set(tuple((k, str(text)) for k, text in fields if k in (CLOSE, LEAVE_OPEN) and text))
-    for name, text in CHOSEN.get():
-        _choose(name, text)
+    CHOSEN.set(())
+    for name, text in fields:
+        if name in (CLOSE, LEAVE_OPEN):
+            _choose(name, str(text))
 
 
 def _choose(field: str, text: str) -> None:
+    if not text:
+        return
+    chosen = (*CHOSEN.get(), (field, text))
+    if len(chosen) > CHOSEN_MAX:
+        raise ConfigError(say("more than {0} values", CHOSEN_MAX))
+    if sum(len(each) for _, each in chosen) > CHOSEN_CHARS_MAX:
+        raise ConfigError(say("{0}: longer than {1} characters", field, CHOSEN_CHARS_MAX))
+    CHOSEN.set(chosen)
     if field == CLOSE:
         choose(close=[text])
     else:
@@ -67,8 +80,11 @@ async def parts(
     Raises ``ConfigError`` as soon as a form is larger than ``bytes_max``, and after the last part
     ``SentBefore``: read them all before anything is done.
     """
-    total, contents, token = 0, hashlib.sha256(), ""
+    total, count, contents, token = 0, 0, hashlib.sha256(), ""
     async for part in await request.multipart():
+        if (count := count + 1) > PARTS_MAX:
+            raise ConfigError(say("more than {0} values", PARTS_MAX))
+        await asyncio.sleep(0)  # thousands of short parts can arrive in one read
         if not isinstance(part, BodyPartReader):
             continue
         raw = bytearray()

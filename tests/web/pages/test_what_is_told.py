@@ -6,6 +6,7 @@ import json
 from typing import Any
 
 import pytest
+from aiohttp import FormData
 from multidict import MultiDict
 
 from p2pmed.errors import ConfigError
@@ -459,3 +460,29 @@ async def test_fhir_finds_a_nameless_entry_that_came_after_its_index(clinic: Any
         assert words not in str((await ask("GET", path))[1])
         await node.vaccines.reaction(dose, words)
         assert words in str((await ask("GET", path))[1])
+
+
+async def test_a_refused_upload_keeps_what_was_closed_by_hand(clinic: Any) -> None:
+    """Or the second try would file its title openly."""
+    await clinic.node.patients.receive(family="Htun", age="30")
+    address = f"{await clinic.find('Htun')}/file"
+    form = FormData({"title": "Bruises", "close_text": "Bruises"}, default_to_multipart=True)
+    async with clinic.client.post(address, data=form, headers={"Origin": clinic.origin}) as page:
+        assert page.status == 400
+        assert 'name="close_text" value="Bruises" checked' in await page.text()
+
+
+async def test_a_form_with_too_many_choices_or_parts_is_refused(clinic: Any) -> None:
+    """The refusal names the bound; empty parts count too."""
+    await clinic.node.patients.receive(family="Htun", age="30")
+    address, ours = f"{await clinic.find('Htun')}/file", {"Origin": clinic.origin}
+    for fields, is_multipart, bound in (
+        ([("close_text", "a")] * 201, False, "than 200 values"),
+        ([("open_text", "a" * 65_537)], True, "than 65536 characters"),
+        ([("title", "")] * 1_001, False, "than 1000 values"),
+        ([("title", "")] * 10_001, True, "than 10000 values"),
+    ):
+        form = FormData(fields, default_to_multipart=is_multipart)
+        async with clinic.client.post(address, data=form, headers=ours) as page:
+            assert page.status in (400, 413)
+            assert bound in await page.text()
