@@ -124,6 +124,9 @@ def add_files(parser: argparse.ArgumentParser) -> None:
     add_file(parser, "--ips", "the International Patient Summary (FHIR JSON)")
     parser.add_argument("--pdf", type=Path, metavar="FILE", help="a sheet with the signed code")
     parser.add_argument("--qr", type=Path, metavar="FILE", help="the code: .svg, .png, .txt, or -")
+    add_flag(
+        parser, "--with-closed", "for --pdf and --qr: also entries such as HIV and mental health"
+    )
     add_file(parser, "--font", "a TrueType font to embed, for --pdf")
     add_flag(parser, "--label", "for --qr: a picture with name and birth date beneath")
     parser.add_argument(
@@ -141,6 +144,8 @@ def _make(parsed: argparse.Namespace) -> int:
             raise ConfigError(say("{0} exists already", path), hint="name a new file")
     if parsed.qr is not None:
         check_output(parsed.qr)
+    if (parsed.pdf or parsed.qr) and not parsed.with_closed:
+        parsed.without_closed = True  # anybody reads a sheet
     answer = ask_act(parsed)
     person = answer["person"]
     label = [person["name"], f"born {person['birth_date'] or 'unknown'}"] if parsed.label else ()

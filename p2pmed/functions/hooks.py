@@ -53,6 +53,8 @@ class Result(Discreet, kw_only=True):
     withdrawal: Withdrawal | None = None
     is_redacted: bool = False
     """The entry is closed to this device, and ``resource`` holds only what is no secret."""
+    open_part: bytes = b""
+    """What stands for the entry where closed entries are left out, if anything does."""
 
 
 class TimelineSource(Value, kw_only=True):

@@ -239,7 +239,9 @@ async def _record(
         opened = list(_readers(node, events))
         allowed = list(_allowed(node, hand.patient))
         disputes = {each.record: each for each in await node.disputes.of(hand.patient)}
-        printed = await node.summaries.printed(hand.patient, items=person.items)
+        with_closed = "closed" in request.query
+        carried = person.items if with_closed else await node.timelines.without_closed(person.items)
+        printed = await node.summaries.printed(hand.patient, items=carried)
         cover = node.claims.cover(hand.patient)
         with suppress(Denied):  # a passphrase may close the category
             insured = node.scheme.cover(hand.patient)
@@ -251,6 +253,7 @@ async def _record(
         "own.html",
         400 if fault else 200,
         me=person,
+        with_closed=with_closed,
         author=hand.patient + OWN,
         now=now((said for _, said in person.standing()), person.chart),
         happened=happened,

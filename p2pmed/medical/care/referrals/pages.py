@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from typing import Any, Final
 
 from aiohttp import web
@@ -17,17 +17,15 @@ from p2pmed.identity.roles import Role
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.roles import CARERS, roles
 from p2pmed.medical import DiagnosticReport
-from p2pmed.medical.care.referrals.service import Referral
+from p2pmed.medical.care.referrals.service import Referral, quoted
 from p2pmed.medical.care.visits.known import danger_signs
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.sections import SECTIONS, is_certificate, section_of
-from p2pmed.medical.fhir.labels import labelled_category, labels_in
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart import GONE, chart_of
 from p2pmed.medical.patient.chart.allergies import reacted_to
 from p2pmed.medical.patient.timelines.wording import describe_together
 from p2pmed.medical.record.access.people import entries_in
-from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.referrals import Urgency
 from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.node.node import Node
@@ -75,7 +73,7 @@ def add_referrals(site: Site) -> None:
         handle = request.query.get("for", "")
         if handle:
             person = await person_of(site.node, site.handles.patient(handle), handle)
-            return _letter(
+            return await _letter(
                 site, request, person, _urgent(site.node, person, "now" in request.query), None
             )
         return await _lists(site, request)
@@ -154,7 +152,7 @@ def places_of(node: Node, treating: frozenset[str] = CARERS) -> dict[str, str]:
 # --- the letter -------------------------------------------------------------------------------
 
 
-def _letter(
+async def _letter(
     site: Site,
     request: web.Request,
     person: Person,
@@ -167,7 +165,7 @@ def _letter(
         400 if fault else 200,
         person=person,
         places=places_of(site.node, roles(Role.CLINIC, Role.HOSPITAL)),
-        has_closed=any(_is_closed(site.node, *each) for each in person.opened.records),
+        has_closed=bool(await _closed(site.node, person)),
         special=_special(site.node, person),
         handle=site.handles.handle,
         typed=typed,
@@ -193,8 +191,6 @@ def _along(node: Node, person: Person, wanted: frozenset[str]) -> list[bytes]:
     now_ms, standing = node.opener.now_ms(), list(person.standing())
     pregnancy = person.chart.pregnancy.records if person.chart.pregnancy.alarms else ()
     for item, (_, members) in standing:
-        if "closed" not in wanted and _is_closed(node, item.id, members):
-            continue
         section = section_of(members)
         moment = moment_of(item)
         if "needed" in wanted and (
@@ -208,9 +204,8 @@ def _along(node: Node, person: Person, wanted: frozenset[str]) -> list[bytes]:
     return [*needed, *(name for _, name in sorted(results, reverse=True))]
 
 
-def _is_closed(node: Node, record: bytes, members: Mapping[str, Any]) -> bool:
-    is_labelled = labelled_category(labels_in(members)) is not None
-    return is_labelled or node.patients.category_of(node.find(record)) in SENSITIVE
+async def _closed(node: Node, person: Person) -> set[bytes]:
+    return await node.timelines.closed_among(e for e in person.items if GONE.isdisjoint(e.marks))
 
 
 async def _send(site: Site, request: web.Request) -> web.StreamResponse:
@@ -219,23 +214,31 @@ async def _send(site: Site, request: web.Request) -> web.StreamResponse:
     person = await person_of(node, site.handles.patient(handle), handle)
     typed = {name: str(form.get(name, "")).strip() for name in ("to", "when", "question", "name")}
     chosen = [site.handles.patient(str(each)) for each in form.getall("record", [])]
-    along = _along(node, person, frozenset(map(str, form.getall("with", []))))
+    wanted = frozenset(map(str, form.getall("with", [])))
+    due = _along(node, person, wanted)
+    withheld = set() if "closed" in wanted else (await _closed(node, person)).intersection(due)
+    along = list(dict.fromkeys([*chosen, *(each for each in due if each not in withheld)]))
+    parts = describe_together(
+        [e.open_part for e in person.items if e.open_part and e.id in withheld]
+    )
     question = typed["question"]
     try:
         if not typed["to"] or not question:
             raise ConfigError("where to, and what do you want to know?", hint="both are needed")
         if typed["to"] == ON_PAPER:
-            return await _on_paper(site, request, person, typed, [*chosen, *along])
+            said = [person.said[name] for name in along if name in person.said]
+            return await _on_paper(site, request, person, typed, [*said, *parts])
+        lines = [question] * (len(question) > REASON_MAX) + [quoted(*each) for each in parts]
         answer = await node.referrals.send(
             person.patient,
             typed["to"],
             reason=question if len(question) <= REASON_MAX else f"{question[:REASON_MAX]}…",
-            text=question if len(question) > REASON_MAX else "",
-            records=list(dict.fromkeys([*chosen, *along]))[:ALONG_MAX],
+            text="\n".join(lines),
+            records=along[:ALONG_MAX],
             urgency=_urgency(typed),
         )
     except P2pmedError as error:
-        return _letter(site, request, person, typed, error)
+        return await _letter(site, request, person, typed, error)
     raise web.HTTPSeeOther(f"/refer/{site.handles.handle(answer.receipt.id)}")
 
 
@@ -244,7 +247,7 @@ def _urgency(typed: dict[str, str]) -> Urgency:
 
 
 async def _on_paper(
-    site: Site, request: web.Request, person: Person, typed: dict[str, str], along: list[bytes]
+    site: Site, request: web.Request, person: Person, typed: dict[str, str], along: list[Said]
 ) -> web.StreamResponse:
     """A letter to print, for a hospital without p2pmed; the record notes that it was written."""
     node, urgency = site.node, _urgency(typed)
@@ -264,9 +267,7 @@ async def _on_paper(
     return site.show(
         request,
         "referral.html",
-        **_contents(
-            node, [person.said[name] for name in dict.fromkeys(along) if name in person.said]
-        ),
+        **_contents(node, along),
         person=person,
         referral=None,
         urgency=urgency,

@@ -57,6 +57,7 @@ from p2pmed.medical.care.referrals.rules import (
 from p2pmed.medical.care.referrals.views import RETURNED, SENT
 from p2pmed.medical.care.referrals.words import agreed, examined, listed, sent, shown
 from p2pmed.medical.clinic_time import today
+from p2pmed.medical.fhir.display import Described
 from p2pmed.medical.fhir.display.sections import SECTIONS, section_of
 from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.fhir.resources import occurred_day, read_resource, reread_resource
@@ -198,7 +199,9 @@ class Referrals:
         if self._is_colleagues(entry, body):  # earlier versions gave them every letter's key
             words = f"{letter.reason}; {letter.text}"
             secret = await by_size(len(words), hints_at, words)
-            if self._island.lacks_key(entry.envelope.subject, secret):
+            patient, along = entry.envelope.subject, map(self._node.find, letter.records)
+            is_closed = any(each and is_closed_now(self._node, each, [patient]) for each in along)
+            if is_closed or self._island.lacks_key(patient, secret):
                 raise Denied("this entry is closed to this device")
         return letter
 
@@ -374,14 +377,15 @@ class Referrals:
             urgency = Urgency.EMERGENCY if await node.visits.dangers(patient) else Urgency.ROUTINE
         chosen, asked = tuple(dict.fromkeys(categories)), tuple(dict.fromkeys(orders))
         found = await self.duplicates(patient, asked) if asked else []
-        lent, told = await lend(node, patient, records)
+        along = tuple(records)
+        lent, told = await lend(node, patient, along)
         names, text = tuple(key.record for key in lent), "\n".join(filter(None, (text, *told)))
         letter = Letter(reason=reason, text=text, records=names, categories=chosen, orders=asked)
         check_body(letter)
         person = person_keys(node, patient, room=RECORDS_MAX - len(lent))
         case = self._new_case(lent, person)
         wraps = self._wrapped(
-            case, parties, patient, closed=self._island.is_closed(f"{reason}; {text}", names)
+            case, parties, patient, closed=self._island.is_closed(f"{reason}; {text}", along)
         )
         given = [
             node.consent.grant_draft(patient, key, categories=chosen, period=(0, until_ms))
@@ -682,15 +686,16 @@ async def lend(
         # The whole record: one entry may name the medicine of another.
         items = await node.timelines.of(patient, person=True, bundles=True)
         said = await describe_items(node, items, today(node).isoformat())
-    lines = []
-    for name in apart:
-        if name in said:
-            told, members = said[name]
-            section = "not_to_be_given" if reacted_to(members) else section_of(members)
-            title = TITLES.get(section) or str(members.get("resourceType"))
-            lines.append(f"{title}: {told.line(LINE_CHARS_MAX, before=occurred_day(members))}")
+    lines = [quoted(*said[name]) for name in apart if name in said]
     in_words = said.keys() & set(apart)
     return record_keys(node, patient, (n for n in chosen if n not in in_words)), tuple(lines)
+
+
+def quoted(told: Described, members: Mapping[str, Any]) -> str:
+    """A record as a line of a letter, behind the heading that it has in a summary."""
+    section = "not_to_be_given" if reacted_to(members) else section_of(members)
+    title = TITLES.get(section) or str(members.get("resourceType"))
+    return f"{title}: {told.line(LINE_CHARS_MAX, before=occurred_day(members))}"
 
 
 def _is_apart(node: Records, patient: bytes, record: bytes) -> bool:

@@ -23,7 +23,6 @@ from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.fhir.secrecy import hints_at
 from p2pmed.medical.patient.summaries.words import notes, shown
 from p2pmed.medical.record.access.writing import Together
-from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.typed_fields import concept, fhir_json, reference
 from p2pmed.node.printing.sheets import Sheet, marked_lines, print_sheet
 from p2pmed.sentences import say
@@ -36,10 +35,6 @@ if TYPE_CHECKING:
 
 PAPER: Final = "80mm"
 """As narrow as a phone: its lines are read without zooming."""
-WITHOUT_CLOSED: Final = say(
-    "Entries of the closed categories, if there are any, are not in this copy."
-)
-"""In every such copy, so that it tells nothing."""
 ASK_FIRST: Final = say("If you have an illness, ask your clinician whether this advice fits you.")
 """In every copy too: the advice knows only some illnesses."""
 
@@ -96,14 +91,10 @@ class TakeHome:
         """What is printed, its lines that hint at a secret, and closed medicines and allergies."""
         node = self._node
         every = await node.timelines.of(patient, person=True, bundles=True)
-        items = [
-            each
-            for each in every
-            if with_closed or node.patients.category_of(node.find(each.id)) not in SENSITIVE
-        ]
+        items = every if with_closed else await node.timelines.without_closed(every)
         printed = await node.summaries.printed(patient, items=items)
         opened = await node.charts.open(patient, every)  # advice must fit all of the chart
-        part = await node.charts.open(patient, items) if len(items) < len(every) else None
+        part = await node.charts.open(patient, items) if items != every else None
         history = await node.monitoring.history_of(opened)
         advice = await node.monitoring.advice_of(opened, history, shown=part)
         dates = [each async for each in self._dates(patient)] or [say("No visit is planned.")]
@@ -115,7 +106,7 @@ class TakeHome:
             )
         delicate = tuple(str(line) for _, lines in headings for line in lines if hints_at(line))
         headings.append((say("Advice"), [*advice_lines(_plain(advice)), ASK_FIRST]))
-        remarks = notes({"closed": printed.summary.closed}) + [WITHOUT_CLOSED] * (not with_closed)
+        remarks = notes({"closed": printed.summary.closed, "without_closed": not with_closed})
         sheet = Sheet(
             person=printed.person,
             made_ms=printed.summary.made_ms,
@@ -124,10 +115,7 @@ class TakeHome:
             notes=[*map(translate, remarks)],
             code=printed.code,
         )
-        chart, kept = node.charts.of(opened), {each.id for each in items}
-        vital = (*chart.medicines.items, *chart.must_not_have.items)
-        left_out = dict.fromkeys(each.name for each in vital if each.record not in kept)
-        return sheet, delicate, tuple(left_out)
+        return sheet, delicate, node.charts.missing_from(opened, items)
 
     async def _dates(self, patient: bytes) -> AsyncIterator[str]:
         """Without their reasons."""

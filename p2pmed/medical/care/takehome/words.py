@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any, Final
+from typing import Any
 
+from p2pmed.medical.patient.summaries.words import LEFT_OUT
 from p2pmed.sentences import say
-
-LEFT_OUT: Final = say("Tell the patient: this medicine or allergy is closed, and not in the copy")
 
 
 def sealed(answer: Mapping[str, Any]) -> list[str]:

@@ -190,6 +190,7 @@ async def _notes(node: Records, patient: bytes, entries: Sequence[Entry]) -> lis
                 occurred_ms=body.day * DAY_MS,
                 withdrawal=Withdrawal(id=ended, reason="entered-in-error") if ended else None,
                 is_redacted=report is None,
+                open_part=_adverse(node, patient, body, None) if body.serious else b"",
             )
             notes.append(note)
     return notes

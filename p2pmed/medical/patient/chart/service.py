@@ -138,6 +138,12 @@ class Charts:
             bars=self.bars,
         )
 
+    def missing_from(self, opened: Opened, shown: Iterable[TimelineItem]) -> tuple[str, ...]:
+        """The names of current medicines and allergies that are not among the ``shown`` items."""
+        chart, kept = self.of(opened), {each.id for each in shown}
+        vital = (*chart.medicines.items, *chart.must_not_have.items)
+        return tuple(dict.fromkeys(each.name for each in vital if each.record not in kept))
+
     def bars(self, barred: Item, medicine: Item) -> bool:
         """Whether an allergy or other contraindication rules out a medicine, by its name or drug
         group.

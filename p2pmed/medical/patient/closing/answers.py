@@ -39,6 +39,8 @@ class Remedy(StrEnum):
     """Another place wrote it, and only that one can close it."""
     CANCEL = "cancel"
     """It is closed, but the pharmacy or hospital that got it reads it."""
+    END = "end"
+    """A referral's letter or a consultation's question has it, until that case is closed."""
     CARD = "card"
     """This device lacks a key, which the patient's card has."""
     UPDATE = "update"

@@ -45,6 +45,12 @@ class Source:
         """Whether a booking, which cannot lose a reason as a visit does, repeats this entry."""
         return self._is_in(members) or self.taken_out_of(members) is not None
 
+    def is_named_in(self, text: str) -> bool:
+        """Whether a letter's text has the words of this diagnosis, or of this reaction."""
+        name = self._name or _words(self._members.get("event"))
+        whole = rf"(?<![a-z]){re.escape(name)}(?![a-z])"
+        return bool(name and re.search(whole, " ".join(text.casefold().split())))
+
     def _is_in(self, members: Members) -> bool:
         """Whether this diagnosis stands in the texts of an entry that names no other secret."""
         with choosing(close=[self._name]):

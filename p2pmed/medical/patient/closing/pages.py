@@ -8,8 +8,8 @@ from typing import Any, Final
 from aiohttp import web
 
 from p2pmed.medical.fhir.secrecy import choosing
+from p2pmed.medical.patient.closing.letters import CONSULTATION, REFERRAL
 from p2pmed.medical.patient.closing.service import TEXTS_MAX
-from p2pmed.medical.patient.closing.words import remedy
 from p2pmed.medical.record.records import record_row
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.uploads import CLOSE, LEAVE_OPEN
@@ -51,12 +51,14 @@ def add_closing(site: Site) -> None:
         back = f"/p/{handle}/e/{site.handles.handle(shown)}"
         if not done.still_read:
             raise web.HTTPSeeOther(back)
+        folders = {REFERRAL: "/refer/", CONSULTATION: "/consult/"}
         return site.show(
             request,
             "still_read.html",
             person=await site.person(request),
             told=[
-                (site.handles.handle(e.record), remedy(e.remedy, e.place)) for e in done.still_read
+                (folders.get(e.kind, f"/p/{handle}/e/") + site.handles.handle(e.record), e.advice)
+                for e in done.still_read
             ],
             back=back,
         )

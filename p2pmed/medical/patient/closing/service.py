@@ -48,6 +48,7 @@ from p2pmed.medical.patient.closing.copies import (
     without_pregnancy,
 )
 from p2pmed.medical.patient.closing.findings import SOURCES, Arriving, derived_from
+from p2pmed.medical.patient.closing.letters import letters_with
 from p2pmed.medical.patient.closing.nameless import NamelessEntries
 from p2pmed.medical.patient.closing.reasons import exposed_reasons
 from p2pmed.medical.record.access.case_texts import is_of_this_place
@@ -446,6 +447,8 @@ class Closing:
         refiled = {record, *(item.id for item, _ in others)} - stay
         sent = [await self._sent(each) for each in items if each.id in refiled]
         told += filter(None, sent)
+        versions = {each for name in refiled for each in (name, *all_versions(node.state(), name))}
+        told += await letters_with(node, patient, Source(await parsed(raw), ()), versions)
         return replace(done, copies=copies, left_open=left_open, still_read=tuple(told))
 
     async def _heirs(

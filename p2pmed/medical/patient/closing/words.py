@@ -51,6 +51,11 @@ def remedy(code: str, place: str) -> str:
     """Who still reads an entry, and what to do about it."""
     if code == "ask":
         return say("It stays open. Ask {0} to close it: only the place that wrote it can.", place)
+    if code == "end":
+        return say(
+            "A letter or question repeats it. Its readers still read that: close the referral or "
+            "consultation when it is no longer needed."
+        )
     if code == "card":
         return say("It stays open. Close it with the patient's card.")
     if code == "update":

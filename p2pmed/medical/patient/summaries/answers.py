@@ -38,6 +38,10 @@ class SummarySaid(Discreet, kw_only=True):
     """So many records are closed to this device, and not in it."""
     code: str
     """The text of a QR code, signed."""
+    without_closed: bool = False
+    """Confidential entries were left out on request, if there are any."""
+    withheld: tuple[str, ...] = ()
+    """The current medicines and allergies among those."""
 
 
 class CodeSaid(Discreet, kw_only=True):

@@ -67,9 +67,21 @@ class Summaries:
         self._node = node
 
     @act(name="summary", example="3f2a --ips wang.json --pdf wang.pdf", reads=True, words=summary)
-    async def make(self, patient: Patient) -> SummarySaid:
+    async def make(
+        self,
+        patient: Patient,
+        *,
+        without_closed: Annotated[
+            bool, Says(help="leave out entries such as HIV and mental health")
+        ] = False,
+    ) -> SummarySaid:
         """The patient's summary, as FHIR and on paper."""
-        made = await self.printed(patient)
+        node, withheld = self._node, tuple[str, ...]()
+        every = await node.timelines.of(patient, person=True, bundles=True)
+        items = await node.timelines.without_closed(every) if without_closed else every
+        if len(items) < len(every):
+            withheld = node.charts.missing_from(await node.charts.open(patient, every), items)
+        made = await self.printed(patient, items=items)
         found = made.summary
         return SummarySaid(
             patient=patient,
@@ -89,6 +101,8 @@ class Summaries:
             ),
             closed=found.closed,
             code=made.code,
+            without_closed=without_closed,
+            withheld=withheld,
         )
 
     @act(name="read_summary", typed=False, words=code)

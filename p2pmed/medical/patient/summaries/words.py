@@ -3,10 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any
+from typing import Any, Final
 
 from p2pmed.functions.columns import death, sex
 from p2pmed.sentences import joined, say, say_code, say_count
+
+WITHOUT_CLOSED: Final = say(
+    "Entries of the closed categories, if there are any, are not in this copy."
+)
+"""In every such copy, so that it tells nothing."""
+LEFT_OUT: Final = say("Tell the patient: this medicine or allergy is closed, and not in the copy")
 
 
 def summary(answer: Mapping[str, Any]) -> list[str]:
@@ -20,6 +26,7 @@ def summary(answer: Mapping[str, Any]) -> list[str]:
             *(say("  {0}", line) for line in shown(heading) or [say("nothing here")]),
         ]
     lines += notes(answer)
+    lines += (say("{0}: {1}", LEFT_OUT, name) for name in answer.get("withheld", ()))
     return [*lines, *(say("not as IPS demands: {0}", fault) for fault in answer["faults"])]
 
 
@@ -37,7 +44,7 @@ def notes(answer: Mapping[str, Any]) -> list[str]:
         "record is closed to this device and not in it.",
         "records are closed to this device and not in it.",
     )
-    return [told] if closed else []
+    return [told] * bool(closed) + [WITHOUT_CLOSED] * bool(answer.get("without_closed"))
 
 
 def code(answer: Mapping[str, Any]) -> list[str]:

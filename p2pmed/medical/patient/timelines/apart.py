@@ -18,6 +18,7 @@ from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.json import parse, spelled
 from p2pmed.medical.fhir.labels import kept_as, labelled_category, labels_in, without_secrecy
+from p2pmed.medical.fhir.secrecy import secret_in
 from p2pmed.medical.functions import functions
 from p2pmed.medical.record.access.opening import parsed
 from p2pmed.medical.record.access.refiled import filing_of, is_shut
@@ -97,6 +98,17 @@ class Apart:
             return result
         raw = result.resource or b""
         return replace(result, resource=await by_size(len(raw), _labelled, raw, filing.category))
+
+    async def category_of(self, entry: Entry, resource: bytes) -> Category | None:
+        """The confidential category of an opened entry, if it has one.
+
+        A nameless entry has a label. What another place sent back is also judged by its words.
+        """
+        members = await parsed(resource)
+        labelled = labelled_category(labels_in(members))
+        if labelled or entry.kind in self.nameless:
+            return labelled
+        return await by_size(len(resource), secret_in, members)
 
     def are_versions(self, one: Entry, other: Entry) -> bool:
         """Whether two nameless entries tell of the same, as a form and its correction do."""

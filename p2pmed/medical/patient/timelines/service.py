@@ -40,11 +40,12 @@ from p2pmed.medical.record.dispute_rows import disputes_of
 from p2pmed.medical.record.keyring import KeyRing
 from p2pmed.medical.record.links import person_of
 from p2pmed.medical.record.lived import has_happened
+from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.records import RecordAmend, record_row
 from p2pmed.medical.record.timeline import Mark, causal_order, is_ahead, is_late, rivals_of
 from p2pmed.medical.record.typed_reading import as_typed
 from p2pmed.mesh.competence import flag_of
-from p2pmed.values import Discreet, Moment
+from p2pmed.values import Discreet, Moment, replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
@@ -88,6 +89,8 @@ class TimelineItem(Discreet, kw_only=True):
     """Name of the ``Rejection``, or of what was lacking in who did it; usually empty."""
     withdrawal: Withdrawal | None = None
     """Of what is ``retracted`` by another transaction than a ``record.retract``."""
+    open_part: bytes = b""
+    """What everybody must know of it even if it is closed, as FHIR JSON; usually empty."""
 
     @property
     def typed(self) -> Clinical | None:
@@ -160,6 +163,29 @@ class Timelines:
             items = list(map(Then(self._node, names, known_ms).item, items))
         told = {name for entry in entries for name in first_writings(self._node, entry)}
         return [i for i in items if i.id not in told and (bundles or "/" not in i.kind)]
+
+    async def closed_among(self, items: Iterable[TimelineItem]) -> set[bytes]:
+        """The ids of those readable ``items`` that are confidential, nameless ones included."""
+        node, found = self._node, set[bytes]()
+        async for item in node.desk.paced(items, ENTRIES_A_SLICE):
+            if item.resource is None or (entry := node.find(item.id)) is None:
+                continue
+            if entry.kind in self.apart.kinds:
+                category = await self.apart.category_of(entry, item.resource)
+            else:
+                category = node.patients.category_of(entry)
+            if category in SENSITIVE:
+                found.add(item.id)
+        return found
+
+    async def without_closed(self, items: Sequence[TimelineItem]) -> list[TimelineItem]:
+        """A timeline as a reader without the keys of confidential categories would see it."""
+        closed = await self.closed_among(each for each in items if each.kind != "Patient")
+        return [
+            replace(each, resource=each.open_part) if each.id in closed else each
+            for each in items
+            if each.open_part or each.id not in closed
+        ]
 
     def entries(self, patient: bytes) -> Iterator[Entry]:
         """A patient's record transactions, still encrypted; for auditing many patients at once.
@@ -408,6 +434,7 @@ class _Reader:
             disputes=tuple(self._disputes.get(entry.id, ())),
             refusal=refusal or (flag.reason if flag is not None else ""),
             withdrawal=withdrawal,
+            open_part=result.open_part if result else b"",
         )
 
     def _standing(self, entry: Entry, applied: bool, forked: bool) -> tuple[bool, str]:

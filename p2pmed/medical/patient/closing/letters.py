@@ -1,0 +1,55 @@
+"""Open referrals and consultations that repeat an entry: closing it takes nothing out of them."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator, Iterable
+from contextlib import suppress
+from typing import TYPE_CHECKING, Final
+
+from p2pmed.errors import DecodeError, Denied
+from p2pmed.medical.patient.closing.answers import Remedy, StillRead
+from p2pmed.medical.patient.closing.copies import Source
+from p2pmed.values import Moment
+
+if TYPE_CHECKING:
+    from p2pmed.medical.ports import Records
+
+REFERRAL: Final = "referral"
+CONSULTATION: Final = "consultation"
+
+
+async def letters_with(
+    node: Records, patient: bytes, source: Source, records: set[bytes]
+) -> list[StillRead]:
+    """The cases that this device reads, and that have the words of ``source`` or a record."""
+    with node.reads.unseen():
+        return [
+            StillRead(
+                record=case,
+                kind=kind,
+                written=Moment(entry.envelope.hlc >> 16),
+                place=place,
+                remedy=Remedy.END,
+            )
+            for name in dict.fromkeys((patient, *node.linking.person(patient)))
+            async for kind, case, place, text, along in _cases(node, name)
+            if not records.isdisjoint(along) or source.is_named_in(text)
+            if (entry := node.find(case))
+        ]
+
+
+async def _cases(
+    node: Records, patient: bytes
+) -> AsyncIterator[tuple[str, bytes, str, str, Iterable[bytes]]]:
+    """Of each: its kind, id, place and words, and the records that came along."""
+    for sent in node.referrals.all(patient=patient):
+        if not sent.row.closed:
+            with suppress(Denied, DecodeError):
+                letter = await node.referrals.letter(sent.id)
+                words = f"{letter.reason}; {letter.text}"
+                yield REFERRAL, sent.id, sent.row.to, words, letter.records
+    for asked in node.consultations.all(patient=patient):
+        if not asked.row.closed and (entry := node.find(asked.id)):
+            with suppress(Denied, DecodeError):
+                question = await node.consultations.question(asked.id)
+                yield CONSULTATION, asked.id, asked.row.place, question.words, entry.envelope.refs
