@@ -32,6 +32,15 @@ async def by_size(size: int, work: Callable[..., T], *arguments: Any) -> T:
     return work(*arguments) if size < LONG_BYTES else await in_thread(work, *arguments)
 
 
+MANY = 400
+"""A pass over this many records may take more than some milliseconds."""
+
+
+async def by_count(count: int, work: Callable[..., T], *arguments: Any) -> T:
+    """As ``by_size``, for work that grows with a ``count`` of records."""
+    return work(*arguments) if count < MANY else await in_thread(work, *arguments)
+
+
 LOOK_S = 0.2
 """How soon a thread notices that the loop it waits for has ended."""
 

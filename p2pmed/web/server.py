@@ -128,11 +128,7 @@ def _add_routes(
             if error.status < 400:
                 _kept_apart(request, error)
                 raise
-            if error.status == 413 and (most := re.search(r"fields (\d+)", error.text or "")):
-                return refused(request, 413, say("more than {0} values", most[1]))
-            if error.status == 413:
-                return refused(request, 413, say("more than {0} bytes", request.client_max_size))
-            return refused(request, error.status, error.reason.lower())
+            return refused(request, error.status, _cause(request, error))
         except Exception as error:
             # Its words may be a patient's.
             log.error("a request failed: %s at %s", type(error).__name__, places_of(error))
@@ -166,6 +162,15 @@ def _add_routes(
         site = add_pages(app, node)
     ours = set(app.router.routes()) - before
     return site
+
+
+def _cause(request: web.Request, error: web.HTTPException) -> str:
+    """Why aiohttp refused a request; for one that is too large, the bound."""
+    if error.status != 413:
+        return error.reason.lower()
+    if most := re.search(r"fields (\d+)", error.text or ""):
+        return say("more than {0} values", most[1])
+    return say("more than {0} bytes", request.client_max_size)
 
 
 async def _harden(request: web.Request, response: web.StreamResponse) -> None:

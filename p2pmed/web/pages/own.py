@@ -217,6 +217,14 @@ async def _do(site: Site, hand: Hand, form: dict[str, str]) -> None:
                 await node.consent.grant(patient, key, by=hand, categories=chosen, until_ms=until)
 
 
+async def _code(node: Node, person: Person, *, with_closed: bool) -> str:
+    """The summary's QR code, as SVG."""
+    items = person.items if with_closed else await node.timelines.without_closed(person.items)
+    printed = await node.summaries.printed(person.patient, items=items)
+    # Packed data looks random under any mask, and trying all eight takes a tenth of a second.
+    return segno.make_qr(printed.code, error="l", mask=0).svg_inline(omitsize=True)
+
+
 async def _record(
     site: Site,
     request: web.Request,
@@ -239,21 +247,17 @@ async def _record(
         opened = list(_readers(node, events))
         allowed = list(_allowed(node, hand.patient))
         disputes = {each.record: each for each in await node.disputes.of(hand.patient)}
-        with_closed = "closed" in request.query
-        carried = person.items if with_closed else await node.timelines.without_closed(person.items)
-        printed = await node.summaries.printed(hand.patient, items=carried)
+        code = await _code(node, person, with_closed="closed" in request.query)
         cover = node.claims.cover(hand.patient)
         with suppress(Denied):  # a passphrase may close the category
             insured = node.scheme.cover(hand.patient)
         recalled = node.drugs.recalled_from(hand.patient)
-    # Packed data looks random under any mask, and trying all eight takes a tenth of a second.
-    code = segno.make_qr(printed.code, error="l", mask=0).svg_inline(omitsize=True)
     return site.show(
         request,
         "own.html",
         400 if fault else 200,
         me=person,
-        with_closed=with_closed,
+        with_closed="closed" in request.query,
         author=hand.patient + OWN,
         now=now((said for _, said in person.standing()), person.chart),
         happened=happened,

@@ -9,6 +9,7 @@ from collections.abc import Iterator, Mapping
 from contextlib import nullcontext
 from typing import Any, Final
 
+from p2pmed.aio.threads import by_count
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display import Described
 from p2pmed.medical.fhir.display.names import is_former_name, name_text
@@ -118,9 +119,11 @@ async def person_of(
         ),
         allergies=Allergies(),
         opened=opened,
-        chart=node.charts.of(opened),
+        chart=await node.charts.build(opened),
     )
-    return replace(person, allergies=allergies(each for _, each in person.standing()))
+    # This puts every record into words, which the page then finds ready.
+    said = (each for _, each in person.standing())
+    return replace(person, allergies=await by_count(len(opened.items), allergies, said))
 
 
 async def _opened(node: Node, patient: bytes, strip: bool, known_ms: int | None) -> Opened:

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Any, Final
 
 from aiohttp import web
 
+from p2pmed.aio.threads import by_count
 from p2pmed.errors import ConfigError, DecodeError, Denied, LocalProtocolError, P2pmedError
 from p2pmed.medical.care.certificates.papers import PREFIX
 from p2pmed.medical.care.visits.numbers import Question
@@ -36,7 +38,7 @@ from p2pmed.web.pages.pictures import pictures
 from p2pmed.web.pages.rights import is_of_here, may_write, place_named
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.square_codes import drawn
-from p2pmed.web.pages.story import days, is_aside, moment_of, story, told
+from p2pmed.web.pages.story import days, is_aside, long_story, moment_of, story, told
 
 SHOWN: Final = 40
 """Entries on the first page; a tap shows all."""
@@ -95,7 +97,7 @@ async def _page(
         if not each.row.closed
     ]
     chart, ended = person.chart, person.chart.pregnancy.ended
-    return site.show(
+    return await site.show_long(
         request,
         "patient.html",
         person=person,
@@ -105,16 +107,17 @@ async def _page(
             dict.fromkeys(e.name for e in chart.medicines.past if e.ended is Ended.ALLERGY)
         ),
         relatives=await _relatives(site, person),
-        days=days(story(site.node, person, shown)),
+        days=days(await long_story(site.node, person, shown)),
         left=count - len(shown),
         count=count,
         asides=asides,
         wanted=wanted,
         whole=whole,
-        now=now((said for _, said in standing), person.chart),
-        charts=charts(
+        now=await by_count(len(standing), now, (said for _, said in standing), person.chart),
+        charts=await by_count(
+            len(standing),
+            partial(charts, birth_date=person.birth_date),
             ((moment, members) for moment, (_, members) in standing),
-            birth_date=person.birth_date,
         ),
         referrals=[(each, place_named(site.node, each.row.to)) for each in referrals],
         pathways=await site.node.pathways.followed(person.items),

@@ -268,6 +268,21 @@ class Site:
         self, request: web.Request, template: str, status: int = 200, **words: Any
     ) -> web.Response:
         """A page made from a template. With ``person`` it has the strip that names the patient."""
+        known = self._known(request) | words
+        with self._serving(request):
+            text = self._templates(request).get_template(template).render(known)
+            return self._answer(request, with_tokens(text), status, words.get("author", b""))
+
+    async def show_long(self, request: web.Request, template: str, **words: Any) -> web.Response:
+        """As ``show``, for a page that may list thousands of entries: other tasks run meanwhile."""
+        known = self._known(request) | words
+        with self._serving(request):
+            pieces = self._templates(request).get_template(template).generate(known)
+            text = "".join([each async for each in self.node.desk.paced(pieces)])
+            return self._answer(request, with_tokens(text), web.HTTPOk.status_code, b"")
+
+    def _known(self, request: web.Request) -> dict[str, Any]:
+        """What every template may use."""
         for_patients = self.visitors.serves_patients(request)
         offered, who = self._offered(), self.visitors.who(request)
         known = {
@@ -291,22 +306,26 @@ class Site:
             "adds_laptops": lambda: self.node.laptops.has_key,
             "place_named": partial(place_named, self.node),
         }
-        templates = self._templates(request)
         with self._serving(request):
-            known["desks"] = desks_of(self.node) if known["staff"] else []
-            known["asks_to_open"] = self._asks_to_open
-            text = with_tokens(templates.get_template(template).render(known | words))
-            author = words.get("author", b"") if for_patients else b""
-            if (known["staff"] or author) and status == web.HTTPOk.status_code:
-                text, restored = self.drafts.restored(request, text, author)
-                if restored:
-                    notice = templates.get_template("restored.html").render(
-                        restored=restored,
-                        to=request.path_qs,
-                        handle=self.handles.handle,
-                        action=request.path if author else "/drafts",
-                    )
-                    text = text.replace(MAIN, MAIN + notice, 1)
+            desks = desks_of(self.node) if known["staff"] else []
+            return known | {"desks": desks, "asks_to_open": self._asks_to_open}
+
+    def _answer(self, request: web.Request, text: str, status: int, author: bytes) -> web.Response:
+        """The page, with the drafts of its staff member, or of its ``author`` who is a patient."""
+        for_patients, who = self.visitors.serves_patients(request), self.visitors.who(request)
+        author = author if for_patients else b""
+        is_staff = who and who.begun.name and not for_patients
+        if (is_staff or author) and status == web.HTTPOk.status_code:
+            text, restored = self.drafts.restored(request, text, author)
+            if restored:
+                template = self._templates(request).get_template("restored.html")
+                notice = template.render(
+                    restored=restored,
+                    to=request.path_qs,
+                    handle=self.handles.handle,
+                    action=request.path if author else "/drafts",
+                )
+                text = text.replace(MAIN, MAIN + notice, 1)
         return web.Response(text=text, status=status, content_type="text/html")
 
     def _asks_to_open(self) -> int:

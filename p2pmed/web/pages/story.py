@@ -14,6 +14,7 @@ from itertools import groupby
 from typing import Any, Final
 
 from p2pmed.aio.receipts import Receipt
+from p2pmed.aio.turns import give_way
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.exchange.resources.record import retractions
 from p2pmed.medical.fhir.display import Described
@@ -147,9 +148,19 @@ def is_shown(item: TimelineItem) -> bool:
 
 def story(node: Node, person: Person, chosen: Iterable[TimelineItem]) -> list[Happening]:
     """The ``chosen`` entries, with all that a reader should know of each."""
+    return list(_happenings(node, person, chosen))
+
+
+async def long_story(node: Node, person: Person, chosen: Iterable[TimelineItem]) -> list[Happening]:
+    """As ``story``, for any number of entries: other tasks run meanwhile."""
+    await give_way()
+    return [each async for each in node.desk.paced(_happenings(node, person, chosen), 200)]
+
+
+def _happenings(node: Node, person: Person, chosen: Iterable[TimelineItem]) -> Iterator[Happening]:
     items = {item.id: item for item in person.items}
     withdrawn, staff = dict(_withdrawn(node, person)), _staff(node)
-    return [_happening(node, person, items, item, withdrawn.get(item.id), staff) for item in chosen]
+    return (_happening(node, person, items, item, withdrawn.get(item.id), staff) for item in chosen)
 
 
 def _happening(

@@ -145,7 +145,7 @@ async def _ask(
     person = await person_of(node, site.handles.patient(handle), handle)
     files = [
         (site.handles.handle(record), f"{', '.join(titles)} {occurred_day(members)}", record)
-        for record, members in person.opened.records
+        async for record, members in node.desk.paced(person.opened.records)
         if (titles := [each.title or each.shows for each in pictures(members) if each.shows])
     ]
     return site.show(

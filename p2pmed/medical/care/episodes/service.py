@@ -59,15 +59,16 @@ class Episodes:
     async def cure(self, patient: Patient, illness: Named, *, at: When = None) -> EpisodeEnded:
         """Record that an illness is over."""
         opened, moment = await self._node.charts.open(patient), self._moment(at)
-        problems, day = self._node.charts.of(opened).problems.items, moment[:10]
+        problems, day = (await self._node.charts.build(opened)).problems.items, moment[:10]
         if at is not None:  # an acute illness may have lapsed since
-            then = self._node.charts.of(opened, day=date.fromisoformat(day)).problems.items
+            chart = await self._node.charts.build(opened, day=date.fromisoformat(day))
+            then = chart.problems.items
             now = {each.record for each in problems}
             problems += tuple(each for each in then if each.record not in now and each.day <= day)
         found = _named(problems, illness, lambda each: each.name.casefold())
         ends = {fhir.cured(patient, each, moment, found): each for each in found}
         written = Together(self._node, patient)
-        self._ending(written, opened, ends, lambda chart: chart.problems)
+        await self._ending(written, opened, ends, lambda chart: chart.problems)
         return EpisodeEnded(receipt=(await written.write())[-1], ended=_names(found))
 
     @act(example="3f2a amlodipine --why 'swollen ankles'", words=words.ended)
@@ -76,8 +77,8 @@ class Episodes:
     ) -> EpisodeEnded:
         """Record that a medicine is no longer taken, and cancel its prescriptions."""
         opened = await self._node.charts.open(patient)
-        found, moment = self._taken(opened, medicine), self._moment(at)
-        written, ends = self._stopping(patient, opened, found, moment, why.strip())
+        found, moment = await self._taken(opened, medicine), self._moment(at)
+        written, ends = await self._stopping(patient, opened, found, moment, why.strip())
         return await self._stopped(written, opened, list(ends))
 
     @act(example="3f2a amlodipine 'Amlodipine 10 mg, 1 a day'", words=words.ended)
@@ -98,12 +99,12 @@ class Episodes:
         """
         node, moment, to = self._node, self._moment(None), " ".join(to.split())
         opened = await node.charts.open(patient)
-        found = self._taken(opened, medicine)
+        found = await self._taken(opened, medicine)
         if not to or to in _names(found):
             raise ConfigError(say("to: name the new medicine, or its new dose"))
         if any(each.resource.get("resourceType") == REQUEST for each in found):
             node.desk.require("prescription.issue")
-        written, ends = self._stopping(patient, opened, found, moment, why.strip())
+        written, ends = await self._stopping(patient, opened, found, moment, why.strip())
         judged = await node.medicines.screen(patient, to, extra=list(ends))
         if not judged.passes(because, seconded=bool(second)):
             raise judged.refusal(because)
@@ -117,7 +118,7 @@ class Episodes:
 
     async def preview(self, patient: bytes, medicine: str, to: str) -> Judged:
         """Run the medicine safety checks for a ``change``, without writing anything."""
-        found = self._taken(await self._node.charts.open(patient), medicine)
+        found = await self._taken(await self._node.charts.open(patient), medicine)
         stops = [fhir.stopped(patient, each, self._moment(None), "", found) for each in found]
         return await self._node.medicines.screen(patient, to, extra=stops)
 
@@ -186,13 +187,13 @@ class Episodes:
         is_day = at_ms is not None and at_ms == days.begins_ms(days.begun(at_ms))
         return text[:10] if is_day else text
 
-    def _taken(self, opened: Opened, words: str) -> list[Item]:
+    async def _taken(self, opened: Opened, words: str) -> list[Item]:
         """What the patient takes, or may still take although an allergy bars it."""
-        medicines = self._node.charts.of(opened).medicines
+        medicines = (await self._node.charts.build(opened)).medicines
         barred = (each for each in medicines.past if each.ended is Ended.ALLERGY)
         return _named([*medicines.items, *barred], words, medicine_of)
 
-    def _stopping(
+    async def _stopping(
         self, patient: bytes, opened: Opened, found: Sequence[Item], moment: str, why: str
     ) -> tuple[Together, dict[bytes, Item]]:
         """The submission that stops ``found``, and its stops. A reason that names a secret is
@@ -204,9 +205,9 @@ class Episodes:
             written.add(reason, about=found[0].record)
             why = ""
         ends = {fhir.stopped(patient, each, moment, why, found): each for each in found}
-        return self._ending(written, opened, ends, lambda chart: chart.medicines), ends
+        return await self._ending(written, opened, ends, lambda chart: chart.medicines), ends
 
-    def _ending(
+    async def _ending(
         self,
         written: Together,
         opened: Opened,
@@ -214,7 +215,7 @@ class Episodes:
         listed: Callable[[Chart], Listed],
     ) -> Together:
         """Add ``ends`` to ``written``: resources, each with an item that it ends."""
-        after = listed(self._node.charts.of(opened, unwritten=ends))
+        after = listed(await self._node.charts.build(opened, unwritten=ends))
         left = (*after.items, *(each for each in after.past if each.ended is Ended.ALLERGY))
         if {each.name for each in left} & {each.name for each in ends.values()}:
             hint = "compare the dates in `p2pmed chart show --json`"
@@ -227,7 +228,9 @@ class Episodes:
         self, written: Together, opened: Opened, stops: Sequence[bytes]
     ) -> EpisodeEnded:
         """Write the ``stops``, and cancel the prescriptions of what they end."""
-        before, after = (self._node.charts.of(opened, unwritten=e).medicines for e in ((), stops))
+        before, after = [
+            (await self._node.charts.build(opened, unwritten=e)).medicines for e in ((), stops)
+        ]
         over = {each.record for each in before.past if each.ended is not Ended.ALLERGY}
         ended = [e for e in after.past if e.ended is Ended.RECORD and e.record not in over]
         node, prescribed = self._node, list(filter(_is_open_prescription, ended))
@@ -258,7 +261,7 @@ class Episodes:
         """Her name and chart. Raises ``ConfigError`` if no pregnancy of hers can end on ``day``."""
         opened = await self._node.charts.open(mother)
         who = describe_person(opened.registration, today(self._node).isoformat())
-        chart = self._node.charts.of(opened)
+        chart = await self._node.charts.build(opened)
         if opened.registration == b"{}":
             hint = "ask the patient for a grant"
             raise Denied("who this patient is is closed to this device", hint=hint)
@@ -285,7 +288,8 @@ class Episodes:
             return name
         opened = await node.charts.open(child)
         who, hers = describe_person(opened.registration), node.linking.person(mother)
-        mothers = {e.patient for e in node.charts.of(opened).relatives if e.role == "mother"}
+        relatives = (await node.charts.build(opened)).relatives
+        mothers = {each.patient for each in relatives if each.role == "mother"}
         if child in (mother, *hers) or not born.startswith(who["birth_date"]):
             raise ConfigError(
                 "child: that patient was born on another day", hint="compare the two dates"

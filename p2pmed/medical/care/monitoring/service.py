@@ -12,6 +12,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
 from p2pmed.aio.receipts import Receipt
+from p2pmed.aio.threads import by_count
 from p2pmed.aio.turns import give_way
 from p2pmed.errors import ConfigError, Denied
 from p2pmed.functions.asked import Day, Patient, Record
@@ -449,13 +450,16 @@ class Monitoring:
     ) -> Advice:
         """The advice for a record that is open already; it tells only what is in ``shown``."""
         alarmed = any(e.topic and e.urgency is not Urgency.SOON for e in history.alarms())
-        await give_way()
-        chart = self._node.charts.of(opened)
-        await give_way()
-        alarmed = alarmed or needs_asking(chart, opened.records, clinic_day(self._node))
-        told = chart if shown is None else self._node.charts.of(shown)
-        lines = tuple(advice_within(chart, told, alarmed=alarmed))
-        return Advice(lines=lines, closed=opened.closed, unchecked=unchecked(chart))
+        chart = await self._node.charts.build(opened)
+        told = chart if shown is None else await self._node.charts.build(shown)
+        day = clinic_day(self._node)
+
+        def advised() -> Advice:
+            must_ask = alarmed or needs_asking(chart, opened.records, day)
+            lines = tuple(advice_within(chart, told, alarmed=must_ask))
+            return Advice(lines=lines, closed=opened.closed, unchecked=unchecked(chart))
+
+        return await by_count(len(opened.items), advised)
 
     async def history_of(self, opened: Opened) -> History:
         """The readings of a record that is open already, and what they are judged by."""

@@ -265,7 +265,8 @@ class Pathways:
     async def followed(self, items: Iterable[TimelineItem]) -> tuple[Followed, ...]:
         """The care pathways that a patient is on, from a record that is already decrypted."""
         current = [each for each in items if not (each.retracted or each.superseded)]
-        records = [(e, await parsed(e.resource, e.kind)) for e in current if e.resource]
+        paced = self._node.desk.paced(current)
+        records = [(e, await parsed(e.resource, e.kind)) async for e in paced if e.resource]
         begun = list(_begun(records))
         if not begun:
             return ()

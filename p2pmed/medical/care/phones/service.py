@@ -154,7 +154,7 @@ class Phones:
         kept = (
             e for e in opened.items if e.kind != "Condition" or not node.closing.is_closed(e.id)
         )
-        chart = node.charts.of(replace(opened, items=tuple(kept)))
+        chart = await node.charts.build(replace(opened, items=tuple(kept)))
         before = await node.visits.known_before(patient, (), chart=chart)
         known = parse(await self._node.people.details(patient) or b"{}", "Patient")
         planned = [each for each in before.planned_for if each]

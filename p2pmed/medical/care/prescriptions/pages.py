@@ -179,8 +179,10 @@ async def open_despite(node: Node, patient: bytes) -> tuple[str, ...]:
         lines = node.prescriptions.unfinished(patient=patient).prescriptions
     told = []
     for medicine in dict.fromkeys(each.medicine for each in lines if each.state not in OVER):
+        await node.desk.give_way()
         found = (await node.medicines.screen(patient, medicine)).whole.found
         told += [f"{medicine}: {e.text}" for e in found if e.is_allergy and COMPARE not in e.text]
+        await node.desk.give_way()
     return tuple(told)
 
 

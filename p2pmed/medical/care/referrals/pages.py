@@ -182,7 +182,7 @@ def _urgent(node: Node, person: Person, at_once: bool) -> dict[str, str]:
 def _special(node: Node, person: Person) -> list[Happening]:
     """Curves and pictures, the newest first: each is chosen by itself."""
     found = [item for item in told(person) if is_shown(item) and not GONE.intersection(item.marks)]
-    return story(node, person, found[:CHOSEN_MAX])
+    return story(node, person, found[:CHOSEN_MAX]) if found else []
 
 
 def _along(node: Node, person: Person, wanted: frozenset[str]) -> list[bytes]:

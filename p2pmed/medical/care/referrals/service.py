@@ -384,9 +384,8 @@ class Referrals:
         check_body(letter)
         person = person_keys(node, patient, room=RECORDS_MAX - len(lent))
         case = self._new_case(lent, person)
-        wraps = self._wrapped(
-            case, parties, patient, closed=self._island.is_closed(f"{reason}; {text}", along)
-        )
+        is_closed = self._island.is_closed(f"{reason}; {text}", along)
+        wraps = self._wrapped(case, parties, patient, closed=is_closed)
         given = [
             node.consent.grant_draft(patient, key, categories=chosen, period=(0, until_ms))
             for key in (parties if chosen else ())
@@ -691,7 +690,7 @@ async def lend(
     return record_keys(node, patient, (n for n in chosen if n not in in_words)), tuple(lines)
 
 
-def quoted(told: Described, members: Mapping[str, Any]) -> str:
+def quoted(told: Described, members: dict[str, Any]) -> str:
     """A record as a line of a letter, behind the heading that it has in a summary."""
     section = "not_to_be_given" if reacted_to(members) else section_of(members)
     title = TITLES.get(section) or str(members.get("resourceType"))

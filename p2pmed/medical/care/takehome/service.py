@@ -115,7 +115,7 @@ class TakeHome:
             notes=[*map(translate, remarks)],
             code=printed.code,
         )
-        return sheet, delicate, node.charts.missing_from(opened, items)
+        return sheet, delicate, await node.charts.missing_from(opened, items)
 
     async def _dates(self, patient: bytes) -> AsyncIterator[str]:
         """Without their reasons."""

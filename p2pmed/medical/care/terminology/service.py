@@ -173,7 +173,11 @@ class Terminology:
         """Fill in missing display names of codes in FHIR resources, and mark them as added."""
         if not self._desk.library.is_there:
             return
-        bare = [coding for resource in resources for coding in bare_codings(resource)]
+        bare = [
+            coding
+            async for resource in self._desk.paced(resources)
+            for coding in bare_codings(resource)
+        ]
         if bare:
             await self._desk.library.read(lambda rows: name_codings(rows, bare))
 

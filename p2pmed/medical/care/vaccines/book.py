@@ -17,7 +17,6 @@ from p2pmed.errors import Denied
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.views import OpenedRecord, Row, View
 from p2pmed.kinds.fields import DAY_MS
-from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.care.vaccines.doses import Child, Dose, dose_of
 from p2pmed.medical.clinic_time import today
@@ -132,24 +131,25 @@ class VaccineBook:
         await node.catch_up()
         for name in person_of(node.state(), patient):
             await node.desk.find_parts(name)
-        life, doses = node.people.versions(patient), self._doses_of(node.state(), patient)
+        doses, life = await self._doses_of(patient), node.people.versions(patient)
         async with node.reads.announced([*(entry for _, entry in life), *doses]):
             raw = await node.people.brief(life)
             if raw is None or is_directory(raw):
                 return None
             return self._child(patient, raw, await self._read(doses)).seen_on(today(node))
 
-    def _doses_of(self, state: Readable, patient: bytes) -> list[Entry]:
+    async def _doses_of(self, patient: bytes) -> list[Entry]:
         """Records of doses that stand, under all registrations of the person."""
         opener, found = self._node.opener, []
-        for name in person_of(state, patient):
+        for name in person_of(self._node.state(), patient):
             try:
                 ring = opener.ring(name)
             except Denied:
                 continue
-            for entry in self._node.desk.about(name):
+            async for entry in self._node.desk.paced(self._node.desk.about(name)):
                 if entry.kind not in RECORDS or entry.is_blank:
                     continue
+                state = self._node.state()
                 row = record_row(state, entry.id)
                 stands = row is not None and not row.retracted and not rivals_of(state, entry.id)
                 category = opener.category_of(entry, ring) if stands else None

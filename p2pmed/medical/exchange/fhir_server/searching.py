@@ -180,7 +180,8 @@ class Searching:
     async def _first(self, opened: Open, base: str) -> bytes:
         token, found = secrets.token_urlsafe(16), opened.found
         has_more = isinstance(found, Question) or (
-            opened.search.count > 0 and self._fitting(found[: opened.search.count]) < len(found)
+            opened.search.count > 0
+            and await self._fitting(found[: opened.search.count]) < len(found)
         )
         if has_more:
             self._open[token] = replace(opened, roles=own_roles(self._node.sessions))
@@ -247,11 +248,14 @@ class Searching:
 
     async def _written(self, found: Open, token: str, at: int, base: str) -> bytes:
         search, is_count = found.search, _is_count(found.search)
-        numbers, beside_it = ((), []) if is_count else self._numbers(found, at)
+        numbers, beside_it = ((), []) if is_count else await self._numbers(found, at)
         rows = await self._store.rows(self._store.index.table.names(numbers))
         matches = await self._store.open(rows)
         by_size = self._node.desk.by_size
-        entries = [await by_size(len(e.raw), _entry, e, base, "match", search) for e in matches]
+        entries = [
+            await by_size(len(e.raw), _entry, e, base, "match", search)
+            async for e in self._node.desk.paced(matches)
+        ]
         beside, is_cut = await self._beside(search, matches) if matches else ([], False)
         entries += [await by_size(len(e.raw), _entry, e, base, "include", search) for e in beside]
         if is_cut:
@@ -279,27 +283,31 @@ class Searching:
         longest = max((len(each.raw) for each in (*matches, *beside)), default=0)
         return await by_size(longest, work, "searchset", entries)
 
-    def _numbers(self, opened: Open, at: int) -> tuple[Sequence[int], list[tuple[str, int]]]:
+    async def _numbers(self, opened: Open, at: int) -> tuple[Sequence[int], list[tuple[str, int]]]:
         """The matches of a page, and where the pages beside it begin."""
         found, count = opened.found, opened.search.count
         if isinstance(found, Question):
             numbers = self._store.index.table.page(found, at, count + 1)
             if numbers is None:
                 raise _over()
-            count = self._fitting(numbers[:count])
+            count = await self._fitting(numbers[:count])
             return numbers[:count], [("next", numbers[count - 1])] if numbers[count:] else []
-        back = self._fitting(found[max(0, at - count) : at][::-1])
+        back = await self._fitting(found[max(0, at - count) : at][::-1])
         beside = [("previous", at - back)] if any(found[:at]) else []
-        count = self._fitting(found[at : at + count])
+        count = await self._fitting(found[at : at + count])
         return found[at : at + count], beside + [("next", at + count)] * any(found[at + count :])
 
-    def _fitting(self, numbers: Sequence[int]) -> int:
+    async def _fitting(self, numbers: Sequence[int]) -> int:
         """How many of these matches fit a page, at least one. Nothing is opened to tell, so what is
         left for the next page is not audited as read.
         """
-        table = self._store.index.table
-        sizes = (sum(map(self._store.size, table.rows([number]))) for number in numbers)
-        return _within(sizes, PAGE_MIB_MAX << 20) or min(1, len(numbers))
+        room, count = PAGE_MIB_MAX << 20, 0
+        async for number in self._node.desk.paced(numbers):
+            room -= sum(map(self._store.size, self._store.index.table.rows([number])))
+            if room < 0:
+                return max(count, 1)
+            count += 1
+        return count
 
     async def _beside(self, search: Search, matches: Sequence[Given]) -> tuple[list[Given], bool]:
         """What the search includes beside its matches, each once; and whether some is left out."""
@@ -312,7 +320,8 @@ class Searching:
             back = [each for each in search.revinclude if not turn or each.again]
             if not latest or not (asked or back):
                 break
-            patients = {row.patient for each in latest if (row := self._row(each))} - {b""}
+            paced = self._node.desk.paced(latest)
+            patients = {row.patient async for each in paced if (row := self._row(each))} - {b""}
             await self._store.index.whole(sorted(patients))
             rows: list[Row] = []
             for given in latest if asked else ():

@@ -80,10 +80,10 @@ class Store:
         """Where resources are now that were found before, by type and id: what was written since
         counts, and what is gone is left out.
         """
-        names = list(names)
-        owners = dict.fromkeys(self.owner(*name) for name in names)
+        names, paced = list(names), self._node.desk.paced
+        owners = {self.owner(*name): None async for name in paced(names)}
         await self.index.follow(filter(None, owners))
-        return [row for name in names if (row := self.index.table.row(*name))]
+        return [row async for name in paced(names) if (row := self.index.table.row(*name))]
 
     def size(self, row: Row) -> int:
         """About how many bytes a resource has, without opening it."""

@@ -32,6 +32,7 @@ from contextvars import ContextVar
 from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from p2pmed.aio.threads import MANY
 from p2pmed.aio.turns import give_way
 from p2pmed.errors import DecodeError, Denied, LocalProtocolError, Locked, P2pmedError
 from p2pmed.functions.asked import DeviceKey
@@ -176,7 +177,7 @@ class Audit:
             async with self.searched(entries):
                 yield
             return
-        with self._batch(entries) as batch:
+        async with self._batch(entries) as batch:
             if is_hidden:
                 self.if_refused(lambda: self._as_shown(batch, actor))
             told = self._not_recent(batch) if purpose is Purpose.UPKEEP else batch
@@ -457,7 +458,7 @@ class Audit:
                 self._node.opener.ring(patient)  # unwrapped here, a few at a time
             if number % RINGS_AT_ONCE == 0:
                 await give_way()
-        with self._batch(entries) as batch:
+        async with self._batch(entries) as batch:
             apart = {who: rows for who, rows in batch.items() if self._is_apart(who, rows)}
             is_seen = self._node.sessions.is_attended or _is_unnamed()
             purpose = Purpose.TREATMENT if is_seen else Purpose.UPKEEP
@@ -546,13 +547,16 @@ class Audit:
         finally:
             gate.done(token)
 
-    @contextlib.contextmanager
-    def _batch(self, entries: Iterable[Entry]) -> Iterator[Batch]:
+    @contextlib.asynccontextmanager
+    async def _batch(self, entries: Iterable[Entry]) -> AsyncIterator[Batch]:
         """What this device can open; while the block runs it is decoded no second time."""
         batch: Batch = {}
-        held = [entry for entry in entries if not self.is_own(entry)]
+        held = [e async for e in self._node.desk.paced([*entries]) if not self.is_own(e)]
         try:
-            self._fill(batch, held)
+            for start in range(0, len(held), MANY):
+                if start:
+                    await give_way()
+                self._fill(batch, held[start : start + MANY])
             yield batch
         finally:
             self._node.opener.bodies.drop(entry.id for entry in held)
@@ -680,10 +684,13 @@ class Audit:
     ) -> Iterator[ReadEvent | None]:
         logs = self._node.desk.logs
         entries = self._node.patients.about(patient)
-        for entry in entries:
+        for number, entry in enumerate(entries, 1):
+            if not number % MANY:
+                yield None
             body = self._node.body(entry)
             if isinstance(body, AuditRead):
                 yield self._event(entry, body, secrets)
+                yield None  # one reading may list thousands of records
         ends = dict(logs.frontier())
         lately = (
             e for log, end in ends.items() for e in logs.entries(log, max(0, end - newest), end)

@@ -691,7 +691,7 @@ class Cards:
         left_out: tuple[str, ...] = ()
         if patient is not None:
             opened = await self._node.charts.open(patient)
-            chart = self._node.charts.of(opened)
+            chart = await self._node.charts.build(opened)
             if chart.must_not_have.state is State.CLOSED and not allergies:
                 hint = "ask the patient for a grant, or type the allergies"
                 raise Denied("some records are closed here, and may hold an allergy", hint=hint)

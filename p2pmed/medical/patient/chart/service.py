@@ -6,6 +6,7 @@ from collections.abc import Iterable, Sequence
 from datetime import date
 from typing import TYPE_CHECKING
 
+from p2pmed.aio.threads import MANY, OnLoop, by_count
 from p2pmed.errors import ConfigError
 from p2pmed.functions.asked import Patient
 from p2pmed.functions.calendars import EPOCH
@@ -29,7 +30,7 @@ from p2pmed.medical.patient.chart import (
     words,
 )
 from p2pmed.medical.patient.chart.answers import ChartFact, ChartLine, ChartList, PatientChart
-from p2pmed.medical.patient.chart.medicines import bars_by_name, dose_text
+from p2pmed.medical.patient.chart.medicines import Bars, bars_by_name, dose_text
 from p2pmed.medical.patient.chart.sources import days_of
 from p2pmed.medical.patient.timelines.service import TimelineItem
 from p2pmed.medical.patient.timelines.wording import Said, read_together
@@ -73,7 +74,7 @@ class Charts:
     async def show(self, patient: Patient) -> PatientChart:
         """Show a patient's current chart."""
         opened, day = await self.open(patient), today(self._node)
-        who, chart = describe_person(opened.registration, day.isoformat()), self.of(opened)
+        who, chart = describe_person(opened.registration, day.isoformat()), await self.build(opened)
         age, pregnancy, weight = chart.age, chart.pregnancy, chart.weight
         registered = (i for i in opened.items if i.kind == "Patient" and GONE.isdisjoint(i.marks))
         death = State.KNOWN if opened.died else chart.death
@@ -105,7 +106,7 @@ class Charts:
         self, patient: bytes, *, day: date | None = None, unwritten: Iterable[bytes] = ()
     ) -> Chart:
         """The chart of a person on ``day``, or today; ``unwritten`` as in ``of``."""
-        return self.of(await self.open(patient), day=day, unwritten=unwritten)
+        return await self.build(await self.open(patient), day=day, unwritten=unwritten)
 
     async def open(self, patient: bytes, items: Sequence[TimelineItem] | None = None) -> Opened:
         """Decrypt the records of all linked registrations of a person, and write the audit entry.
@@ -116,11 +117,12 @@ class Charts:
         with node.reads.once():
             if items is None:
                 items = await node.timelines.of(patient, person=True, bundles=True)
+            references, day = await read_together(node, items), today(node).isoformat()
             return Opened(
                 registration=await node.people.details(patient) or b"{}",
                 died=await self.died(patient),
                 items=tuple(items),
-                said=Said(await read_together(node, items), items, today(node).isoformat()),
+                said=await by_count(len(items), Said, references, items, day),
             )
 
     def of(
@@ -129,18 +131,19 @@ class Charts:
         """Build a patient's chart from a decrypted record, plus FHIR resources that are not saved
         yet.
         """
-        return chart_of(
-            parse(opened.registration, "Patient"),
-            [*opened.records, *((b"", parse(raw, "record")) for raw in unwritten)],
-            day or today(self._node),
-            closed=opened.closed,
-            died=opened.died,
-            bars=self.bars,
-        )
+        return _chart(opened, day or today(self._node), unwritten, self.bars)
 
-    def missing_from(self, opened: Opened, shown: Iterable[TimelineItem]) -> tuple[str, ...]:
+    async def build(
+        self, opened: Opened, *, day: date | None = None, unwritten: Iterable[bytes] = ()
+    ) -> Chart:
+        """Build a chart as ``of`` does, without blocking other tasks if the record is long."""
+        count, day = len(opened.items), day or today(self._node)
+        bars = self.bars if count < MANY else OnLoop(self).bars
+        return await by_count(count, _chart, opened, day, tuple(unwritten), bars)
+
+    async def missing_from(self, opened: Opened, shown: Iterable[TimelineItem]) -> tuple[str, ...]:
         """The names of current medicines and allergies that are not among the ``shown`` items."""
-        chart, kept = self.of(opened), {each.id for each in shown}
+        chart, kept = await self.build(opened), {each.id for each in shown}
         vital = (*chart.medicines.items, *chart.must_not_have.items)
         return tuple(dict.fromkeys(each.name for each in vital if each.record not in kept))
 
@@ -197,6 +200,17 @@ class Charts:
                 hint="for an earlier day, give the day",
             )
         return day
+
+
+def _chart(opened: Opened, day: date, unwritten: Iterable[bytes], bars: Bars) -> Chart:
+    return chart_of(
+        parse(opened.registration, "Patient"),
+        [*opened.records, *((b"", parse(raw, "record")) for raw in unwritten)],
+        day,
+        closed=opened.closed,
+        died=opened.died,
+        bars=bars,
+    )
 
 
 def _list(found: Listed, *, taken: bool = False) -> ChartList:

@@ -485,6 +485,8 @@ class Closing:
                 continue
             if own and first and own.envelope.subject == first.envelope.subject:
                 continue  # what stands under its name follows it by itself
+            if first:
+                await give_way()  # its key is searched among all the patient's names
             is_closed = self.is_closed(item.id, item.patient)
             judge = partial(_steps, is_closed=is_closed, is_nameless=first is not None)
             with choosing():  # by the words alone

@@ -12,7 +12,7 @@ from collections.abc import AsyncIterator, Mapping, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Annotated, Final
 
-from p2pmed.aio.threads import LONG_BYTES, OnLoop, by_size
+from p2pmed.aio.threads import LONG_BYTES, MANY, OnLoop, by_size, in_thread
 from p2pmed.errors import ConfigError, DecodeError
 from p2pmed.functions.asked import Patient
 from p2pmed.functions.function import Says, act
@@ -80,7 +80,7 @@ class Summaries:
         every = await node.timelines.of(patient, person=True, bundles=True)
         items = await node.timelines.without_closed(every) if without_closed else every
         if len(items) < len(every):
-            withheld = node.charts.missing_from(await node.charts.open(patient, every), items)
+            withheld = await node.charts.missing_from(await node.charts.open(patient, every), items)
         made = await self.printed(patient, items=items)
         found = made.summary
         return SummarySaid(
@@ -144,10 +144,8 @@ class Summaries:
         kept = [each async for each in self._kept(items, opened)]
         named = await with_shared_drugs(self._node, {each.record: each.members for each in kept})
         kept = [replace(each, members=named[each.record]) for each in kept]
-        size, charts = (
-            max((len(raw or b"") for raw in opened.values()), default=0),
-            self._node.charts,
-        )
+        charts = self._node.charts
+        is_long = len(kept) >= MANY or any(len(e or b"") >= LONG_BYTES for e in opened.values())
         work = partial(
             assemble,
             patient,
@@ -156,9 +154,9 @@ class Summaries:
             closed=closed,
             made_ms=made_ms,
             who=who,
-            bars=charts.bars if size < LONG_BYTES else OnLoop(charts).bars,
+            bars=OnLoop(charts).bars if is_long else charts.bars,
         )
-        return await by_size(size, work)
+        return await in_thread(work) if is_long else work()
 
     async def printed(
         self, patient: bytes, *, items: Sequence[TimelineItem] = ()
@@ -179,7 +177,7 @@ class Summaries:
         self, items: Sequence[TimelineItem], opened: Mapping[bytes, bytes | None]
     ) -> AsyncIterator[Kept]:
         origins, category_of = came_with(items), self._node.patients.category_of
-        for item in items:
+        async for item in self._node.desk.paced(items, 100):
             raw = opened[item.id]
             if raw is None or "/" in item.kind or is_directory(raw):
                 continue

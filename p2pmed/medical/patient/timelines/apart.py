@@ -60,7 +60,9 @@ class Apart:
     async def open(self, patient: bytes, entries: Sequence[Entry]) -> list[Result]:
         """What ``entries`` say of ``patient``, as far as this device may read them."""
         found: list[Result] = []
-        shut = {each.id for each in entries if is_shut(self._node, patient, each)}
+        entries = [each for each in entries if each.kind in self.kinds]
+        paced = self._node.desk.paced(entries, 100)
+        shut = {each.id async for each in paced if is_shut(self._node, patient, each)}
         for source, context in self._sources:
             given = (each for each in entries if source.redacts or each.id not in shut)
             if own := [entry for entry in given if entry.kind in source.kinds]:
@@ -76,7 +78,8 @@ class Apart:
                     log.error("a timeline hook failed: %s at %s", name, where)
         found = [each for each in found if each.is_redacted or each.id not in shut]
         by_id = {entry.id: entry for entry in entries}
-        found = [await self._as_filed(patient, by_id.get(each.id), each) for each in found]
+        results = self._node.desk.paced(found, 100)
+        found = [await self._as_filed(patient, by_id.get(e.id), e) async for e in results]
         await self._audit_closed(patient, found)
         return found
 

@@ -14,7 +14,7 @@ from p2pmed.medical.patient.timelines.service import TimelineItem
 from p2pmed.node.node import Node
 from p2pmed.web.pages.person import person_of
 from p2pmed.web.pages.site import Site
-from p2pmed.web.pages.story import days, story, told
+from p2pmed.web.pages.story import days, long_story, told
 
 MINUTE_MS: Final = 60_000
 MOMENTS_MAX: Final = 1_000
@@ -25,19 +25,19 @@ def add_then(site: Site) -> None:
 
     async def shown(request: web.Request) -> web.StreamResponse:
         now = await site.person(request)
-        moments = _moments(site.node, now.items)
+        moments = await _moments(site.node, now.items)
         at = request.query.get("at", "")
         number = min(int(at), len(moments) - 1) if at.isdecimal() else len(moments) - 1
         then = now
         if moments:
             then = await person_of(site.node, now.patient, now.handle, known_ms=moments[number])
-        return site.show(
+        return await site.show_long(
             request,
             "then.html",
             person=now,
             moments=moments,
             number=number,
-            days=days(story(site.node, then, told(then))),
+            days=days(await long_story(site.node, then, told(then))),
             later=len(told(now)) - len(told(then)),
             handle=site.handles.handle,
         )
@@ -45,12 +45,12 @@ def add_then(site: Site) -> None:
     site.add("/p/{handle}/then", shown)
 
 
-def _moments(node: Node, items: Iterable[TimelineItem]) -> list[int]:
+async def _moments(node: Node, items: Iterable[TimelineItem]) -> list[int]:
     """When something of the record came, each minute once, the newest last."""
     since, found = node.arrivals.since_ms(), set[int]()
     if since > node.desk.clock.wall_ms():
         return []  # nothing was noted yet: only the record of now is known
-    for item in items:
+    async for item in node.desk.paced(items):
         entry = node.find(item.id)
         came = node.arrivals.came_ms(entry) if entry is not None else 0
         found.add(max(came, since) // MINUTE_MS * MINUTE_MS + MINUTE_MS - 1)

@@ -15,6 +15,7 @@ from contextlib import nullcontext
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Annotated, Any, Final
 
+from p2pmed.aio.threads import MANY, by_count
 from p2pmed.aio.turns import give_way
 from p2pmed.errors import DecodeError, Denied, LocalProtocolError
 from p2pmed.functions.asked import Patient, PatientRecord, Until
@@ -139,8 +140,10 @@ class Timelines:
         story = _Story()
         for name in names:
             await self._node.desk.find_parts(name)
+        await give_way()
         for name in names:
-            self._gather(name, story)
+            for _ in self._gather(name, story):
+                await give_way()
         if len(story.entries) > ENTRIES_A_SLICE:
             await give_way()
         entries = [
@@ -198,7 +201,7 @@ class Timelines:
         """The ids of all of a person's records, whether or not this device can read them."""
         story = _Story()
         for name in person_of(self._node.state(), patient):
-            self._gather(name, story)
+            list(self._gather(name, story))
         return [entry.id for entry in story.entries]
 
     async def _items(
@@ -220,8 +223,11 @@ class Timelines:
                     items.append(readers[owner].item(entry, forked=forked))
         return items
 
-    def _gather(self, patient: bytes, story: _Story) -> None:
-        """Add a patient's records; of a forked log, what a block orders and what none does."""
+    def _gather(self, patient: bytes, story: _Story) -> Iterator[None]:
+        """Add a patient's records; of a forked log, what a block orders and what none does.
+
+        It yields between the steps through a long history.
+        """
         logs = self._node.desk.logs
         forked = {
             lane.key: self._node.desk.ordered_since(lane.key, lane.forked_at or 0)
@@ -232,7 +238,9 @@ class Timelines:
             story.entries.append(entry)
             story.packs[entry.id] = patient
         known = set()
-        for entry in self._node.desk.about(patient):
+        for number, entry in enumerate(self._node.desk.about(patient), 1):
+            if not number % MANY:
+                yield
             if entry.kind not in self._kinds:
                 continue
             known.add(entry.id)
@@ -268,6 +276,8 @@ class Timelines:
         found = await self.of(
             patient, as_of_ms=as_of_ms, known_ms=known_ms, person=True, bundles=True
         )
+        absent = node.desk.gaps.about(patient)
+        await give_way()
         told = await describe_items(node, found, today(node).isoformat())
         items = [item for item in found if "/" not in item.kind]
         rows = [
@@ -288,11 +298,11 @@ class Timelines:
                 patient=item.patient,
                 author=node.desk.describe(item.author).name,
             )
-            for item in items
+            async for item in node.desk.paced(items)
             if not type or item.kind == type
         ]
         # Stable: those of one second stay in causal order.
-        rows.sort(key=lambda row: moment_text(row.date))
+        await by_count(len(rows), lambda: rows.sort(key=lambda row: moment_text(row.date)))
         closed = sum(item.resource is None and Mark.ERASED not in item.marks for item in items)
         return Timeline(
             patient=patient,
@@ -300,7 +310,7 @@ class Timelines:
             records=tuple(rows[max(0, len(rows) - limit) :]),
             of=len(rows),
             closed=closed,
-            absent=node.desk.gaps.about(patient),
+            absent=absent,
             awaited=bool(node.desk.gaps.holes),
         )
 

@@ -11,6 +11,7 @@ import contextlib
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
+from p2pmed.aio.threads import by_count
 from p2pmed.aio.turns import give_way
 from p2pmed.errors import InvalidTransaction
 from p2pmed.medical.fhir.display import Described
@@ -117,7 +118,7 @@ async def read_together(node: Records, items: Sequence[TimelineItem]) -> Referen
         )
         (others if item.retracted or item.superseded else standing).append(filed)
     await node.codes.name(filed.members for filed in (*standing, *others))
-    return References(standing, others)
+    return await by_count(len(items), References, standing, others)
 
 
 def _is_read(item: TimelineItem) -> bool:

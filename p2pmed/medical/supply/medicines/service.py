@@ -559,7 +559,7 @@ class Medicines:
         with node.reads.unnamed():
             opened = opened or await node.charts.open(patient)
         closed, records = opened.closed or opened.registration == b"{}", opened.records
-        chart = node.charts.of(opened, day=day, unwritten=extra)
+        chart = await node.charts.build(opened, day=day, unwritten=extra)
         whole = known_of(chart, records, day, closed=closed)
         lists = chart.must_not_have, chart.medicines
         used = {item.record for each in lists for item in each.items}
@@ -574,13 +574,16 @@ class Medicines:
             return category in SENSITIVE or is_delicate(words.what, members)
 
         told = [raw for raw in extra if not is_delicate(raw.decode(), parse(raw, "record"))]
-        if not any(map(is_secret, used - {b""})) and len(told) == len(extra):
+        secrets = [each async for each in node.desk.paced(used - {b""}, 50) if is_secret(each)]
+        if not secrets and len(told) == len(extra):
             return whole, whole
-        public = (
-            each for each in opened.items if each.id in opened.said and not is_secret(each.id)
-        )
+        public = [
+            e
+            async for e in node.desk.paced(opened.items, 100)
+            if e.id in said and not is_secret(e.id)
+        ]
         opened = replace(opened, items=tuple(public))
-        chart = node.charts.of(opened, day=day, unwritten=told)
+        chart = await node.charts.build(opened, day=day, unwritten=told)
         shared = known_of(chart, opened.records, day, closed=closed)
         if not node.desk.reads_records():  # a pharmacist learns what is barred, and not why
             bare = (
