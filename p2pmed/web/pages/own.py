@@ -41,7 +41,7 @@ from p2pmed.values import Discreet, Value
 from p2pmed.web.pages.drafts import OWN
 from p2pmed.web.pages.field_words import ALIKE
 from p2pmed.web.pages.now import now
-from p2pmed.web.pages.person import person_of
+from p2pmed.web.pages.person import Person, person_of
 from p2pmed.web.pages.photos import posted
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.story import is_aside, story, told

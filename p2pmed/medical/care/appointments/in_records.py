@@ -47,7 +47,7 @@ async def booked_notes(node: Records, patient: bytes, entries: Sequence[Entry]) 
     await island.announce(patient, entries, under=node.opener.leave(patient)[0])
     keys = {entry.id: key for key, entry in _entries(node, patient)}
     notes = (_note(node, patient, entry, keys.get(entry.id)) for entry in entries)
-    return [note for note in notes if note is not None]
+    return [note async for note in node.desk.paced(notes, 25) if note is not None]
 
 
 def _note(node: Records, patient: bytes, entry: Entry, key: bytes | None) -> Result | None:

@@ -100,6 +100,7 @@ class Index:
             names = sorted({each.envelope.subject for each in entries} - {b"", patient})
             ids = {e.id for e in entries} | {e.id for name in names for e in node.desk.about(name)}
             if ids and self._nameless.get(patient) != (mark := hash(frozenset(ids))):
+                await node.desk.give_way()
                 if (self.table.looked(patient) or (False,))[0]:
                     node.views.read_again(patient)
                 self._nameless[patient] = mark

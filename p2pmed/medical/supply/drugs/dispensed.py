@@ -234,7 +234,8 @@ async def notes_of(node: Records, patient: bytes, entries: Sequence[Entry]) -> l
     island = Islands(node, DISPENSED)
     await island.announce(patient, sealed, under=node.opener.leave(patient)[0])
     keys = list(medicine_keys(node, patient))
-    return [note for entry in entries if (note := _note(node, patient, entry, keys)) is not None]
+    notes = (_note(node, patient, entry, keys) for entry in entries)
+    return [note async for note in node.desk.paced(notes, 25) if note is not None]
 
 
 def _note(node: Records, patient: bytes, entry: Entry, keys: list[CategoryKey]) -> Result | None:
