@@ -19,6 +19,7 @@ from parsers import PARSERS
 
 from p2pmed.errors import P2pmedError
 from p2pmed.functions.saved_tables import json_or_sheet
+from p2pmed.medical.exchange.epcis.identifiers import canonical
 from p2pmed.node.functions import all_functions
 
 EXECUTIONS: Final = int(os.environ.get("P2PMED_FUZZ", "600")) // 10
@@ -133,3 +134,21 @@ async def test_every_declared_table_refuses_by_name_whatever_it_is_fed(opened: A
                     return sheet.check(node.desk, value) if sheet.check else sheet.find(text)
 
                 fuzz(act.operation, read, [sheet.example.encode()], 100_000)
+
+
+@pytest.mark.parametrize(
+    ("name", "good", "bad"),
+    [
+        ("FHIR transaction", b'"method"', b'"m\xbfthod"'),
+        ("FHIR subscription", b'"criteria"', b'"cr\xb6teria"'),
+    ],
+)
+def test_a_member_whose_name_is_no_text_is_refused(name, good, bad):
+    """Only a long run finds these."""
+    with pytest.raises(P2pmedError, match="UTF-8"):
+        PARSERS[name].read(PARSERS[name].grown(2).replace(good, bad))
+
+
+def test_an_epc_without_a_scheme_stays_as_it_is():
+    """Only a long run finds it."""
+    assert canonical("urn:epc:id614141.107346.0") == "urn:epc:id614141.107346.0"

@@ -90,7 +90,7 @@ def canonical(uri: str) -> str:
 
 
 def _from_urn(uri: str) -> str:
-    _, _, form, scheme, rest = [*uri.split(":", 4), ""][:5]
+    _, _, form, scheme, rest = [*uri.split(":", 4), "", ""][:5]
     layout, parts = URNS.get(scheme), rest.split(".")
     if layout is None or form not in ("id", "idpat", "class") or len(parts) < 2:
         return ""

@@ -147,7 +147,7 @@ def _files(path: Path, name: str, passed_over: list[str]) -> Iterator[FoundFile]
     """The file, or those in it if it is a ZIP file that can be read."""
     members: list[tuple[str, ...]] = []
     if name.lower().endswith(ZIP):
-        with contextlib.suppress(OSError, *_DAMAGED), zipfile.ZipFile(path) as opened:
+        with contextlib.suppress(OSError, *_DAMAGED), _archive(path) as opened:
             members = list(islice(_members(opened), FILES_MAX + 1))
     if len(members) + len(passed_over) > FILES_MAX:
         raise ConfigError(say("more than {0} files", FILES_MAX), hint="import folder by folder")
@@ -170,7 +170,7 @@ def _members(archive: zipfile.ZipFile, *above: str) -> Iterator[tuple[str, ...]]
             with (
                 contextlib.suppress(OSError, EOFError, zlib.error, *_DAMAGED),
                 archive.open(one) as inner,
-                zipfile.ZipFile(inner) as opened,
+                _archive(inner) as opened,
             ):
                 found = list(islice(_members(opened, *above, one.filename), FILES_MAX + 1))
         if not one.is_dir():
@@ -260,14 +260,21 @@ def _opened(file: FoundFile) -> Iterator[IO[bytes]]:
     with contextlib.ExitStack() as stack:
         opened: IO[bytes]
         if file.member or file.name.lower().endswith(ZIP):
-            archive = stack.enter_context(zipfile.ZipFile(file.path))
+            archive = stack.enter_context(_archive(file.path))
             for name in file.member[:-1]:
-                archive = stack.enter_context(
-                    zipfile.ZipFile(stack.enter_context(archive.open(name)))
-                )
+                archive = stack.enter_context(_archive(stack.enter_context(archive.open(name))))
             opened = stack.enter_context(archive.open(file.member[-1] if file.member else ""))
         else:
             opened = stack.enter_context(file.path.open("rb"))
         if file.packed:
             opened = cast("IO[bytes]", stack.enter_context(gzip.GzipFile(fileobj=opened)))
         yield opened
+
+
+def _archive(file: Path | IO[bytes]) -> zipfile.ZipFile:
+    """Open a ZIP file. Overlapping entries count as damage: Python would print their names."""
+    opened = zipfile.ZipFile(file)
+    if len({each.header_offset for each in opened.infolist()}) < len(opened.infolist()):
+        opened.close()
+        raise zipfile.BadZipFile("overlapped entries")
+    return opened
