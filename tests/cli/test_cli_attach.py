@@ -73,7 +73,8 @@ def test_a_picture_goes_in_and_comes_out(typed: Typed, tmp_path: Path) -> None:
 
     assert json.loads(typed("attach status --json"))["held"] == 1
     typed(f"attach drop {patient} {name[:8]}")
-    assert json.loads(typed("attach status --json"))["held"] == 0
+    left = (json.loads(typed("attach status --json"))["held"] for _ in range(100))
+    assert 0 in left  # deleted by the node's next steps, not by the command
     assert "(not on this disk)  (deleted)" in typed(f"attach list {patient}")
     gone = typed(f"attach get {patient} {name[:8]}", tmp_path / "late.jpg", status=1)
     assert "deleted everywhere" in gone

@@ -10,6 +10,7 @@ from __future__ import annotations
 import gc
 import os
 import shutil
+from functools import partialmethod
 from pathlib import Path
 from statistics import median
 
@@ -63,13 +64,14 @@ async def test_a_day_in_the_village(browser, tmp_path, monkeypatch, size, langua
     """All work gets done on pages that are small, fit the screen, can be read by everybody, ask no
     other host and name nobody in an address; and there is no page that nobody needed.
     """
-    shown, show = set(), Site.show
+    shown = set()
 
-    def noted(site, request, template, *more, **words):
+    def noted(site, show, request, template, *more, **words):
         shown.add(template)
         return show(site, request, template, *more, **words)
 
-    monkeypatch.setattr(Site, "show", noted)
+    for name in ("show", "show_long"):
+        monkeypatch.setattr(Site, name, partialmethod(noted, getattr(Site, name)))
     await make_village(tmp_path / "made", 40)
     person = await person_at(browser, size, language)
     await play(person, tmp_path, tmp_path / "made")

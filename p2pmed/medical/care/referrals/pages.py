@@ -185,8 +185,8 @@ def _special(node: Node, person: Person) -> list[Happening]:
     return story(node, person, found[:CHOSEN_MAX]) if found else []
 
 
-def _along(node: Node, person: Person, wanted: frozenset[str]) -> list[bytes]:
-    """Records that go along, the most needed first."""
+def _due(node: Node, person: Person, wanted: frozenset[str]) -> list[bytes]:
+    """The records that the receiver needs, the most needed first; closed ones too."""
     needed, results = list[bytes](), list[tuple[int, bytes]]()
     now_ms, standing = node.opener.now_ms(), list(person.standing())
     pregnancy = person.chart.pregnancy.records if person.chart.pregnancy.alarms else ()
@@ -204,6 +204,16 @@ def _along(node: Node, person: Person, wanted: frozenset[str]) -> list[bytes]:
     return [*needed, *(name for _, name in sorted(results, reverse=True))]
 
 
+async def _along(
+    node: Node, person: Person, wanted: frozenset[str]
+) -> tuple[list[bytes], list[Said]]:
+    """The records that go along, and the open parts of closed ones that stay behind."""
+    due = _due(node, person, wanted)
+    withheld = set() if "closed" in wanted else (await _closed(node, person)).intersection(due)
+    parts = [each.open_part for each in person.items if each.open_part and each.id in withheld]
+    return [each for each in due if each not in withheld], describe_together(parts)
+
+
 async def _closed(node: Node, person: Person) -> set[bytes]:
     return await node.timelines.closed_among(e for e in person.items if GONE.isdisjoint(e.marks))
 
@@ -214,13 +224,8 @@ async def _send(site: Site, request: web.Request) -> web.StreamResponse:
     person = await person_of(node, site.handles.patient(handle), handle)
     typed = {name: str(form.get(name, "")).strip() for name in ("to", "when", "question", "name")}
     chosen = [site.handles.patient(str(each)) for each in form.getall("record", [])]
-    wanted = frozenset(map(str, form.getall("with", [])))
-    due = _along(node, person, wanted)
-    withheld = set() if "closed" in wanted else (await _closed(node, person)).intersection(due)
-    along = list(dict.fromkeys([*chosen, *(each for each in due if each not in withheld)]))
-    parts = describe_together(
-        [e.open_part for e in person.items if e.open_part and e.id in withheld]
-    )
+    due, parts = await _along(node, person, frozenset(map(str, form.getall("with", []))))
+    along = list(dict.fromkeys([*chosen, *due]))
     question = typed["question"]
     try:
         if not typed["to"] or not question:

@@ -20,6 +20,14 @@ VISITS: Final = ("Encounter", "Appointment")
 OF_THE_CHART: Final = ("Condition", "MedicationStatement")
 """Types of an end. They open again with what they end, or it would seem to go on."""
 
+TELLING: Final = (
+    *("code", "event", "medicationCodeableConcept", "vaccineCode", "reasonCode"),
+    *("valueString", "conclusion", "description", "comment", "note"),
+)
+"""The members whose words a letter may repeat."""
+PHRASES_MAX: Final = 32
+PHRASE_CHARS_MAX: Final = 10_000
+
 Members = Mapping[str, Any]
 
 
@@ -46,10 +54,10 @@ class Source:
         return self._is_in(members) or self.taken_out_of(members) is not None
 
     def is_named_in(self, text: str) -> bool:
-        """Whether a letter's text has the words of this diagnosis, or of this reaction."""
-        name = self._name or _words(self._members.get("event"))
-        whole = rf"(?<![a-z]){re.escape(name)}(?![a-z])"
-        return bool(name and re.search(whole, " ".join(text.casefold().split())))
+        """Whether a letter's text has this entry's name, result, reason or note as a whole."""
+        said = " ".join(text.casefold().split())
+        found = (each for each in _phrases(self._members) if each in said)
+        return any(re.search(rf"(?<![a-z]){re.escape(each)}(?![a-z])", said) for each in found)
 
     def _is_in(self, members: Members) -> bool:
         """Whether this diagnosis stands in the texts of an entry that names no other secret."""
@@ -73,6 +81,17 @@ class Source:
         times = [each for one in objects([self._members.get("period")]) for each in one.values()]
         is_its = members.get("created") in times
         return [*map(_words, objects(self._members.get("reasonCode")))] if is_its else []
+
+
+def _phrases(members: Members) -> list[str]:
+    """What an entry says, without a closing remark in brackets, such as a reaction's vaccine."""
+    values = (members.get(name) for name in TELLING)
+    parts = [e for value in values for e in (value if isinstance(value, list) else [value])]
+    texts = (
+        _words({"text": each[:PHRASE_CHARS_MAX]} if isinstance(each, str) else each)
+        for each in [*filter(None, parts)][:PHRASES_MAX]
+    )
+    return [each.rpartition(" (")[0] or each for each in texts if each]
 
 
 def end_days(members: Members) -> list[int]:

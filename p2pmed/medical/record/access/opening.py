@@ -426,8 +426,12 @@ class Opener:
 
     def category_of(self, entry: Entry, ring: KeyRing) -> Category | None:
         """The privacy category of an encrypted body; ``None`` if no key in ``ring`` decrypts it."""
+        category = self._filed_in(entry, ring)
+        return None if category is None or self._was_closed(entry, ring) else category
+
+    def _filed_in(self, entry: Entry, ring: KeyRing) -> Category | None:
         sealed = getattr(self.bodies.of(entry), "sealed", None)
-        if not isinstance(sealed, Sealed) or entry.is_blank or self._was_closed(entry, ring):
+        if not isinstance(sealed, Sealed) or entry.is_blank:
             return None
         if category := ring.category_of(sealed.key_id):
             return category
@@ -435,14 +439,19 @@ class Opener:
         return next(filter(None, again), None)
 
     def _was_closed(self, entry: Entry, ring: KeyRing) -> bool:
-        """Whether a later version was refiled under a key that ``ring`` lacks."""
+        """Whether a later version was filed under a key that ``ring`` lacks: by hand, or by the
+        label or words of a correction. A patient's details are put together from all versions.
+        """
         state = self._node.state()
         if (row := record_row(state, entry.id)) is None or not row.superseded_by:
             return False
+        is_clinical = self._filed_in(entry, ring) not in (None, Category.DEMOGRAPHICS)
         for later in filter(None, map(self._node.find, later_versions(state, entry.id)[1:])):
+            if self._filed_in(later, ring) is not None:
+                continue
             body = self.bodies.of(later)
             is_refiled = isinstance(body, RecordAmend) and body.reason == REFILED
-            if is_refiled and self.category_of(later, ring) is None:
+            if is_refiled or (is_clinical and not later.is_blank):
                 return True
         return False
 

@@ -290,7 +290,9 @@ async def test_seam_23_a_medicine_labelled_hiv_is_named_on_no_sheet_and_in_no_le
     issued = await prescribed(node, patient, "Paracetamol 500 mg", because="pain")
     assert "Dolutegravir" not in str(plain(node.prescriptions.sheet(issued.number)))
     await meet(node, county)
-    along = _along(node, await person_of(node, patient, ""), frozenset({"needed", "results"}))
+    along, _ = await _along(
+        node, await person_of(node, patient, ""), frozenset({"needed", "results"})
+    )
     sent = await node.referrals.send(patient, "shan/county", reason="Hip", records=along)
     await meet(node, county)
     letter = str(plain(await county.referrals.show(sent.receipt.id)))

@@ -258,3 +258,18 @@ async def test_an_entry_is_closed_also_where_its_key_is_missing(places: Any, mee
     await meet(clinic, north)
     assert "29463-7" in await read(clinic, other)
     assert "29463-7" not in await read(north, other)
+
+
+async def test_a_label_that_comes_with_a_correction_hides_the_first_version(places, meet):
+    """A correction without one leaves the history readable."""
+    clinic, north, patient = places
+    label = {"system": "http://terminology.hl7.org/CodeSystem/v3-ActCode", "code": "PSY"}
+    for words, more in (("Fear", {"meta": {"security": [label]}}), ("Cough", {})):
+        first = await clinic.patients.add(condition(code={"text": words}), patient=patient)
+        await clinic.patients.amend(
+            first.id, condition(code={"text": "Other"}, **more), reason="typo"
+        )
+    await meet(clinic, north)
+    there = await read(north, patient)
+    assert ("Fear" in there, "Cough" in there) == (False, True)
+    assert "Fear" in await read(clinic, patient)

@@ -6,6 +6,7 @@ import pytest
 
 from p2pmed.medical.care.referrals.pages import ON_PAPER
 from p2pmed.medical.care.vaccines.events import SeriousReaction
+from p2pmed.medical.patient.closing.copies import Source
 from p2pmed.testing import local_network, until
 
 
@@ -69,3 +70,17 @@ async def test_closing_names_the_letters_that_repeat_the_entry():
         assert {(e.record, e.remedy) for e in done.still_read} == {
             (each, "end") for each in (*sent[:2], asked.id)
         }
+
+
+@pytest.mark.parametrize(
+    "members",
+    [
+        {"event": {"text": "high fever (after BCG, lot 1)"}},
+        {"code": {"text": "Smear"}, "valueString": "High fever"},
+        {"reasonCode": [{"text": "Cough"}, {"text": "high fever"}]},
+    ],
+)
+def test_a_letter_repeats_the_words_of_any_kind_of_entry(members):
+    """A part of them does not count."""
+    assert Source(members, ()).is_named_in("Why this high  fever?")
+    assert not Source(members, ()).is_named_in("Why this fever?")
