@@ -15,6 +15,7 @@ from collections.abc import Callable, Iterable, Iterator
 from itertools import filterfalse
 from typing import TYPE_CHECKING, Final
 
+from p2pmed.functions.held_rows import PREFIX
 from p2pmed.functions.references import references
 from p2pmed.kinds.fields import check_types
 from p2pmed.ledger.drafts import Draft
@@ -27,7 +28,6 @@ from p2pmed.world import Space, rows_under
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
 
-PREFIX: Final = b"held."
 HELD_MAX: Final = 128
 """So many hide each other well; more would slow every look at the state."""
 _EVIDENCE: Final = (bytes(32),)
@@ -75,7 +75,8 @@ class HeldBack:
         if self._is_used is False:
             return []
         rows = rows_under(self._node.desk.disk, Space.LOCAL, PREFIX)
-        self._entries = {name: self._entries.get(name) or self._opened(raw) for name, raw in rows}
+        known = {each.raw: each for each in self._entries.values()}
+        self._entries = {name: known.get(raw) or self._opened(raw) for name, raw in rows}
         self._is_used = bool(self._is_used or self._entries)
         waiting = self._entries.values()
         return sorted(waiting, key=lambda each: (_is_evidence(each), bool(each.envelope.subject)))
@@ -136,7 +137,9 @@ class HeldBack:
 
     def dropped(self, entry: Entry) -> tuple[bytes, None]:
         """The row that ends a waiting transaction; store it with a transaction of the log."""
-        return PREFIX + entry.id, None
+        # One that was overwritten has a new id, in its old row.
+        names = (name for name, each in self._entries.items() if each.id == entry.id)
+        return PREFIX + next(names, entry.id), None
 
     def among(self, rows: Iterable[tuple[bytes, bytes | None]]) -> list[Entry]:
         """The transactions in ``rows``, which are not stored yet."""

@@ -34,6 +34,7 @@ FUNCTION: Final = Function(
         "p2pmed.medical.care.vaccines.vials",
         "p2pmed.medical.care.vaccines.events",
     ),
+    erase="p2pmed.medical.care.vaccines.event_service:erase",
     timeline="p2pmed.medical.care.vaccines.reactions:TIMELINE",
     pages=("p2pmed.medical.care.vaccines.pages:add_vaccines",),
 )

@@ -10,6 +10,8 @@ from p2pmed.errors import ConfigError, DecodeError
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import built, day_text, find_one
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.held_rows import overwrite
+from p2pmed.functions.hooks import Erased
 from p2pmed.identity.credentials import covers
 from p2pmed.kinds.roles import SUPERVISORS
 from p2pmed.ledger.transaction import Entry
@@ -251,7 +253,7 @@ class EventDesk:
         if entry is None or not isinstance(body, VaccineEvent):
             return None
         if entry.envelope.subject and is_erased(desk.state(), entry.envelope.subject):
-            return None  # a report that still waits has its key
+            return None  # also one that still waits
         key = told_key(
             body.told, desk.secrets(), domain=DOMAIN, network=desk.network, name=body.name
         )
@@ -276,3 +278,14 @@ def _details(reaction: Reaction) -> Iterator[str]:
     for name in reaction.__struct_fields__:
         if text := getattr(reaction, name):
             yield f"{name}: {text}"
+
+
+def erase(erased: Erased) -> None:
+    """Destroy the words of reports that are not sent yet; the county still learns their lots."""
+
+    def ciphertext_of(entry: Entry) -> bytes:
+        is_report = entry.kind == "vaccine.event"
+        return codec.convert(entry.envelope.body, VaccineEvent).sealed.data if is_report else b""
+
+    if erased.wholly:
+        overwrite(erased.disk, erased.patient, ciphertext_of)

@@ -91,6 +91,8 @@ async def test_an_erasure_reaches_a_report_that_is_not_sent_yet(places, meet, as
     await meet(*places)
     assert symptoms_at(clinic) == []
     if not erases_itself:
+        [waiting] = [e for e in clinic.desk.held_back.entries() if e.kind == "vaccine.event"]
+        assert set(clinic.body(waiting).sealed.data) == {0}
         await clinic.medicines.book_earlier_days()
         await meet(*places)
     assert clinic.desk.held_back.entries() == []
