@@ -117,6 +117,16 @@ async def test_the_page_says_where_the_backup_is_and_that_it_is_the_last(county,
     assert "is not renewed" in said
 
 
+async def test_the_set_up_goes_on_without_a_backup(county):
+    """The next step opens, also after a reload, and names no backup."""
+    county.passed(Step.WORDS)
+    page = FirstRunPage(county)
+    async with page.served(), tab(page.address) as send:
+        for said in (await send("/backup", act="later"), await send("/")):
+            assert "Use the starter set" in said
+            assert "The backup is in this file" not in said
+
+
 async def test_a_laptop_that_finds_nobody_says_what_to_do(tmp_path, unused_tcp_port):
     """The address stays after Stop, so that a slip can be seen."""
     page, address = FirstRunPage(begun(tmp_path / "a")), f"127.0.0.1:{unused_tcp_port}"

@@ -141,8 +141,9 @@ class FirstRunPage:
                 words["sticks"] = run.plugged()
             elif step is Step.WORDS:
                 words["recovery"], words["envelope"] = await in_thread(run.words)
-            elif step is Step.STARTER and run.backup:
-                words["backup"], words["is_daily"] = run.backup, is_looked_for(run.backup)
+            elif step is Step.STARTER:
+                words["backup"] = run.backup
+                words["is_daily"] = run.backup and is_looked_for(run.backup)
             is_looking = self._asking is not None and not self._asking.done() and not self._pairing
             words |= {"fault": self._fault, "typed": self._typed, "pairing": self._pairing}
             page = self._page(request, "looking" if is_looking else step, **words)
