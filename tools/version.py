@@ -9,9 +9,9 @@ from __future__ import annotations
 import subprocess
 from pathlib import Path
 
-NEXT = "0.3.0"
-RELEASED = "14ab84402e9912762a5512595ae888b938285a03"
-"""The commit of the release before (0.2.0)."""
+NEXT = "0.4.0"
+RELEASED = "8e3ccc6e33193535afced85da1c1b1d1a11e20cd"
+"""The commit of the release before (0.3.0)."""
 ROOT = Path(__file__).parents[1]
 
 

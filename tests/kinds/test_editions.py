@@ -59,7 +59,7 @@ def test_a_ledger_says_by_its_rules_which_types_it_has() -> None:
     newest, *older = machine.rules_known
     assert kind_under(registry, newest, "drug.dispense", 2) is not None
     assert kind_under(registry, b"", "drug.dispense", 2) is not None  # before there is a ledger
-    assert len(older) >= len(RELEASED["editions"])
+    assert len(machine.rules_known) >= len(RELEASED["editions"])
     for rules in older[-4:]:
         assert kind_under(registry, rules, "drug.dispense", 2) is None
         assert kind_under(registry, rules, "drug.dispense", 1) is not None
