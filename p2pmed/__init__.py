@@ -36,6 +36,9 @@ if TYPE_CHECKING:
     from p2pmed.identity.persons import PersonKeys
     from p2pmed.ledger.state import View
     from p2pmed.mesh.own_machine import Machine, command
+    from p2pmed.node.access.staff_roles import StaffRole
+    from p2pmed.node.admin.meshes import MeshEngine
+    from p2pmed.node.admin.neighbours import Neighbour, PeerBehind, PeerDown, PeerEqual, PeerUp
     from p2pmed.node.connecting import connect
     from p2pmed.node.core.events import Alarm, Draft
     from p2pmed.node.home.config import Config
@@ -45,10 +48,7 @@ if TYPE_CHECKING:
     from p2pmed.node.joining.topics import Message, Topic
     from p2pmed.node.laptops.issuing import create_issuing_key
     from p2pmed.node.laptops.pairing import Pairing, pair
-    from p2pmed.node.meshes import MeshEngine
-    from p2pmed.node.neighbours import Neighbour, PeerBehind, PeerDown, PeerEqual, PeerUp
     from p2pmed.node.node import Happening, Node, open_node
-    from p2pmed.node.staff_roles import StaffRole
     from p2pmed.sync.founding import MeshPolicy
     from p2pmed.web.server import mount
     from p2pmed.wire.codec import Wire
@@ -115,19 +115,19 @@ _WHERE = {
     "FinalPlace": "p2pmed.aio.receipts",
     "Happening": "p2pmed.node.node",
     "Machine": "p2pmed.mesh.own_machine",
-    "MeshEngine": "p2pmed.node.meshes",
+    "MeshEngine": "p2pmed.node.admin.meshes",
     "MeshPolicy": "p2pmed.sync.founding",
     "Message": "p2pmed.node.joining.topics",
-    "Neighbour": "p2pmed.node.neighbours",
+    "Neighbour": "p2pmed.node.admin.neighbours",
     "Node": "p2pmed.node.node",
     "Pairing": "p2pmed.node.laptops.pairing",
-    "PeerBehind": "p2pmed.node.neighbours",
-    "PeerDown": "p2pmed.node.neighbours",
-    "PeerEqual": "p2pmed.node.neighbours",
-    "PeerUp": "p2pmed.node.neighbours",
+    "PeerBehind": "p2pmed.node.admin.neighbours",
+    "PeerDown": "p2pmed.node.admin.neighbours",
+    "PeerEqual": "p2pmed.node.admin.neighbours",
+    "PeerUp": "p2pmed.node.admin.neighbours",
     "PersonKeys": "p2pmed.identity.persons",
     "Receipt": "p2pmed.aio.receipts",
-    "StaffRole": "p2pmed.node.staff_roles",
+    "StaffRole": "p2pmed.node.access.staff_roles",
     "Topic": "p2pmed.node.joining.topics",
     "View": "p2pmed.ledger.state",
     "Wire": "p2pmed.wire.codec",

@@ -151,14 +151,23 @@ def services() -> frozenset[str]:
 def is_page(path: Path) -> bool:
     """A function's pages, and the servers in ``exchange``, belong to ``web``."""
     is_served = path.name.endswith("pages.py") or path.parent.name.endswith("_server")
-    return package_of(path) == "medical" and is_served
+    return package_of(path) == "medical" and (is_served or path.parent.name == "pages")
+
+
+BESIDE_THE_NODE = tuple(
+    f"medical/{folder}/"
+    for folder in (
+        *("runtime", "exchange/couriers", "exchange/province"),
+        *("exchange/fhir_files", "exchange/resources"),
+    )
+)
+"""Folders of ``medical`` that keep files or a database, or use a node's machinery."""
 
 
 def layer_of(path: Path) -> str:
     if is_page(path):
         return "web"
-    # These two keep files and a database.
-    if path.parts[-3:-1] in (("exchange", "fhir_files"), ("exchange", "resources")):
+    if name_of(path).startswith(BESIDE_THE_NODE):
         return "node"
     if name_of(path) == "medical/care/takehome/service.py":  # it prints
         return "node"

@@ -20,8 +20,8 @@ from p2pmed.medical.exchange.resources.index_table import IndexTable
 from p2pmed.medical.fhir.rest.asking import read_search_asked
 from p2pmed.medical.fhir.rest.parameters import parameters
 from p2pmed.medical.fhir.rest.questions import Question
-from p2pmed.node.views.following import COLUMNS
-from p2pmed.node.views.store import Store
+from p2pmed.medical.runtime.views.following import COLUMNS
+from p2pmed.medical.runtime.views.store import Store
 
 PATIENTS = 50_000
 DAY_MS = 86_400_000

@@ -28,7 +28,7 @@ def moved() -> dict[str, str]:
 def stubs() -> Iterator[tuple[str, str]]:
     """Each stub's path in the wheel, and the module that it stands for."""
     for old, new in moved().items():
-        if not old.startswith("medical."):
+        if old.startswith("web."):
             continue
         was, now = old.replace(".", "/"), PACKAGE / new.replace(".", "/")
         if now.with_suffix(".py").exists():

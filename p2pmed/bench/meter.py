@@ -27,7 +27,7 @@ from pathlib import Path
 from typing import Any, Final, TypeAlias
 
 from p2pmed.errors import ConfigError
-from p2pmed.node.views.store import sqlcipher
+from p2pmed.medical.runtime.views.store import sqlcipher
 from p2pmed.values import Value
 
 Span: TypeAlias = tuple[float, float]

@@ -35,9 +35,9 @@ def _key(parsed: argparse.Namespace) -> int:
 def _verify(parsed: argparse.Namespace) -> int:
     """What a case file proves; needs no home."""
     from p2pmed.cli.codes import ask_pin
-    from p2pmed.node.case_file import check_file
+    from p2pmed.medical.runtime.case_file import check_file
     from p2pmed.node.lookup import open_person
-    from p2pmed.node.proof_words import case
+    from p2pmed.node.proofs.proof_words import case
 
     reviewer = None
     if parsed.key is not None:

@@ -99,7 +99,7 @@ def check_output(*paths: Path | None) -> None:
 def check_label(path: Path | None, label: Sequence[str]) -> None:
     """Raises ``ConfigError`` if ``label`` cannot stand in the picture: asked before one is made."""
     if label and path is not None and path.suffix == ".png":
-        from p2pmed.node.printing.labels import labelled_png
+        from p2pmed.medical.runtime.printing.labels import labelled_png
 
         labelled_png("P2P", label)
 
@@ -110,7 +110,7 @@ def write_code(path: Path, text: str, label: Sequence[str] = ()) -> None:
 
     picture = b""
     if label and path.suffix in (".svg", ".png"):
-        from p2pmed.node.printing.labels import labelled_png, labelled_svg
+        from p2pmed.medical.runtime.printing.labels import labelled_png, labelled_svg
 
         picture = (labelled_svg if path.suffix == ".svg" else labelled_png)(text, label)
     code = segno.make_qr(text, error="m")

@@ -40,7 +40,7 @@ from p2pmed.cli.session import (
 )
 from p2pmed.errors import P2pmedError, counted
 from p2pmed.functions.columns import size_text, utc_text
-from p2pmed.node.mesh_words import waits_told
+from p2pmed.node.admin.mesh_words import waits_told
 from p2pmed.storage.files import GATEWAY, NO_MEDICINE, open_passphrase
 
 ROOM_FAIL_BYTES: Final = 64 * 1024 * 1024

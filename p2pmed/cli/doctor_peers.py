@@ -16,7 +16,7 @@ from typing import Any, Final
 from p2pmed.cli.session import ask_node, run_async
 from p2pmed.errors import counted
 from p2pmed.functions.columns import utc_text
-from p2pmed.node.near_words import alarm_text, names_of
+from p2pmed.node.admin.near_words import alarm_text, names_of
 from p2pmed.values import Mutable, Value, field, replace
 
 OK: Final = "ok"

@@ -168,7 +168,7 @@ def _make(parsed: argparse.Namespace) -> int:
 
 def _sheet(answer: Mapping[str, Any], font: Path | None, paper: str) -> bytes:
     from p2pmed.medical.patient.summaries.words import notes, shown
-    from p2pmed.node.printing.sheets import Sheet, marked_lines, print_sheet
+    from p2pmed.medical.runtime.printing.sheets import Sheet, marked_lines, print_sheet
 
     sheet = Sheet(
         person=answer["person"],

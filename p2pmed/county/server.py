@@ -32,7 +32,7 @@ from p2pmed.county.queries import ROWS_MAX, VIEWS, read_view
 from p2pmed.county.tokens import Unconfirmed
 from p2pmed.errors import ConfigError, Denied, P2pmedError, places_of
 from p2pmed.extras import Extra
-from p2pmed.node.tokens import COUNTY, LOOK_S
+from p2pmed.node.access.tokens import COUNTY, LOOK_S
 from p2pmed.sentences import say
 from p2pmed.web.guard import HOST, bearer
 from p2pmed.web.problems import problem, refused

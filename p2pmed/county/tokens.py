@@ -21,7 +21,7 @@ from p2pmed.county.database import Database, DatabaseError, Sql, fetch
 from p2pmed.county.feeder import county_line
 from p2pmed.county.relay import Ended, Relay
 from p2pmed.errors import StorageError
-from p2pmed.node.tokens import COUNTY, is_for_gateways
+from p2pmed.node.access.tokens import COUNTY, is_for_gateways
 from p2pmed.sentences import say, sentence_of
 
 if TYPE_CHECKING:

@@ -303,7 +303,7 @@ class Function(Value, kw_only=True):
     on_demand: bool = False
     """A built-in service is built when it is first used, as an application's always is."""
     staff: tuple[str, ...] = ()
-    """Staff roles that may write with a built-in function; else ``node/staff_roles.py`` decides."""
+    """Staff roles that may write with a built-in function; else ``staff_roles.py`` decides."""
     kinds: tuple[str, ...] = ()
     """Modules whose ``KINDS`` are its transaction types."""
     tasks: tuple[str, ...] = ()

@@ -87,7 +87,7 @@ class View(Value, kw_only=True, eq=False):
     stay, so they must hold nothing that an erasure should delete. An empty row is a pause in long
     work: the event loop runs before the next row is asked for."""
     fill: Callable[..., Awaitable[None]] | None = None
-    """For the FHIR index alone, whose rows depend on each other: see ``node/views/feeding.py``."""
+    """For the FHIR index alone, whose rows depend on each other: see ``views/feeding.py``."""
     terms: tuple[tuple[str, str], ...] = ()
     """For it too: names and definitions of tables whose rows are deleted with the row of the first
     table that has the same ``n``."""

@@ -73,6 +73,8 @@ FOLDERS: Final = (
     "care.monitoring",
     "care.messages",
     "care.takehome",
+    "exchange.couriers",
+    "exchange.province",
 )
 
 

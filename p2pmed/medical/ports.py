@@ -50,16 +50,16 @@ if TYPE_CHECKING:
     from p2pmed.medical.public_health.reactions.service import Reactions
     from p2pmed.medical.record.access.opening import Opener
     from p2pmed.medical.record.access.people import People
+    from p2pmed.medical.runtime.arrivals import Arrivals
+    from p2pmed.medical.runtime.views.service import Views
     from p2pmed.medical.supply.drugs.service import Drugs
     from p2pmed.medical.supply.equipment.service import Equipment
     from p2pmed.medical.supply.medicines.service import Medicines
     from p2pmed.medical.supply.stockbook.service import Stockbook
-    from p2pmed.node.arrivals import Arrivals
-    from p2pmed.node.meshes import Meshes
+    from p2pmed.node.access.sessions import Sessions
+    from p2pmed.node.access.tokens import Tokens
+    from p2pmed.node.admin.meshes import Meshes
     from p2pmed.node.news import Happening
-    from p2pmed.node.sessions import Sessions
-    from p2pmed.node.tokens import Tokens
-    from p2pmed.node.views.service import Views
     from p2pmed.sync.attachments.events import AttachmentEvent
 
 

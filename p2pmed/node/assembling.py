@@ -21,6 +21,8 @@ from p2pmed.identity.keys import DeviceKeys
 from p2pmed.identity.manifest import open_manifest
 from p2pmed.kinds.registry import Kind, Registry
 from p2pmed.ledger.transaction import LaneKey
+from p2pmed.node.access.tokens import collecting_ended, is_for_gateways
+from p2pmed.node.admin.restored import RESTORED
 from p2pmed.node.core.attaching import is_told
 from p2pmed.node.core.own_log import shows
 from p2pmed.node.core.record_rules import RecordRules
@@ -31,9 +33,7 @@ from p2pmed.node.home.config import Config, read_config
 from p2pmed.node.home.kinds import built_in_kinds, discovered_kinds, each_once, has_medicine
 from p2pmed.node.home.repair import MARK, repair
 from p2pmed.node.home.setup import read_chain, retired_in
-from p2pmed.node.restored import RESTORED
 from p2pmed.node.shell import Shell
-from p2pmed.node.tokens import collecting_ended, is_for_gateways
 from p2pmed.storage.files import NO_MEDICINE, replace_file
 from p2pmed.storage.home import Home, HomeFile
 from p2pmed.storage.shelf import FOLDER, Shelf
@@ -175,7 +175,7 @@ def _shelf(folder: Path, settings: Config) -> Shelf:
 def _medical_rules(
     functions: tuple[Function, ...], views: list[Callable[[bytes], bool]]
 ) -> RecordRules:
-    from p2pmed.node.shredding import medical_rules
+    from p2pmed.medical.runtime.shredding import medical_rules
 
     return medical_rules(
         partial(forget, (*all_functions(), *functions)),

@@ -31,6 +31,8 @@ from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.mesh.county import continued_in
 from p2pmed.mesh.machine import MedicalMachine, kind_under
 from p2pmed.mesh.membership import member
+from p2pmed.node.access.staff_roles import CARE, STORE, has_role, require
+from p2pmed.node.admin.restored import RESTORED, accounts_logs, has_caught_up
 from p2pmed.node.core.events import AboutFiles
 from p2pmed.node.core.trusted_time import REST_MS
 from p2pmed.node.held_back import HeldBack
@@ -41,8 +43,6 @@ from p2pmed.node.lookup import (
     find_reader,
     open_person,
 )
-from p2pmed.node.restored import RESTORED, accounts_logs, has_caught_up
-from p2pmed.node.staff_roles import CARE, STORE, has_role, require
 from p2pmed.sentences import say
 from p2pmed.sync.attachments.engine import AttachmentEngine
 from p2pmed.sync.attachments.events import AttachmentEvent
@@ -56,13 +56,13 @@ if TYPE_CHECKING:
     from p2pmed.medical.clinic_time import ClinicDays
     from p2pmed.medical.record.access.patient_keys import Hand
     from p2pmed.medical.record.keyring import KeyRing
+    from p2pmed.medical.runtime.library import Library
+    from p2pmed.medical.runtime.views.service import Views
     from p2pmed.node.core.anchor_proofs import AnchorProving
     from p2pmed.node.core.county import AnchorWatch, VillageBlocks
     from p2pmed.node.home.config import Config
-    from p2pmed.node.library import Library
     from p2pmed.node.node import Node
-    from p2pmed.node.proving import Prover
-    from p2pmed.node.views.service import Views
+    from p2pmed.node.proofs.proving import Prover
     from p2pmed.storage.shelf import Shelf
     from p2pmed.world import Clock, Disk
 
@@ -516,19 +516,19 @@ class NodeDesk:
     @cached_property
     def library(self) -> Library:
         """The node's store of code systems, value sets, concept maps and forms."""
-        from p2pmed.node.library import open_library
+        from p2pmed.medical.runtime.library import open_library
 
         return open_library(self._node.sessions.folder)
 
     def prover(self) -> Prover:
         """The object that builds proofs that a transaction is in the ledger."""
-        from p2pmed.node.proving import Prover
+        from p2pmed.node.proofs.proving import Prover
 
         return Prover(self._node)
 
     async def retirements(self) -> tuple[RetirementSigned, ...]:
         """The root keys of the network that have been retired, as recorded in this node's state."""
-        from p2pmed.node.known_roots import known_retirements
+        from p2pmed.node.admin.known_roots import known_retirements
 
         return await known_retirements(self._node)
 

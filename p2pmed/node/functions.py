@@ -13,7 +13,6 @@ from typing import Final
 from p2pmed.errors import ConfigError, StorageError
 from p2pmed.functions.function import Function
 from p2pmed.functions.hooks import Erased, load
-from p2pmed.node import couriers, province
 from p2pmed.node.home.kinds import installed, loaded
 from p2pmed.sentences import say
 
@@ -34,7 +33,7 @@ OWN: Final = (
     Function(
         name="token",
         help="let programs use this node over HTTP",
-        service="p2pmed.node.tokens:Tokens",
+        service="p2pmed.node.access.tokens:Tokens",
         attribute="tokens",
         context="records",
         needs=("functions",),
@@ -43,21 +42,21 @@ OWN: Final = (
     Function(
         name="pages",
         help="let phones and tablets use the clinic's pages, encrypted",
-        service="p2pmed.node.pages:Pages",
+        service="p2pmed.node.access.pages:Pages",
         attribute="pages",
         context="records",
     ),
     Function(
         name="mesh",
         help="create, follow and inspect a mesh's ledger; change its validators",
-        service="p2pmed.node.meshes:Meshes",
+        service="p2pmed.node.admin.meshes:Meshes",
         attribute="mesh",
         context="machine",
     ),
     Function(
         name="clock",
         help="confirm today's date after the clock has leapt",
-        service="p2pmed.node.clocks:Clocks",
+        service="p2pmed.node.admin.clocks:Clocks",
         attribute="clock",
         context="machine",
     ),
@@ -81,12 +80,10 @@ OWN: Final = (
     Function(
         name="evidence",
         help="proofs that somebody broke the protocol",
-        service="p2pmed.node.evidence:Evidence",
+        service="p2pmed.node.proofs.evidence:Evidence",
         attribute="evidence",
         context="machine",
     ),
-    couriers.FUNCTION,
-    province.FUNCTION,
     Function(
         name="update",
         help="new versions of p2pmed: offer, list, install, roll back",
@@ -98,7 +95,7 @@ OWN: Final = (
     Function(
         name="general",
         help="what the node does, and any transaction",
-        service="p2pmed.node.itself:Itself",
+        service="p2pmed.node.admin.itself:Itself",
         attribute="itself",
         context="machine",
         on_demand=True,
@@ -106,7 +103,7 @@ OWN: Final = (
     Function(
         name="general",
         help="other nodes",
-        service="p2pmed.node.nearby:Nearby",
+        service="p2pmed.node.admin.nearby:Nearby",
         attribute="nearby",
         context="machine",
         on_demand=True,
@@ -114,7 +111,7 @@ OWN: Final = (
     Function(
         name="rows",
         help="rows of an application's own types",
-        service="p2pmed.node.itself:Rows",
+        service="p2pmed.node.admin.itself:Rows",
         attribute="rows",
         context="machine",
         on_demand=True,
@@ -122,7 +119,7 @@ OWN: Final = (
     Function(
         name="storage",
         help="room on the disk",
-        service="p2pmed.node.room:Storage",
+        service="p2pmed.node.admin.room:Storage",
         attribute="storage",
         context="machine",
         needs=("attachments",),
@@ -135,7 +132,7 @@ AT_HOME: Final = (
     Function(
         name="network",
         help="create a network and issue credentials",
-        service="p2pmed.node.roots:Roots",
+        service="p2pmed.node.admin.roots:Roots",
         attribute="roots",
         context="machine",
         on_demand=True,
@@ -151,7 +148,7 @@ AT_HOME: Final = (
     Function(
         name="session",
         help="who is at the device",
-        service="p2pmed.node.staff:Session",
+        service="p2pmed.node.access.staff:Session",
         attribute="session",
         context="records",
         on_demand=True,
@@ -159,7 +156,7 @@ AT_HOME: Final = (
     Function(
         name="staff",
         help="who may unlock a device",
-        service="p2pmed.node.staff:Staff",
+        service="p2pmed.node.access.staff:Staff",
         attribute="staff",
         context="records",
         needs=("emergency", "tokens"),
@@ -177,7 +174,7 @@ AT_HOME: Final = (
     Function(
         name="backup",
         help="copies of the home",
-        service="p2pmed.node.room:Backups",
+        service="p2pmed.node.admin.room:Backups",
         attribute="backups",
         context="machine",
         on_demand=True,
@@ -185,7 +182,7 @@ AT_HOME: Final = (
     Function(
         name="proofs",
         help="proofs of single transactions",
-        service="p2pmed.node.proofs:Proofs",
+        service="p2pmed.node.proofs.service:Proofs",
         attribute="proofs",
         context="records",
         on_demand=True,
@@ -193,7 +190,7 @@ AT_HOME: Final = (
     Function(
         name="updating",
         help="steps of an update",
-        service="p2pmed.node.updating:Updating",
+        service="p2pmed.node.admin.updating:Updating",
         attribute="updating",
         context="machine",
         needs=("updates",),

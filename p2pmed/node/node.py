@@ -49,8 +49,11 @@ from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import Entry
 from p2pmed.mesh.discrepancies import discrepancy_id, is_decided, open_discrepancies
 from p2pmed.mesh.membership import member
+from p2pmed.node.access.sessions import Sessions
+from p2pmed.node.access.tokens import naming_program
+from p2pmed.node.admin.known_roots import keep_retirements
+from p2pmed.node.admin.neighbours import Neighbours
 from p2pmed.node.applications import check_timeline_types, checked, contained, log_failure
-from p2pmed.node.arrivals import Arrivals
 from p2pmed.node.assembling import Parts, assembled, choose_medicine, database_chores, store_chores
 from p2pmed.node.core import events as node_events
 from p2pmed.node.core.barriers import Unconfirmed
@@ -73,15 +76,11 @@ from p2pmed.node.home.retention import keep_pruning
 from p2pmed.node.home.setup import load_keys
 from p2pmed.node.inner import Inner
 from p2pmed.node.kept_state import keep_state
-from p2pmed.node.known_roots import keep_retirements
 from p2pmed.node.long_submissions import Submissions
-from p2pmed.node.neighbours import Neighbours
 from p2pmed.node.news import Happening
 from p2pmed.node.progress import progress_text
 from p2pmed.node.repeats import noting
 from p2pmed.node.service_types import MedicalServices
-from p2pmed.node.sessions import Sessions
-from p2pmed.node.tokens import naming_program
 from p2pmed.sentences import say
 from p2pmed.storage.home import open_home
 from p2pmed.sync.attachments.events import AttachmentEvent
@@ -99,17 +98,17 @@ if TYPE_CHECKING:
     from p2pmed.medical.record.access.people import People
     from p2pmed.medical.record.typed import Clinical
     from p2pmed.mesh.own_machine import Machine
-    from p2pmed.node.clocks import Clocks
+    from p2pmed.node.access.pages import Pages
+    from p2pmed.node.access.tokens import Tokens
+    from p2pmed.node.admin.clocks import Clocks
+    from p2pmed.node.admin.meshes import Meshes
     from p2pmed.node.core.replica import Replica
-    from p2pmed.node.evidence import Evidence
     from p2pmed.node.home.updates.service import Updates
     from p2pmed.node.joining.allowance import Allowance
     from p2pmed.node.joining.topics import Topic
     from p2pmed.node.laptops.service import Laptops
-    from p2pmed.node.meshes import Meshes
-    from p2pmed.node.pages import Pages
+    from p2pmed.node.proofs.evidence import Evidence
     from p2pmed.node.shell import Shell
-    from p2pmed.node.tokens import Tokens
     from p2pmed.storage.shelf import Shelf
     from p2pmed.world import World
 
@@ -188,7 +187,8 @@ class Node(MedicalServices):
         self.sessions = sessions_of(self)
         self.neighbours = Neighbours(self)
         if medicine:
-            from p2pmed.node.views.service import Views
+            from p2pmed.medical.runtime.arrivals import Arrivals
+            from p2pmed.medical.runtime.views.service import Views
 
             for part in SHARED:
                 setattr(self, part.attribute, part.load()(self.context_of(part)))
@@ -842,7 +842,7 @@ def _sessions(folder: Path, apart: bool, idle_s: float | None, node: Node) -> Se
     if not node.has_medicine:
         return Sessions(node, home=folder)
     from p2pmed.medical.record.vault.face import inside
-    from p2pmed.node.vault.child import spawn
+    from p2pmed.medical.runtime.vault.child import spawn
 
     vault = spawn if apart else partial(inside, node.inner.world.entropy)
     return Sessions(node, home=folder, vault=vault, idle_s=idle_s)
@@ -933,7 +933,7 @@ async def open_node(
 async def _ready(node: Node, folder: Path, *, commands: bool) -> AsyncIterator[None]:
     """Finish the erasures of an earlier run; then, with ``commands``, serve the control socket."""
     if node.has_medicine:
-        from p2pmed.node.views.leftovers import delete_leftovers
+        from p2pmed.medical.runtime.views.leftovers import delete_leftovers
 
         await delete_leftovers(node, folder)
         await node.views.finish_erasures()

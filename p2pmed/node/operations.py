@@ -20,10 +20,10 @@ from p2pmed.errors import ConfigError
 from p2pmed.functions.answers import Written, plain
 from p2pmed.functions.arguments import Arguments
 from p2pmed.functions.function import Act, Function
+from p2pmed.node.access.staff_roles import CARE, allowed_for, require_role
 from p2pmed.node.assembling import ending_tokens
 from p2pmed.node.functions import all_functions, no_medicine
 from p2pmed.node.node import Node
-from p2pmed.node.staff_roles import CARE, allowed_for, require_role
 from p2pmed.values import Value, replace
 
 PLAIN_AT_ONCE: Final = 1_000

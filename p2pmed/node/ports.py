@@ -17,10 +17,10 @@ if TYPE_CHECKING:
     from p2pmed.ledger.transaction import Entry
     from p2pmed.medical.patient.attachments.service import Attachments
     from p2pmed.medical.ports import Records
+    from p2pmed.node.access.sessions import Sessions
+    from p2pmed.node.admin.neighbours import Neighbours
     from p2pmed.node.home.updates.service import Updates
     from p2pmed.node.inner import Inner
-    from p2pmed.node.neighbours import Neighbours
-    from p2pmed.node.sessions import Sessions
     from p2pmed.sync.bundle import OrderFrame, StateFrame
 
 

@@ -47,6 +47,7 @@ from p2pmed.limits import (
     REFS_MAX,
     VALIDATORS_MAX,
 )
+from p2pmed.medical.runtime.shredding import HEARD_MAX
 from p2pmed.mesh.machine import MEMBERS_CACHED_MAX
 from p2pmed.mesh.membership import CHAINS_CACHED_MAX
 from p2pmed.node.core import subjects, urgent
@@ -62,7 +63,6 @@ from p2pmed.node.core.resuming import WAITING_MAX
 from p2pmed.node.core.rewriting import EARLY_MAX
 from p2pmed.node.core.scrubbing import AWAITED_MAX
 from p2pmed.node.core.shared_logs import PATIENTS_MAX
-from p2pmed.node.shredding import HEARD_MAX
 from p2pmed.sync.attachments import neighbours as shelves
 from p2pmed.sync.attachments.engine import LOOK_MAX, ROOM_REQUESTS_MAX
 from p2pmed.sync.attachments.fetching import FETCHES_MAX

@@ -25,7 +25,7 @@ LOADED: Final = (
     "p2pmed.aio.hardening",
     "p2pmed.aio.loop",
     "p2pmed.node.node",
-    "p2pmed.node.shredding",
+    "p2pmed.medical.runtime.shredding",
     "p2pmed.medical.exchange.resources.keeping",
     "p2pmed.medical.record.access.opening",
     "p2pmed.web.asking",

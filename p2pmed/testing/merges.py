@@ -46,10 +46,10 @@ from p2pmed.mesh.merging import MeshAdmit, MeshClose, MeshImport, admissions, aw
 from p2pmed.mesh.rule_changes import MeshRules
 from p2pmed.mesh.seat_changes import MeshChange, MeshLeave
 from p2pmed.mesh.seats import standing
+from p2pmed.node.admin.merges import admission, is_admitted
 from p2pmed.node.core import events
 from p2pmed.node.core.home_ledger import HomeLedger
 from p2pmed.node.core.replica import Replica
-from p2pmed.node.merges import admission, is_admitted
 from p2pmed.sync.founding import MeshPolicy
 from p2pmed.testing.clock import seeded
 from p2pmed.testing.defects import nothing

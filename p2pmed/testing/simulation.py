@@ -41,6 +41,7 @@ from p2pmed.ledger.ordering import bodies_of, ordering_of
 from p2pmed.ledger.stored import STATE_SUM
 from p2pmed.ledger.transaction import Entry
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX
+from p2pmed.medical.runtime.shredding import medical_rules
 from p2pmed.mesh.county import closed_into
 from p2pmed.node.core import events
 from p2pmed.node.core.events import Draft, NodeEffect, NodeEvent
@@ -50,7 +51,6 @@ from p2pmed.node.core.replica import Identity, Replica
 from p2pmed.node.core.snapshots import BLOCKS_BEHIND
 from p2pmed.node.core.voting import row_key
 from p2pmed.node.home.kinds import built_in_kinds
-from p2pmed.node.shredding import medical_rules
 from p2pmed.sync.attachments.events import Done, Work
 from p2pmed.sync.attachments.placement import AttachmentPolicy
 from p2pmed.sync.founding import MeshPolicy, Propose

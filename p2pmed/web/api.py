@@ -6,7 +6,7 @@
     GET  /v1/openapi.json      the acts with their arguments and answers, for generators
     GET  /v1/events            what arrives, as server-sent events; Last-Event-ID goes on
 
-A token says which acts its program may ask for, and in whose name it writes (``node/tokens.py``).
+A token says which acts its program may ask for, and in whose name it writes (``tokens.py``).
 Every other answer is a problem document with a sentence for a person.
 """
 
@@ -23,10 +23,10 @@ from aiohttp import web
 from p2pmed.errors import ConfigError, P2pmedError, from_system
 from p2pmed.functions.arguments import read_values
 from p2pmed.functions.function import Act, Function
+from p2pmed.node.access.tokens import EVENTS, Token
 from p2pmed.node.functions import functions
 from p2pmed.node.node import Happening, Node
 from p2pmed.node.operations import Arguments, carry_out
-from p2pmed.node.tokens import EVENTS, Token
 from p2pmed.sentences import say
 from p2pmed.web.event_ids import event_id, read_event_id
 from p2pmed.web.guard import bearer

@@ -18,8 +18,8 @@ from aiohttp import web
 
 from p2pmed.errors import Locked, P2pmedError
 from p2pmed.medical.record.access.refiled import is_closed_now
+from p2pmed.node.access.staff_roles import ANYBODY, own_roles
 from p2pmed.node.repeats import Attempt, Repeats
-from p2pmed.node.staff_roles import ANYBODY, own_roles
 
 if TYPE_CHECKING:
     from p2pmed.medical.record.access.opened import Opening

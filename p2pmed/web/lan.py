@@ -17,9 +17,9 @@ from typing import Final
 from aiohttp import web
 
 from p2pmed.errors import ConfigError, P2pmedError
+from p2pmed.node.access.pages import Shared
+from p2pmed.node.access.tls import SERVER_DAYS, certify, install
 from p2pmed.node.node import Node
-from p2pmed.node.pages import Shared
-from p2pmed.node.tls import SERVER_DAYS, certify, install
 from p2pmed.sentences import say
 from p2pmed.web.guard import HOST
 

@@ -157,7 +157,7 @@ def _add_routes(
     add_epcis(app, node)
     site = None
     if Extra.PAGES.is_installed:
-        from p2pmed.web.pages.first import add_pages
+        from p2pmed.medical.pages.first import add_pages
 
         site = add_pages(app, node)
     ours = set(app.router.routes()) - before

@@ -15,7 +15,7 @@ from typing import Any, Final
 from aiohttp import web
 
 from p2pmed.errors import P2pmedError
-from p2pmed.node.guesses import Guesses
+from p2pmed.node.access.guesses import Guesses
 from p2pmed.node.home.setup import load_keys
 from p2pmed.web.control import listen_at
 

@@ -14,7 +14,7 @@ from p2pmed.bench.meter import SD_CARD, Meter, waited
 PROGRAM = """
 import json, os, sqlite3, time
 from p2pmed.bench.meter import SD_CARD, Meter
-from p2pmed.node.views.store import sqlcipher
+from p2pmed.medical.runtime.views.store import sqlcipher
 meter = Meter(SD_CARD)
 meter.install()
 start = time.monotonic()

@@ -11,8 +11,8 @@ from p2pmed.aio.probe import Heard
 from p2pmed.cli import doctor
 from p2pmed.cli import doctor_peers as seeing
 from p2pmed.cli.doctor_peers import Patient
+from p2pmed.node.admin.near_words import names_of
 from p2pmed.node.home.config import Config
-from p2pmed.node.near_words import names_of
 
 DAY_MS = 86_400_000
 

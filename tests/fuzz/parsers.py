@@ -53,12 +53,14 @@ from p2pmed.medical.care.terminology import resources as terminology
 from p2pmed.medical.care.traditional.typed import read_diagnosis, read_ingredients
 from p2pmed.medical.care.visits import growth, numbers, privacy, typed_words
 from p2pmed.medical.care.visits.resources import problem
+from p2pmed.medical.exchange.couriers.labels import Label, Reach
 from p2pmed.medical.exchange.epcis import asking, documents, rules
 from p2pmed.medical.exchange.epcis import subscribing as epcis_subscribing
 from p2pmed.medical.exchange.fhir_files import sources
 from p2pmed.medical.exchange.fhir_server.calls import read_parameters
 from p2pmed.medical.exchange.fhir_server.path_patch import is_path_patch, path_patched
 from p2pmed.medical.exchange.fhir_server.smart import read_launch
+from p2pmed.medical.exchange.province import letters, spends
 from p2pmed.medical.fhir.display import describe
 from p2pmed.medical.fhir.embedded_text import texts_in_file
 from p2pmed.medical.fhir.json import gunzip_bounded, parse
@@ -75,11 +77,13 @@ from p2pmed.medical.insurance.rebates.table_file import read_packs
 from p2pmed.medical.oversight.cases.file import CASE_BYTES_MAX
 from p2pmed.medical.oversight.reports import definitions, dhis2, diagnoses
 from p2pmed.medical.oversight.reports.periods import period_named
+from p2pmed.medical.pages import photos
 from p2pmed.medical.patient.attachments import photographs, xrays
 from p2pmed.medical.patient.chart.allergies import suspects_of
 from p2pmed.medical.patient.importing.documents import read_document
 from p2pmed.medical.patient.roster import lines as roster
 from p2pmed.medical.record.naming import Names
+from p2pmed.medical.runtime.printing import bidi
 from p2pmed.medical.supply.coldchain.loggers import FILE_CHARS_MAX, read_logger
 from p2pmed.medical.supply.drugs.boxes import box_name
 from p2pmed.medical.supply.drugs.codes import expiry_day, pack_readings
@@ -89,18 +93,15 @@ from p2pmed.medical.supply.medicines.wishes import Wish, read_line
 from p2pmed.medical.supply.products.stability import read_bands
 from p2pmed.medical.supply.products.table_file import read_products
 from p2pmed.medical.supply.stockbook.quantities import read_quantity
-from p2pmed.node import evidence_page, recovery
-from p2pmed.node.couriers.labels import Label, Reach
+from p2pmed.node.access import recovery
 from p2pmed.node.home.updates import packing
 from p2pmed.node.joining.invitations import LABEL, read_invitation
-from p2pmed.node.printing import bidi
-from p2pmed.node.province import letters, spends
+from p2pmed.node.proofs import evidence_page
 from p2pmed.node.stick import parcel
 from p2pmed.sync import bundle as bundles
 from p2pmed.testing.clock import SimEntropy
 from p2pmed.transport import pairing
 from p2pmed.web.event_ids import read_event_id
-from p2pmed.web.pages import photos
 from p2pmed.wire import cbor, codec
 from p2pmed.wire.hashing import hash_bytes
 from p2pmed.wire.keyboards import retyped

@@ -34,13 +34,13 @@ from p2pmed.functions.function import Act
 from p2pmed.functions.sheet_tables import Sheet
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical import ClaimLine, Demographics, Observation, PatientName, ProductPublish
+from p2pmed.medical.exchange.couriers.labels import FILES_MAX
+from p2pmed.medical.exchange.province import at_county
+from p2pmed.medical.exchange.province.letters import FULL_BYTES
 from p2pmed.medical.fhir.splitting import ENTRIES_MAX
 from p2pmed.medical.patient.roster import lines as roster
-from p2pmed.node.couriers.labels import FILES_MAX
 from p2pmed.node.functions import all_functions
 from p2pmed.node.operations import operation_of
-from p2pmed.node.province import at_county
-from p2pmed.node.province.letters import FULL_BYTES
 from p2pmed.node.stick import parcel
 from p2pmed.node.stick.parcel import LABEL_BYTES_MAX
 from p2pmed.testing import local_network, until

@@ -17,6 +17,7 @@ from test_parsers_at_size import not_held
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.limits import RECORD_BYTES_MAX
 from p2pmed.medical import Demographics, PatientName
+from p2pmed.medical.exchange.couriers.border import staying
 from p2pmed.medical.exchange.fhir_files.exporting import Exporter
 from p2pmed.medical.exchange.resources.record import How
 from p2pmed.medical.fhir.resources import read_resource
@@ -24,7 +25,6 @@ from p2pmed.medical.record.drafts import record_drafts
 from p2pmed.medical.record.records import reseals, seal_record
 from p2pmed.medical.record.shredding import ShredReason, receipts
 from p2pmed.node.core.subjects import Subjects
-from p2pmed.node.couriers.border import staying
 from p2pmed.testing import local_network, until
 from p2pmed.web.server import serve_http
 

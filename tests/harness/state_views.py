@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from contextlib import closing
 
-from p2pmed.node.views.state import COLUMNS
-from p2pmed.node.views.store import Store
+from p2pmed.medical.runtime.views.state import COLUMNS
+from p2pmed.medical.runtime.views.store import Store
 
 
 class StateViews:

@@ -12,10 +12,10 @@ from p2pmed.cli.backup import restore_lines
 from p2pmed.functions.arguments import Arguments
 from p2pmed.functions.saved_tables import json_or_sheet
 from p2pmed.medical.care.visits.service import GROWTH
+from p2pmed.medical.runtime.library import FILE
 from p2pmed.node.functions import functions
 from p2pmed.node.home.backup import back_up_stopped, copy_home, restore_home
 from p2pmed.node.home.setup import create_network, init_home, self_enrol
-from p2pmed.node.library import FILE
 from p2pmed.node.node import open_node
 from p2pmed.node.operations import carry_out
 from p2pmed.testing.homes import PASSPHRASE, LocalNetwork

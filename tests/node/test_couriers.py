@@ -162,7 +162,7 @@ async def test_what_cannot_be_taken_says_why(network, tmp_path) -> None:
 
 async def test_a_phone_carries_a_parcel_by_the_pages(network, monkeypatch) -> None:
     """It fetches and hands in without signing in; only staff take the parcel in."""
-    monkeypatch.setattr("p2pmed.web.pages.couriers.square_for", lambda site, path: path)
+    monkeypatch.setattr("p2pmed.medical.pages.couriers.square_for", lambda site, path: path)
     village, county = await pair(network)
     _, receipt = await register(village)
 
@@ -264,7 +264,7 @@ async def test_images_without_room_are_named_at_both_ends(network, tmp_path, mon
     await until(lambda: not road(county).no_room_here, "all are here")
     await ours.take(await pack(county, MU, tmp_path))
     assert not road(village).no_room_there
-    monkeypatch.setattr("p2pmed.node.couriers.service.IN_A_FOLDER_MAX", 1)
+    monkeypatch.setattr("p2pmed.medical.exchange.couriers.service.IN_A_FOLDER_MAX", 1)
     assert "not read: 3" in (await ours.take(tmp_path)).left[0]
 
 

@@ -8,7 +8,7 @@ from typing import Any
 
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.identity.stretching import CHEAP
-from p2pmed.node.guesses import FREE_TRIES, WAIT_S, Guesses
+from p2pmed.node.access.guesses import FREE_TRIES, WAIT_S, Guesses
 from p2pmed.node.home.setup import seal_secret
 from p2pmed.testing.homes import PASSPHRASE, local_network
 from p2pmed.web.asking import ask, is_served

@@ -19,6 +19,19 @@ from p2pmed.identity.persons import PersonKeys
 from p2pmed.identity.revocation import Revocation, RevocationReason
 from p2pmed.medical import Demographics, PatientName
 from p2pmed.medical.care.prescriptions.rows import facts_of
+from p2pmed.medical.exchange.province import answers, at_county
+from p2pmed.medical.exchange.province.at_province import ProvinceBooks
+from p2pmed.medical.exchange.province.letters import (
+    CONTROL,
+    Answer,
+    Control,
+    Head,
+    Mark,
+    Report,
+    Rows,
+    Use,
+)
+from p2pmed.medical.exchange.province.spends import spent_twice
 from p2pmed.medical.record.shredding import ShredReason
 from p2pmed.medical.record.withdrawn_certificates import CertificateNotice, certificate_notices
 from p2pmed.medical.supply.drugs.packs import Recall
@@ -28,10 +41,6 @@ from p2pmed.mesh.discrepancies import Ruling
 from p2pmed.mesh.membership import is_revoked
 from p2pmed.mesh.qualifications import QualificationNotice
 from p2pmed.node.node import Node
-from p2pmed.node.province import answers, at_county
-from p2pmed.node.province.at_province import ProvinceBooks
-from p2pmed.node.province.letters import CONTROL, Answer, Control, Head, Mark, Report, Rows, Use
-from p2pmed.node.province.spends import spent_twice
 from p2pmed.node.stick.parcel import Packer, Parcel
 from p2pmed.testing import LocalNetwork, local_network, until
 from p2pmed.web.server import serve_http
@@ -236,7 +245,7 @@ async def test_letters_that_do_not_hold_and_a_new_province(land: Land, monkeypat
     async with serve_http(new, 0) as port:
         invitation = Path((await new.service("province").invite(land.file())).file)
         await east.service("province").join(invitation, address=f"127.0.0.1:{port}")
-        monkeypatch.setattr("p2pmed.node.province.service.EVERY_S", 0.05)
+        monkeypatch.setattr("p2pmed.medical.exchange.province.service.EVERY_S", 0.05)
         by_itself = asyncio.create_task(east.service("province").keep())
         await until(lambda: all(lot_standing(new.state(), GTIN, e)[1] for e in "ABC"), "recalls")
         by_itself.cancel()
@@ -310,7 +319,7 @@ async def test_a_loose_lot_is_recalled_until_all_have_lifted_it(land: Land, monk
     control = Control(local.raw, logs.entry(own, 0).raw, None)
     await ProvinceBooks(province)._pass_on(control, Head(east.ledger, "", "", 0, b"", 0))
     with monkeypatch.context() as patch:
-        patch.setattr("p2pmed.node.province.at_province.FULL_BYTES", 1)
+        patch.setattr("p2pmed.medical.exchange.province.at_province.FULL_BYTES", 1)
         await land.letters(east)
     assert east.service("province").show().more
     await land.letters()

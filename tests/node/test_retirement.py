@@ -16,6 +16,7 @@ from p2pmed.identity.revocation import EVERY_SERIAL, RevocationReason
 from p2pmed.identity.roots import RetirementSigned
 from p2pmed.mesh.membership import Revocation, member
 from p2pmed.mesh.retirements import RootsRetire
+from p2pmed.node.admin.known_roots import keep_retirements
 from p2pmed.node.home.setup import (
     SUCCESSOR_FILE,
     create_network,
@@ -26,7 +27,6 @@ from p2pmed.node.home.setup import (
     self_enrol,
     sign_retirement,
 )
-from p2pmed.node.known_roots import keep_retirements
 from p2pmed.node.node import Node, open_node
 from p2pmed.node.operations import Arguments, operations
 from p2pmed.testing.homes import until

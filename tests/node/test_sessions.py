@@ -15,7 +15,7 @@ import pytest
 from p2pmed.errors import ConfigError, Denied, DiskFull, Locked
 from p2pmed.identity.stretching import CHEAP
 from p2pmed.medical.record.keyring import Category
-from p2pmed.node import sessions as sessions_module
+from p2pmed.node.access import sessions as sessions_module
 from p2pmed.node.home import staff_files
 from p2pmed.node.home.backup import back_up_stopped, restore_home
 from p2pmed.node.home.envelope import change_start, make_envelope, open_envelope

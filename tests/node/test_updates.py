@@ -13,13 +13,13 @@ from p2pmed.errors import CredentialError, DecodeError, LocalProtocolError
 from p2pmed.identity.release import Release, ReleaseSigned, sign_release
 from p2pmed.mesh.programs import ProgramRelease, turn_of, version_of
 from p2pmed.mesh.retirements import VotersRow
+from p2pmed.node.admin.mesh_status import mesh_status
+from p2pmed.node.admin.mesh_words import status
 from p2pmed.node.home.setup import load_issuer
 from p2pmed.node.home.updates import packing, service, turns
 from p2pmed.node.home.updates.packing import pack, packed_release, read_packed, unpack
 from p2pmed.node.home.updates.service import PACKAGES, RELEASE
 from p2pmed.node.home.updates.turns import keep_telling, take_turn
-from p2pmed.node.mesh_status import mesh_status
-from p2pmed.node.mesh_words import status
 from p2pmed.node.node import Node
 from p2pmed.storage.files import replace_file
 from p2pmed.testing.homes import PASSPHRASE, LocalNetwork, local_network, until

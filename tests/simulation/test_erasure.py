@@ -22,7 +22,7 @@ from p2pmed.medical.record.shredding import (
     shred_digest,
     shreds,
 )
-from p2pmed.node import shredding
+from p2pmed.medical.runtime import shredding
 from p2pmed.sync.founding import MeshPolicy
 from p2pmed.testing.simulation import SimNode, Simulation
 from p2pmed.testing.workload import Workload

@@ -20,9 +20,9 @@ from p2pmed.mesh.county import Anchor
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.merging import MeshClose
 from p2pmed.mesh.seat_changes import MeshLeave
+from p2pmed.node.admin.merges import admission
 from p2pmed.node.core import events
 from p2pmed.node.core.anchor_proofs import AnchorProofs, kept_handovers
-from p2pmed.node.merges import admission
 from p2pmed.sync.attachments.placement import AttachmentPolicy
 from p2pmed.sync.founding import MeshPolicy
 from p2pmed.testing.own_part import Parts, play, replica_of, written_by

@@ -13,10 +13,10 @@ import pytest
 from p2pmed.errors import Denied, Locked
 from p2pmed.medical import Demographics, PatientName
 from p2pmed.medical.record.consent import Purpose
-from p2pmed.node import tokens
+from p2pmed.node.access import tokens
+from p2pmed.node.access.staff_roles import StaffRole, keep_roles
 from p2pmed.node.home.setup import create_network, init_home, self_enrol
 from p2pmed.node.node import open_node
-from p2pmed.node.staff_roles import StaffRole, keep_roles
 from p2pmed.web.kept import Kept, Lasting
 from p2pmed.web.server import serve_http
 

@@ -53,7 +53,7 @@ class Keeper(Protocol):
     """Who keeps keys so that a ring need not: it uses them, and does not hand them out.
 
     Rows are category, epoch, key id, and a handle (``HANDLE_BYTES``) or a locked key
-    (``LOCKED_BYTES``); ``node/vault/`` is the one there is.
+    (``LOCKED_BYTES``); ``medical/runtime/vault/`` is the one there is.
     """
 
     def open_keys(

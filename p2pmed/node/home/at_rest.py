@@ -22,6 +22,7 @@ from p2pmed.ledger.stored import STATE_SUM, DurableState, carried_height
 from p2pmed.ledger.transaction import LaneKey
 from p2pmed.mesh.discrepancies import discrepancy_id, is_decided, open_discrepancies
 from p2pmed.mesh.membership import member
+from p2pmed.node.access.recovery import were_told
 from p2pmed.node.core.accusing import kept_evidence
 from p2pmed.node.core.anchoring import county_alarms
 from p2pmed.node.core.home_ledger import FORKED, LEDGER_FORKED, PLACING
@@ -31,7 +32,6 @@ from p2pmed.node.home.backup import backed_up
 from p2pmed.node.home.config import read_config
 from p2pmed.node.home.earlier_logs import former_logs
 from p2pmed.node.home.setup import read_chain
-from p2pmed.node.recovery import were_told
 from p2pmed.storage.home import HomeFile, look_into, read_home
 from p2pmed.sync.chains import Chains
 from p2pmed.sync.placing import is_placing

@@ -48,16 +48,16 @@ from typing import Any, Final
 
 from p2pmed.aio.clock import SystemClock
 from p2pmed.errors import ConfigError, DiskFull, StorageError
-from p2pmed.node.backup_files import TABLE, Choice, add_files, choose_files, put_files
-from p2pmed.node.endings import carry_over
+from p2pmed.node.access.endings import carry_over
+from p2pmed.node.access.recovery import TOLD
+from p2pmed.node.access.staff_roles import FILE as ROLES
+from p2pmed.node.access.staff_roles import roles_at
+from p2pmed.node.access.tokens import FILE as TOKENS
+from p2pmed.node.access.tokens import drop_tokens, valid_tokens
+from p2pmed.node.home.backup_files import TABLE, Choice, add_files, choose_files, put_files
 from p2pmed.node.home.kinds import has_medicine
 from p2pmed.node.home.setup import RETIRED_FILE
 from p2pmed.node.home.staff_files import ENVELOPE, every_staff, pack_staff, unpack_staff
-from p2pmed.node.recovery import TOLD
-from p2pmed.node.staff_roles import FILE as ROLES
-from p2pmed.node.staff_roles import roles_at
-from p2pmed.node.tokens import FILE as TOKENS
-from p2pmed.node.tokens import drop_tokens, valid_tokens
 from p2pmed.sentences import say
 from p2pmed.storage.files import (
     FILE_BYTES_MAX,

@@ -16,7 +16,7 @@ import msgspec
 from p2pmed.errors import StorageError
 from p2pmed.medical.care.terminology import Resource, Work, put, works
 from p2pmed.medical.care.terminology.rows import SCHEMA_VERSION
-from p2pmed.node.library import FILE, open_library
+from p2pmed.medical.runtime.library import FILE, open_library
 from p2pmed.values import Value
 
 WHOLE: Final = ("Questionnaire", "PlanDefinition", "ValueSet")

@@ -25,11 +25,11 @@ from p2pmed.identity.keys import DeviceKeys
 from p2pmed.identity.keystore import open_keystore
 from p2pmed.identity.staff import make_staff, open_staff
 from p2pmed.identity.stretching import CHEAP, USUAL, Cost
-from p2pmed.node.endings import mark_ended
+from p2pmed.node.access.endings import mark_ended
+from p2pmed.node.access.tokens import ended_with
 from p2pmed.node.home import staff_files as files
 from p2pmed.node.home.setup import check_passphrase, load_keys, seal_secret
 from p2pmed.node.home.staff_files import ENVELOPE
-from p2pmed.node.tokens import ended_with
 from p2pmed.sentences import say
 from p2pmed.storage.files import read_file, replace_file
 from p2pmed.storage.home import HomeFile, lock_home

@@ -17,6 +17,7 @@ from p2pmed.aio.threads import in_thread
 from p2pmed.errors import ConfigError
 from p2pmed.identity.credentials import Role
 from p2pmed.identity.enrolment import Request, request_from_text
+from p2pmed.node.access.recovery import tell_words
 from p2pmed.node.home import setup, staff_files
 from p2pmed.node.home.backup import back_up_stopped
 from p2pmed.node.home.config import Config
@@ -25,7 +26,6 @@ from p2pmed.node.home.envelope import first_envelope
 from p2pmed.node.joining.invitations import building, is_vacant
 from p2pmed.node.laptops import issuing, villages
 from p2pmed.node.node import open_node
-from p2pmed.node.recovery import tell_words
 from p2pmed.sentences import say
 from p2pmed.storage import disks
 from p2pmed.storage.files import flush_folder, read_file, replace_file

@@ -19,14 +19,14 @@ from p2pmed.errors import ConfigError, P2pmedError
 from p2pmed.functions.function import Act, Function, Parameter
 from p2pmed.functions.saved_tables import json_or_sheet, read_json
 from p2pmed.functions.typed_numbers import whole_number
+from p2pmed.medical.pages import pickers
+from p2pmed.medical.pages.outcomes import outcome
 from p2pmed.mesh.membership import member
+from p2pmed.node.access.staff_roles import ANYBODY, allowed_for, own_roles, require_role
 from p2pmed.node.functions import functions
 from p2pmed.node.operations import Arguments, carry_out, judges_words
-from p2pmed.node.staff_roles import ANYBODY, allowed_for, own_roles, require_role
 from p2pmed.sentences import joined, say
-from p2pmed.web.pages import pickers
 from p2pmed.web.pages.field_words import asked, called, offered, passed_over
-from p2pmed.web.pages.outcomes import outcome
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.uploads import Sent, sent
 from p2pmed.wire.saved_text import saved_text

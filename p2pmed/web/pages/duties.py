@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Collection
 from typing import Final
 
+from p2pmed.node.access.staff_roles import ANYBODY, CARE, COUNTER, StaffRole, allowed
 from p2pmed.node.functions import functions
-from p2pmed.node.staff_roles import ANYBODY, CARE, COUNTER, StaffRole, allowed
 
 ACTS: Final = {
     **{link.path: link.act for each in functions() for link in each.menu if link.act},

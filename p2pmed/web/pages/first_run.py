@@ -22,7 +22,7 @@ from p2pmed.aio.http_log import HTTP_LOG
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import ConfigError, Locked, P2pmedError, from_system
 from p2pmed.functions.calendars import Calendar
-from p2pmed.node.guesses import Guesses
+from p2pmed.node.access.guesses import Guesses
 from p2pmed.node.home.daily_backup import is_looked_for
 from p2pmed.node.home.staff_files import DEFAULT_NAME
 from p2pmed.node.laptops.first_run import FirstRun, Step

@@ -19,10 +19,10 @@ from markupsafe import Markup, escape
 from p2pmed.functions.calendars import Calendar, calendar_day
 from p2pmed.medical.care.visits.danger import THIN
 from p2pmed.medical.care.visits.usual import usual
+from p2pmed.medical.pages.dose_words import amount_in, amounts_in, dose_in
 from p2pmed.sentences import ErrorText, Sentence, in_words, say, sentence_of
 from p2pmed.web.catalogues import BEGUN, CHOICE, FIELD, LANGUAGES, catalogue, chosen
 from p2pmed.web.pages.commands import linked
-from p2pmed.web.pages.dose_words import amount_in, amounts_in, dose_in
 
 __all__ = ["CARE", "COMPLAINT", "LANGUAGES", "Language", "chosen", "warns"]
 

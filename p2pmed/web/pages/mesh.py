@@ -16,8 +16,8 @@ from p2pmed.medical.oversight.discrepancies.deciding import sentences
 from p2pmed.mesh.discrepancies import Ruling
 from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.mesh.programs import version_of
-from p2pmed.node.merges import describe_merges, is_admitted, name_of
-from p2pmed.node.mesh_status import describe_seats
+from p2pmed.node.admin.merges import describe_merges, is_admitted, name_of
+from p2pmed.node.admin.mesh_status import describe_seats
 from p2pmed.node.node import Node
 from p2pmed.sentences import say
 from p2pmed.values import Value

@@ -7,8 +7,15 @@ from typing import Final
 from p2pmed.functions.function import GOODS
 from p2pmed.identity.roles import Role
 from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.node.access.staff_roles import (
+    ADMINISTRATOR,
+    ANYBODY,
+    DESK,
+    PRESCRIBER,
+    StaffRole,
+    own_roles,
+)
 from p2pmed.node.node import Node
-from p2pmed.node.staff_roles import ADMINISTRATOR, ANYBODY, DESK, PRESCRIBER, StaffRole, own_roles
 
 TREATING: Final = frozenset({Role.CLINIC, Role.HOSPITAL})
 OVERSEEING: Final = frozenset({Role.COUNTY, Role.INSURER})

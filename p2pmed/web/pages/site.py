@@ -27,11 +27,12 @@ from p2pmed.functions.hooks import load
 from p2pmed.medical.care.visits.unfinished import NOBODY
 from p2pmed.medical.fhir.display.elements import spaced
 from p2pmed.medical.fhir.secrecy import choosing
+from p2pmed.medical.pages.person import Person, person_of
+from p2pmed.node.access.staff_roles import allowed, has_role, require, require_role
 from p2pmed.node.functions import functions, not_offered
 from p2pmed.node.home.envelope import as_printed
 from p2pmed.node.home.staff_files import ENVELOPE
 from p2pmed.node.node import Node
-from p2pmed.node.staff_roles import allowed, has_role, require, require_role
 from p2pmed.web.guard import is_ours
 from p2pmed.web.pages.drafts import HEADER, Drafts, texts_sent
 from p2pmed.web.pages.duties import act_for, act_of, readers_of
@@ -39,7 +40,6 @@ from p2pmed.web.pages.filling import Typed
 from p2pmed.web.pages.handles import Handles, UnknownHandle
 from p2pmed.web.pages.languages import LANGUAGES, Language, chosen
 from p2pmed.web.pages.once import FIELD, Once, SentBefore, with_tokens
-from p2pmed.web.pages.person import Person, person_of
 from p2pmed.web.pages.rights import desks_of, place_named
 from p2pmed.web.pages.uploads import CHOSEN, take_choices
 from p2pmed.web.pages.visitors import Visitors

@@ -19,8 +19,8 @@ from typing import Final
 
 from aiohttp import web
 
+from p2pmed.node.access.sessions import SignedIn
 from p2pmed.node.node import Node
-from p2pmed.node.sessions import SignedIn
 from p2pmed.world import Space, rows_under
 
 BROWSERS: Final = b"browser."

@@ -18,11 +18,11 @@ from p2pmed.medical.insurance.arbitration.rules import CLAIM_SCOPE
 from p2pmed.medical.insurance.payments.books import first_day, quarter_of, quarter_text
 from p2pmed.medical.insurance.payments.rules import EXTRACTS
 from p2pmed.medical.insurance.scheme.rules import SETTLED
+from p2pmed.medical.pages.find import by_card
 from p2pmed.medical.public_health.outbreaks.rules import steps
 from p2pmed.node.lookup import find_entry_id
 from p2pmed.testing import PASSPHRASE as OPENS
 from p2pmed.testing import local_network, until
-from p2pmed.web.pages.find import by_card
 from tests.medical.insurance.arbitration.court import PRODUCT, arbiter, insured, qualify
 
 MU = "shan/mu"

@@ -31,8 +31,8 @@ from p2pmed.medical.clinic_time import today
 from p2pmed.medical.functions import FOLDERS
 from p2pmed.medical.insurance.scheme.openimis import TABLES as OPENIMIS_TABLES
 from p2pmed.node import desk
+from p2pmed.node.access.staff_roles import StaffRole
 from p2pmed.node.functions import all_functions
-from p2pmed.node.staff_roles import StaffRole
 from p2pmed.web.server import serve_http
 from tests.medical.care.messages.test_messages import comes, with_modem
 from tests.medical.insurance.arbitration import court

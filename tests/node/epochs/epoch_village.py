@@ -19,7 +19,7 @@ from p2pmed.mesh.seat_changes import MeshChange, MeshJoin
 from p2pmed.node.core.home_ledger import HomeLedger
 from p2pmed.node.core.step import Turn
 from p2pmed.node.node import Node
-from p2pmed.node.proving import prove
+from p2pmed.node.proofs.proving import prove
 from p2pmed.node.stick.contents import read_known
 from p2pmed.node.stick.writing import export_bundle
 from p2pmed.quorum.certificate import VoteKind

@@ -14,7 +14,7 @@ from p2pmed.medical.supply.drugs.packs import Dispense
 from p2pmed.node.audit import audit_home
 from p2pmed.node.home.config import Config
 from p2pmed.node.node import Node, open_node
-from p2pmed.node.proving import prove
+from p2pmed.node.proofs.proving import prove
 from p2pmed.node.stick.reading import import_bundle
 from p2pmed.node.stick.writing import export_bundle
 from p2pmed.testing.homes import PASSPHRASE, LocalNetwork, until

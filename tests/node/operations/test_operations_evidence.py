@@ -13,8 +13,8 @@ import pytest
 from p2pmed.cli import main
 from p2pmed.errors import ConfigError, CredentialError, DecodeError
 from p2pmed.ledger.transaction import sign_entry
-from p2pmed.node.evidence import proof_in
 from p2pmed.node.node import Node
+from p2pmed.node.proofs.evidence import proof_in
 
 Open = Callable[..., Awaitable[Node]]
 Ask = Callable[..., Awaitable[dict[str, Any]]]

@@ -12,8 +12,8 @@ import pytest
 from p2pmed.cli import main
 from p2pmed.errors import ConfigError, LocalProtocolError
 from p2pmed.medical.oversight.cases.proof import check_proof
+from p2pmed.node.admin.words import proven
 from p2pmed.node.node import Node
-from p2pmed.node.words import proven
 
 Open = Callable[..., Awaitable[Node]]
 Ask = Callable[..., Awaitable[dict[str, Any]]]

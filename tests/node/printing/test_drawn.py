@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from p2pmed.node.printing.bidi import drawn
+from p2pmed.medical.runtime.printing.bidi import drawn
 
 
 @pytest.mark.parametrize(

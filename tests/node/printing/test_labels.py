@@ -10,7 +10,7 @@ import segno
 
 from p2pmed.cli.codes import write_code
 from p2pmed.errors import ConfigError
-from p2pmed.node.printing import labels
+from p2pmed.medical.runtime.printing import labels
 
 TEXT = "P2PS1:ABC"
 

@@ -28,8 +28,8 @@ from p2pmed.medical.record.vault import core as vault_core
 from p2pmed.medical.record.vault import messages as m
 from p2pmed.medical.record.vault.core import VaultCore
 from p2pmed.medical.record.vault.face import KeptBox, Vault, inside
-from p2pmed.node.vault.child import HEAD_BYTES, spawn
-from p2pmed.node.vault.program import serve
+from p2pmed.medical.runtime.vault.child import HEAD_BYTES, spawn
+from p2pmed.medical.runtime.vault.program import serve
 
 ENTROPY = SystemEntropy()
 WORDS = "a row of six words"

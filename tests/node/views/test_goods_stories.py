@@ -11,9 +11,9 @@ from homes import ask  # noqa: F401 (a fixture)
 
 from p2pmed.errors import ConfigError, Denied
 from p2pmed.medical.exchange.epcis.service import read_document
+from p2pmed.medical.runtime.views import service
 from p2pmed.medical.supply.stockbook import history
 from p2pmed.medical.supply.stockbook.views import first_days, moves_since, passed
-from p2pmed.node.views import service
 from tests.medical.insurance.claims.test_operations_claims import TERMS, VISIT
 from tests.node.views.test_read_model import Story, pair  # noqa: F401 (a fixture)
 

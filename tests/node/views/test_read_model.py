@@ -20,8 +20,8 @@ from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.links import LINKS
 from p2pmed.medical.record.person import Correction
 from p2pmed.medical.record.shredding import is_erased, receipts
+from p2pmed.medical.runtime.views import feeding, service, store
 from p2pmed.node.home.setup import init_home, self_enrol
-from p2pmed.node.views import feeding, service, store
 from p2pmed.testing import PASSPHRASE, local_network, until
 from p2pmed.values import replace
 from p2pmed.world import Space, rows_under

@@ -11,7 +11,7 @@ from urllib.parse import unquote, urlsplit
 import pytest
 from window import PASSPHRASE, Browser
 
-from p2pmed.web.pages.photos import read_photo
+from p2pmed.medical.pages.photos import read_photo
 
 BYTES_MAX = 150_000
 NAMES = ("Wang", "Mei", "Zaw", "Amina", "王")

@@ -30,7 +30,7 @@ from p2pmed.medical import (
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.functions import FOLDERS
 from p2pmed.medical.record.keyring import Category
-from p2pmed.node.staff_roles import StaffRole
+from p2pmed.node.access.staff_roles import StaffRole
 from p2pmed.testing.homes import until
 
 GTIN = "09506000134352"

@@ -8,8 +8,8 @@ from typing import Any
 
 from p2pmed.medical.fhir.display import describe
 from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.pages.now import now
 from p2pmed.medical.patient.chart import chart_of
-from p2pmed.web.pages.now import now
 
 TODAY = date(2026, 12, 24)
 

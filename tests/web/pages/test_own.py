@@ -13,9 +13,10 @@ from served_pages import signed_in as at_screen
 
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.medical import AllergyIntolerance, Condition, Demographics, PatientName, ShredReason
+from p2pmed.medical.pages import own
 from p2pmed.medical.patient.cards import service as reader
 from p2pmed.testing.homes import local_network, until
-from p2pmed.web.pages import filling, own
+from p2pmed.web.pages import filling
 from p2pmed.web.pages.drafts import HEADER
 
 from .test_two_places import signed_in

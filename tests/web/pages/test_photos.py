@@ -12,8 +12,8 @@ import segno
 import zxingcpp
 
 from p2pmed.errors import ConfigError
+from p2pmed.medical.pages.photos import read_photo
 from p2pmed.medical.patient.attachments.photographs import PIXELS_MAX, opened_photo
-from p2pmed.web.pages.photos import read_photo
 from tests.medical.supply.drugs.test_medicines import GTIN
 
 from .test_own import _with_card

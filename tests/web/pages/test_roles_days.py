@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from p2pmed.medical import Demographics, PatientName
-from p2pmed.node.staff_roles import StaffRole
+from p2pmed.node.access.staff_roles import StaffRole
 
 WORDS = "seven other words"
 

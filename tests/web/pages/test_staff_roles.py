@@ -13,10 +13,10 @@ from p2pmed.errors import ConfigError, Denied, Locked
 from p2pmed.medical import Demographics, PatientName
 from p2pmed.medical.exchange.fhir_server import routes
 from p2pmed.mesh.membership import member
-from p2pmed.node import staff_roles
+from p2pmed.node.access import staff_roles
+from p2pmed.node.access.staff_roles import StaffRole, allowed_for
 from p2pmed.node.functions import all_functions
 from p2pmed.node.operations import Arguments, operation_of
-from p2pmed.node.staff_roles import StaffRole, allowed_for
 from p2pmed.web.pages import duties
 
 WORDS = "seven other words"

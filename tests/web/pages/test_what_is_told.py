@@ -16,7 +16,7 @@ from p2pmed.medical.care.vaccines.events import SeriousReaction
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.secrecy import secrets_in_details
 from p2pmed.medical.patient.audit.words import reads
-from p2pmed.node.staff_roles import StaffRole
+from p2pmed.node.access.staff_roles import StaffRole
 
 WORDS = "seven other words"
 SECRET = {"extension": [{"url": "http://x.example/programme", "valueString": "HIV positive"}]}

@@ -16,9 +16,9 @@ from markupsafe import Markup
 
 from p2pmed.errors import ConfigError, P2pmedError
 from p2pmed.medical.care.appointments.answers import Received
-from p2pmed.web.pages.photos import posted
+from p2pmed.medical.pages.photos import posted
+from p2pmed.medical.pages.today import picked_day
 from p2pmed.web.pages.site import Site
-from p2pmed.web.pages.today import picked_day
 
 MODULE: Final = 2
 """Pixels of a dot of the code."""

@@ -10,10 +10,10 @@ from p2pmed.errors import ConfigError, InvalidTransaction
 from p2pmed.medical.care.certificates.answers import Issued
 from p2pmed.medical.care.certificates.papers import Fitness
 from p2pmed.medical.care.certificates.service import NamesSecret
-from p2pmed.web.pages.photos import posted
+from p2pmed.medical.pages.photos import posted
+from p2pmed.medical.pages.today import choice, picked_day
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.square_codes import drawn
-from p2pmed.web.pages.today import choice, picked_day
 
 BLANK: Final = dict.fromkeys(
     (

@@ -12,9 +12,9 @@ from p2pmed.errors import ConfigError, P2pmedError
 from p2pmed.medical.care.episodes.answers import EpisodeEnded
 from p2pmed.medical.care.episodes.resources import Loss
 from p2pmed.medical.clinic_time import today
+from p2pmed.medical.pages.today import choice, picked_day
 from p2pmed.medical.patient.chart import Ended, could_bear
 from p2pmed.web.pages.site import Site
-from p2pmed.web.pages.today import choice, picked_day
 
 
 def add_episodes(site: Site) -> None:

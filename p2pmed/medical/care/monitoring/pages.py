@@ -20,9 +20,9 @@ from p2pmed.medical.care.monitoring.resources import Done, Measure, rounded
 from p2pmed.medical.care.monitoring.thresholds import UNCONFIRMED
 from p2pmed.medical.care.monitoring.words import MAY_NOT_FIT, UNCHECKED
 from p2pmed.medical.care.visits.usual import usual
-from p2pmed.web.pages.charts import Chart, chart
+from p2pmed.medical.pages.charts import Chart, chart
+from p2pmed.medical.pages.today import choice, picked_day, picked_moment
 from p2pmed.web.pages.site import Site
-from p2pmed.web.pages.today import choice, picked_day, picked_moment
 from p2pmed.web.pages.uploads import sent
 
 DRAWN: Final = 60

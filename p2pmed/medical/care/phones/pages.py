@@ -13,10 +13,10 @@ from p2pmed.errors import ConfigError
 from p2pmed.medical.care.phones.answers import LentList
 from p2pmed.medical.care.visits.answers import Recorded
 from p2pmed.medical.care.visits.pages import Typed, texts_of, typed_form
-from p2pmed.node.pages import SharedPages
-from p2pmed.web.pages.people import rows_of, search
+from p2pmed.medical.pages.people import rows_of, search
+from p2pmed.medical.pages.today import Saved
+from p2pmed.node.access.pages import SharedPages
 from p2pmed.web.pages.site import Site
-from p2pmed.web.pages.today import Saved
 
 
 def add_phones(site: Site) -> None:

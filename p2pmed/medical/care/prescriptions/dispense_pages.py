@@ -16,9 +16,9 @@ from p2pmed.functions.answers import Written
 from p2pmed.functions.typed_numbers import count_or_all
 from p2pmed.medical.care.prescriptions.answers import Gave, Shown
 from p2pmed.medical.care.prescriptions.questions import BoxUnseen
+from p2pmed.medical.pages.photos import posted
 from p2pmed.medical.supply.medicines.gate import Against
 from p2pmed.values import Discreet
-from p2pmed.web.pages.photos import posted
 from p2pmed.web.pages.site import Site
 
 FIELDS: Final = ("code", "quantity", "packs", "medicine", "reason", "because")

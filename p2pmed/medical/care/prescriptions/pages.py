@@ -20,6 +20,7 @@ from p2pmed.identity.persons import Signer
 from p2pmed.kinds.roles import Role
 from p2pmed.medical.care.prescriptions.showing import OVER
 from p2pmed.medical.fhir.secrecy import hints_at, secret_of
+from p2pmed.medical.pages.today import choice
 from p2pmed.medical.supply.medicines.checks import COMPARE, Order
 from p2pmed.medical.supply.medicines.gate import Against, Judged
 from p2pmed.medical.supply.medicines.pages import seal_of
@@ -29,7 +30,6 @@ from p2pmed.mesh.membership import MEMBERS
 from p2pmed.node.node import Node
 from p2pmed.sentences import say
 from p2pmed.web.pages.site import Site
-from p2pmed.web.pages.today import choice
 
 FIELDS: Final = (
     *("medicine", "dose", "times", "days", "unit", "quantity", "directions", "repeats"),

@@ -22,6 +22,11 @@ from p2pmed.medical.care.visits.known import danger_signs
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.sections import SECTIONS, is_certificate, section_of
 from p2pmed.medical.fhir.resources import occurred_day
+from p2pmed.medical.pages.allergies import allergies
+from p2pmed.medical.pages.now import now
+from p2pmed.medical.pages.people import Row, rows_of
+from p2pmed.medical.pages.person import Person, Said, person_of
+from p2pmed.medical.pages.story import Happening, is_shown, moment_of, story, told
 from p2pmed.medical.patient.chart import GONE, chart_of
 from p2pmed.medical.patient.chart.allergies import reacted_to
 from p2pmed.medical.patient.timelines.wording import describe_together
@@ -31,13 +36,8 @@ from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.node.node import Node
 from p2pmed.sentences import say
 from p2pmed.values import Discreet
-from p2pmed.web.pages.allergies import allergies
-from p2pmed.web.pages.now import now
-from p2pmed.web.pages.people import Row, rows_of
-from p2pmed.web.pages.person import Person, Said, person_of
 from p2pmed.web.pages.rights import is_of_here, place_named
 from p2pmed.web.pages.site import Site
-from p2pmed.web.pages.story import Happening, is_shown, moment_of, story, told
 
 ON_PAPER: Final = "/paper"
 """In place of a place."""

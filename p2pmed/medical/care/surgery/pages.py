@@ -17,9 +17,9 @@ from p2pmed.identity.persons import Signer
 from p2pmed.medical.care.surgery.checklist import ITEMS, QUESTIONS, ROLES, STEPS, Phase, TeamRole
 from p2pmed.medical.care.surgery.rules import SurgeryChecklist
 from p2pmed.medical.care.surgery.service import Operation
+from p2pmed.medical.pages.person import person_of
 from p2pmed.medical.record.typed_fields import fhir_json, reference
 from p2pmed.sentences import say
-from p2pmed.web.pages.person import person_of
 from p2pmed.web.pages.site import Site
 
 LISTED_MAX: Final = 100

@@ -10,10 +10,10 @@ import re
 
 from aiohttp import web
 
+from p2pmed.medical.pages.offers import Offers, square_for
 from p2pmed.medical.patient.summaries.words import LEFT_OUT
 from p2pmed.sentences import Sentence, in_words
 from p2pmed.web.pages.languages import LANGUAGES, Language
-from p2pmed.web.pages.offers import Offers, square_for
 from p2pmed.web.pages.site import Site
 
 

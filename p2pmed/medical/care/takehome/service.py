@@ -24,7 +24,7 @@ from p2pmed.medical.fhir.secrecy import hints_at
 from p2pmed.medical.patient.summaries.words import notes, shown
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.record.typed_fields import concept, fhir_json, reference
-from p2pmed.node.printing.sheets import Sheet, marked_lines, print_sheet
+from p2pmed.medical.runtime.printing.sheets import Sheet, marked_lines, print_sheet
 from p2pmed.sentences import say
 from p2pmed.storage.given import local_path
 from p2pmed.storage.new_file import refuse_existing, write_new

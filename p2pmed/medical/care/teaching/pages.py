@@ -14,13 +14,13 @@ from aiohttp import web
 from p2pmed.errors import ConfigError, Denied, P2pmedError
 from p2pmed.medical.care.referrals.pages import places_of
 from p2pmed.medical.care.teaching.service import JPEG
+from p2pmed.medical.pages.own import opened_card
+from p2pmed.medical.pages.person import person_of
+from p2pmed.medical.pages.photos import posted
+from p2pmed.medical.pages.pictures import Picture
 from p2pmed.medical.patient.attachments.pages import send_file
 from p2pmed.medical.record.access.files import FHIR_TYPE
 from p2pmed.medical.record.attachments import DICOM, attached_in
-from p2pmed.web.pages.own import opened_card
-from p2pmed.web.pages.person import person_of
-from p2pmed.web.pages.photos import posted
-from p2pmed.web.pages.pictures import Picture
 from p2pmed.web.pages.site import Site
 
 YEARS: Final = (1, 5, 0)

@@ -15,9 +15,9 @@ from p2pmed.errors import P2pmedError
 from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.medical.care.traditional.answers import FormulaCheck
 from p2pmed.medical.care.traditional.typed import read_ingredients
+from p2pmed.medical.pages.storeroom import Form, second_person, staff_of
 from p2pmed.medical.supply.medicines.alike import herb_key
 from p2pmed.web.pages.site import Site
-from p2pmed.web.pages.storeroom import Form, second_person, staff_of
 from p2pmed.wire.hashing import digest
 
 FIELDS: Final = (

@@ -7,8 +7,8 @@ from typing import Any
 from aiohttp import web
 
 from p2pmed.errors import P2pmedError
-from p2pmed.web.pages.find import TYPED_CHARS_MAX, by_card
-from p2pmed.web.pages.people import Row, rows_of, search
+from p2pmed.medical.pages.find import TYPED_CHARS_MAX, by_card
+from p2pmed.medical.pages.people import Row, rows_of, search
 from p2pmed.web.pages.site import Site
 
 

@@ -23,13 +23,13 @@ from p2pmed.medical.care.visits.form_pages import OpenForms
 from p2pmed.medical.care.visits.medicine_fields import picked, repeated
 from p2pmed.medical.care.visits.service import Numbers
 from p2pmed.medical.care.visits.usual import usual
+from p2pmed.medical.pages.person import Person
+from p2pmed.medical.pages.today import Saved, choice, picked_day, picked_moment
 from p2pmed.medical.patient.chart import could_bear
 from p2pmed.medical.supply.medicines.starter import illnesses
 from p2pmed.medical.supply.medicines.wishes import Wish
 from p2pmed.web.pages.languages import Language
-from p2pmed.web.pages.person import Person
 from p2pmed.web.pages.site import Site
-from p2pmed.web.pages.today import Saved, choice, picked_day, picked_moment
 
 NUMBERS: Final = tuple(each.name for each in usual().measurements)
 BEARING_MONTHS: Final = (10 * 12, 56 * 12)

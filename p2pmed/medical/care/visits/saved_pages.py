@@ -16,10 +16,10 @@ from p2pmed.functions.finding import day_text
 from p2pmed.medical.care.visits.answers import Corrected, Recorded
 from p2pmed.medical.care.visits.pages import NUMBERS, Typed, before_visit, texts_of, typed_form
 from p2pmed.medical.care.visits.usual import usual
+from p2pmed.medical.pages.today import Saved, picked_day
 from p2pmed.sentences import say
 from p2pmed.values import replace
 from p2pmed.web.pages.site import Site
-from p2pmed.web.pages.today import Saved, picked_day
 
 
 def add_saved_visit(site: Site) -> None:

@@ -25,8 +25,8 @@ from p2pmed.medical.exchange.epcis_server.asking import RESOURCES, Asking
 from p2pmed.medical.exchange.epcis_server.capturing import Capturing
 from p2pmed.medical.exchange.epcis_server.pages import Pages
 from p2pmed.medical.exchange.epcis_server.subscriptions import Subscriptions
-from p2pmed.node.staff_roles import require
-from p2pmed.node.tokens import EPCIS_READ, EPCIS_WRITE
+from p2pmed.node.access.staff_roles import require
+from p2pmed.node.access.tokens import EPCIS_READ, EPCIS_WRITE
 from p2pmed.sentences import say
 from p2pmed.web.guard import bearer
 from p2pmed.web.idempotency import Idempotent

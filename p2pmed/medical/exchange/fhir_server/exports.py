@@ -23,7 +23,7 @@ from p2pmed.medical.fhir.rest.given import instant
 from p2pmed.medical.fhir.rest.outcomes import RestError
 from p2pmed.medical.fhir.rest.parameters import types
 from p2pmed.medical.fhir.rest.tables import record
-from p2pmed.node.staff_roles import require
+from p2pmed.node.access.staff_roles import require
 from p2pmed.values import Mutable, field
 
 if TYPE_CHECKING:

@@ -20,7 +20,7 @@ from p2pmed.medical.fhir.rest.given import instant
 from p2pmed.medical.fhir.rest.outcomes import RestError, outcome
 from p2pmed.medical.fhir.rest.parameters import RESULT
 from p2pmed.medical.record.access.open_details import open_secrets
-from p2pmed.node.tokens import FHIR_WRITE, Token
+from p2pmed.node.access.tokens import FHIR_WRITE, Token
 from p2pmed.sentences import say
 from p2pmed.values import Discreet
 

@@ -67,8 +67,8 @@ from p2pmed.medical.fhir.rest.outcomes import RestError, outcome, outcome_of, st
 from p2pmed.medical.fhir.rest.parameters import types
 from p2pmed.medical.fhir.rest.ranges import moment
 from p2pmed.medical.fhir.schema import is_resource_type
-from p2pmed.node.staff_roles import ANYBODY, CARE, COUNTER, StaffRole, require, require_role
-from p2pmed.node.tokens import FHIR_READ, FHIR_WRITE
+from p2pmed.node.access.staff_roles import ANYBODY, CARE, COUNTER, StaffRole, require, require_role
+from p2pmed.node.access.tokens import FHIR_READ, FHIR_WRITE
 from p2pmed.sentences import say
 from p2pmed.values import replace
 from p2pmed.web.guard import bearer

@@ -38,7 +38,7 @@ from p2pmed.medical.fhir.rest.outcomes import RestError, outcome
 from p2pmed.medical.fhir.rest.parameters import Parameter, parameters, types
 from p2pmed.medical.fhir.rest.questions import Question
 from p2pmed.medical.fhir.rest.terms import values_at
-from p2pmed.node.staff_roles import StaffRole, own_roles
+from p2pmed.node.access.staff_roles import StaffRole, own_roles
 from p2pmed.values import Discreet, replace
 
 if TYPE_CHECKING:

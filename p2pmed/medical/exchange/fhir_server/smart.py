@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, Final
 from urllib.parse import urlencode, urlsplit
 
 from p2pmed.errors import ConfigError
-from p2pmed.node.tokens import FHIR_READ
+from p2pmed.node.access.tokens import FHIR_READ
 from p2pmed.values import Discreet, Value
 
 if TYPE_CHECKING:

@@ -32,7 +32,7 @@ from p2pmed.medical.fhir.rest.parameters import parameters
 from p2pmed.medical.fhir.rest.questions import Question
 from p2pmed.medical.fhir.rest.subscribing import Wanted, as_resource, read_subscription
 from p2pmed.medical.record.records import first_version
-from p2pmed.node.staff_roles import CARE, require_role
+from p2pmed.node.access.staff_roles import CARE, require_role
 from p2pmed.values import Mutable, field, replace
 from p2pmed.web.kept import Kept, Lasting
 

@@ -7,7 +7,7 @@ import logging
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import P2pmedError
-from p2pmed.node.tokens import FHIR_READ
+from p2pmed.node.access.tokens import FHIR_READ
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records

@@ -12,11 +12,11 @@ from p2pmed.functions.finding import calendar_day
 from p2pmed.kinds.roles import CARERS
 from p2pmed.medical.insurance.cashier import words
 from p2pmed.medical.insurance.cashier.rules import Method
+from p2pmed.medical.pages.storeroom import Form, Told, add_room, told_of
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import say
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.square_codes import drawn
-from p2pmed.web.pages.storeroom import Form, Told, add_room, told_of
 
 LINES: Final = 5
 

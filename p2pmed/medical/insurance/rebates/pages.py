@@ -11,9 +11,9 @@ from p2pmed.functions.columns import money
 from p2pmed.functions.finding import calendar_day
 from p2pmed.medical.insurance.rebates import words
 from p2pmed.medical.insurance.rebates.rules import TRADERS, acts_for
+from p2pmed.medical.pages.storeroom import Form, Told, add_room, told_of
 from p2pmed.web.pages.rights import members_with
 from p2pmed.web.pages.site import Site
-from p2pmed.web.pages.storeroom import Form, Told, add_room, told_of
 
 
 def add_rebates(site: Site) -> None:

@@ -25,13 +25,13 @@ from p2pmed.medical.insurance.scheme.family import has_signed, reported
 from p2pmed.medical.insurance.scheme.judged import Judged, Status
 from p2pmed.medical.insurance.scheme.reasons import who_text
 from p2pmed.medical.insurance.scheme.service import LISTED_MAX
-from p2pmed.node.staff_roles import allowed, require_role
+from p2pmed.medical.pages.find import by_card
+from p2pmed.medical.pages.person import Person
+from p2pmed.medical.pages.storeroom import Form, Told, told_of
+from p2pmed.node.access.staff_roles import allowed, require_role
 from p2pmed.sentences import say
-from p2pmed.web.pages.find import by_card
-from p2pmed.web.pages.person import Person
 from p2pmed.web.pages.rights import may_write, place_named
 from p2pmed.web.pages.site import Site
-from p2pmed.web.pages.storeroom import Form, Told, told_of
 
 LAST_SHOWN: Final = 30
 AT_ONCE_MAX: Final = 500

@@ -13,8 +13,8 @@ from p2pmed.functions.answers import plain
 from p2pmed.functions.sheet_files import TYPES, file_of
 from p2pmed.medical.oversight.reports import sheets, tally, words
 from p2pmed.medical.oversight.reports.answers import Register, Report, Totals
+from p2pmed.medical.pages.storeroom import Form, Told, add_room, told_of
 from p2pmed.web.pages.site import Site
-from p2pmed.web.pages.storeroom import Form, Told, add_room, told_of
 
 PATIENCE_S: Final = 5.0
 CHART_PERIODS: Final = 12

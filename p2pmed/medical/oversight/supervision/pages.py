@@ -9,9 +9,9 @@ from aiohttp import web
 
 from p2pmed.functions.answers import plain
 from p2pmed.medical.oversight.supervision import words
+from p2pmed.medical.pages.storeroom import Form, Told, add_room, told_of
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.web.pages.site import Site
-from p2pmed.web.pages.storeroom import Form, Told, add_room, told_of
 
 BARS: Final = 12
 

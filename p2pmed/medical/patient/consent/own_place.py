@@ -6,9 +6,9 @@ Rule of this file: nobody reads who could not read, or was not handed the keys, 
   staff made at this device (``node.consent.facility.publish``), in the categories that a
   registration wraps to a facility (``record/policy.py``). A facility that once had a grant, and
   lost it, gets none.
-* A device that took over the keys of a lost one (``node/recovery.py``) reads with those at once.
-  To write as well it needs a grant of its own, which the patient's own key signs: the lost device
-  kept it alone until there was a card. Where a card was made, the card gives the grant.
+* A device that took over the keys of a lost one (``access/recovery.py``) reads with those at
+  once. To write as well it needs a grant of its own, which the patient's own key signs: the lost
+  device kept it alone until there was a card. Where a card was made, the card gives the grant.
 
 ``node.consent.own_place``.
 """

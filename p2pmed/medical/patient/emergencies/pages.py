@@ -11,14 +11,14 @@ from collections.abc import Mapping
 from aiohttp import web
 
 from p2pmed.errors import ConfigError, Denied, P2pmedError
+from p2pmed.medical.pages.today import choice
 from p2pmed.medical.patient.emergencies.asks import Asked
 from p2pmed.medical.record.emergency import Finding, Reason
 from p2pmed.medical.record.emergency_asks import ASKS
+from p2pmed.node.access.sessions import StaffSigner
+from p2pmed.node.access.staff_roles import allowed, has_role, require, roles_at
 from p2pmed.node.node import Node
-from p2pmed.node.sessions import StaffSigner
-from p2pmed.node.staff_roles import allowed, has_role, require, roles_at
 from p2pmed.web.pages.site import Site
-from p2pmed.web.pages.today import choice
 
 
 def add_emergencies(site: Site) -> None:

@@ -1,6 +1,6 @@
 """Erasing a patient's record, and who has done it: ``node.erasure``.
 
-Rule of this file: what is asked for here is carried out by ``node/shredding.py`` on every
+Rule of this file: what is asked for here is carried out by ``runtime/shredding.py`` on every
 replica, this one included; here it is signed for, and counted who has answered. A record goes
 with all its versions: an amendment mostly repeats what it amends. Implements ``spec/erasure.md``.
 """

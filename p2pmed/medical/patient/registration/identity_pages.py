@@ -15,11 +15,11 @@ from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.names import is_former_name
 from p2pmed.medical.fhir.display.parts import objects
 from p2pmed.medical.fhir.json import parse, spelled
+from p2pmed.medical.pages.person import Person
 from p2pmed.medical.record.access.open_details import open_secrets
 from p2pmed.medical.record.cards import fallback_number
 from p2pmed.medical.record.person import Correction
 from p2pmed.medical.record.typed_fields import DIED
-from p2pmed.web.pages.person import Person
 from p2pmed.web.pages.site import Site
 
 FIELDS: Final = ("name", "born", "sex", "phone", "address", "died")

@@ -12,10 +12,10 @@ from p2pmed.errors import ConfigError, InvalidTransaction
 from p2pmed.functions.calendars import age_date, lived_date
 from p2pmed.medical import Demographics, PatientName
 from p2pmed.medical.clinic_time import today
+from p2pmed.medical.pages.people import rows_of
 from p2pmed.medical.patient.search.namesakes import namesakes
 from p2pmed.medical.record.access.open_details import open_secrets
 from p2pmed.sentences import field_and_fault
-from p2pmed.web.pages.people import rows_of
 from p2pmed.web.pages.site import Site
 
 FIELDS: Final = ("name", "landmark", "sex", "years", "day", "month", "year", "phone", "same")

@@ -20,7 +20,7 @@ from p2pmed.medical.patient.chart import days_of
 from p2pmed.medical.patient.roster import words
 from p2pmed.medical.patient.roster.answers import RosterRead
 from p2pmed.medical.patient.roster.lines import FIELDS
-from p2pmed.node.staff_roles import require
+from p2pmed.node.access.staff_roles import require
 from p2pmed.sentences import say
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.uploads import parts

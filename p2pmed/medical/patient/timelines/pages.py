@@ -10,11 +10,11 @@ from typing import Final
 
 from aiohttp import web
 
+from p2pmed.medical.pages.person import person_of
+from p2pmed.medical.pages.story import days, long_story, told
 from p2pmed.medical.patient.timelines.service import TimelineItem
 from p2pmed.node.node import Node
-from p2pmed.web.pages.person import person_of
 from p2pmed.web.pages.site import Site
-from p2pmed.web.pages.story import days, long_story, told
 
 MINUTE_MS: Final = 60_000
 MOMENTS_MAX: Final = 1_000

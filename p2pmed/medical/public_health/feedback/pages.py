@@ -12,14 +12,14 @@ from p2pmed.functions.finding import own_place
 from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.identity.credentials import covers
 from p2pmed.kinds.roles import CARERS
+from p2pmed.medical.pages.storeroom import Form, Told, add_room, told_of
 from p2pmed.medical.public_health.feedback import words
 from p2pmed.medical.public_health.feedback.slips import QUESTIONS, Tick
 from p2pmed.mesh.membership import MEMBERS
-from p2pmed.node.staff_roles import require
+from p2pmed.node.access.staff_roles import require
 from p2pmed.sentences import say
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.square_codes import drawn
-from p2pmed.web.pages.storeroom import Form, Told, add_room, told_of
 
 
 def add_feedback(site: Site) -> None:

@@ -12,6 +12,7 @@ from aiohttp import web
 from p2pmed.functions.answers import plain
 from p2pmed.functions.finding import calendar_day, own_place
 from p2pmed.identity.credentials import covers
+from p2pmed.medical.pages.storeroom import Form, Told, add_room, told_of
 from p2pmed.medical.public_health.outbreaks import words
 from p2pmed.medical.public_health.outbreaks.alerts import AlertStage
 from p2pmed.medical.public_health.outbreaks.answers import Course
@@ -19,7 +20,6 @@ from p2pmed.medical.public_health.outbreaks.contacts import Exposure, FollowUp
 from p2pmed.medical.public_health.outbreaks.rules import Threshold
 from p2pmed.medical.public_health.outbreaks.thresholds import illnesses_of
 from p2pmed.web.pages.site import Site
-from p2pmed.web.pages.storeroom import Form, Told, add_room, told_of
 
 PATIENCE_S: Final = 5.0
 

@@ -9,10 +9,10 @@ from aiohttp import web
 from p2pmed.errors import ConfigError
 from p2pmed.functions.answers import plain
 from p2pmed.functions.finding import calendar_day
+from p2pmed.medical.pages.storeroom import Form, Told, add_room, told_of
 from p2pmed.medical.public_health.outcomes import words
 from p2pmed.medical.public_health.outcomes.service import YesNo
 from p2pmed.web.pages.site import Site
-from p2pmed.web.pages.storeroom import Form, Told, add_room, told_of
 
 _PAINS = {str(number): number for number in range(11)}
 _SAID = {each.value: each for each in YesNo}

@@ -7,11 +7,11 @@ from typing import Any, Final
 from aiohttp import web
 
 from p2pmed.functions.answers import plain
+from p2pmed.medical.pages.storeroom import Form, Told, add_room, told_of
 from p2pmed.medical.public_health.reserves import words
 from p2pmed.medical.supply.stockbook import items, moved_lines
-from p2pmed.node.staff_roles import require
+from p2pmed.node.access.staff_roles import require
 from p2pmed.web.pages.site import Site
-from p2pmed.web.pages.storeroom import Form, Told, add_room, told_of
 
 LINES_AT_ONCE: Final = 100
 BARS: Final = 12

@@ -13,14 +13,14 @@ from p2pmed.functions.finding import calendar_day, own_place
 from p2pmed.kinds.roles import CARERS, OVERSEERS
 from p2pmed.medical.care.forms.pages import add_time, answers_of, is_news
 from p2pmed.medical.care.forms.reading import shown as answer_shown
+from p2pmed.medical.pages.storeroom import Form, Told, add_room, told_of
 from p2pmed.medical.public_health.trials import words
 from p2pmed.medical.public_health.trials.rules import What
 from p2pmed.medical.public_health.trials.site import ConsentBy, SafetyGrade, TrialSite
 from p2pmed.mesh.membership import MEMBERS
-from p2pmed.node.staff_roles import CARE, has_role
+from p2pmed.node.access.staff_roles import CARE, has_role
 from p2pmed.sentences import say
 from p2pmed.web.pages.site import Site
-from p2pmed.web.pages.storeroom import Form, Told, add_room, told_of
 from p2pmed.web.pages.uploads import Sent, sent
 
 _CHOICES = {each.value: each for each in (*SafetyGrade, *ConsentBy)}

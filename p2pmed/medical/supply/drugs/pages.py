@@ -14,6 +14,10 @@ from aiohttp import web
 from p2pmed.errors import ConfigError, P2pmedError
 from p2pmed.functions.answers import plain
 from p2pmed.functions.typed_numbers import count_or_all
+from p2pmed.medical.pages.person import Person, person_of
+from p2pmed.medical.pages.photos import posted
+from p2pmed.medical.pages.recalls import recalled_here
+from p2pmed.medical.pages.today import choice
 from p2pmed.medical.supply.drugs import words
 from p2pmed.medical.supply.drugs.alerts import CallOutcome
 from p2pmed.medical.supply.drugs.answers import CheckedPack, ShelfLot, TakenIn
@@ -23,12 +27,8 @@ from p2pmed.medical.supply.medicines.gate import Against
 from p2pmed.node.node import Node
 from p2pmed.sentences import say
 from p2pmed.values import Discreet, replace
-from p2pmed.web.pages.person import Person, person_of
-from p2pmed.web.pages.photos import posted
-from p2pmed.web.pages.recalls import recalled_here
 from p2pmed.web.pages.rights import may_write
 from p2pmed.web.pages.site import Site
-from p2pmed.web.pages.today import choice
 
 FIELDS: Final = (
     "pack",

@@ -11,6 +11,8 @@ from aiohttp import web
 
 from p2pmed.errors import ConfigError
 from p2pmed.functions.typed_numbers import whole_number
+from p2pmed.medical.pages.storeroom import Form, Told, add_room, told_of
+from p2pmed.medical.pages.today import choice
 from p2pmed.medical.supply.coldchain import words as cold_words
 from p2pmed.medical.supply.coldchain.answers import ReadOut
 from p2pmed.medical.supply.coldchain.service import SensorEnding
@@ -18,8 +20,6 @@ from p2pmed.medical.supply.drugs import shelf_words
 from p2pmed.medical.supply.drugs.alerting import CopyFinding
 from p2pmed.values import replace
 from p2pmed.web.pages.site import Site
-from p2pmed.web.pages.storeroom import Form, Told, add_room, told_of
-from p2pmed.web.pages.today import choice
 
 SOON_DAYS: Final = 90
 

@@ -9,6 +9,7 @@ from aiohttp import web
 from p2pmed.errors import ConfigError, P2pmedError
 from p2pmed.functions.answers import plain
 from p2pmed.functions.function import GOODS
+from p2pmed.medical.pages.storeroom import Form, Told, add_room, told_of
 from p2pmed.medical.supply.drugs import read_code, words
 from p2pmed.medical.supply.drugs.boxes import packs_in
 from p2pmed.medical.supply.drugs.boxing import box_or_pack
@@ -17,7 +18,6 @@ from p2pmed.medical.supply.products.rows import products
 from p2pmed.sentences import say
 from p2pmed.web.pages.rights import may_write, members_with
 from p2pmed.web.pages.site import Site
-from p2pmed.web.pages.storeroom import Form, Told, add_room, told_of
 
 TICKED: Final = "pack "
 """How the name of a pack's tick box begins; GTIN and serial follow."""

@@ -13,6 +13,9 @@ from aiohttp import web
 
 from p2pmed.errors import ConfigError, P2pmedError
 from p2pmed.functions.typed_numbers import whole_number
+from p2pmed.medical.pages.photos import posted
+from p2pmed.medical.pages.storeroom import Form, Told, add_room, second_person, staff_of, told_of
+from p2pmed.medical.pages.today import choice
 from p2pmed.medical.supply.coldchain.limits import read_limits, who
 from p2pmed.medical.supply.medicines import starter, words
 from p2pmed.medical.supply.medicines.gate import Against, Judged
@@ -21,10 +24,7 @@ from p2pmed.medical.supply.medicines.starter import StarterPart
 from p2pmed.medical.supply.medicines.wishes import Wish
 from p2pmed.medical.supply.stockbook import End, find_end, moved_lines, own_place
 from p2pmed.sentences import say
-from p2pmed.web.pages.photos import posted
 from p2pmed.web.pages.site import Site
-from p2pmed.web.pages.storeroom import Form, Told, add_room, second_person, staff_of, told_of
-from p2pmed.web.pages.today import choice
 from p2pmed.wire.hashing import digest
 
 FIELDS: Final = (

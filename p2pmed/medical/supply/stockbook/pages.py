@@ -11,11 +11,11 @@ from typing import Any, Final
 from aiohttp import web
 
 from p2pmed.errors import ConfigError
+from p2pmed.medical.pages.person import person_of
+from p2pmed.medical.pages.storeroom import Form, Told, add_room, told_of
 from p2pmed.medical.supply.stockbook import Why, items
 from p2pmed.medical.supply.stockbook.words import counted, moved
-from p2pmed.web.pages.person import person_of
 from p2pmed.web.pages.site import Site
-from p2pmed.web.pages.storeroom import Form, Told, add_room, told_of
 from p2pmed.wire.hashing import digest
 
 STEPS: Final = 12

@@ -8,13 +8,7 @@ from typing import Any
 from aiohttp import web
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.supply.stockbook import items
-from p2pmed.medical.supply.stockbook.words import moved
-from p2pmed.medical.supply.supplies import words
-from p2pmed.medical.supply.supplies.answers import Followed
-from p2pmed.medical.supply.supplies.bodies import Fact, Goods
-from p2pmed.web.pages.site import Site
-from p2pmed.web.pages.storeroom import (
+from p2pmed.medical.pages.storeroom import (
     Form,
     Told,
     add_room,
@@ -22,6 +16,12 @@ from p2pmed.web.pages.storeroom import (
     staff_of,
     told_of,
 )
+from p2pmed.medical.supply.stockbook import items
+from p2pmed.medical.supply.stockbook.words import moved
+from p2pmed.medical.supply.supplies import words
+from p2pmed.medical.supply.supplies.answers import Followed
+from p2pmed.medical.supply.supplies.bodies import Fact, Goods
+from p2pmed.web.pages.site import Site
 
 
 def add_gifts(site: Site) -> None:

@@ -7,9 +7,7 @@ from typing import Any
 
 from aiohttp import web
 
-from p2pmed.medical.supply.waste import words
-from p2pmed.web.pages.site import Site
-from p2pmed.web.pages.storeroom import (
+from p2pmed.medical.pages.storeroom import (
     Form,
     Told,
     add_room,
@@ -17,6 +15,8 @@ from p2pmed.web.pages.storeroom import (
     staff_of,
     told_of,
 )
+from p2pmed.medical.supply.waste import words
+from p2pmed.web.pages.site import Site
 
 
 def add_waste(site: Site) -> None:

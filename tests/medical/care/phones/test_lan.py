@@ -17,11 +17,11 @@ import pytest
 from cryptography import x509
 
 from p2pmed.errors import ConfigError
-from p2pmed.node import pages
+from p2pmed.node.access import pages
+from p2pmed.node.access.tls import certify, install, make_authority
 from p2pmed.node.home.config import Config
 from p2pmed.node.home.setup import create_network, init_home, self_enrol
 from p2pmed.node.node import open_node
-from p2pmed.node.tls import certify, install, make_authority
 from p2pmed.web import lan
 from p2pmed.web.lan import OF_ONE_MAX
 from p2pmed.web.server import serve_http

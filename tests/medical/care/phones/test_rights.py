@@ -12,9 +12,9 @@ from window import PASSPHRASE
 from p2pmed.errors import ConfigError
 from p2pmed.functions.answers import plain
 from p2pmed.medical import Demographics, PatientName
+from p2pmed.medical.pages.own import _readers
 from p2pmed.medical.patient.audit.words import reads
-from p2pmed.node.staff_roles import StaffRole, keep_roles
-from p2pmed.web.pages.own import _readers
+from p2pmed.node.access.staff_roles import StaffRole, keep_roles
 
 
 async def asked(url: str, question: str, name: bytes) -> int:

@@ -20,12 +20,12 @@ from p2pmed.medical import (
 from p2pmed.medical.care.referrals.exams import DUPLICATE
 from p2pmed.medical.exchange.fhir_files.exporting import Exporter
 from p2pmed.medical.fhir.display.stored import describe_person
+from p2pmed.medical.pages.person import person_of
+from p2pmed.medical.pages.story import story, told
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.person import Correction
 from p2pmed.medical.record.referrals import Urgency
 from p2pmed.node.node import Node
-from p2pmed.web.pages.person import person_of
-from p2pmed.web.pages.story import story, told
 
 Meet = Callable[..., Awaitable[None]]
 HBA1C = "4548-4"

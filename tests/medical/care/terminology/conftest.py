@@ -11,8 +11,8 @@ from typing import Any
 
 import pytest
 
+from p2pmed.medical.runtime.library import Library, open_library
 from p2pmed.node.desk import NodeDesk
-from p2pmed.node.library import Library, open_library
 
 Pack = Callable[..., Path]
 

@@ -17,7 +17,7 @@ from p2pmed.errors import DiskFull
 from p2pmed.medical.exchange.epcis import acts, hashing, index
 from p2pmed.medical.exchange.epcis.documents import read_document
 from p2pmed.medical.exchange.epcis.identifiers import canonical
-from p2pmed.node.views.transactions import ROWS_AT_ONCE, TransactionView
+from p2pmed.medical.runtime.views.transactions import ROWS_AT_ONCE, TransactionView
 from p2pmed.web.server import serve_http
 
 

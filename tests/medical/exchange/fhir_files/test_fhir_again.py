@@ -16,7 +16,7 @@ from p2pmed.medical.patient.importing.journal import journal_key
 from p2pmed.medical.record.category_keys import Category
 from p2pmed.medical.record.person import Correction
 from p2pmed.medical.record.shredding import ShredReason
-from p2pmed.node.words import imported
+from p2pmed.node.admin.words import imported
 from p2pmed.world import Space, rows_under
 
 A, B = "http://a.example/fhir", "http://b.example/fhir"

@@ -12,9 +12,9 @@ from p2pmed.identity.persons import PersonKeys
 from p2pmed.medical.exchange.resources import index, index_table
 from p2pmed.medical.exchange.resources.record import Held
 from p2pmed.medical.record.shredding import ShredReason
-from p2pmed.node.views import feeding, following
-from p2pmed.node.views import service as views
-from p2pmed.node.views.store import Store
+from p2pmed.medical.runtime.views import feeding, following
+from p2pmed.medical.runtime.views import service as views
+from p2pmed.medical.runtime.views.store import Store
 from p2pmed.testing import PASSPHRASE
 
 

@@ -11,7 +11,7 @@ import pytest
 from p2pmed.aio.clock import SystemEntropy
 from p2pmed.errors import ConfigError
 from p2pmed.identity.persons import PersonKeys
-from p2pmed.node.case_file import check_file
+from p2pmed.medical.runtime.case_file import check_file
 
 CONDITION = {"resourceType": "Condition", "code": {"text": "Asthma"}, "subject": {"display": "x"}}
 

@@ -16,8 +16,8 @@ from p2pmed.functions.arguments import Arguments
 from p2pmed.medical import Demographics, PatientName
 from p2pmed.medical.care.monitoring.resources import Measure
 from p2pmed.medical.clinic_time import today
+from p2pmed.node.access.staff_roles import StaffRole
 from p2pmed.node.operations import carry_out
-from p2pmed.node.staff_roles import StaffRole
 from tests.medical.record.test_markers import signed_in
 
 NAMES = ("Alarmed", "Booked", "Bystander", "Infant", "Late", "Planned", "Prescribed", "Waiting")

@@ -16,10 +16,10 @@ from p2pmed.medical.care.referrals.pages import _along
 from p2pmed.medical.care.visits.danger import OUTCOME
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.insurance.claims.pages import _given
+from p2pmed.medical.pages.person import person_of
 from p2pmed.medical.record.referrals import Urgency
 from p2pmed.medical.record.typed_fields import reference
 from p2pmed.medical.supply.medicines.gate import Against
-from p2pmed.web.pages.person import person_of
 
 OTHER = "green tea mountain river stone lamp"
 VERIFIED = "http://terminology.hl7.org/CodeSystem/allergyintolerance-verification"

@@ -14,10 +14,10 @@ from p2pmed.medical.patient.search import namesakes
 from p2pmed.medical.patient.search import words as told
 from p2pmed.medical.record.blind_index import IndexUse
 from p2pmed.medical.record.shredding import ShredReason
+from p2pmed.medical.runtime.views import feeding
+from p2pmed.medical.runtime.views import service as views
 from p2pmed.node.home.setup import create_network, init_home, self_enrol
 from p2pmed.node.node import Node, open_node
-from p2pmed.node.views import feeding
-from p2pmed.node.views import service as views
 from p2pmed.testing.homes import local_network, until
 
 PASSPHRASE = "for these tests only"

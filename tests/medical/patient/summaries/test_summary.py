@@ -34,10 +34,10 @@ from p2pmed.medical.patient.summaries.summary_code import (
     parse_code,
 )
 from p2pmed.medical.record.typed import ICD_10, SNOMED_CT, Condition
+from p2pmed.medical.runtime.printing import sheets
+from p2pmed.medical.runtime.printing.sheets import Sheet, print_sheet
 from p2pmed.node.node import Node
 from p2pmed.node.operations import Arguments, operations
-from p2pmed.node.printing import sheets
-from p2pmed.node.printing.sheets import Sheet, print_sheet
 from p2pmed.testing.homes import local_network
 
 DATA = Path(

@@ -1,0 +1,24 @@
+"""Patients as couriers: a referred patient carries a sealed bundle there, and another one back.
+
+``labels.py`` is what two places tell each other, ``service.py`` packs and takes in. The file is a
+parcel (``node/stick/parcel.py``) around an ordinary bundle. Nothing of it enters a ledger, so
+nobody learns who carried it.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from p2pmed.functions.function import Function
+
+FUNCTION: Final = Function(
+    name="courier",
+    help="sealed parcels that patients carry between two places",
+    service="p2pmed.medical.exchange.couriers.service:Couriers",
+    attribute="couriers",
+    context="machine",
+    needs=("attachments",),
+    staff=("reception", "nurse", "prescriber", "administrator"),
+    on_demand=True,
+    pages=("p2pmed.medical.pages.couriers:add_couriers",),
+)

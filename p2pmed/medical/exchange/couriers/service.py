@@ -1,0 +1,426 @@
+"""``node.service("couriers")``: pack a parcel, take one in, and see what is on the road."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from itertools import islice
+from pathlib import Path
+from typing import TYPE_CHECKING, Annotated, Final
+
+from msgspec.structs import replace
+
+from p2pmed.aio.threads import in_thread
+from p2pmed.errors import ConfigError, CredentialError
+from p2pmed.functions.asked import Facility
+from p2pmed.functions.function import Says, act
+from p2pmed.identity.credentials import covers
+from p2pmed.kinds.fields import DAY_MS
+from p2pmed.kinds.registry import Member
+from p2pmed.ledger.transaction import LaneKey
+from p2pmed.medical.exchange.couriers import words
+from p2pmed.medical.exchange.couriers.answers import (
+    OnTheRoad,
+    PackedParcel,
+    Road,
+    Roads,
+    TakenParcel,
+    TakenParcels,
+)
+from p2pmed.medical.exchange.couriers.border import staying
+from p2pmed.medical.exchange.couriers.labels import (
+    FILES_MAX,
+    PARCELS_MAX,
+    Label,
+    Packed,
+    Reach,
+    Route,
+    keep,
+    read_ahead,
+    route_to,
+    routes,
+)
+from p2pmed.medical.record.referrals import REFERRALS
+from p2pmed.mesh.membership import MEMBERS, is_revoked, member
+from p2pmed.mesh.seats import nodes_of
+from p2pmed.node.core.county import COUNTY_ROLES
+from p2pmed.node.core.scope import HELD_BY_ALL
+from p2pmed.node.stick.contents import NOTHING, Known, known_here
+from p2pmed.node.stick.parcel import READERS_MAX, NotOurs, Packer, Parcel
+from p2pmed.node.stick.reading import import_bundle
+from p2pmed.node.stick.words import imported
+from p2pmed.node.stick.writing import export_bundle
+from p2pmed.sentences import say
+from p2pmed.storage.given import local_path
+
+if TYPE_CHECKING:
+    from p2pmed.node.ports import Operator
+
+SUFFIX: Final = ".parcel"
+IN_A_FOLDER_MAX: Final = 256
+FOLDERS_MAX: Final = 1_024
+"""Of a stick, so many folders are looked into, two levels deep."""
+ANCHOR_S: Final = 10.0
+"""How long a county waits for its own anchor before it packs without it."""
+
+
+def _number(name: bytes) -> str:
+    return name[:3].hex()
+
+
+def takes_parcels(device: Member) -> bool:
+    """Whether parcels are sealed for a device: a province's holds none of a county's records."""
+    return not device.revoked and {*device.roles} != {"authority"}
+
+
+class Couriers:
+    """``node.service("couriers")``: records go between two places with whoever travels there."""
+
+    def __init__(self, node: Operator) -> None:
+        self._node = node
+
+    # --- packing ------------------------------------------------------------------------------
+
+    @act(example="shan/county /media/stick", words=words.packed, does="Make the parcel")
+    async def pack(
+        self,
+        to: Facility,
+        file: Annotated[
+            Path, Says(help="a folder, or a new file NAME.parcel", form="new", find=local_path)
+        ],
+        *,
+        attachments: Annotated[
+            bool, Says(help="images and documents too: it may become large")
+        ] = False,
+    ) -> PackedParcel:
+        """Seal all that a place has not confirmed into a file that only its devices open."""
+        return await self.pack_at_most(to, file, attachments=attachments)
+
+    async def pack_at_most(
+        self, to: str, file: Path, *, attachments: bool = False, size: int | None = None
+    ) -> PackedParcel:
+        """As ``pack``. Raises ``ConfigError`` beyond ``size`` bytes, and forgets the parcel."""
+        await read_ahead(self._node.desk.disk, to)
+        node, readers = self._node, self._readers(to)
+        theirs = route_to(node.desk.disk, to).last
+        await node.desk.give_way()  # a label may be megabytes
+        if theirs is not None and not self._lacking(theirs):
+            await self._anchored(theirs.ledger)
+        await node.desk.give_way()
+        known, first_only = self._wanted(theirs)
+        if theirs is not None and self._has_newcomer(to, theirs):
+            held = theirs.known.ledgers
+            known = Known(ledgers={at: top for at, top in known.ledgers.items() if at not in held})
+        await node.desk.give_way()
+        logs, files = frozenset[LaneKey](), frozenset[bytes]()
+        if is_abroad := self._is_in_another_county(to):  # it would execute and anchor our blocks
+            logs, files = await staying(node, to, known.lanes)
+            known = Known(known.lanes, dict(node.inner.replica.chains.heads()), known.files)
+        label = self._label(to, known, first_only := first_only | logs, files)
+        known = Known(known.lanes, known.ledgers, known.files | files)
+        own = tuple(each for each in label.logs if each.author == node.key)
+        path = await in_thread(_new_path, file, _number(label.id))
+        lacks = sum(name not in known.files for name, _ in node.attachments.each_held())
+        told = await export_bundle(
+            node,
+            path,
+            known=known,
+            first_only=first_only,
+            attachments=attachments,
+            seal=(await in_thread(Packer, node, readers, label)).seal,
+        )
+        if size is not None and told["bytes"] > size:
+            await in_thread(path.unlink)
+            raise ConfigError("the file is too large", hint="use `p2pmed courier pack`")
+        route = replace(route_to(node.desk.disk, to), sent=label.logs if is_abroad else ())
+        out = (*route.out, Packed(label.id, label.made_ms, told["entries"], own))
+        await self._keep(to, replace(route, out=out[-PARCELS_MAX:], is_answered=True))
+        return PackedParcel(
+            file=str(path),
+            number=_number(label.id),
+            to=to,
+            entries=told["entries"],
+            size=told["bytes"],
+            left_behind=0 if attachments else lacks,
+        )
+
+    def _readers(self, place: str) -> list[bytes]:
+        """The keys of a place's devices; of many, those whose credentials last longest."""
+        node = self._node
+        known = [
+            row
+            for key, row in MEMBERS.scan(node.state())
+            if row.place == place and not row.revoked and key != node.key
+        ]
+        there = [row for row in known if takes_parcels(row)]
+        if known and not there:
+            raise ConfigError(
+                say("{0} is an authority's place, which takes no records", place),
+                hint="name the hospital's place",
+            )
+        keys = [row.box_key for row in sorted(there, key=lambda row: -row.not_after)]
+        sender = route_to(node.desk.disk, place).sender
+        if sender is not None and not is_revoked(node.state(), sender[0]):
+            keys.insert(0, sender[1])  # after a restore, only its parcel may be known here
+        if not keys:
+            raise ConfigError(
+                say("no other device of {0} is known here", place),
+                hint="its log must have been here once, by link, van or stick",
+            )
+        return list(dict.fromkeys(keys))[:READERS_MAX]
+
+    def _is_in_another_county(self, place: str) -> bool:
+        """Whether a county's device stands over ``place``, and no seat of our own county does."""
+        node, desk = self._node, self._node.desk
+        here = desk.describe(node.key).place or ""
+        epochs = filter(None, map(desk.chains.epoch, desk.counties))
+        seated = ([desk.describe(seat).place for seat in nodes_of(each)] for each in epochs)
+        counties = [[at for at in seats if at is not None] for seats in seated]
+        ours = [at for seats in counties if any(covers(e, here) for e in seats) for at in seats]
+        if not ours or any(covers(each, place) for each in ours):
+            return False
+        offices = (row.place for _, row in MEMBERS.scan(node.state()) if "county" in row.roles)
+        return any(covers(each, place) and not covers(each, here) for each in offices)
+
+    async def _anchored(self, ledger: bytes) -> None:
+        """At a county: give the anchor for what came a moment ago the time to be written."""
+        node = self._node
+        with suppress(TimeoutError):
+            async with asyncio.timeout(ANCHOR_S):
+                while self._is_due(ledger):
+                    if not await node.news(node.heard):
+                        return
+
+    def _is_due(self, ledger: bytes) -> bool:
+        replica = self._node.inner.replica
+        home, height = replica.home, replica.chains.height(ledger)
+        if home is None or home.ledger not in replica.watches or ledger in replica.watches:
+            return False
+        is_behind = replica.chains.height(home.ledger) < home.chain.height
+        return is_behind or replica.anchoring.machine.is_due(home.chain.state, ledger, height)
+
+    def _wanted(self, theirs: Label | None) -> tuple[Known, frozenset[LaneKey]]:
+        """What to leave out, and the logs of which only the first entry goes along."""
+        if theirs is None or not theirs.hold:
+            return theirs.known if theirs else NOTHING, frozenset()
+        replica, known, state = self._node.inner.replica, theirs.known, self._node.state()
+
+        def is_wanted(lane: LaneKey) -> bool:
+            by = member(state, lane.author)
+            if by is None or known.lanes.get(lane, 0) > 1 or lane.author == self._node.key:
+                return True
+            return covers(theirs.hold, by.place) or bool((HELD_BY_ALL | COUNTY_ROLES) & {*by.roles})
+
+        others = {at: top for at, top in replica.chains.heads() if at not in replica.watches}
+        return (
+            Known(known.lanes, {**others, **known.ledgers}, known.files),
+            frozenset(lane for lane, _ in replica.logs.frontier() if not is_wanted(lane)),
+        )
+
+    def _has_newcomer(self, place: str, theirs: Label) -> bool:
+        """Whether the place has a device that its last parcel's sender had never heard of."""
+        heard = {self._node.key, *(each.author for each in theirs.logs)}
+        return any(
+            row.place == place and takes_parcels(row) and key not in heard
+            for key, row in MEMBERS.scan(self._node.state())
+        )
+
+    def _label(
+        self, to: str, known: Known, first_only: frozenset[LaneKey], unnamed: frozenset[bytes]
+    ) -> Label:
+        node, here = self._node, known_here(self._node)
+        logs = tuple(Reach(*lane, end) for lane, end in here.lanes.items())
+        held, route = node.desk.files.held, route_to(node.desk.disk, to)
+        files: Iterable[bytes] = (e for e, _ in node.attachments.each_held() if e not in unnamed)
+        if node.ledger in node.desk.counties:
+            files = (name for name in sorted(known.files) if name in held)
+        return Label(
+            id=node.desk.entropy.token(16),
+            made_ms=node.desk.clock.wall_ms(),
+            hold=node.inner.replica.scope.place,
+            ledger=node.ledger or b"",
+            logs=logs,
+            ledgers=tuple(here.ledgers.items()),
+            files=tuple(islice(files, FILES_MAX)),
+            carried=tuple(at for at, each in enumerate(logs) if each.lane not in first_only),
+            took=route.took,
+            no_room=len(self._missing(route.unfit)),
+        )
+
+    # --- taking in ----------------------------------------------------------------------------
+
+    @act(example="/media/stick", words=words.taken, good="whole", does="Take it in")
+    async def take(
+        self,
+        file: Annotated[
+            Path, Says(help="a parcel, or a folder with parcels", form="path", find=local_path)
+        ],
+    ) -> TakenParcels:
+        """Take in what somebody carried here; taking it twice changes nothing."""
+        if not await in_thread(file.is_dir):
+            one = await self._take(file)
+            return TakenParcels(parcels=(one,), left=(), whole=one.whole and not one.no_room)
+        paths = await in_thread(_parcels_in, file)
+        parcels, left, whole = [], [], True
+        if len(paths) > IN_A_FOLDER_MAX:
+            count, whole = len(paths) - IN_A_FOLDER_MAX, False
+            left.append(say("older parcels that were not read: {0}; name each by itself", count))
+        for path in paths[-IN_A_FOLDER_MAX:]:
+            try:
+                parcels.append(await self._take(path))
+            except (ConfigError, CredentialError) as error:
+                left.append(say("{0}: {1}", path.name, error.sentence))
+                whole &= isinstance(error, NotOurs)
+        whole &= bool(parcels) and all(each.whole and not each.no_room for each in parcels)
+        return TakenParcels(parcels=tuple(parcels), left=tuple(left), whole=whole)
+
+    async def _take(self, path: Path) -> TakenParcel:
+        node = self._node
+        try:
+            with path.open("rb") as file:
+                label, device, sender = await Parcel(node, file).label(Label)
+        except OSError as error:
+            raise ConfigError(say("{0} cannot be read: {1}", path, error.strerror)) from None
+        unfit: list[bytes] = []
+        told = await import_bundle(node, path, unseal=lambda file: Parcel(node, file), unfit=unfit)
+        await read_ahead(node.desk.disk, sender.place)
+        lacking = self._lacking(label)
+        whole = told["complete"] and not told["refusals"] and not lacking
+        route = route_to(node.desk.disk, sender.place)
+        arrived = [at for at, each in enumerate(route.out, 1) if each.id in label.took]
+        is_new = label.id not in route.took and not self._is_late(label, device, route)
+        if is_new:
+            route = replace(route, last=label, heard_ms=node.desk.clock.wall_ms())
+            route = replace(route, sender=(device, sender.box_key))
+            route = replace(route, is_answered=whole and not self._is_answered_here())
+        took = (*route.took, label.id) if whole and label.id not in route.took else route.took
+        route = replace(route, out=route.out[max(arrived, default=0) :], took=took[-PARCELS_MAX:])
+        if missing := self._missing((*unfit, *route.unfit)):
+            route = replace(route, is_answered=route.is_answered and not (is_new and unfit))
+        await self._keep(sender.place, replace(route, unfit=missing))
+        return TakenParcel(
+            number=_number(label.id),
+            sender=sender.place,
+            whole=whole,
+            entries_new=told["entries_new"],
+            lacking=lacking,
+            details=tuple(imported(told)[1:]),
+            no_room=len(unfit),
+        )
+
+    def _is_late(self, label: Label, device: bytes, route: Route) -> bool:
+        """Whether the same device packed the last parcel after this one, and had no less then."""
+        last = route.last
+        if last is None or route.sender is None or route.sender[0] != device:
+            return False
+        if not label.made_ms < last.made_ms < self._node.desk.clock.wall_ms() + DAY_MS:
+            return False
+        ends = last.known.lanes
+        return all(each.end <= ends.get(each.lane, 0) for each in label.logs)
+
+    def _missing(self, names: Iterable[bytes]) -> tuple[bytes, ...]:
+        """Those of some attachments that are neither here nor deleted."""
+        files = self._node.desk.files
+        lacking = (e for e in dict.fromkeys(names) if e in files.wanted and e not in files.held)
+        return tuple(islice(lacking, FILES_MAX))
+
+    def _is_answered_here(self) -> bool:
+        """Whether this is a county's or a hospital's device, of which villages await news."""
+        me = member(self._node.state(), self._node.key)
+        return me is not None and not COUNTY_ROLES.isdisjoint(me.roles)
+
+    def _lacking(self, label: Label) -> int:
+        """A log that forked goes no further, whatever is carried."""
+        logs = self._node.desk.logs
+        carried = (label.logs[at] for at in label.carried if at < len(label.logs))
+        return sum(
+            max(0, each.end - logs.next_seq(each.lane))
+            for each in carried
+            if not ((log := logs.lane(each.lane)) and log.frozen)
+        )
+
+    async def _keep(self, place: str, route: Route) -> None:
+        keep(self._node.desk.disk, place, route)
+        await self._node.desk.flush()
+
+    # --- the road -----------------------------------------------------------------------------
+
+    @act(words=words.roads)
+    def road(self) -> Roads:
+        """What is still on the road, from here and to here."""
+        return Roads(tuple(self._roads()))
+
+    def _roads(self) -> Iterator[Road]:
+        for place, route in routes(self._node.desk.disk):
+            yield Road(
+                place=place,
+                out=tuple(
+                    OnTheRoad(number=_number(each.id), made_ms=each.made_ms, entries=each.entries)
+                    for each in route.out
+                    if not self._is_anchored(place, each)
+                ),
+                heard_ms=route.heard_ms or None,
+                lacking=self._lacking(route.last) if route.last else 0,
+                awaits_answer=not route.is_answered,
+                no_room_here=len(self._missing(route.unfit)),
+                no_room_there=route.last.no_room if route.last else 0,
+                untold=self._untold(place, route),
+            )
+
+    def _untold(self, place: str, route: Route) -> int:
+        """Across a border only a parcel ends what a referral opened: a province names nobody."""
+        if not route.sent:
+            return 0
+        desk, sent = self._node.desk, {each.lane: each.end for each in route.sent}
+        registry = self._node.inner.replica.registry
+        kinds = [kind.name for kind in registry if kind.ends and kind.name != "shred.receipt"]
+        patients = {
+            entry.envelope.subject: None
+            for lane, end in desk.logs.frontier()
+            if end > sent.get(lane, 0) and desk.describe(lane.author).place != place
+            for entry in desk.logs.of_kinds(lane, sent.get(lane, 0), end, kinds)
+            if entry.envelope.subject
+        }
+        state = desk.state()
+        return sum(any(r.to == place for _, r in REFERRALS.scan(state, e)) for e in patients)
+
+    def _is_anchored(self, place: str, parcel: Packed) -> bool:
+        """Whether a county that sits there has anchored what was written here, by whatever way."""
+        node, desk = self._node, self._node.desk
+        epochs = (desk.chains.epoch(each) for each in desk.counties if each != node.ledger)
+        seats = (desk.describe(seat).place for each in epochs if each for seat in nodes_of(each))
+        last = (desk.logs.entry(each.lane, each.end - 1) for each in parcel.own)
+        return place in seats and all(each and node.is_anchored(each) for each in last)
+
+
+def _new_path(named: Path, number: str) -> Path:
+    """A name without the suffix means a folder, such as a stick that is not plugged in."""
+    if named.is_dir():
+        return named / (number + SUFFIX)
+    if SUFFIX not in named.name.lower():
+        raise ConfigError(
+            say("no folder {0}", named),
+            hint="plug the stick in, or name a file that ends in .parcel",
+        )
+    if named.exists():
+        raise ConfigError(say("{0} is there already", named), hint="name only its folder")
+    return named
+
+
+def _files_in(top: Path) -> Iterator[Path]:
+    """Phones save into folders, and add to a name or change its case."""
+    for folder, below, names in islice(os.walk(top), FOLDERS_MAX):
+        is_deep = len(Path(folder).relative_to(top).parts) >= 2
+        below[:] = [] if is_deep else sorted(e for e in below if not e.startswith((".", "$")))
+        named = (e for e in names if SUFFIX in e.lower() and not e.startswith("."))
+        yield from filter(Path.is_file, (Path(folder, each) for each in named))
+
+
+def _parcels_in(folder: Path) -> list[Path]:
+    """The oldest first."""
+    found = sorted(_files_in(folder), key=lambda path: path.stat().st_mtime)
+    if not found:
+        raise ConfigError(say("no parcel is in {0}", folder))
+    return found

@@ -1,0 +1,240 @@
+"""A county's end: it reports from where the province last was, and acts on the answer."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Final
+
+from p2pmed.aio.turns import give_way
+from p2pmed.consensus.interface import header_digest
+from p2pmed.errors import ConfigError
+from p2pmed.identity.revocation import Revocation
+from p2pmed.ledger.light import handovers_to, lighten
+from p2pmed.ledger.ordering import first_seq
+from p2pmed.ledger.state import APPLIED
+from p2pmed.ledger.transaction import Entry
+from p2pmed.limits import BATCH_BYTES_MAX, BATCH_ENTRIES_MAX
+from p2pmed.medical.exchange.couriers.labels import Reach
+from p2pmed.medical.exchange.province import spends
+from p2pmed.medical.exchange.province.letters import (
+    CONFLICTS_MAX,
+    CONTROL,
+    FULL_BYTES,
+    Answer,
+    Control,
+    Head,
+    Mark,
+    Report,
+    Rows,
+    logs_of_authorities,
+    myself,
+)
+from p2pmed.medical.record.cards import CardRevoke
+from p2pmed.medical.record.withdrawn_certificates import CertificateNotice, withdrawn_number
+from p2pmed.mesh.county import ANCHOR, Anchor
+from p2pmed.mesh.discrepancies import (
+    DECIDED_ELSEWHERE,
+    DiscrepancyReport,
+    DiscrepancyResolve,
+    Ruling,
+    find_discrepancy,
+)
+from p2pmed.mesh.outcomes import RESUME
+from p2pmed.mesh.qualifications import QualificationRevoke, QualificationSuspend
+from p2pmed.node.ports import Operator
+from p2pmed.values import replace
+from p2pmed.wire import codec
+from p2pmed.wire.codec import Wire
+
+_TOLD: Final = ("card.revoke", "record.retract", "discrepancy.resolve")
+_READ: Final = (*CONTROL, *_TOLD, *spends.KINDS, ANCHOR, RESUME)
+
+
+def county_ledger(node: Operator) -> bytes:
+    """Raises ``ConfigError`` unless this device can speak for a county."""
+    if "county" not in myself(node).roles or node.ledger not in node.desk.counties:
+        raise ConfigError(
+            "this device does not speak for a county",
+            hint="use one that has the role `county`, and is in the county's mesh",
+        )
+    assert node.ledger is not None
+    return node.ledger
+
+
+def last_answer(node: Operator) -> Answer:
+    """Without its entries."""
+    return Rows(node.desk.disk, "answer", Answer).get() or Answer((), (), ())
+
+
+def reported_height(node: Operator) -> int:
+    """Up to which the province has confirmed this county's blocks.
+
+    After a restore the province may name a block that the county has lost, and makes again with
+    other contents. The last one on which both agreed then counts.
+    """
+    named = _own_head(node, last_answer(node))
+    heads = (named, Rows(node.desk.disk, "agreed", Head).get()) if named else ()
+    return next((each.height for each in heads if each and _is_ours(node, each)), 0)
+
+
+def _own_head(node: Operator, answer: Answer) -> Head | None:
+    return next((each for each in answer.heads if each.ledger == node.ledger), None)
+
+
+def _digest_at(node: Operator, height: int) -> bytes:
+    stored = node.desk.chains.block_at(node.ledger or b"", height) if height else None
+    return header_digest(stored.block.header) if stored else b""
+
+
+def _is_ours(node: Operator, head: Head) -> bool:
+    is_reached = head.ledger == node.ledger and head.height <= node.desk.chains.height(head.ledger)
+    return is_reached and _digest_at(node, head.height) in (head.digest, b"")
+
+
+class _News:
+    """What some blocks brought for the province, and about how many bytes that takes."""
+
+    def __init__(self, node: Operator, ledger: bytes) -> None:
+        self._node, self._ledger, self.size = node, ledger, 0
+        self.controls: list[Control] = []
+        self.marks: dict[bytes, Mark] = {}
+        self.cards: list[bytes] = []
+        self.certificates: list[CertificateNotice] = []
+        self.decided = [each.id for each in last_answer(node).conflicts]
+
+    def add(self, entry: Entry) -> None:
+        """One more transaction."""
+        node = self._node
+        if entry.kind in CONTROL:
+            if control := _control(node, self._ledger, entry):
+                self.controls.append(control)
+                self.size += len(codec.encode(control))
+        elif entry.kind in _TOLD:
+            if _is_applied(node, self._ledger, entry):
+                self._tell(entry)
+        elif mark := spends.mark_for(node.desk, node.final_state(), entry):
+            self.size += len(codec.encode(mark)) * (mark.thing not in self.marks)
+            self.marks[mark.thing] = mark
+
+    def _tell(self, entry: Entry) -> None:
+        body = self._node.body(entry)
+        if isinstance(body, CardRevoke):
+            self.cards.append(body.card)
+            self.size += len(body.card) + 1
+        elif isinstance(body, DiscrepancyResolve):
+            self.decided.append(body.discrepancy)
+        elif number := withdrawn_number(body):
+            place = self._node.desk.describe(entry.author).place or ""
+            self.certificates.append(CertificateNotice(number, entry.author, place))
+            self.size += len(codec.encode(self.certificates[-1]))
+
+
+async def report(node: Operator) -> Report:
+    """All since the last confirmed block, as far as one letter takes it."""
+    ledger, chains = county_ledger(node), node.desk.chains
+    top = chains.height(ledger)
+    start = height = reported_height(node)
+    news = _News(node, ledger)
+    while height < top and news.size < FULL_BYTES:
+        height += 1
+        for entry in list(_brought(node, ledger, height)):
+            news.add(entry)
+        await give_way()
+    head = lighten(lambda at: chains.block_at(ledger, at), height) if height else None
+    founding, epochs = chains.founding(ledger), chains.epochs(ledger)
+    if head is None or founding is None or epochs is None:
+        raise ConfigError("the county has no certified block to report yet")
+    named, state = _own_head(node, last_answer(node)), node.final_state()
+    rows = (find_discrepancy(state, each) for each in dict.fromkeys(news.decided))
+    decided = [(row.id, Ruling(row.ruling)) for row in rows if row and row.ruling]
+    return Report(
+        founding=founding,
+        handovers=handovers_to(head.header.epoch, epochs, lambda at: chains.block_at(ledger, at)),
+        head=head,
+        start=start,
+        start_digest=_digest_at(node, start),
+        controls=tuple(news.controls),
+        marks=tuple(news.marks.values()),
+        decided=tuple(decided[:CONFLICTS_MAX]),
+        logs=tuple(Reach(*lane, end) for lane, end in logs_of_authorities(node)),
+        number=last_answer(node).number + 1,
+        cards=tuple(news.cards),
+        certificates=tuple(news.certificates),
+        compared=(named.height, _digest_at(node, named.height)) if named else (0, b""),
+    )
+
+
+def _ordered(node: Operator, ledger: bytes, height: int) -> Iterator[Entry]:
+    desk, body = node.desk, node.desk.villages.body(ledger, height)
+    for tip in body.tips if body else ():
+        start = first_seq(desk.disk, ledger, tip)
+        yield from desk.logs.of_kinds(tip.lane, start, tip.seq + 1, _READ)
+
+
+def _brought(node: Operator, ledger: bytes, height: int) -> Iterator[Entry]:
+    """What a county's block ordered, and the spends that it executed for villages."""
+    for entry in _ordered(node, ledger, height):
+        if entry.kind == RESUME:
+            named = (node.find(each) for each in entry.envelope.refs)
+            yield from (each for each in named if each and each.kind in spends.KINDS)
+        elif entry.kind != ANCHOR:
+            yield entry
+        elif _is_applied(node, ledger, entry) and isinstance(anchor := node.body(entry), Anchor):
+            for at in range(anchor.start + 1, anchor.height + 1):
+                yield from (e for e in _ordered(node, anchor.ledger, at) if e.kind in spends.KINDS)
+
+
+def _is_applied(node: Operator, ledger: bytes, entry: Entry) -> bool:
+    return node.desk.villages.first_verdict(ledger, entry.id) in ("", APPLIED)
+
+
+def _control(node: Operator, ledger: bytes, entry: Entry) -> Control | None:
+    logs, body = node.desk.logs, node.body(entry)
+    opening = logs.entry(entry.lane, 0)
+    if opening is None or not _is_applied(node, ledger, entry):
+        return None
+    revoked = logs.of_author(body.subject) if isinstance(body, Revocation) else []
+    target = logs.entry(revoked[-1].key, 0) if revoked else None
+    if isinstance(body, QualificationSuspend | QualificationRevoke):
+        target = node.find(body.qualification)
+    return Control(entry.raw, opening.raw, target.raw if target else None)
+
+
+async def heed(node: Operator, answer: Answer) -> int:
+    """Take in the province's log, and open or settle what it found; how many entries were new."""
+    new = 0
+    for batch in _batches(answer.entries):
+        new += await node.import_entries(batch)
+    await node.catch_up()
+    state, bodies = node.state(), list[Wire]()
+    for each in answer.conflicts:
+        row = find_discrepancy(state, each.id)
+        if row is None:
+            bodies.append(DiscrepancyReport(each.first, each.second, each.reason))
+        if each.ruling and not (row and row.ruling):
+            bodies.append(DiscrepancyResolve(each.id, each.ruling, DECIDED_ELSEWHERE))
+    await node.desk.submit_all(bodies)
+    if _order(node, answer) >= _order(node, last_answer(node)):
+        Rows(node.desk.disk, "answer", Answer).put(replace(answer, entries=()))
+        if (head := _own_head(node, answer)) and _is_ours(node, head):
+            Rows(node.desk.disk, "agreed", Head).put(head)
+    await node.desk.flush()
+    return new
+
+
+def _order(node: Operator, answer: Answer) -> tuple[int, int]:
+    """Heights cannot tell a late answer: a restored province rightly goes back."""
+    heard = (each.heard_ms for each in answer.heads if each.ledger == node.ledger)
+    return answer.number, max(heard, default=0)
+
+
+def _batches(entries: tuple[bytes, ...]) -> Iterator[list[bytes]]:
+    batch, size = list[bytes](), 0
+    for raw in entries:
+        if batch and (len(batch) == BATCH_ENTRIES_MAX or size + len(raw) > BATCH_BYTES_MAX):
+            yield batch
+            batch, size = [], 0
+        batch.append(raw)
+        size += len(raw)
+    if batch:
+        yield batch

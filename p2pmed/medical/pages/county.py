@@ -1,0 +1,283 @@
+"""The county's and the insurer's desk: ``/county``. What is silent, to settle, recalled, to review.
+
+Rule: no patient is named here. Whoever may read one finds the person as everybody does.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping
+from typing import Final
+
+from aiohttp import web
+
+from p2pmed.errors import ConfigError, P2pmedError
+from p2pmed.functions.columns import money
+from p2pmed.functions.function import Act
+from p2pmed.kinds.fields import DAY_MS
+from p2pmed.medical.insurance.claims.adjudication import PRODUCTS
+from p2pmed.medical.insurance.claims.answers import Claim
+from p2pmed.medical.insurance.claims.spelled_rules import spelled_rule
+from p2pmed.medical.insurance.claims.views import unsettled
+from p2pmed.medical.supply.drugs.answers import RecalledLot
+from p2pmed.medical.supply.drugs.packs import Recall
+from p2pmed.medical.supply.drugs.queries import holders_of_lot
+from p2pmed.medical.supply.drugs.views import recalled_lots
+from p2pmed.medical.supply.products import product_of
+from p2pmed.mesh.membership import MEMBERS
+from p2pmed.node.access.staff_roles import ADMINISTRATOR, allowed_for
+from p2pmed.node.node import Node
+from p2pmed.values import Value
+from p2pmed.web.pages.mesh import news_of
+from p2pmed.web.pages.rights import may_write
+from p2pmed.web.pages.site import Site
+from p2pmed.web.pages.tables import tables_of
+
+SILENT_DAYS: Final = 3
+WEEK_MS: Final = 7 * DAY_MS
+CLAIMS_MAX: Final = 200
+
+
+class Village(Value, kw_only=True):
+    """A place, and how recent its news is."""
+
+    name: str
+    place: str
+    news_ms: int
+    """0: nothing of it has come."""
+    silent: int
+    """Whole days without news, from ``SILENT_DAYS`` on."""
+    written: int | None
+    """Entries of the last week; ``None`` where silence hides them."""
+
+
+class Recalled(Value, kw_only=True):
+    """A recalled lot, and how far the news of it has come."""
+
+    gtin: str
+    lot: str
+    name: str
+    """Of the medicine; empty if nobody has published it."""
+    reason: str
+    shelves: int
+    """Packs that places still have."""
+    given: int
+    reached: int
+    """Of those given, how many patients were called and reached."""
+    moving: int
+    untold: tuple[tuple[str, int], ...]
+    """Places with packs of it from which nothing was heard since the recall, and how many packs."""
+
+
+class Contract(Value, kw_only=True):
+    """An insurer's product that waits for this hospital's signature."""
+
+    product: bytes
+    name: str
+    version: int
+    insurer: str
+    ceiling: str
+    waiting_days: int
+    conditions: tuple[tuple[str, str], ...]
+    """What must be true of a line, and the reason that its refusal names."""
+    pays: str
+
+
+def add_county(site: Site) -> None:
+    """The page and its forms: a contract is signed, claims are settled, a lot is recalled."""
+
+    async def shown(request: web.Request) -> web.StreamResponse:
+        return _page(site, request)
+
+    async def pressed(request: web.Request) -> web.StreamResponse:
+        form = await request.post()
+        if form.get("product"):
+            signed = await site.node.claims.approve(site.handles.patient(str(form["product"])))
+            refusal = [] if signed.receipt.verdict.applied else [signed.receipt.meaning]
+            return _page(site, request, refused=refusal)
+        if "lot" in form:
+            return await _recall(site, request, {name: str(each) for name, each in form.items()})
+        named = {site.handles.patient(str(each)) for each in form.getall("claim", [])}
+        claims = [each for each in _to_settle(site.node) if _counts_here(site.node, each)]
+        wanted = [each for each in claims if each.claim in named]
+        if not wanted:
+            raise ConfigError("nothing waits to be settled", hint="somebody else has signed it")
+        settled = [await site.node.claims.adjudicate(each.claim) for each in wanted]
+        refused = [each.receipt.meaning for each in settled if not each.receipt.verdict.applied]
+        return _page(site, request, settled=len(settled) - len(refused), refused=refused)
+
+    site.add("/county", shown, changes=pressed)
+
+
+async def _recall(site: Site, request: web.Request, typed: Mapping[str, str]) -> web.StreamResponse:
+    """Stop a lot everywhere; the answer says who has it, and which lots are spelled alike."""
+    try:
+        answer = await site.node.drugs.recall(
+            typed.get("pack", "").strip(), typed["lot"].strip(), typed.get("reason") or "other"
+        )
+    except P2pmedError as error:
+        return _page(site, request, refused=[error.with_hint], typed=typed)
+    if not answer.receipt.verdict.applied:
+        return _page(site, request, refused=[answer.receipt.meaning], typed=typed)
+    return _page(site, request, stopped=answer)
+
+
+def _page(
+    site: Site,
+    request: web.Request,
+    *,
+    settled: int = 0,
+    refused: list[str] | None = None,
+    stopped: RecalledLot | None = None,
+    typed: Mapping[str, str] | None = None,
+) -> web.StreamResponse:
+    node, claims = site.node, _to_settle(site.node)
+    ready = [each for each in claims if _agrees(each) and _counts_here(node, each)]
+    agreed = Counter[str]()
+    for claim in ready:
+        agreed[claim.currency] += claim.total
+    return site.show(
+        request,
+        "county.html",
+        villages=_villages(node),
+        claims=claims,
+        agreeing=[each.claim for each in ready],
+        agreed=[money(total, currency) for currency, total in agreed.items()],
+        to_check=[(each, _counts_here(node, each)) for each in claims if each not in ready],
+        contracts=_contracts(node),
+        may_sign=may_write(node, "product.approve"),
+        may_settle=may_write(node, "claim.adjudicate"),
+        may_recall=may_write(node, "drug.recall"),
+        open_claims=len(node.scheme.book.to_do()),
+        has_contracts=any(row.terms.insurer == node.key for _, row in PRODUCTS.scan(node.state())),
+        may_insure=may_write(node, "policy.issue"),
+        tables=_to_publish(site),
+        stopped=stopped,
+        typed=typed or {},
+        recalled=_recalled(node),
+        openings=[each for each in node.emergency.overview().emergencies if not each.finding],
+        contradictions=len(node.contradictions.unresolved().discrepancies),
+        handle=site.handles.handle,
+        money=money,
+        settled=settled,
+        refused=refused or [],
+    )
+
+
+def _to_publish(site: Site) -> list[Act]:
+    """The tables that a county publishes for the places below it."""
+    if not may_write(site.node, "price.list"):
+        return []
+    return [
+        act
+        for act, _, _ in tables_of(site).values()
+        if allowed_for(act) == ADMINISTRATOR
+        and act.writes
+        and act.function not in ("claim", "scheme")
+    ]
+
+
+def _contracts(node: Node) -> list[Contract]:
+    return [
+        Contract(
+            product=product,
+            name=row.terms.product,
+            version=row.terms.version,
+            insurer=node.desk.describe(row.terms.insurer).name or "?",
+            ceiling=money(row.terms.ceiling, row.terms.currency),
+            waiting_days=row.terms.waiting_days,
+            conditions=tuple(
+                (spelled_rule(each.rule), each.reason) for each in row.terms.conditions
+            ),
+            pays=spelled_rule(row.terms.allowed),
+        )
+        for product, row in PRODUCTS.scan(node.state())
+        if row.terms.hospital == node.key and not row.approved
+    ]
+
+
+def _villages(node: Node) -> list[Village]:
+    """Every place but this one, the longest silent first."""
+    now, news = node.desk.clock.wall_ms(), news_of(node)
+    written = _written_since(node, now - WEEK_MS)
+    found = []
+    for device, row in MEMBERS.scan(node.state()):
+        if device == node.key or row.revoked:
+            continue
+        heard = news.get(device, 0)
+        silent = max(0, now - heard) // DAY_MS if heard else 0
+        found.append(
+            Village(
+                name=row.name,
+                place=row.place,
+                news_ms=heard,
+                silent=silent if silent >= SILENT_DAYS else 0,
+                written=None if not heard or silent >= SILENT_DAYS else written[device],
+            )
+        )
+    return sorted(found, key=lambda each: (each.news_ms, each.name))
+
+
+def _written_since(node: Node, since_ms: int) -> Counter[bytes]:
+    """By device, how many entries it wrote since then."""
+    found: Counter[bytes] = Counter()
+    for lane, end in node.desk.logs.frontier():
+        first, last = 0, end
+        while first < last:  # clocks of a log do not run back
+            middle = (first + last) // 2
+            entry = node.desk.logs.entry(lane, middle)
+            if entry is None or entry.envelope.hlc >> 16 < since_ms:
+                first = middle + 1
+            else:
+                last = middle
+        found[lane.author] += end - first
+    return found
+
+
+def _to_settle(node: Node) -> list[Claim]:
+    """Claims that nobody has settled, each with what its contract gives."""
+    waiting = unsettled(node.desk, CLAIMS_MAX)
+    return [each for each in map(node.claims.show, waiting) if isinstance(each, Claim)]
+
+
+def _counts_here(node: Node, claim: Claim) -> bool:
+    """Whether this device's mesh settles it, and not that of a village below."""
+    return not node.desk.is_judged_elsewhere(claim.by.device)
+
+
+def _agrees(claim: Claim) -> bool:
+    """Whether the contract gives all that was asked for."""
+    return bool(claim.lines) and all(line.allowed == line.amount for line in claim.lines)
+
+
+def _recalled(node: Node) -> list[Recalled]:
+    state, news = node.state(), news_of(node)
+    found = []
+    for key, row in recalled_lots(node.desk):
+        entry = node.find(row.recall)
+        body = node.body(entry) if entry is not None else None
+        if entry is None or not isinstance(body, Recall):
+            continue
+        gtin, lot = key[:14].decode("ascii"), key[14:].decode("ascii")
+        reach = holders_of_lot(state, gtin, lot)
+        product = product_of(state, gtin)
+        told_ms = entry.envelope.hlc >> 16
+        untold = [
+            (node.desk.describe(each.holder).name or "?", len(each.held))
+            for each in reach
+            if each.held and each.holder != node.key and news.get(each.holder, 0) < told_ms
+        ]
+        found.append(
+            Recalled(
+                gtin=gtin,
+                lot=lot,
+                name=product.name if product is not None else "",
+                reason=body.reason,
+                shelves=sum(len(each.held) for each in reach),
+                given=sum(len(each.dispensed) for each in reach),
+                reached=sum(each.reached for each in reach),
+                moving=sum(len(each.in_transit) for each in reach),
+                untold=tuple(untold),
+            )
+        )
+    return found

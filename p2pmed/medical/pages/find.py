@@ -1,0 +1,91 @@
+"""Find a person by card, name or telephone, in one box.
+
+Rule: a scanner types a card's text or number and presses Enter; one exact match opens at once.
+Several are listed, and so is a name that only begins so, or is like it: it may be somebody else's.
+What was typed stays in the form and comes into no address.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from typing import Final
+
+from aiohttp import web
+
+from p2pmed.errors import DecodeError, Denied
+from p2pmed.medical.pages.people import rows_of, search
+from p2pmed.medical.pages.photos import posted
+from p2pmed.medical.patient.registration.pages import blank
+from p2pmed.medical.patient.search.naming import begins_so, has_words
+from p2pmed.node.node import Node
+from p2pmed.web.pages.site import Site
+from p2pmed.wire.typed_codes import read_digits
+
+TYPED_CHARS_MAX: Final = 512
+"""A card's text has at most 300."""
+
+
+def add_finding(site: Site) -> None:
+    """``/find``."""
+
+    async def asked(request: web.Request) -> web.StreamResponse:
+        return site.show(
+            request, "find.html", typed="", found=None, is_like=False, fields=blank(), faults={}
+        )
+
+    async def found(request: web.Request) -> web.StreamResponse:
+        typed = (await posted(request, "who")).get("who", "")[:TYPED_CHARS_MAX]
+        return await _found(site, request, typed) if typed else await asked(request)
+
+    site.add("/find", asked, changes=found)
+
+
+async def _found(site: Site, request: web.Request, typed: str) -> web.StreamResponse:
+    """The one whom ``typed`` names, or a list."""
+    node, is_name = site.node, any(map(str.isalpha, typed))
+    people = [(one, await node.people.details(one)) for one in by_card(node, typed)]
+    more, closed, unread = False, 0, 0
+    is_sure = bool(people) or not is_name
+    if not people:
+        answer = await search(node, **{"name" if is_name else "number": typed})
+        people = [(each.patient, each.demographics) for each in answer.patients]
+        more, closed, unread = answer.more, answer.closed, answer.unread
+    rows = await rows_of(site, people)
+    names = [name for row in rows for name in (row.name, *row.names)]
+    is_sure = is_sure or any(has_words(name, typed) for name in names)
+    if len(rows) == 1 and is_sure and not (more or closed or unread):
+        raise web.HTTPSeeOther(f"/p/{rows[0].handle}")
+    fields = blank(**{"name" if is_name else "phone": typed})
+    return site.show(
+        request,
+        "find.html",
+        typed=typed,
+        found=rows,
+        is_like=not is_sure and not any(begins_so(name, typed) for name in names),
+        more=more,
+        closed=closed,
+        unread=unread,
+        fields=fields,
+        faults={},
+    )
+
+
+def by_card(node: Node, typed: str) -> list[bytes]:
+    """Whose card it is, by the text that a scanner reads or by its number of seven digits.
+
+    Raises ``Denied`` for a card that was reported lost.
+    """
+    with contextlib.suppress(DecodeError):
+        scanned = node.cards.scan(typed)
+        if scanned.revoked:
+            raise Denied(
+                "this card was reported lost",
+                hint="keep it, and find the person by name: who holds it may be somebody else",
+            )
+        if not node.cards.known(scanned.card.patient):
+            node.cards.must_not_be_from_elsewhere(scanned)
+        return [scanned.card.patient]
+    with contextlib.suppress(DecodeError):
+        held = [row for _, row in node.cards.by_number(read_digits(typed)) if not row.revoked]
+        return list(dict.fromkeys(row.patient for row in held))
+    return []

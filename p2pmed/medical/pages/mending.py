@@ -1,0 +1,80 @@
+"""Put right an entry that this place wrote: correct its number, or say that it was an error.
+
+Rule: what stood there stays readable. An entry that was corrected is taken back with all its
+versions: without the last alone, the one before it would hold again. A visit is taken back with
+all that it recorded.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, Final
+
+from p2pmed.errors import ConfigError
+from p2pmed.medical.care.visits.answers import Corrected
+from p2pmed.medical.care.visits.resources import readings_of
+from p2pmed.medical.care.visits.usual import Measurement, usual
+from p2pmed.medical.pages.person import Person
+from p2pmed.medical.patient.chart import HANDED_OUT
+from p2pmed.medical.patient.disputes.service import Dispute
+from p2pmed.medical.patient.timelines.service import TimelineItem
+from p2pmed.medical.record.access.opening import parsed
+from p2pmed.node.node import Node
+from p2pmed.web.pages.rights import may_write
+
+REASONS: Final = ("wrong-patient", "written-twice", "never-happened", "typing-error")
+"""Why something should not have been written; the template has the words."""
+
+
+def may_mend(node: Node, person: Person, item: TimelineItem) -> bool:
+    """Whether ``item`` stands, and all its versions were written here."""
+    is_own = item.kind != "Patient" and node.visits.is_own(person.opened, item)
+    return is_own and may_write(node, "record.retract")
+
+
+def numbers_of(members: Mapping[str, Any]) -> list[Measurement]:
+    """What a visit measured and this entry holds: each can be typed again."""
+    held = {each.name for each in readings_of(members)} if "code" in members else set[str]()
+    is_measured = members.get("resourceType") == "Observation"
+    return [each for each in usual().measurements if is_measured and each.name in held]
+
+
+async def correct(node: Node, item: TimelineItem, form: Mapping[str, str]) -> Corrected:
+    """Put another number in the place of one. Raises ``ConfigError``."""
+    name, value = form.get("name", ""), form.get("value", "").strip()
+    if not value or name not in {each.name for each in usual().measurements}:
+        raise ConfigError("no number was typed", hint="type the right one")
+    numbers: Any = {name: value}
+    return await node.visits.correct(item.id, sure="sure" in form, **numbers)
+
+
+async def take_back(node: Node, item: TimelineItem, reason: str) -> None:
+    """Say that ``item`` should not have been written, nor the parts of a visit. Raises
+    ``ConfigError``.
+    """
+    if reason not in REASONS:
+        raise ConfigError("why was it an error?", hint="choose a reason")
+    if item.kind == "Encounter":
+        receipt = (await node.visits.withdraw(item.id, reason=reason)).receipt
+    elif item.kind == HANDED_OUT and item.resource:
+        dispense = await parsed(item.resource)
+        receipt = await node.medicines.withdraw(item.patient, item.id, dispense, reason=reason)
+    else:
+        receipt = await node.patients.take_back(item.patient, item.id, reason=reason)
+    if not receipt.verdict.applied:
+        raise ConfigError(receipt.meaning)
+
+
+async def objections_to(node: Node, item: TimelineItem) -> list[Dispute]:
+    """What the patient said against ``item``, answered or not."""
+    found = await node.disputes.of(item.patient) if item.disputes else []
+    return [each for each in found if each.record == item.id]
+
+
+async def answer_objections(node: Node, item: TimelineItem, words: str) -> None:
+    """Answer in words what is open of them. Raises ``ConfigError``."""
+    for each in await objections_to(node, item):
+        if each.is_open:
+            receipt = await node.disputes.answer(each.id, words)
+            if not receipt.verdict.applied:
+                raise ConfigError(receipt.meaning)

@@ -1,0 +1,322 @@
+"""The patient's own page, ``/mine``: on the clinic's screen, opened by card and PIN.
+
+Rule: somebody of the clinic hands the screen over, which opens no other page until they sign in
+again. The card opens its own record only, for as long as the patient is there.
+"""
+
+from __future__ import annotations
+
+import time
+from collections import Counter
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from datetime import date
+from typing import Final
+
+import segno
+from aiohttp import web
+from markupsafe import Markup
+
+from p2pmed.errors import ConfigError, DecodeError, Denied, P2pmedError
+from p2pmed.identity.sealing import box_id
+from p2pmed.medical.care.referrals.pages import places_of
+from p2pmed.medical.insurance.scheme.answers import Covered
+from p2pmed.medical.insurance.scheme.pages import helpers as insurance_helpers
+from p2pmed.medical.pages.now import now
+from p2pmed.medical.pages.person import Person, person_of
+from p2pmed.medical.pages.photos import posted
+from p2pmed.medical.pages.story import is_aside, story, told
+from p2pmed.medical.patient.audit.service import ReadEvent
+from p2pmed.medical.patient.chart import GONE
+from p2pmed.medical.record.access.case_texts import facility_parties
+from p2pmed.medical.record.access.patient_keys import Hand
+from p2pmed.medical.record.cards import card_row
+from p2pmed.medical.record.consent import Purpose
+from p2pmed.medical.record.emergency import emergency_of
+from p2pmed.medical.record.keyring import EVERY_CATEGORY, Category
+from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.records import record_row
+from p2pmed.medical.record.shredding import is_erased
+from p2pmed.medical.supply.drugs.answers import CheckedPack
+from p2pmed.mesh.membership import MEMBERS
+from p2pmed.node.home.staff_files import DEFAULT_NAME
+from p2pmed.node.node import Node
+from p2pmed.values import Discreet, Value
+from p2pmed.web.pages.drafts import OWN
+from p2pmed.web.pages.field_words import ALIKE
+from p2pmed.web.pages.site import Site
+
+IDLE_S: Final = 180.0
+"""Without a touch for so long, whoever held the card has gone."""
+PARTS: Final = tuple(each for each in EVERY_CATEGORY if each is not Category.DEMOGRAPHICS)
+"""What a patient opens one by one; who it is goes with each of them."""
+DAYS: Final = {"7": 7, "365": 365}
+ENTRIES: Final = 30
+ON_A_PHONE: Final = "phone"
+"""In place of a purpose: a phone fetched a list with the patient."""
+READERS: Final = 20
+PAUSE_MS: Final = 10 * 60_000
+"""Audit entries of one reader with no longer pause between them are one opening."""
+SEARCHES: Final = 256
+"""Entries of a device that are looked through at once; a year's searches take seconds."""
+
+
+class Opened(Value, kw_only=True):
+    """Somebody opened the record on one day."""
+
+    who: str
+    day: date
+    purpose: str
+    times: int
+
+
+class Allowed(Discreet, kw_only=True):
+    """Somebody who may read."""
+
+    grant: bytes
+    who: str
+    place: str
+    until_ms: int
+    parts: tuple[Category, ...]
+    """Empty for the whole record, and where that is not known here."""
+    is_emergency: bool
+    is_here: bool
+    """It is this clinic, which could write nothing more."""
+
+
+class Table:
+    """The cards of those who read now, each in a browser of its own."""
+
+    def __init__(self, node: Node) -> None:
+        self._cards: dict[str, tuple[Hand, float]] = {}
+        self._node = node
+        node.sessions.at_lock.append(self._cards.clear)
+        node.erasure.at_erasure.append(self._drop_ended)
+
+    def put(self, browser: str, hand: Hand) -> None:
+        """A card is here."""
+        self._cards[browser] = hand, time.monotonic()
+
+    def take(self, browser: str) -> None:
+        """It is gone, and so are its keys."""
+        self._cards.pop(browser, None)
+
+    def hand(self, browser: str) -> Hand | None:
+        """The card's keys, unless its patient has left, was erased, or has reported it lost."""
+        self._drop_ended()
+        if browser not in self._cards:
+            return None
+        self.put(browser, self._cards[browser][0])
+        return self._cards[browser][0]
+
+    def _drop_ended(self) -> None:
+        now, state = time.monotonic(), self._node.state()
+        for one, (hand, touched) in list(self._cards.items()):
+            row = card_row(state, hand.card)
+            if now - touched > IDLE_S or is_erased(state, hand.patient) or (row and row.revoked):
+                self.take(one)
+
+
+def cards_on(site: Site) -> Table:
+    """For ``site.shared``: the cards that all pages for patients read with."""
+    return Table(site.node)
+
+
+def add_own(site: Site) -> None:
+    """The page, and the button that hands it over."""
+    table = site.shared(cards_on)
+
+    async def begin(request: web.Request) -> web.StreamResponse:
+        answer = web.HTTPSeeOther("/mine")
+        site.visitors.hand_over(request, answer)
+        raise answer
+
+    async def lead(request: web.Request) -> web.StreamResponse:
+        raise web.HTTPSeeOther("/")
+
+    async def shown(request: web.Request) -> web.StreamResponse:
+        browser = site.visitors.name(request)
+        if "done" in request.query:
+            table.take(browser)
+        hand = table.hand(browser)
+        if hand is None:
+            return site.show(request, "own-card.html", fault=None)
+        return await _record(site, request, hand)
+
+    async def pressed(request: web.Request) -> web.StreamResponse:
+        browser = site.visitors.name(request)
+        hand = table.hand(browser)
+        try:
+            form = dict(await posted(request, "photographed"))
+            act = form.get("act")
+            scanned = form.get("photographed") or form.get("card") or form.get("pack", "")
+            if act == "done":
+                table.take(browser)
+            elif act == "open":
+                table.put(browser, await opened_card(site.node, scanned, form.get("pin", "")))
+            elif act == "pack" and hand is not None:
+                checked = site.node.drugs.verify(scanned, card=hand)
+                return await _record(site, request, hand, checked=checked, scanned=scanned)
+            elif "drop" in form and hand is not None:
+                await site.drafts.drop(site.handles.patient(form["drop"]), hand.patient + OWN)
+            elif hand is not None:
+                with (
+                    site.node.opener.lent(hand.patient, hand.secrets),
+                    site.node.reads.by_patient(),
+                ):
+                    await _do(site, hand, form)
+        except P2pmedError as error:
+            if hand is None:
+                return site.show(request, "own-card.html", 403, fault=error)
+            return await _record(site, request, hand, error)
+        raise web.HTTPSeeOther("/mine")
+
+    def reader(request: web.Request) -> bytes:
+        is_theirs = site.visitors.serves_patients(request)
+        hand = table.hand(site.visitors.name(request)) if is_theirs else None
+        return hand.patient + OWN if hand else b""
+
+    site.add("/patients", lead, changes=begin)
+    site.add_for_patients("/mine", shown, changes=pressed, reader=reader)
+
+
+async def opened_card(node: Node, card: str, pin: str) -> Hand:
+    """The hand behind a card's text and PIN."""
+    try:
+        return await node.cards.open(card, pin=pin)
+    except DecodeError:
+        raise ConfigError("that is no card", hint="scan the square code on your card") from None
+
+
+async def _do(site: Site, hand: Hand, form: dict[str, str]) -> None:
+    """What the patient decided, signed with the card."""
+    node, patient = site.node, hand.patient
+    match form.get("act"):
+        case "wrong":
+            record = site.handles.patient(form.get("entry", ""))
+            words, entry = form.get("words", "").strip(), node.find(record)
+            if words and entry is not None and record_row(node.state(), record) is None:
+                # The ledger takes disputes of records only, and a pharmacy's entry is none.
+                await node.visits.question(patient, f"{form.get('about', '')} {words}")
+            else:
+                await node.disputes.dispute(record, words, by=hand)
+        case "ask":
+            await node.visits.question(patient, form.get("words", ""))
+        case "take-back":
+            await node.consent.revoke(patient, site.handles.patient(form.get("grant", "")))
+        case "allow":
+            if not form.get("place"):
+                raise ConfigError("who may see it?", hint="choose a clinic or a hospital")
+            parts = [each for each in PARTS if f"part {each}" in form]
+            if "some" in form and not parts:
+                raise ConfigError("what may they see?", hint="tick at least one part")
+            chosen = (Category.DEMOGRAPHICS, *parts) if "some" in form else EVERY_CATEGORY
+            days = DAYS.get(form.get("days", ""), 0)
+            until = node.desk.days.begins_ms(node.desk.days.this_day() + days + 1) if days else 0
+            for key in facility_parties(node.desk, form["place"]):
+                await node.consent.grant(patient, key, by=hand, categories=chosen, until_ms=until)
+
+
+async def _code(node: Node, person: Person, *, with_closed: bool) -> str:
+    """The summary's QR code, as SVG."""
+    items = person.items if with_closed else await node.timelines.without_closed(person.items)
+    printed = await node.summaries.printed(person.patient, items=items)
+    # Packed data looks random under any mask, and trying all eight takes a tenth of a second.
+    return segno.make_qr(printed.code, error="l", mask=0).svg_inline(omitsize=True)
+
+
+async def _record(
+    site: Site,
+    request: web.Request,
+    hand: Hand,
+    fault: P2pmedError | None = None,
+    checked: CheckedPack | None = None,
+    scanned: str = "",
+) -> web.StreamResponse:
+    node, insured = site.node, Covered(policies=(), claims=())
+    with node.opener.lent(hand.patient, hand.secrets), node.reads.by_patient():
+        person = await person_of(node, hand.patient, "")
+        items = [
+            item
+            for item in told(person)
+            if not is_aside(item) and not GONE.intersection(item.marks)
+        ]
+        happened = story(node, person, items[:ENTRIES])
+        is_whole = "all" in request.query
+        events = await node.reads.readers(hand.patient, searches=0 if is_whole else SEARCHES)
+        opened = list(_readers(node, events))
+        allowed = list(_allowed(node, hand.patient))
+        disputes = {each.record: each for each in await node.disputes.of(hand.patient)}
+        code = await _code(node, person, with_closed="closed" in request.query)
+        cover = node.claims.cover(hand.patient)
+        with suppress(Denied):  # a passphrase may close the category
+            insured = node.scheme.cover(hand.patient)
+        recalled = node.drugs.recalled_from(hand.patient)
+    return site.show(
+        request,
+        "own.html",
+        400 if fault else 200,
+        me=person,
+        with_closed="closed" in request.query,
+        author=hand.patient + OWN,
+        now=now((said for _, said in person.standing()), person.chart),
+        happened=happened,
+        disputes=disputes,
+        opened=opened if is_whole else opened[:READERS],
+        is_whole=is_whole,
+        allowed=allowed,
+        places={
+            place: name
+            for place, name in places_of(node).items()
+            if place not in {each.place for each in allowed}
+        },
+        parts=PARTS,
+        sensitive=SENSITIVE,
+        part_named=lambda each: ALIKE.get(each, each.replace("_", " ")),
+        code=Markup(code),  # noqa: S704
+        cover=cover,
+        insured=insured,
+        **insurance_helpers(site),
+        fault=fault,
+        checked=checked,
+        scanned=scanned,
+        recalled=recalled,
+    )
+
+
+def _readers(node: Node, events: Iterable[ReadEvent]) -> Iterator[Opened]:
+    """Who opened the record, the newest first; the node's own upkeep is nobody's reading."""
+    staff = {key: name for key, name in node.sessions.names().items() if name != DEFAULT_NAME}
+    counted: Counter[tuple[date, str, str]] = Counter()
+    last_ms: dict[tuple[date, str, str], int] = {}
+    for event in events:
+        if event.purpose != Purpose.UPKEEP:
+            device = node.desk.describe(event.author).name or event.author.hex()[:8]
+            carrier = node.reads.carrier(event)
+            name = staff.get(event.actor) or (None if carrier == DEFAULT_NAME else carrier)
+            who = f"{name}, {device}" if name else device
+            purpose = event.purpose if carrier is None else ON_A_PHONE
+            row = date.fromtimestamp(event.time_ms / 1_000), who, purpose
+            if row not in last_ms or event.time_ms - last_ms[row] > PAUSE_MS:
+                counted[row] += 1
+            last_ms[row] = event.time_ms
+    for (day, who, purpose), times in sorted(counted.items(), reverse=True):
+        yield Opened(who=who, day=day, purpose=purpose, times=times)
+
+
+def _allowed(node: Node, patient: bytes) -> Iterator[Allowed]:
+    state = node.state()
+    names = {box_id(row.box_key): row for _, row in MEMBERS.scan(state)}
+    own = node.opener.secrets()
+    for each in node.consent.readers(patient):
+        member, emergency = names.get(each.grantee), emergency_of(state, each.grantee)
+        place = each.facility or emergency or (member.place if member else "")
+        yield Allowed(
+            grant=each.grant,
+            who=member.name if member else place,
+            place=place,
+            until_ms=each.until_ms,
+            parts=() if set(each.categories or PARTS) >= set(PARTS) else each.categories or (),
+            is_emergency=bool(emergency),
+            is_here=each.grantee in own,
+        )

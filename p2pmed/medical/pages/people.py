@@ -1,0 +1,99 @@
+"""People in lists: who is found, and who may be the same as somebody to be registered."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from datetime import date
+from typing import Final
+
+from p2pmed.aio.threads import by_size
+from p2pmed.errors import Denied, LocalProtocolError
+from p2pmed.medical.clinic_time import today
+from p2pmed.medical.fhir.display.names import is_former_name, name_text
+from p2pmed.medical.fhir.display.parts import objects
+from p2pmed.medical.fhir.display.stored import describe_person
+from p2pmed.medical.fhir.display.values import data_text
+from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.fhir.resources import without_files
+from p2pmed.medical.pages.person import telephones
+from p2pmed.medical.patient.chart import spoken_age
+from p2pmed.medical.patient.search.service import FoundPatients
+from p2pmed.medical.record.blind_index import IndexUse
+from p2pmed.medical.record.cards import fallback_number
+from p2pmed.node.node import Node
+from p2pmed.values import Discreet
+from p2pmed.web.pages.site import Site
+
+WAITING_MAX: Final = 4_096
+"""Records indexed before a search says that there is nobody: seconds, once after an import."""
+
+
+class Row(Discreet, kw_only=True):
+    """A person in a list."""
+
+    handle: str
+    name: str
+    """Empty if who it is is closed to this reader."""
+    names: tuple[str, ...]
+    gender: str
+    age: tuple[int, str] | None
+    born: str
+    died: str
+    address: str
+    phone: str
+    card: str
+    """Number of a card that is not lost."""
+
+
+async def search(node: Node, *, name: str = "", birth: str = "", number: str = "") -> FoundPatients:
+    """People by what was typed. The first search in a place begins its index.
+
+    Who finds nobody registers somebody: before that, what came lately and waits is indexed. Raises
+    ``ConfigError`` and ``Denied`` as ``node.search.patients``.
+    """
+
+    async def found() -> FoundPatients:
+        return await node.search.patients(name=name, birth=birth, identifier=number, phone=number)
+
+    try:
+        answer = await found()
+    except Denied as closed:
+        try:
+            await node.search.keys.begin(IndexUse.SEARCH)
+        except LocalProtocolError:  # others have begun it, and must let this device in
+            raise closed from None
+        answer = await found()
+    if answer.patients or not await node.search.index(WAITING_MAX):
+        return answer
+    return await found()
+
+
+async def rows_of(site: Site, patients: Iterable[tuple[bytes, bytes | None]]) -> list[Row]:
+    """A row for each person, whatever several registrations say; with the FHIR Patient of each."""
+    rows: dict[frozenset[bytes], Row] = {}
+    for patient, raw in patients:
+        person = frozenset(site.node.linking.person(patient))
+        if person not in rows:
+            brief = await by_size(len(raw), without_files, raw) if raw else b"{}"
+            rows[person] = await _row(site, patient, brief)
+    return list(rows.values())
+
+
+async def _row(site: Site, patient: bytes, raw: bytes) -> Row:
+    node, day, members = site.node, today(site.node).isoformat(), parse(raw, "Patient")
+    who = describe_person(raw, day)
+    names = [name_text(n) for n in objects(members.get("name")) if not is_former_name(n, day)]
+    cards = [card for card, row in node.cards.known(patient).items() if not row.revoked]
+    is_linked = len(node.linking.person(patient)) > 1
+    return Row(
+        handle=site.handles.handle(patient),
+        name=who["name"],
+        names=tuple(dict.fromkeys(name for name in names if name and name != who["name"])),
+        gender=who["gender"],
+        age=spoken_age(who["birth_date"], date.fromisoformat(day)),
+        born=who["birth_date"],
+        died=who["died"] or (await node.charts.died(patient, unnamed=True) if is_linked else ""),
+        address=data_text(members.get("address")),
+        phone=next(telephones(members), ""),
+        card=fallback_number(cards[0]) if cards else "",
+    )

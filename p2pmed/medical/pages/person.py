@@ -1,0 +1,148 @@
+"""Who a page is about: the strip with name and allergy that stays in sight, and the record itself.
+
+Rule: a page opens a record once, and everything on it is read from there.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from contextlib import nullcontext
+from typing import Any, Final
+
+from p2pmed.aio.threads import by_count
+from p2pmed.medical.clinic_time import today
+from p2pmed.medical.fhir.display import Described
+from p2pmed.medical.fhir.display.names import is_former_name, name_text
+from p2pmed.medical.fhir.display.parts import objects, plain
+from p2pmed.medical.fhir.display.stored import describe_person
+from p2pmed.medical.fhir.display.values import data_text
+from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.pages.allergies import Allergies, allergies
+from p2pmed.medical.patient.chart import ALLERGY, GONE, Chart, spoken_age
+from p2pmed.medical.patient.chart.service import Opened
+from p2pmed.medical.patient.timelines.service import TimelineItem
+from p2pmed.medical.record.cards import CardKind, fallback_number
+from p2pmed.medical.record.keyring import Category
+from p2pmed.medical.record.timeline import Mark
+from p2pmed.node.access.staff_roles import COUNTER, has_role
+from p2pmed.node.node import Node
+from p2pmed.values import Discreet, replace
+
+DISAGREES: Final = "The patient disagrees"
+"""Beside what the patient disputes, until somebody answers; the templates translate it."""
+
+Said = tuple[Described, dict[str, Any]]
+"""What a record says in words, and its members."""
+
+
+class Person(Discreet, kw_only=True):
+    """A patient whose record a page has opened."""
+
+    patient: bytes
+    handle: str
+    name: str
+    """Empty if who it is is closed to this reader."""
+    names: tuple[str, ...]
+    """Other names that hold, such as the same in another script."""
+    gender: str
+    birth_date: str
+    age: tuple[int, str] | None
+    """How many years, months or days; ``None`` if nobody knows."""
+    died: str
+    """A FHIR date, ``yes``, or empty."""
+    addresses: tuple[str, ...]
+    phones: tuple[str, ...]
+    cards: tuple[str, ...]
+    """Numbers of cards that are not lost."""
+    allergies: Allergies
+    opened: Opened
+    chart: Chart
+    """Of a page that shows the strip alone, it has age, death and allergies only."""
+
+    @property
+    def items(self) -> tuple[TimelineItem, ...]:
+        """The whole record, causes first, and what imports note beside it."""
+        return self.opened.items
+
+    @property
+    def said(self) -> Mapping[bytes, Said]:
+        """By record: what it says, for all that is open here."""
+        return self.opened.said
+
+    @property
+    def has_closed(self) -> bool:
+        """Whether something is closed to this reader."""
+        return self.opened.closed
+
+    def standing(self) -> Iterator[tuple[TimelineItem, Said]]:
+        """Records that hold today, with what they say, and whether the patient objects."""
+        for item in self.items:
+            if item.id in self.said and not GONE.intersection(item.marks):
+                described, members = self.said[item.id]
+                if Mark.DISPUTED in item.marks:
+                    described = replace(described, marks=(*described.marks, DISAGREES))
+                yield item, (described, members)
+
+
+async def person_of(
+    node: Node, patient: bytes, handle: str, *, strip: bool = False, known_ms: int | None = None
+) -> Person:
+    """Open the record of ``patient``. The reading is announced, as every reading is.
+
+    For a page that shows the ``strip`` alone, only what it says is put into words.
+    ``known_ms``: the entries as this device had them then, under the name that is known now.
+    """
+    day, opened = today(node).isoformat(), await _opened(node, patient, strip, known_ms)
+    known = opened.registration
+    who, demographics = describe_person(known, day), parse(known, "Patient")
+    holding = [
+        name_text(name)
+        for name in objects(demographics.get("name"))
+        if not is_former_name(name, day)
+    ]
+    birth_date = plain(demographics.get("birthDate"))
+    person = Person(
+        patient=patient,
+        handle=handle,
+        name=who["name"],
+        names=tuple(dict.fromkeys(name for name in holding if name and name != who["name"])),
+        gender=who["gender"],
+        birth_date=birth_date,
+        age=spoken_age(birth_date, today(node)),
+        died=opened.died,
+        addresses=tuple(filter(None, map(data_text, objects(demographics.get("address"))))),
+        phones=tuple(telephones(demographics)),
+        cards=tuple(
+            fallback_number(card)
+            for card, row in node.cards.known(patient).items()
+            if not row.revoked and row.kind == CardKind.PATIENT
+        ),
+        allergies=Allergies(),
+        opened=opened,
+        chart=await node.charts.build(opened),
+    )
+    # This puts every record into words, which the page then finds ready.
+    said = (each for _, each in person.standing())
+    return replace(person, allergies=await by_count(len(opened.items), allergies, said))
+
+
+async def _opened(node: Node, patient: bytes, strip: bool, known_ms: int | None) -> Opened:
+    """The audit names all of the record only for a page, and a role, that shows it."""
+    is_whole = not strip and (node.reads.is_by_patient() or has_role(node.sessions, COUNTER))
+    with nullcontext() if is_whole else node.reads.unseen():
+        items = await node.timelines.of(patient, known_ms=known_ms, person=True, bundles=True)
+    if strip:
+        items = [item for item in items if not item.kind or item.kind == ALLERGY]
+    if not is_whole:
+        shown = [node.find(item.id) for item in items if item.kind in (ALLERGY, "Patient")]
+        shown += [entry for _, entry in node.people.versions(patient)]
+        async with node.reads.announced({each.id: each for each in shown if each}.values()):
+            await node.reads.listed([] if strip else [(patient, Category.GENERAL)])
+    return await node.charts.open(patient, items)
+
+
+def telephones(patient: Mapping[str, Any]) -> Iterator[str]:
+    """The telephone numbers of a FHIR Patient."""
+    for each in objects(patient.get("telecom")):
+        if each.get("system") == "phone" and (number := plain(each.get("value"))):
+            yield number

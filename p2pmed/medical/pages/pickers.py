@@ -1,0 +1,189 @@
+"""What the fields of a generated form offer to pick: patients, places, devices and goods."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from typing import Any, Final, TypeVar, get_args
+
+from p2pmed.errors import P2pmedError
+from p2pmed.functions.asked import DeviceKey, Facility, Patient, ReaderKey
+from p2pmed.functions.finding import day_text
+from p2pmed.functions.function import Act, Parameter
+from p2pmed.kinds.fields import DAY_MS
+from p2pmed.kinds.roles import CARERS
+from p2pmed.medical.care.vaccines.events import events_in
+from p2pmed.medical.insurance.claims.adjudication import CLAIMS, POLICIES, PRODUCTS, PolicyRow
+from p2pmed.medical.pages.people import Row, rows_of
+from p2pmed.medical.record.facilities import current_facility_key
+from p2pmed.medical.supply.products.rows import products
+from p2pmed.medical.supply.stockbook.rows import ITEMS
+from p2pmed.mesh.membership import MEMBERS
+from p2pmed.node.lookup import find_any_device
+from p2pmed.node.node import Node
+from p2pmed.web.pages.rights import place_named
+from p2pmed.web.pages.site import Site
+
+Options = Callable[[Node], Iterator[tuple[str, str]]]
+"""Each value as the act takes it, with its name for people."""
+CHOSEN: Final = "{} chosen"
+"""The field of the patient who was picked, beside the one for typing."""
+OPTIONS_MAX: Final = 500
+T = TypeVar("T")
+
+
+def _devices(node: Node) -> Iterator[tuple[str, str]]:
+    for key, row in MEMBERS.scan(node.state()):
+        if not row.revoked:
+            yield key.hex(), f"{row.name} ({row.place})" if row.place else row.name
+
+
+def _successors(node: Node) -> Iterator[tuple[str, str]]:
+    rows = MEMBERS.scan(node.state())
+    may = {key.hex() for key, row in rows if key != node.key and not CARERS.isdisjoint(row.roles)}
+    return (each for each in _devices(node) if each[0] in may)
+
+
+def _places(node: Node) -> Iterator[tuple[str, str]]:
+    places = {row.place for _, row in MEMBERS.scan(node.state()) if row.place and not row.revoked}
+    return ((place, place_named(node, place)) for place in places)
+
+
+def _readers(node: Node) -> Iterator[tuple[str, str]]:
+    yield from _devices(node)
+    for place, _ in _places(node):
+        if current_facility_key(node.state(), place) is not None:
+            yield f"place:{place}", place
+
+
+def _products(node: Node) -> Iterator[tuple[str, str]]:
+    return ((each.gtin, each.name) for each, _ in products(node.state()))
+
+
+def _items(node: Node) -> Iterator[tuple[str, str]]:
+    return ((row.item.item, row.item.name) for _, row in ITEMS.scan(node.state()))
+
+
+def _contracts(node: Node) -> Iterator[tuple[str, str]]:
+    for key, row in PRODUCTS.scan(node.state()):
+        hospital = node.desk.describe(row.terms.hospital).name
+        yield key.hex(), f"{row.terms.product} {row.terms.version}, {hospital}"
+
+
+def _claims(node: Node) -> Iterator[tuple[str, str]]:
+    for key, row in _newest(CLAIMS.scan(node.state()), lambda each: each.time)[:OPTIONS_MAX]:
+        day, items = day_text(row.time // DAY_MS), ", ".join(e.item for e in row.body.lines)
+        by = node.desk.describe(row.author).name
+        yield key.hex(), f"{day}, {by}: {items[:60]} ({key.hex()[:8]})"
+
+
+def _policies(node: Node) -> Iterator[tuple[bytes, PolicyRow, str]]:
+    """Each with its product and last day, those that end last first."""
+    for key, row in _newest(POLICIES.scan(node.state()), lambda each: each.end):
+        if product := PRODUCTS.get(node.state(), row.product):
+            last = day_text(node.desk.days.begun(row.end) - 1)
+            yield key, row, f"{product.terms.product}, {last}"
+
+
+def _covers(node: Node) -> Iterator[tuple[str, str]]:
+    return ((key.hex(), f"{name} ({key.hex()[:8]})") for key, _, name in _policies(node))
+
+
+def _insured(node: Node) -> Iterator[tuple[str, str]]:
+    """By the digits on their slips: an insurer reads no names."""
+    found: dict[str, str] = {}
+    for _, row, name in _policies(node):
+        for each in row.members:
+            found.setdefault(each.hex(), f"{each.hex()[:8]}: {name}")
+    return iter(found.items())
+
+
+def _events(node: Node) -> Iterator[tuple[str, str]]:
+    for key, row in events_in(node.state()):
+        yield key.hex(), f"{day_text(row.day)}, {row.place}: {row.vaccine} {row.lot}"
+
+
+def _holds(node: Node) -> Iterator[tuple[str, str]]:
+    lots: dict[tuple[bytes, str], dict[str, None]] = {}
+    for each in node.cold.overview().held:
+        lots.setdefault((each.cause, each.place), {})[f"{each.name or each.gtin} {each.lot}"] = None
+    for (cause, place), held in lots.items():
+        yield cause.hex(), f"{place}: {', '.join(held)[:120]}"
+
+
+def _newest(rows: Iterable[tuple[bytes, T]], by: Callable[[T], int]) -> list[tuple[bytes, T]]:
+    return sorted(rows, key=lambda each: -by(each[1]))
+
+
+def _holders(node: Node) -> Iterator[tuple[str, str]]:
+    named = (each for each in node.sessions.staff() if not each.anonymous)
+    return (((each.person + each.box_key).hex(), each.name) for each in named)
+
+
+def _finder(alias: Any) -> object:
+    return get_args(alias)[1].find
+
+
+BY_TYPE: Final[Mapping[object, Options]] = {
+    _finder(DeviceKey): _devices,
+    find_any_device: _devices,
+    _finder(Facility): _places,
+    _finder(ReaderKey): _readers,
+}
+BY_FIELD: Final[Mapping[str, Options]] = {
+    "claim.approve.product": _contracts,
+    "claim.policy.product": _contracts,
+    "closure.plan.to": _successors,
+    "closure.run.to": _successors,
+    "cold.discard.hold": _holds,
+    "cold.release.hold": _holds,
+    "vaccines.classify.event": _events,
+    "vaccines.retract.event": _events,
+    "vaccines.investigate.event": _events,
+    "emergency.key.holders": _holders,
+    "equipment.send.to": _places,
+}
+SUGGESTED: Final[Mapping[str, Options]] = {
+    "gtin": _products,
+    "item": _items,
+    "place": _places,
+    "claim.adjudicate.claim": _claims,
+    "claim.policy.members": _insured,
+    "claim.show.claim": _claims,
+    "claim.submit.policy": _covers,
+    "claim.withdraw.claim": _claims,
+}
+"""By the field, or its name alone; something else may be typed or scanned there."""
+ANYWHERE: Final = frozenset({"certificate", "vaccines"})
+"""Functions whose ``place`` is any place on earth."""
+
+
+def is_patient(parameter: Parameter) -> bool:
+    """Whether the field names one patient."""
+    return parameter.says.find is _finder(Patient) and not parameter.many
+
+
+def options(node: Node, act: Act, parameter: Parameter) -> list[tuple[str, str]]:
+    """All that a field can be, by name; empty for a field that is typed."""
+    found = BY_FIELD.get(f"{act.operation}.{parameter.name}") or BY_TYPE.get(parameter.says.find)
+    return sorted(found(node), key=lambda each: each[1]) if found else []
+
+
+def suggestions(node: Node, act: Act, parameter: Parameter) -> list[tuple[str, str]]:
+    """What a field for typing offers."""
+    found = SUGGESTED.get(f"{act.operation}.{parameter.name}") or SUGGESTED.get(parameter.name)
+    if found is None or (found is _places and act.function in ANYWHERE):
+        return []
+    return sorted(dict(found(node)).items(), key=lambda each: each[1])[:OPTIONS_MAX]
+
+
+async def patients_for(site: Site, typed: str, chosen: str) -> list[Row]:
+    """Whom a field offers: those whom ``typed`` could mean, or the one who was ``chosen``."""
+    found: tuple[bytes, ...] = ()
+    if typed:
+        try:
+            await site.node.desk.patient(typed)
+        except P2pmedError as error:
+            found = tuple(error.patients)
+    elif chosen in site.handles:
+        found = (site.handles.patient(chosen),)
+    return await rows_of(site, [(each, await site.node.people.details(each)) for each in found])

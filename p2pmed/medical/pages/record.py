@@ -1,0 +1,245 @@
+"""A patient's page: what holds now, curves, and all that happened."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import Any, Final
+
+from aiohttp import web
+
+from p2pmed.aio.threads import by_count
+from p2pmed.errors import ConfigError, DecodeError, Denied, LocalProtocolError, P2pmedError
+from p2pmed.medical.care.certificates.papers import PREFIX
+from p2pmed.medical.care.visits.numbers import Question
+from p2pmed.medical.clinic_time import today
+from p2pmed.medical.fhir.display.long_texts import long_texts
+from p2pmed.medical.fhir.resources import occurred_day
+from p2pmed.medical.pages.charts import charts
+from p2pmed.medical.pages.curves import curves
+from p2pmed.medical.pages.mending import (
+    REASONS,
+    answer_objections,
+    correct,
+    may_mend,
+    numbers_of,
+    objections_to,
+    take_back,
+)
+from p2pmed.medical.pages.now import now
+from p2pmed.medical.pages.people import Row, rows_of
+from p2pmed.medical.pages.person import Person
+from p2pmed.medical.pages.photos import posted
+from p2pmed.medical.pages.pictures import pictures
+from p2pmed.medical.pages.story import days, is_aside, long_story, moment_of, story, told
+from p2pmed.medical.patient.attachments.pages import send_file, xrays_of
+from p2pmed.medical.patient.chart import Ended
+from p2pmed.medical.patient.timelines.service import TimelineItem
+from p2pmed.medical.patient.timelines.wording import read_together
+from p2pmed.sentences import say
+from p2pmed.web.pages.rights import is_of_here, may_write, place_named
+from p2pmed.web.pages.site import Site
+from p2pmed.web.pages.square_codes import drawn
+
+SHOWN: Final = 40
+"""Entries on the first page; a tap shows all."""
+
+
+def add_record(site: Site) -> None:
+    """``/p/HANDLE`` and what hangs below it."""
+
+    async def shown(request: web.Request) -> web.StreamResponse:
+        return await _page(site, request, await site.person(request))
+
+    async def opened(request: web.Request) -> web.StreamResponse:
+        """The same while the patient's card is on the table."""
+        patient = site.handles.patient(request.match_info["handle"])
+        form = await posted(request, "card")
+        card, pin = form.get("card", ""), form.get("pin", "")
+        try:
+            async with site.node.cards.present(card, pin=pin) as hand:
+                if hand.patient not in site.node.linking.person(patient):
+                    raise Denied("that card is another person's", hint="compare name and card")
+                return await _page(site, request, await site.person(request), whole=True)
+        except DecodeError:
+            raise LocalProtocolError(
+                "that is no card of this network", hint="scan the code on the card again"
+            ) from None
+
+    async def entry(request: web.Request) -> web.StreamResponse:
+        return await _entry(site, request, await _found(site, request))
+
+    async def mended(request: web.Request) -> web.StreamResponse:
+        return await _mended(site, request)
+
+    async def file(request: web.Request) -> web.StreamResponse:
+        return await _file(site, request)
+
+    site.add("/p/{handle}", shown, changes=opened)
+    site.add("/p/{handle}/e/{entry}", entry, changes=mended)
+    site.add("/p/{handle}/e/{entry}/{number:[0-9]+}", file)
+
+
+async def _page(
+    site: Site, request: web.Request, person: Person, *, whole: bool = False
+) -> web.StreamResponse:
+    wanted = request.query.get("show", "")
+    items = told(person)
+    asides = sum(map(is_aside, items))
+    if not whole:
+        items = [item for item in items if is_aside(item) is (wanted == "aside")]
+    count = len(items)
+    shown = items if whole or wanted else items[:SHOWN]
+    standing = _in_order(person)
+    referrals = [
+        each
+        for patient in site.node.linking.person(person.patient)
+        for each in site.node.referrals.all(patient=patient)
+        if not each.row.closed
+    ]
+    chart, ended = person.chart, person.chart.pregnancy.ended
+    return await site.show_long(
+        request,
+        "patient.html",
+        person=person,
+        pregnancy=person.chart.pregnancy,
+        weeks_after=_weeks_after((today(site.node) - ended).days) if ended else None,
+        barred=list(
+            dict.fromkeys(e.name for e in chart.medicines.past if e.ended is Ended.ALLERGY)
+        ),
+        relatives=await _relatives(site, person),
+        days=days(await long_story(site.node, person, shown)),
+        left=count - len(shown),
+        count=count,
+        asides=asides,
+        wanted=wanted,
+        whole=whole,
+        now=await by_count(len(standing), now, (said for _, said in standing), person.chart),
+        charts=await by_count(
+            len(standing),
+            partial(charts, birth_date=person.birth_date),
+            ((moment, members) for moment, (_, members) in standing),
+        ),
+        referrals=[(each, place_named(site.node, each.row.to)) for each in referrals],
+        pathways=await site.node.pathways.followed(person.items),
+        withheld=site.node.visits.withheld(patient=person.patient).entries,
+        handle=site.handles.handle,
+    )
+
+
+async def _relatives(site: Site, person: Person) -> list[tuple[str, Row]]:
+    """Mother and children who are known here, each with the role."""
+    found = [e for e in person.chart.relatives if site.node.patients.is_known(e.patient)]
+    people = [(each.patient, await site.node.people.details(each.patient)) for each in found]
+    return list(zip((each.role for each in found), await rows_of(site, people), strict=True))
+
+
+def _in_order(person: Person) -> list[tuple[int, Any]]:
+    """What stands, by when it happened."""
+    found = [(moment_of(item), said) for item, said in person.standing()]
+    return sorted(found, key=lambda pair: pair[0])
+
+
+async def _found(site: Site, request: web.Request) -> tuple[Person, TimelineItem]:
+    """The entry that the address names. Raises ``UnknownHandle``."""
+    person = await site.person(request)
+    record = site.handles.patient(request.match_info["entry"])
+    for item in person.items:
+        if item.id == record and item.id in person.said:
+            return person, item
+    raise web.HTTPNotFound
+
+
+async def _mended(site: Site, request: web.Request) -> web.StreamResponse:
+    """Correct the entry, or take it back; a number that looks wrong is asked about."""
+    found = person, item = await _found(site, request)
+    form = {name: str(value) for name, value in (await request.post()).items()}
+    try:
+        if form.get("act") == "answer":
+            await answer_objections(site.node, item, form.get("answer", ""))
+            raise web.HTTPSeeOther(request.path)
+        if not may_mend(site.node, person, item):
+            raise ConfigError("this entry is not to be changed here", hint="ask who wrote it")
+        if "error" in (form.get("entered"), form.get("act")):
+            await take_back(site.node, item, form.get("reason", ""))
+            if item.kind == "Encounter" and any(_left(site, person, item)):
+                raise web.HTTPSeeOther(request.path)  # it says what stays
+        else:
+            answer = await correct(site.node, item, form)
+            if answer.questions:
+                person = await site.person(request)
+                (item,) = (each for each in person.items if each.id == answer.receipt.id)
+                return await _entry(site, request, (person, item), questions=answer.questions)
+    except P2pmedError as error:
+        return await _entry(site, request, found, fault=error)
+    raise web.HTTPSeeOther(f"/p/{person.handle}")
+
+
+def _left(site: Site, person: Person, item: TimelineItem) -> tuple[list[TimelineItem], bool, bool]:
+    """What taking back a visit does not reach: entries; whether some are closed to this reader;
+    and whether some wait for the patient's card.
+    """
+    if item.kind != "Encounter":
+        return [], False, False
+    waiting = site.node.visits.withheld(patient=item.patient).entries
+    return list(site.node.visits.whole(person.opened, item).stays), person.has_closed, bool(waiting)
+
+
+async def _entry(
+    site: Site,
+    request: web.Request,
+    found: tuple[Person, TimelineItem],
+    *,
+    questions: tuple[Question, ...] = (),
+    fault: P2pmedError | None = None,
+) -> web.StreamResponse:
+    """All that one entry says, and how to put it right."""
+    person, item = found
+    references = await read_together(site.node, person.items)
+    _, members = person.said[item.id]
+    texts = list(long_texts(members))
+    codes = [text for _, text in texts if text.startswith(PREFIX)]
+    files = [] if codes else list(pictures(members))
+    left, closed, waits = _left(site, person, item) if item.retracted else ([], False, False)
+    return site.show(
+        request,
+        "entry.html",
+        400 if fault else 200,
+        person=person,
+        item=item,
+        happened=story(site.node, person, [item]),
+        day=occurred_day(members),
+        details=list(references.details(references[item.id])),
+        texts=[each for each in texts if each[1] not in codes],
+        paper=await site.node.certificates.check(codes[0]) if codes else None,
+        code=drawn(codes[0]) if codes else "",
+        curves=curves(members),
+        pictures=files,
+        xrays=await xrays_of(site.node, files),
+        handle=site.handles.handle,
+        may_mend=may_mend(site.node, person, item),
+        parts=story(site.node, person, site.node.visits.whole(person.opened, item).going),
+        left=story(site.node, person, left),
+        closed=closed,
+        waits=waits,
+        objections=await objections_to(site.node, item),
+        may_answer=may_write(site.node, "dispute.answer") and is_of_here(site.node, item.author),
+        numbers=numbers_of(members),
+        reasons=REASONS,
+        questions=questions,
+        fault=fault,
+    )
+
+
+async def _file(site: Site, request: web.Request) -> web.StreamResponse:
+    """A picture, a sound or a letter, as it was put in."""
+    person, item = await _found(site, request)
+    files = list(pictures(person.said[item.id][1]))
+    number = int(request.match_info["number"])
+    if number >= len(files):
+        raise web.HTTPNotFound
+    return await send_file(site, request, files[number])
+
+
+def _weeks_after(days: int) -> str:
+    """A bare number of weeks would be read as the length of the pregnancy."""
+    return say("completed weeks since the pregnancy ended: {0}", days // 7)

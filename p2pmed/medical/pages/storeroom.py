@@ -1,0 +1,105 @@
+"""What the storekeeper's pages share: each button does one act, and the page shows its result."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Mapping
+from contextlib import AsyncExitStack
+from typing import Any, TypeAlias
+
+from aiohttp import web
+
+from p2pmed.errors import P2pmedError
+from p2pmed.functions.answers import Written, plain
+from p2pmed.functions.columns import verdict_lines
+from p2pmed.identity.persons import Signer
+from p2pmed.medical.pages.photos import posted
+from p2pmed.medical.supply.stockbook import UnfitLot
+from p2pmed.node.node import Node
+from p2pmed.sentences import say
+from p2pmed.values import Discreet
+from p2pmed.web.pages.site import Site
+
+Form: TypeAlias = Mapping[str, str]
+"""What was typed; a field that the page does not have is empty."""
+
+
+class Told(Discreet, kw_only=True):
+    """What came of the last press of a button."""
+
+    done: bool = False
+    lines: tuple[str, ...] = ()
+    """What was written down, and what to look at."""
+    fault: P2pmedError | None = None
+    found: Any = None
+    """What was asked for, where nothing was written."""
+
+    @property
+    def is_unfit(self) -> bool:
+        """Whether somebody has to say that goods which nobody should use have gone already."""
+        return isinstance(self.fault, UnfitLot)
+
+
+class _Typed(dict[str, str]):
+    def __missing__(self, name: str) -> str:
+        return ""
+
+
+Act = Callable[[Site, Form], Awaitable[Told]]
+Shows = Callable[[web.Request], Awaitable[dict[str, Any]]]
+"""What the template is given beside ``told`` and ``typed``."""
+
+
+def add_room(
+    site: Site, path: str, template: str, acts: Mapping[str, Act], shows: Shows, scan: str
+) -> None:
+    """A page and its forms; ``scan`` is the field for a code that was photographed."""
+
+    async def page(request: web.Request, told: Told, typed: Form) -> web.StreamResponse:
+        words = await shows(request)
+        status = 400 if told.fault else 200
+        typed = _Typed(typed) if told.fault or not told.done else _Typed()
+        return site.show(request, template, status, told=told, typed=typed, **words)
+
+    async def shown(request: web.Request) -> web.StreamResponse:
+        return await page(request, Told(), {})
+
+    async def pressed(request: web.Request) -> web.StreamResponse:
+        typed: Form = {}
+        try:
+            typed = _Typed(await posted(request, scan))
+            act = acts.get(typed["act"])
+            told = await act(site, typed) if act else Told()
+        except P2pmedError as error:
+            told = Told(fault=error)
+        return await page(request, told, typed)
+
+    site.add(path, shown, changes=pressed)
+
+
+def told_of(answer: Any, words: Callable[[Mapping[str, Any]], list[str]] | None = None) -> Told:
+    """An answer in lines; where the ledger refuses, why."""
+    if isinstance(answer, Written):
+        receipt, lines = answer.receipt, words(plain(answer)) if words else []
+    else:
+        receipt, lines = answer, []
+    usual = verdict_lines(plain(Written(receipt=receipt)))
+    good = receipt.verdict.applied
+    return Told(
+        done=good,
+        lines=tuple(each for each in lines if each not in usual)
+        if good
+        else (say(receipt.meaning),),
+    )
+
+
+async def second_person(node: Node, typed: Form, stack: AsyncExitStack) -> tuple[Signer, ...]:
+    """Who signs beside whoever is signed in, by name and PIN; nobody if no name was chosen."""
+    if not typed["second"]:
+        return ()
+    signing = node.sessions.signing(typed["words"], typed["second"])
+    return (await stack.enter_async_context(signing),)
+
+
+def staff_of(site: Site) -> list[str]:
+    """Names of those who can sign here."""
+    return [each.name for each in site.node.sessions.staff()]

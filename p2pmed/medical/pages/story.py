@@ -1,0 +1,236 @@
+"""What happened to a patient, entry by entry, as a person reads it.
+
+Rule: every entry is there with every value, as it was recorded. What was corrected stands beside
+what took its place; what was withdrawn stays readable, with who withdrew it and why. What is closed
+to the reader is no entry: a page says once that there is something, and neither its kind nor its
+date.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from datetime import date
+from itertools import groupby
+from typing import Any, Final
+
+from p2pmed.aio.receipts import Receipt
+from p2pmed.aio.turns import give_way
+from p2pmed.kinds.fields import DAY_MS
+from p2pmed.medical.exchange.resources.record import retractions
+from p2pmed.medical.fhir.display import Described
+from p2pmed.medical.fhir.display.standing import stands_in_summary
+from p2pmed.medical.fhir.resources import occurred_day
+from p2pmed.medical.fhir.types import CATEGORY_OF
+from p2pmed.medical.pages.curves import is_curve
+from p2pmed.medical.pages.person import Person
+from p2pmed.medical.pages.pictures import Picture, pictures
+from p2pmed.medical.patient.timelines.service import TimelineItem
+from p2pmed.medical.record.keyring import Category
+from p2pmed.medical.record.records import RecordAmend
+from p2pmed.medical.record.timeline import Mark
+from p2pmed.node.node import Node
+from p2pmed.values import Discreet, Value
+
+NEVER: Final = frozenset({"refuted", "entered in error", "not done", "did not come"})
+"""How a record stands that says what was not so."""
+OTHERS: Final = frozenset(
+    {"Device", "Location", "Medication", "Organization", "Practitioner", "PractitionerRole"}
+)
+"""What files bring along to explain their entries: it did not happen to the patient."""
+STEPS: Final = frozenset({"came-again", "left", "settled", "visit-recorded"})
+"""Why an entry goes on, which is no correction."""
+SETTLED: Final = {"final": 3, "anchored": 4}
+"""Marks of how safe an entry is, by its receipt's level; one or two of what is not final yet."""
+
+
+class Kept(Value, kw_only=True):
+    """How safe an entry is."""
+
+    mark: int
+    """1: on this disk; 2: on others too; 3: settled; 4: at the county."""
+    copies: int
+    """Disks that have it, this one included; counted until it is settled."""
+
+
+class Withdrawn(Discreet, kw_only=True):
+    """Why something was taken back, when, and by which device."""
+
+    reason: str
+    day_ms: int
+    by: str
+
+
+class Happening(Discreet, kw_only=True):
+    """One entry."""
+
+    record: bytes
+    type: str
+    """Of the FHIR resource."""
+    day: str
+    """When it happened, as exact as it was written: a FHIR date."""
+    recorded_ms: int
+    described: Described
+    never: bool
+    """It says what was not so."""
+    before: tuple[Described, ...]
+    """What stood in its place before it was corrected, the last first."""
+    reason: str
+    """Why it was corrected, as a code."""
+    withdrawn: Withdrawn | None
+    marks: tuple[Mark, ...]
+    refusal: str
+    """What the rules say against it, as a sentence."""
+    by: str
+    """The device, and the person at it where this home knows one."""
+    kept: Kept
+    pictures: tuple[Picture, ...]
+    has_curve: bool
+
+    @property
+    def source(self) -> tuple[str, Kept, int]:
+        """Who wrote it, how safe it is, and on which day it was written if that was late."""
+        late = Mark.LATE in self.marks
+        return self.by, self.kept, self.recorded_ms // DAY_MS * DAY_MS if late else 0
+
+
+class Day(Discreet, kw_only=True):
+    """What happened on one day."""
+
+    day: str
+    """A FHIR date: when it happened, or was written down where an entry does not say."""
+    entries: tuple[Happening, ...]
+
+    @property
+    def source(self) -> tuple[str, Kept, int] | None:
+        """What all entries have in common; ``None`` if they differ."""
+        found = {each.source for each in self.entries}
+        return found.pop() if len(found) == 1 else None
+
+
+def days(happened: Iterable[Happening]) -> list[Day]:
+    """The same day by day, in their order."""
+
+    def day_of(each: Happening) -> str:
+        return each.day or date.fromtimestamp(each.recorded_ms / 1_000).isoformat()
+
+    return [Day(day=day, entries=tuple(some)) for day, some in groupby(happened, day_of)]
+
+
+def told(person: Person) -> list[TimelineItem]:
+    """Entries that are open here, the newest first; what was corrected is told with what took its
+    place.
+    """
+    replaced = {item.supersedes for item in person.items if item.id in person.said}
+    found = [
+        item
+        for item in person.items
+        if item.id in person.said and (item.id not in replaced or Mark.CONFLICT in item.marks)
+    ]
+    found.reverse()  # what happened at one moment stays in its order, the last first
+    return sorted(found, key=lambda item: -moment_of(item))
+
+
+def moment_of(item: TimelineItem) -> int:
+    """When it happened, or was written down."""
+    return item.recorded_ms if item.occurred_ms is None else item.occurred_ms
+
+
+def is_aside(item: TimelineItem) -> bool:
+    """Whether it is a bill, or the address of a clinic or a colleague: read last."""
+    return CATEGORY_OF.get(item.kind) is Category.INSURANCE or item.kind in OTHERS
+
+
+def is_shown(item: TimelineItem) -> bool:
+    """Whether it has a curve, a picture or a sound."""
+    raw = item.resource or b""
+    return b'"contentType"' in raw or b"SampledData" in raw
+
+
+def story(node: Node, person: Person, chosen: Iterable[TimelineItem]) -> list[Happening]:
+    """The ``chosen`` entries, with all that a reader should know of each."""
+    return list(_happenings(node, person, chosen))
+
+
+async def long_story(node: Node, person: Person, chosen: Iterable[TimelineItem]) -> list[Happening]:
+    """As ``story``, for any number of entries: other tasks run meanwhile."""
+    await give_way()
+    return [each async for each in node.desk.paced(_happenings(node, person, chosen), 200)]
+
+
+def _happenings(node: Node, person: Person, chosen: Iterable[TimelineItem]) -> Iterator[Happening]:
+    items = {item.id: item for item in person.items}
+    withdrawn, staff = dict(_withdrawn(node, person)), _staff(node)
+    return (_happening(node, person, items, item, withdrawn.get(item.id), staff) for item in chosen)
+
+
+def _happening(
+    node: Node,
+    person: Person,
+    items: Mapping[bytes, TimelineItem],
+    item: TimelineItem,
+    withdrawn: Withdrawn | None,
+    staff: Mapping[bytes, str],
+) -> Happening:
+    described, members = person.said[item.id]
+    receipt = node.receipt(item.id)
+    body: Any = node.body(receipt.entry)
+    device = node.desk.describe(item.author).name or item.author.hex()[:8]
+    author = staff.get(receipt.entry.envelope.actor)
+    before = tuple(_before(person, items, item))
+    reason = body.reason if isinstance(body, RecordAmend) else ""
+    if reason in STEPS and all(_says(described, each) for each in before):
+        before, reason = (), ""
+    return Happening(
+        record=item.id,
+        type=item.kind,
+        day=occurred_day(members),
+        recorded_ms=item.recorded_ms,
+        described=described,
+        never=not stands_in_summary(members) and bool(NEVER.intersection(described.marks)),
+        before=before,
+        reason=reason.replace("-", " "),
+        withdrawn=withdrawn,
+        marks=item.marks,
+        refusal=node.meaning(item.refusal) if item.refusal else "",
+        by=f"{author}, {device}" if author else device,
+        kept=kept(receipt),
+        pictures=tuple(pictures(members)) if is_shown(item) else (),
+        has_curve=is_shown(item) and is_curve(members),
+    )
+
+
+def _says(described: Described, earlier: Described) -> bool:
+    """Whether all that it said ``earlier`` still stands there."""
+    return earlier.what in described.what and earlier.value in described.value
+
+
+def _before(
+    person: Person, items: Mapping[bytes, TimelineItem], item: TimelineItem
+) -> Iterator[Described]:
+    """Earlier versions that are open here."""
+    seen = {item.id}
+    earlier = items.get(item.supersedes)
+    while earlier is not None and earlier.id not in seen:
+        seen.add(earlier.id)
+        if earlier.id in person.said:
+            yield person.said[earlier.id][0]
+        earlier = items.get(earlier.supersedes)
+
+
+def _withdrawn(node: Node, person: Person) -> Iterator[tuple[bytes, Withdrawn]]:
+    for patient in node.linking.person(person.patient):
+        for record, (entry, reason) in retractions(node, patient, person.items).items():
+            by = node.desk.describe(entry.author).name or entry.author.hex()[:8]
+            day_ms = entry.envelope.hlc >> 16
+            yield record, Withdrawn(reason=reason.replace("-", " "), day_ms=day_ms, by=by)
+
+
+def _staff(node: Node) -> dict[bytes, str]:
+    """Names of those who may unlock this device, by the key with which they sign."""
+    return {file.person: file.name for file in node.sessions.staff() if not file.anonymous}
+
+
+def kept(receipt: Receipt) -> Kept:
+    """How safe a transaction is now."""
+    mark, copies = SETTLED.get(receipt.level, 0), receipt.copies
+    return Kept(mark=mark or 1 + bool(copies), copies=copies + 1)

@@ -1,0 +1,345 @@
+"""The clinic's day: ``/today``. Who waits, who missed a date, what came back, what is unfinished.
+
+Rule: what somebody decides about a row is a form on that row; the row goes when the record says so.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Mapping
+from datetime import UTC, date, datetime
+from enum import Enum
+from typing import Any, Final, TypeVar
+
+from aiohttp import web
+
+from p2pmed.errors import ConfigError
+from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.finding import day_text
+from p2pmed.ledger.lane import accounts_log_of
+from p2pmed.medical import Correction
+from p2pmed.medical.care.visits.answers import ClinicDay, Listed, Recorded
+from p2pmed.medical.care.visits.asked import CallResult, Ended, Then
+from p2pmed.medical.care.visits.day import SHOWN, SHOWN_MAX
+from p2pmed.medical.care.visits.follow_up import offered
+from p2pmed.medical.care.visits.lists import ANSWER
+from p2pmed.medical.clinic_time import today
+from p2pmed.medical.pages.recalls import recalled_here
+from p2pmed.medical.patient.chart import spoken_age
+from p2pmed.medical.record.keyring import Category
+from p2pmed.medical.record.typed_fields import DIED
+from p2pmed.node.access.staff_roles import CARE, has_role, require
+from p2pmed.node.node import Node
+from p2pmed.values import Discreet
+from p2pmed.web.pages.rights import is_of_here, may_write, oversees
+from p2pmed.web.pages.site import Site
+
+ChoiceT = TypeVar("ChoiceT", bound=Enum)
+ALARMS_SHOWN: Final = 10
+"""As ``home-parts.html`` has it."""
+COUNTED: Final = 1_000
+"""Entries looked at, the newest."""
+BY_ITSELF: Final = (
+    *("access.", "audit.", "county.", "discrepancy.report", "emergency.key", "evidence.report"),
+    *("facility.", "index.", "log.", "match.", "mesh.", "patient.rekey", "program."),
+    *("payments.extract", "record.reseal", "scheme.extract", "shred."),
+)
+"""How the kinds begin that a node writes without being told."""
+SPENT: Final = {
+    **dict.fromkeys(("drug.dispense", "drug.part"), "packs"),
+    "prescription.give": "prescriptions",
+    "claim.submit": "claims",
+}
+"""Kinds that a neighbour's entry can still contradict, by the template's word for them."""
+LISTS: Final = ("waiting", "open", "missed", "results", "calls", "asked", "confirm", "came", "sent")
+
+
+class Line(Discreet, kw_only=True):
+    """A row of a list, with the patient's handle."""
+
+    row: Listed
+    handle: str
+    age: tuple[int, str] | None
+    since: str
+    """The time at which they came."""
+
+
+class Saved:
+    """The visits saved in this session: told once on the next page, and open to correction."""
+
+    def __init__(self, site: Site) -> None:
+        self._sessions = site.node.sessions
+        self._session = 0
+        self._visits: dict[bytes, Recorded] = {}
+        self._news: bytes = b""
+        site.node.erasure.at_erasure.append(self._visits.clear)
+
+    def keep(self, patient: bytes, visit: Recorded, *, news: bool = True) -> None:
+        """A visit was saved, or a number of it was put right."""
+        self._renew()
+        self._visits[patient] = visit
+        self._news = patient if news else b""
+
+    def visit(self, patient: bytes) -> Recorded | None:
+        """The last visit of ``patient``, if it was saved in this session."""
+        self._renew()
+        return self._visits.get(patient)
+
+    def news(self) -> bytes:
+        """Whose visit was saved last, once."""
+        self._renew()
+        told, self._news = self._news, b""
+        return told
+
+    def _renew(self) -> None:
+        if self._session != self._sessions.number:
+            self._session, self._news = self._sessions.number, b""
+            self._visits.clear()
+
+
+def add_today(site: Site, saved: Saved) -> None:
+    """``/today``."""
+    visits = site.node.visits
+
+    async def shown(request: web.Request) -> web.StreamResponse:
+        site.node.views.begin()  # so that the first search does not wait for it
+        from_home = await _from_home(site)  # first: a message may be a question
+        day = await visits.today(limit=SHOWN_MAX if "all" in request.query else SHOWN)
+        news = saved.news() if site.node.desk.reads_records() else b""
+        unfinished = visits.unfinished.all()
+        withheld = dict.fromkeys(each.patient for each in visits.withheld().entries)
+        people = await visits.people([*unfinished, *withheld, *filter(None, [news])])
+        begun = [
+            (people[who], site.handles.handle(who), at)
+            for who, at in unfinished.items()
+            if who in people
+        ]
+        return site.show(
+            request,
+            "today.html",
+            day=day,
+            lists=_lines(site, day),
+            news=people.get(news),
+            news_handle=site.handles.handle(news) if news else "",
+            visit=saved.visit(news) if news else None,
+            coming=_coming(site.node, saved.visit(news)) if news else (),
+            unfinished=begun,
+            withheld=[(people.get(patient), site.handles.handle(patient)) for patient in withheld],
+            numbers=_numbers(saved.visit(news)) if news else (),
+            copies=_copies(site.node),
+            provisional=_provisional(site.node),
+            objections=await objections_here(site),
+            late_vaccines=await site.node.vaccines.late(),
+            starter=site.node.medicines.starter()
+            if may_write(site.node, "prescription.issue")
+            else None,
+            brought=site.node.phones.count(),
+            recalled=[each for each in recalled_here(site.node) if each.reached < each.given],
+            signals=await _signals(site),
+            wrong_answers=await _wrong_answers(site),
+            **await _of_trials(site),
+            handle=site.handles.handle,
+            **from_home,
+            answer_from=ANSWER,
+            oversees=oversees(site.node),
+        )
+
+    async def decided(request: web.Request) -> web.StreamResponse:
+        form = await request.post()
+        await _decide(site, {name: str(value) for name, value in form.items()})
+        raise web.HTTPSeeOther("/today")
+
+    async def awake(request: web.Request) -> web.StreamResponse:
+        return web.Response(status=204)  # somebody types: the session goes on
+
+    site.add("/today", shown, changes=decided, of="visits")
+    site.add("/awake", awake)
+
+
+async def objections_here(site: Site) -> list[tuple[str, str]]:
+    """Who objects to an entry that this place wrote, and the entry's address."""
+    node, handle = site.node, site.handles.handle
+    ours = dict.fromkeys(
+        (patient, row.record)
+        for patient, _, row in node.disputes.unanswered()
+        if (entry := node.find(row.record)) is not None and is_of_here(node, entry.author)
+    )
+    people = await node.visits.people([patient for patient, _ in ours])
+    return [
+        (people[patient].name, f"/p/{handle(patient)}/e/{handle(record)}")
+        for patient, record in ours
+        if patient in people
+    ]
+
+
+def _lines(site: Site, day: ClinicDay) -> Mapping[str, list[Line]]:
+    now = today(site.node)
+
+    def lines(rows: Iterable[Listed]) -> list[Line]:
+        return [
+            Line(
+                row=row,
+                handle=site.handles.handle(row.patient),
+                age=spoken_age(row.birth_date, now),
+                since=clock(row.since) if row.since else "",
+            )
+            for row in rows
+        ]
+
+    return {name: lines(getattr(day, name)) for name in LISTS}
+
+
+def _coming(node: Node, visit: Recorded | None) -> list[tuple[int, str]]:
+    """Next visits to choose from, where numbers say that there should be one: after so many days,
+    on which day.
+    """
+    if visit is None or not visit.again:
+        return []
+    now = node.desk.days.this_day()
+    return [(days, day_text(now + days)) for days in offered(None, visit.again)]
+
+
+def _numbers(visit: Recorded | None) -> list[str]:
+    """What was measured, to be read again: both numbers of a pressure as one."""
+    texts = {each.name: each.text for each in visit.measured} if visit else {}
+    if "upper" in texts and "lower" in texts:
+        lower = texts.pop("lower")
+        texts["upper"] = f"{texts['upper'].split()[0]}/{lower}"
+    return [text.replace(" ", "\u00a0") for text in texts.values()]
+
+
+def _copies(node: Node) -> dict[str, int]:
+    """How many of the entries that people made today are on other computers, and how many only
+    here.
+    """
+    own, day = node.desk.own_log, node.desk.days
+    logs, begun = node.desk.logs, day.begins_ms(day.this_day())
+    ends = [(log, logs.next_seq(log)) for log in (own, accounts_log_of(own))]
+    found = {"elsewhere": 0, "here": 0}
+    for entry in (e for log, end in ends for e in logs.entries(log, max(0, end - COUNTED), end)):
+        if not entry.kind.startswith(BY_ITSELF) and entry.envelope.hlc >> 16 >= begun:
+            found["elsewhere" if node.receipt(entry.id).copies else "here"] += 1
+    return found
+
+
+def _provisional(node: Node) -> Counter[str]:
+    """How much of what can be spent only once was spent here, on any day, and is not final."""
+    own, found = node.desk.own_log, Counter[str]()
+    end = node.desk.logs.next_seq(own)
+    for entry in reversed(list(node.desk.logs.entries(own, max(0, end - COUNTED), end))):
+        if node.final_height(entry) is not None:  # and so is all before it
+            break
+        if entry.kind in SPENT:
+            found[SPENT[entry.kind]] += 1
+    return found
+
+
+async def _decide(site: Site, form: Mapping[str, str]) -> None:
+    """What a row's form says. Raises ``ConfigError``."""
+    visits, node = site.node.visits, site.node
+    patient = site.handles.patient(form.get("who", ""))
+    if not form.keys().isdisjoint({"seen", "answer", "done", "drop"}):
+        require(node.sessions, "visits.seen")
+    match form:
+        case {"call": result}:
+            until = picked_day(form.get("until", "")) if result == CallResult.COMES else None
+            await visits.call(patient, choice(CallResult, result), until=until)
+        case {"seen": record}:
+            await visits.seen(
+                node.desk.record(record), then=choice(Then, form.get("then", "nothing"))
+            )
+        case {"answer": words, "question": record}:
+            await visits.answer(node.desk.record(record), words)
+        case {"done": done}:
+            await visits.settle(patient, choice(Ended, done))
+        case {"left": _}:
+            await visits.leave(patient)
+        case {"died": _}:
+            await node.patients.correct(patient, Correction(died=DIED), reason="died")
+        case {"drop": _}:
+            await visits.unfinished.drop(patient)
+        case _:
+            raise ConfigError("nothing was chosen", hint="choose one of the answers")
+
+
+def clock(moment_ms: int) -> str:
+    """The time of day, here."""
+    return datetime.fromtimestamp(moment_ms / 1_000, UTC).astimezone().strftime("%H:%M")
+
+
+def picked_moment(text: str) -> int | None:
+    """A moment from a browser's own field, by the clinic's clock."""
+    try:
+        when = datetime.fromisoformat(text).astimezone() if text else None
+        return int(when.timestamp() * 1_000) if when else None
+    except (ValueError, OverflowError):
+        raise ConfigError("that is no time", hint="write it as 2027-03-31T08:30") from None
+
+
+def choice(of: type[ChoiceT], text: str) -> ChoiceT:
+    """What somebody chose. Raises ``ConfigError`` for nothing, and for what is no choice."""
+    try:
+        return of(text)
+    except ValueError:
+        raise ConfigError("choose one of the answers") from None
+
+
+def picked_day(text: str) -> int | None:
+    """A day from a browser's own field, which is in our calendar whatever the clinic uses."""
+    try:
+        return (date.fromisoformat(text) - EPOCH).days if text else None
+    except ValueError:
+        raise ConfigError("that is no date", hint="write it as 2027-03-31") from None
+
+
+async def _from_home(site: Site) -> dict[str, Any]:
+    """Text messages that wait, and the alarms of readings from home."""
+    node, offered = site.node, {each.name for each in site.node.offered()}
+    if "messages" in offered:
+        await node.messages.receive()
+    with node.reads.unseen():
+        watched = await node.monitoring.alarms() if "monitoring" in offered else None
+    shown = watched.alarms[:ALARMS_SHOWN] if watched else ()
+    await node.visits.people(each.patient for each in shown)
+    if node.desk.reads_records():
+        await node.visits.announce(each.reading.record for each in shown)
+    else:
+        await node.reads.listed((each.patient, Category.GENERAL) for each in shown)
+    return {
+        "modem": node.messages.status() if "messages" in offered else None,
+        "watched": watched,
+    }
+
+
+async def _wrong_answers(site: Site) -> list[tuple[str, str]]:
+    """Whose specialist withdrew an answer, and the question's handle; for those who treat."""
+    node, is_offered = site.node, any(each.name == "consult" for each in site.node.offered())
+    if not (is_offered and has_role(node.sessions, CARE)):
+        return []
+    found = node.consultations.withdrawn_lately()
+    people = await node.visits.people(who for who, _ in found) if found else {}
+    return [(people[who].name, site.handles.handle(each)) for who, each in found if who in people]
+
+
+async def _of_trials(site: Site) -> dict[str, Any]:
+    """Participants whose safety report is owed or whose events may be unseen; for who treats."""
+    is_offered = any(each.name == "trials" for each in site.node.offered())
+    if not (is_offered and has_role(site.node.sessions, CARE)):
+        return {"unreported": (), "closed_links": ()}
+    with site.node.reads.unseen():
+        found = await site.node.trials.flagged()
+    await site.node.visits.people(each.patient for each in found if each.patient)
+    return {
+        "unreported": [each for each in found if each.must_report],
+        "closed_links": list({e.patient: e for e in found if e.has_closed_link}.values()),
+    }
+
+
+async def _signals(site: Site) -> object:
+    """Cases of which every clinic should be warned; the page does not wait for unread records."""
+    if all(each.name != "outbreaks" for each in site.functions):
+        return None
+    try:
+        return await site.node.outbreaks.show(only_warnings=True, patience_s=0.5)
+    except ConfigError:  # a later program's table: ``/outbreaks`` says so
+        return None

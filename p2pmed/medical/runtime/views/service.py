@@ -1,0 +1,447 @@
+"""``node.views``: opens the two databases of views, and keeps them up to date for whoever asks.
+
+``views.db`` has the views of records. It is encrypted by SQLCipher under a key that is wrapped to
+the device, so it opens in any staff member's session and never while the node is locked. Without
+SQLCipher its tables are in memory until the session ends. ``public-views.db`` has the views of the
+ledger's state and of transactions, in clear.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import contextvars
+import logging
+import sqlite3
+from collections import Counter
+from collections.abc import Iterable, Iterator, Sequence
+from functools import partial
+from itertools import count
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Final
+
+from p2pmed.aio.turns import give_way
+from p2pmed.errors import ConfigError, DecodeError, Denied, Locked, P2pmedError, StorageError
+from p2pmed.functions.hooks import load
+from p2pmed.functions.views import Row, View
+from p2pmed.identity.sealing import box_id, wrap
+from p2pmed.ledger.drafts import Draft
+from p2pmed.medical.record.patients import patient_row
+from p2pmed.medical.record.shredding import ShredReceipt
+from p2pmed.medical.runtime.shredding import IN_VIEWS
+from p2pmed.medical.runtime.views import following, state, transactions
+from p2pmed.medical.runtime.views.feeding import PATIENTS_MAX, Batch
+from p2pmed.medical.runtime.views.following import Follower
+from p2pmed.medical.runtime.views.state import StateView
+from p2pmed.medical.runtime.views.store import Store, delete_files, errors, is_damage, sqlcipher
+from p2pmed.medical.runtime.views.transactions import TransactionView
+from p2pmed.node.functions import all_functions
+from p2pmed.storage.files import replace_file
+from p2pmed.wire import codec
+from p2pmed.world import Space, rows_under
+
+if TYPE_CHECKING:
+    from p2pmed.node.ports import Viewed
+
+log = logging.getLogger("p2pmed.node")
+
+SEALED: Final = "views.db"
+KEY: Final = "views.key"
+PUBLIC: Final = "public-views.db"
+DOMAIN: Final = "views"
+KEY_BYTES: Final = 32
+LOOK_S: Final = 1.0
+FIRST_TURN: Final = 5
+STATE_TURNS: Final = 60
+"""Views of the state are refreshed at the fifth look, and then at every sixtieth."""
+REDIRECT_S: Final = 0.02
+"""After a form is saved, the browser asks for the next page within this time."""
+BUSY_ENTRIES: Final = 256
+"""While more come between two looks that waits, for sixty looks at most: in the middle of a
+catch-up it would execute every entry before its block does."""
+FEW: Final = 256
+FEW_RECORDS: Final = 2_048
+"""So many patients with so many records are read while the caller waits, whatever its patience."""
+
+
+class Views:
+    """``node.desk.views``: SQL tables that are derived from records and from the ledger's state."""
+
+    def __init__(self, node: Viewed) -> None:
+        self._node = node
+        self._follower: Follower | None = None
+        self._public: Store | None = None
+        self._kept: dict[View, StateView | TransactionView] = {}
+        self._awaited: Counter[View] = Counter()
+        self._background: dict[View, None] = {}
+        self._feeding: asyncio.Task[None] | None = None
+        self._batch_done: asyncio.Future[None] | None = None
+        self._yielding: asyncio.Task[None] | None = None
+        self._saving: asyncio.Task[None] | None = None
+        self._read = 0
+        """How many records the feeding has read."""
+        node.sessions.at_lock.append(self._close_sealed)
+
+    # --- for functions ------------------------------------------------------------------------
+
+    async def refresh(
+        self,
+        *views: View,
+        patients: Iterable[bytes] | None = None,
+        patience_s: float | None = None,
+    ) -> int:
+        """Bring views up to date; returns how many patients are still unread, 0 when complete."""
+        await self._node.catch_up()
+        with self._guarded():
+            for view in views:
+                while view.is_public and self._public_view(view).step():
+                    self._save_if_due()
+                    await give_way()
+                    await self._node.catch_up()  # after a block, what waits is executed again
+            self._save_if_due()
+            if not (sealed := [view for view in views if not view.is_public]):
+                return 0
+            follower = self._opened(*sealed)
+            await follower.catch_up()
+            if patients is None:
+                unread = await self._wait(follower, sealed, patience_s)
+            else:
+                unread, wanted = 0, list(patients)
+                while some := [each for each in wanted if _is_queued(follower, sealed, each)]:
+                    pause = self._node.sessions.give_way
+                    await Batch(self._node, follower, sealed, pause).read(wanted := some)
+                    await follower.catch_up()
+            self._save_if_due()
+            return unread
+
+    def query(self, view: View, sql: str, values: Sequence[Any] = ()) -> list[Row]:
+        """Run a ``SELECT``. Rows that this device may no longer read are deleted first."""
+        with self._guarded():
+            if not view.is_public:
+                follower = self._opened(view)
+                follower.follow()
+                return follower.store.sql.execute(sql, values).fetchall()
+            kept = self._public_view(view)
+            while kept.step():
+                pass
+            assert self._public is not None
+            self._save_if_due()
+            return self._public.sql.execute(sql, values).fetchall()
+
+    def closed(self, view: View, *, since_ms: int = 0, ours: bool = False) -> int:
+        """Count the records that are missing from a view because this device cannot
+        decrypt them.
+        """
+        sql = "SELECT count(*) FROM closed WHERE view = ? AND written_ms >= ? AND ours >= ?"
+        return (
+            0 if view.is_public else int(self.query(view, sql, (view.name, since_ms, ours))[0][0])
+        )
+
+    def declared(self) -> list[View]:
+        """The views that the node's functions name."""
+        functions = (*all_functions(), *self._node.functions)
+        return [load(name) for function in functions for name in function.views]
+
+    def begin(self) -> None:
+        """Start building all declared views of records in the background. Raises ``Locked``.
+
+        Each record is decrypted once for all views.
+        """
+        sealed = [view for view in self.declared() if not view.is_public]
+        with self._guarded():
+            self._background |= dict.fromkeys(sealed)
+            self._start(self._opened(*sealed))
+
+    def connection(self, *views: View) -> sqlite3.Connection:
+        """Internal: the SQLite connection for ``views``, after outdated rows were deleted."""
+        with self._guarded():
+            follower = self._opened(*views)
+            follower.follow()
+            return follower.store.sql
+
+    def deletions(self) -> object:
+        """Internal: a mark that changes whenever a right to some patient's rows may have ended."""
+        with self._guarded():
+            follower = self._opened()
+            follower.follow()
+            return follower.deletions
+
+    def read_again(self, patient: bytes) -> None:
+        """Internal: delete a patient's rows from the views, and queue them to be rebuilt."""
+        self._opened().reset([patient])
+
+    # --- feeding ------------------------------------------------------------------------------
+
+    async def _wait(self, follower: Follower, views: list[View], patience_s: float | None) -> int:
+        loop = asyncio.get_running_loop()
+        until, soon = None, self._read + FEW_RECORDS
+        if patience_s is not None:
+            until = loop.time() + self._node.sessions.patience(patience_s)
+        self._awaited.update(views)
+        try:
+            while unread := len(_queued(follower, views, FEW + 1)):
+                feeding, batch_done = self._start(follower)
+                is_little = unread <= FEW and self._read < soon
+                left = None if until is None or is_little else until - loop.time()
+                if left is not None and left <= 0:
+                    self._background |= dict.fromkeys(views)
+                    return _count_queued(follower, views)
+                if self._yielding is not None:
+                    self._yielding.cancel()
+                either: list[asyncio.Future[None]] = [feeding, batch_done]
+                await asyncio.wait(either, timeout=left, return_when=asyncio.FIRST_COMPLETED)
+                if feeding.done() and not feeding.cancelled():
+                    feeding.result()
+                await follower.catch_up()
+        finally:
+            self._awaited -= Counter(views)
+        return 0
+
+    def _start(self, follower: Follower) -> tuple[asyncio.Task[None], asyncio.Future[None]]:
+        if self._feeding is None or self._feeding.done():
+            # In a context of its own: it serves no person, and has no card at hand.
+            self._feeding = asyncio.create_task(self._feed(follower), context=contextvars.Context())
+            self._feeding.add_done_callback(_log_failure)
+        if self._batch_done is None or self._batch_done.done():
+            self._batch_done = asyncio.get_running_loop().create_future()
+        return self._feeding, self._batch_done
+
+    async def _feed(self, follower: Follower) -> None:
+        with self._guarded(), self._node.sessions.unattended():
+            while True:
+                await follower.catch_up()
+                self._save_if_due()
+                if self._batch_done is not None and not self._batch_done.done():
+                    self._batch_done.set_result(None)
+                wanted = [*self._awaited, *self._background]
+                first = next((view for view in wanted if _queued(follower, [view], 1)), None)
+                if first is None:
+                    self._background.clear()
+                    return
+                views = list(dict.fromkeys(v for v in wanted if bool(v.fill) == bool(first.fill)))
+                patients = _queued(follower, [first], PATIENTS_MAX)
+                self._read += await Batch(self._node, follower, views, self._give_way).read(
+                    patients
+                )
+
+    async def _give_way(self) -> None:
+        """Let pages come first, until somebody waits for the feeding itself."""
+        await give_way()
+        if not self._awaited:
+            self._yielding = asyncio.create_task(self._node.sessions.give_way())
+            await asyncio.wait([self._yielding])
+
+    # --- saving -------------------------------------------------------------------------------
+
+    async def saved(self) -> None:
+        """Internal: commit all changes, as the background does when there are enough."""
+        for store in self._savable():
+            store.make_due()
+        for _ in range(3):  # one may be under way, and there are two stores
+            with self._guarded():
+                self._save_if_due()
+            if self._saving is not None:
+                await asyncio.wait([self._saving])
+
+    def _savable(self) -> list[Store]:
+        """The open stores, unless a power cut could still take away the entries behind one."""
+        follower = self._follower
+        is_sound = follower and follower.logs is self._node.desk.logs and follower.is_durable()
+        stores = self._public, follower.store if follower and is_sound else None
+        return [store for store in stores if store and not store.is_closed]
+
+    def _save_if_due(self) -> None:
+        for store in self._savable():
+            if store.is_overdue:
+                store.commit()
+                store.make_due()  # its write-ahead log is still to be folded
+            if store.is_due and (self._saving is None or self._saving.done()):
+                self._saving = asyncio.create_task(self._save(store), context=contextvars.Context())
+                self._saving.add_done_callback(_log_failure)
+
+    async def _save(self, store: Store) -> None:
+        """Commit and fold just after a page, when the next click is furthest away."""
+        await self._node.sessions.give_way()
+        await asyncio.sleep(REDIRECT_S)
+        await self._node.sessions.give_way()
+        # Otherwise the feeding asks again at its end, and so does the next question.
+        if store in self._savable() and (self._feeding is None or self._feeding.done()):
+            with self._guarded():
+                store.fold()
+
+    # --- erasure ------------------------------------------------------------------------------
+
+    def erase(self, patient: bytes) -> bool:
+        """Internal: overwrite a patient's rows on the disk; ``False`` if the node is locked."""
+        path = self._path(SEALED)
+        if path is not None and sqlcipher() is None:
+            delete_files(path)
+        if self._follower is None and (path is None or not path.exists()):
+            return True
+        try:
+            # A damaged file is deleted whole.
+            with (
+                self._node.sessions.unattended(),
+                contextlib.suppress(StorageError),
+                self._guarded(),
+            ):
+                follower = self._opened()
+                follower.reset([patient])
+                follower.store.commit(scrub=True)
+        except Locked:
+            return False
+        return True
+
+    async def finish_erasures(self) -> None:
+        """Internal: carry out erasures that arrived while locked, and sign their receipts."""
+        node = self._node
+        with node.sessions.unattended(), contextlib.suppress(P2pmedError):  # it is tried again
+            for name, raw in list(rows_under(node.desk.disk, Space.LOCAL, IN_VIEWS)):
+                patient, receipt = name[:16], codec.decode(raw, ShredReceipt)
+                registration = patient_row(node.state(), patient)
+                if registration is None or not self.erase(patient):
+                    continue
+                refs = registration.entry, receipt.shred
+                await node.submit_drafts(
+                    [Draft(body=receipt, subject=patient, refs=refs)],
+                    local=partial(_deleted, IN_VIEWS + name),
+                )
+
+    async def keep(self) -> None:
+        """Background task: finish pending erasures when somebody signs in, and keep the views of
+        the ledger's state nearly up to date.
+        """
+        due = FIRST_TURN
+        for turn in count(1):
+            grown = self._node.desk.logs.grown
+            await asyncio.sleep(LOOK_S)
+            is_busy = self._node.desk.logs.grown - grown > BUSY_ENTRIES
+            if self._node.sessions.unlocked:
+                await self.finish_erasures()
+            if turn >= due + (STATE_TURNS if is_busy else 0):
+                due = turn + STATE_TURNS
+                try:
+                    async for view in self._node.desk.paced(self.declared(), 1):
+                        if view.state:
+                            await self.refresh(view)
+                except Exception as error:  # whoever asks is told; erasures must go on
+                    log.error("the views are not complete: %s", type(error).__name__)
+
+    # --- the files ----------------------------------------------------------------------------
+
+    def _path(self, name: str) -> Path | None:
+        try:
+            return self._node.sessions.folder / name
+        except ConfigError:  # a node without a home
+            return None
+
+    def _opened(self, *views: View) -> Follower:
+        """The store of records with the tables of ``views``. Raises ``Locked``."""
+        self._node.sessions.must_be_open()
+        if self._follower is not None and self._follower.logs is not self._node.desk.logs:
+            self._close_sealed()  # the replica began again from its disk
+        if self._follower is None:
+            path = self._path(SEALED) if sqlcipher() else None
+            key = self._key(path) if path else b""
+            store = Store(
+                path, key=key, schema=following.SCHEMA, columns=following.COLUMNS, indexed=1
+            )
+            try:
+                self._follower = Follower(self._node, store)
+            except errors():
+                store.discard()
+                raise
+        for view in views:
+            self._follower.declare(view)
+        return self._follower
+
+    def _key(self, path: Path) -> bytes:
+        node, file = self._node, path.with_name(KEY)
+        box, context = node.keys.box_public, (node.network, node.key)
+        with contextlib.suppress(FileNotFoundError, Denied, DecodeError):
+            wrapped = file.read_bytes()
+            return node.sessions.vault.unwrap(box_id(box), wrapped, domain=DOMAIN, context=context)
+        delete_files(path)
+        key = node.desk.entropy.token(KEY_BYTES)
+        replace_file(file, wrap(box, key, domain=DOMAIN, context=context))
+        return key
+
+    def _public_view(self, view: View) -> StateView | TransactionView:
+        if self._public is None:
+            self._public = Store(
+                self._path(PUBLIC),
+                schema=(*state.SCHEMA, *transactions.SCHEMA),
+                columns=state.COLUMNS,
+                indexed=1,
+            )
+        if view not in self._kept:
+            keeper = StateView if view.state else TransactionView
+            self._kept[view] = keeper(self._node, self._public, view)
+        return self._kept[view]
+
+    @contextlib.contextmanager
+    def _guarded(self) -> Iterator[None]:
+        """Delete the databases if one is damaged or cannot be written: they are built again."""
+        try:
+            yield
+        except errors() as error:
+            if not is_damage(error):
+                raise
+            for store in (self._follower and self._follower.store, self._public):
+                if store:
+                    store.discard()
+            self._follower, self._public, self._kept = None, None, {}
+            raise StorageError(
+                "the device's lists could not be read or written, and are made again",
+                hint="ask again; if it recurs, look whether the disk is full",
+            ) from None
+
+    def _close_sealed(self) -> None:
+        follower, self._follower = self._follower, None
+        if self._feeding is not None:
+            self._feeding.cancel()
+        self._feeding, self._background = None, {}
+        if follower is not None:
+            with contextlib.suppress(*errors()):
+                if follower.logs is self._node.desk.logs:
+                    follower.commit()
+            follower.store.close()
+
+    def close(self) -> None:
+        """Internal: close the views when the node has stopped."""
+        if self._saving is not None:
+            self._saving.cancel()
+        self._close_sealed()
+        if self._public is not None:
+            with contextlib.suppress(*errors()):
+                self._public.commit()
+            self._public.close()
+        self._public, self._kept = None, {}
+
+
+def _deleted(row: bytes, ids: Sequence[bytes]) -> list[tuple[bytes, None]]:
+    return [(row, None)]
+
+
+def _queued(follower: Follower, views: Iterable[View], limit: int) -> list[bytes]:
+    """The first patients that are queued for any of ``views``."""
+    sql = "SELECT DISTINCT patient FROM queued WHERE view = ? ORDER BY patient LIMIT ?"
+    rows = (follower.store.sql.execute(sql, (view.name, limit)) for view in views)
+    return sorted({patient for some in rows for (patient,) in some})[:limit]
+
+
+def _is_queued(follower: Follower, views: Iterable[View], patient: bytes) -> bool:
+    sql = "SELECT 1 FROM queued WHERE view = ? AND patient = ?"
+    return any(follower.store.one(sql, view.name, patient) for view in views)
+
+
+def _count_queued(follower: Follower, views: Iterable[View]) -> int:
+    sql = "SELECT count(DISTINCT patient) FROM queued WHERE view = ?"
+    return max(int(follower.store.one(sql, view.name)) for view in views)
+
+
+def _log_failure(task: asyncio.Task[None]) -> None:
+    """Whoever waits gets the error; the next question begins the work again."""
+    if not task.cancelled() and (error := task.exception()):
+        level = logging.INFO if isinstance(error, P2pmedError) else logging.ERROR
+        log.log(level, "the views are not complete: %s", type(error).__name__)

@@ -1,0 +1,1 @@
+"""Who may use a node: sessions, staff and their roles, tokens, and TLS for the pages."""

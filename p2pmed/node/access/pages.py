@@ -1,0 +1,213 @@
+"""``node.pages``: the clinic's pages for phones and tablets on its network, encrypted.
+
+Without ``share`` they are for this machine alone. The web server (``web/lan.py``) asks here what to
+listen on, and for certificates. The authority's key lies sealed in ``Space.LOCAL``, ``lan``.
+"""
+
+from __future__ import annotations
+
+import re
+import socket
+from collections.abc import Awaitable, Callable, Mapping
+from hashlib import sha1, sha256
+from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
+
+import msgspec
+
+from p2pmed.aio.interfaces import reachable
+from p2pmed.errors import ConfigError, DecodeError
+from p2pmed.extras import Extra
+from p2pmed.functions.function import Says, act
+from p2pmed.identity import sealing
+from p2pmed.node.access.tls import Authority, is_private, make_authority
+from p2pmed.sentences import joined, say
+from p2pmed.values import Value, replace
+from p2pmed.wire import codec
+from p2pmed.wire.codec import Text, Wire
+from p2pmed.world import Space
+
+if TYPE_CHECKING:
+    from p2pmed.medical.ports import Records
+
+DEFAULT_PORT: Final = 7_443
+ROW: Final = b"lan"
+_INFO: Final = b"p2pmed/1 key of the pages' authority"
+NONCE_BYTES: Final = 24
+_LABEL: Final = re.compile(r"[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?")
+
+
+class Shared(Wire):
+    """The row: where the pages are served, and the authority that phones trust."""
+
+    port: Annotated[int, msgspec.Meta(ge=0, le=65_535)]
+    """0: not now; devices go on trusting the authority."""
+    name: Text
+    certificate: bytes
+    key: bytes
+    """Sealed."""
+
+
+class SharedPages(Value, kw_only=True):
+    """Where phones and tablets find the pages, and what a person compares before trusting them."""
+
+    addresses: tuple[str, ...]
+    """Empty: the pages are for this machine alone."""
+    fingerprint: str
+    """SHA-256 of the authority's certificate."""
+    thumbprint: str
+    """SHA-1 of the same: what Windows shows."""
+    served: bool
+    """Whether the node serves them now."""
+
+
+def told(answer: Mapping[str, Any]) -> list[str]:
+    """The answer as lines for people."""
+    if not answer["addresses"]:
+        return [
+            say("the pages are for this machine alone: `p2pmed pages share` lets phones use them")
+        ]
+    first = answer["addresses"][0]
+    lines = [say("pages at {0}", joined(", ", answer["addresses"]))]
+    if not Extra.PAGES.is_installed:
+        error = Extra.PAGES.missing()
+        lines = [
+            say("programs at {0}", joined(", ", answer["addresses"])),
+            say("{0}: {1}", error, error.hint),
+        ]
+    if not answer["served"]:
+        lines.append(say("they are served as soon as the node runs: `p2pmed run`"))
+    return [
+        *lines,
+        say(
+            "each device must trust this clinic once: open {0} on it",
+            first.replace("https", "http", 1),
+        ),
+        say("compare the certificate's SHA-256 fingerprint: {0}", answer["fingerprint"]),
+        say("on Windows its thumbprint: {0}", answer["thumbprint"]),
+    ]
+
+
+Serve: TypeAlias = Callable[[Shared | None], Awaitable[None]]
+
+
+class Pages:
+    """``node.pages``: share the clinic's web pages with phones and tablets over TLS."""
+
+    def __init__(self, node: Records) -> None:
+        self._node = node
+        self.server: Serve | None = None
+        """Set by a running web server: listens as it is told, or raises ``ConfigError``."""
+
+    @act(words=told, does="Start")
+    async def share(
+        self,
+        *,
+        port: Annotated[int, Says(help="on which they are served", limit=65_535)] = DEFAULT_PORT,
+        name: Annotated[str, Says(help="this machine's name on the network", limit=63)] = "",
+    ) -> SharedPages:
+        """Let phones and tablets on the clinic's network open the pages, encrypted.
+
+        The first time makes the clinic's certificate authority; later it stays, so that no device
+        has to trust anything again.
+        """
+        before, node = self._kept(), self._node
+        label = (name or socket.gethostname()).lower().removesuffix(".local").partition(".")[0]
+        if not _LABEL.fullmatch(label):
+            if name:
+                raise ConfigError("that is no name on a network", hint="letters, digits and -")
+            label = "clinic"
+        if not port:
+            raise ConfigError("port: 1 to 65535")
+        if before is None:
+            clinic = node.desk.describe(node.key).name or "Clinic"
+            made = make_authority(f"{clinic}: pages", node.opener.now_ms())
+            nonce = node.desk.entropy.token(NONCE_BYTES)
+            key = nonce + sealing.seal(self._key, nonce, made.key, made.certificate)
+            shared = Shared(port, f"{label}.local", made.certificate, key)
+        else:
+            shared = Shared(port, f"{label}.local", before.certificate, before.key)
+        await self._set(shared)
+        if self.server is not None:
+            try:
+                await self.server(shared)
+            except ConfigError:
+                await self._set(before)
+                raise
+        return self.show()
+
+    @act(words=told)
+    def show(self) -> SharedPages:
+        """Where phones and tablets find the pages, and the fingerprint to compare."""
+        shared = self.shared()
+        if shared is None:
+            return SharedPages(addresses=(), fingerprint="", thumbprint="", served=False)
+        hosts = self.hosts(shared)
+        return SharedPages(
+            addresses=tuple(
+                f"https://{host}:{shared.port}" for host in hosts[: hosts.index("localhost")]
+            ),
+            fingerprint=_pairs(sha256(shared.certificate).digest()),
+            thumbprint=_pairs(sha1(shared.certificate, usedforsecurity=False).digest()),
+            served=self.server is not None,
+        )
+
+    @act(words=told, does="Stop")
+    async def stop(
+        self,
+        *,
+        forget: Annotated[bool, Says(help="the authority too: no device trusts it")] = False,
+    ) -> SharedPages:
+        """Keep the pages to this machine again; shared once more, devices trust them still.
+
+        Stops sharing the web pages on the network. Unless ``forget`` is given, the certificate
+        authority is kept, so devices need no new setup if sharing resumes.
+        """
+        kept = self._kept()
+        await self._set(replace(kept, port=0) if kept and not forget else None)
+        if self.server is not None:
+            await self.server(None)
+        return self.show()
+
+    def shared(self) -> Shared | None:
+        """The settings for sharing the web pages on the network; ``None`` if not shared."""
+        kept = self._kept()
+        return kept if kept and kept.port else None
+
+    def _kept(self) -> Shared | None:
+        raw = self._node.desk.disk.get(Space.LOCAL, ROW)
+        return codec.decode(raw, Shared) if raw else None
+
+    def authority(self, shared: Shared) -> Authority:
+        """The certificate authority of the pages' HTTPS, with its key.
+
+        Raises ``ConfigError`` if it is another device's.
+        """
+        nonce, sealed = shared.key[:NONCE_BYTES], shared.key[NONCE_BYTES:]
+        try:
+            key = sealing.open_sealed(self._key, nonce, sealed, shared.certificate)
+        except DecodeError:
+            raise ConfigError(
+                "the pages' authority was made by another device",
+                hint="make a new one: `p2pmed pages stop --forget`, then `p2pmed pages share`",
+            ) from None
+        return Authority(shared.certificate, key)
+
+    def hosts(self, shared: Shared) -> tuple[str, ...]:
+        """The addresses and host names of the shared web pages; the last two are loopback only."""
+        config = self._node.desk.settings
+        links = reachable(config.host, nearby=config.loopback)
+        addresses = sorted({ip for link in links for ip, _ in link.ipv4 if is_private(ip)})
+        return tuple(dict.fromkeys((*addresses, shared.name, "localhost", "127.0.0.1")))
+
+    @property
+    def _key(self) -> bytes:
+        return sealing.derive(self._node.keys.signing_seed, salt=b"", info=_INFO)[:32]
+
+    async def _set(self, shared: Shared | None) -> None:
+        raw = codec.encode(shared) if shared else None
+        self._node.desk.disk.stage(Space.LOCAL, ROW, raw)
+        await self._node.desk.flush()
+
+
+def _pairs(digest: bytes) -> str:
+    return digest.hex(":").upper()

@@ -1,0 +1,657 @@
+"""Who is signed in, and for whom a task works: ``node.sessions``.
+
+The node gossips, votes and syncs unattended. What opens records is in a vault (``node/vault``) that
+exists from the first sign-in until the last person has left. Several people may be signed in, each
+with a vault of their own for what they sign. A person leaves by signing out or by asking for
+nothing for a while; everybody does by ``lock``, when the machine was asleep, and with the node.
+
+A request is bound to its person (``serving``), and so is every task that it starts. What is bound
+to nobody, such as a command, works for whoever unlocked the terminal. Nothing that somebody asked
+for is carried on in a colleague's name.
+
+What locking cannot do: take plaintext back out of this process's memory. References are dropped
+and freed memory is given back, but Python overwrites nothing; the keys themselves were never here.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import ctypes
+import gc
+import secrets
+import time
+from collections.abc import AsyncIterator, Callable, Iterator
+from contextvars import ContextVar
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Final
+
+from p2pmed.aio.hardening import slept_s
+from p2pmed.aio.turns import give_way
+from p2pmed.errors import ConfigError, Locked
+from p2pmed.identity.persons import Countersignature
+from p2pmed.identity.staff import StaffFile
+from p2pmed.identity.stretching import USUAL, Cost
+from p2pmed.node.access.endings import Endings
+from p2pmed.node.access.guesses import Guesses
+from p2pmed.node.access.owed_audits import OwedAudits
+from p2pmed.node.access.recovery import were_told
+from p2pmed.node.access.staff_roles import allowed, roles_at
+from p2pmed.node.access.tokens import ended_with
+from p2pmed.node.home import staff_files as files
+from p2pmed.node.home.backup import backed_up
+from p2pmed.sentences import say
+from p2pmed.world import Space, rows_under
+
+if TYPE_CHECKING:
+    from p2pmed.medical.ports import Records
+    from p2pmed.medical.record.vault.face import KeptBox, Vault
+    from p2pmed.medical.record.vault.messages import Begun
+
+
+HINT: Final = "a staff member must unlock it: `p2pmed unlock`"
+FORMER: Final = b"staff.f"
+"""Local rows: a key that no longer unlocks, and the name of its person."""
+HURRY_S: Final = 1.0
+"""A page that takes longer waits for something, perhaps for the very work that gives way."""
+IDLE_S: Final = 300.0
+"""Five minutes: a nurse called away locks without thinking of it."""
+LOOK_S: Final = 1.0
+SLEPT_S: Final = 2.0
+"""A machine that was suspended longer than this comes back locked."""
+
+_unattended: ContextVar[bool] = ContextVar("unattended", default=False)
+_acting: ContextVar[bytes | None] = ContextVar("acting", default=None)
+_served: ContextVar[SignedIn | None] = ContextVar("served", default=None)
+
+
+class SignedIn:
+    """One person, from signing in until leaving."""
+
+    def __init__(self, begun: Begun, vault: Vault) -> None:
+        self.begun = begun
+        self.vault = vault
+        self.touched = time.monotonic()
+        self.mark = secrets.token_bytes(8)
+        """Tells this sign-in from every other, also of the same person."""
+        self.on_pages = False
+        self.changes = 0
+        """How often passphrase or PIN was replaced since: each time ends the browsers' sign-ins."""
+
+
+class Sessions:
+    """``node.sessions``: lock and unlock records; several staff members may be signed in."""
+
+    def __init__(
+        self,
+        node: Records,
+        *,
+        home: Path | None = None,
+        vault: Callable[[], Vault] | None = None,
+        idle_s: float | None = None,
+        cost: Cost = USUAL,
+    ) -> None:
+        self._here: dict[bytes, SignedIn] = {}
+        self._first: SignedIn | None = None
+        """Whose vault holds the keys of records for everybody; it outlasts that person's stay."""
+        self._terminal: SignedIn | None = None
+        self._hurrying: dict[object, tuple[asyncio.Future[None], float]] = {}
+        """For each task that makes a page: its completion, and when long work stops waiting."""
+        self._node = node
+        self._home = home
+        self._vault_of = vault
+        self._cost = cost
+        self._pin_peppers: dict[bytes, bytes] = {}
+        self._changing = asyncio.Lock()
+        self._why = "nobody has unlocked it yet"
+        self.number = 0
+        """How often the locked node was unlocked: what was opened under another number is gone."""
+        self.at_lock: list[Callable[[], None]] = []
+        """What else is dropped when a session ends: by parts that keep what was opened in it."""
+        self.closed = False
+        """The node has ended, and nobody can unlock it."""
+        self.endings = Endings(node)
+        """What keeps removed staff and revoked tokens ended after a restore."""
+        self.owed = OwedAudits(node, home)
+        """Readings of synchronous methods whose audit entries are not durable yet."""
+        self.guesses = Guesses()
+        """Counts wrong PINs and passphrases, wherever this node takes one."""
+        self.idle_s = idle_s
+        """Seconds without a request after which the session ends; ``None``: never."""
+
+    @property
+    def current(self) -> SignedIn | None:
+        """The signed-in staff member on whose behalf the current asyncio task runs, or ``None``."""
+        who = _served.get() or self._terminal
+        return who if who and self.is_here(who) else None
+
+    def is_here(self, who: SignedIn) -> bool:
+        """Whether a staff member's sign-in is still valid."""
+        return self._here.get(who.begun.person) is who
+
+    def signed_in(self) -> list[str]:
+        """The names of everybody who is signed in."""
+        return [each.begun.name for each in self._here.values()]
+
+    @property
+    def actor(self) -> bytes:
+        """The key of the person to whom new transactions are attributed; empty for nobody.
+
+        Raises ``Locked`` if that person has left and a colleague has the node unlocked.
+        """
+        if _unattended.get():
+            return b""
+        self.refuse_another()
+        if (acting := _acting.get()) is not None:
+            return acting
+        who = _served.get() or self._terminal
+        return b"" if who is None or who.begun.anonymous else who.begun.person
+
+    @property
+    def person(self) -> bytes:
+        """The key of the staff member this task runs for, even the default user; else empty."""
+        if who := self._in_person():
+            return who.begun.person
+        return (self.current and _acting.get()) or b""
+
+    @property
+    def name(self) -> str:
+        """The name of ``person``; empty for a program that works in nobody's name."""
+        if who := self._in_person():
+            return who.begun.name
+        return self._node.desk.staff().get(self.person, "")
+
+    def _in_person(self) -> SignedIn | None:
+        """``current``, unless this task is a program that only uses that person's session.
+
+        A program in nobody's name counts as the default user, who is nobody either.
+        """
+        who, acting = self.current, _acting.get()
+        if who is None or acting in (None, who.begun.person):
+            return who
+        return who if who.begun.anonymous and not acting else None
+
+    @property
+    def is_attended(self) -> bool:
+        """Whether this task serves a person's request, rather than background work."""
+        return not _unattended.get()
+
+    @contextlib.contextmanager
+    def unattended(self) -> Iterator[None]:
+        """Attribute what this task writes in the block to the device, and to no person."""
+        token = _unattended.set(True)
+        try:
+            yield
+        finally:
+            _unattended.reset(token)
+
+    @contextlib.contextmanager
+    def acting(self, person: bytes) -> Iterator[None]:
+        """Attribute what this task does in the block to ``person`` (a key; empty for the device).
+
+        Raises ``Locked`` unless that person, or the node's default user, is signed in.
+        """
+        keeper = next((each for each in self._here.values() if each.begun.anonymous), None)
+        who = self._here.get(person) or keeper
+        if person and who is None:
+            raise Locked("the person in whose name this is done has not unlocked it", hint=HINT)
+        token = _acting.set(person)
+        try:
+            with self.serving(who):
+                yield
+        finally:
+            _acting.reset(token)
+
+    @contextlib.contextmanager
+    def serving(self, who: SignedIn | None = None) -> Iterator[None]:
+        """Run this task and its child tasks on behalf of ``who``, or of the current user.
+
+        After that person signs out, reads raise ``Locked`` even if a colleague is still signed in.
+        """
+        token = _served.set(who or _served.get() or self._terminal)
+        try:
+            yield
+        finally:
+            _served.reset(token)
+
+    @contextlib.contextmanager
+    def hurrying(self) -> Iterator[None]:
+        """Give this block priority over background work, because somebody waits at a screen."""
+        loop, task = asyncio.get_running_loop(), asyncio.current_task()
+        ended: asyncio.Future[None] = loop.create_future()
+        self._hurrying[task] = ended, loop.time() + HURRY_S
+        try:
+            yield
+        finally:
+            del self._hurrying[task]
+            ended.set_result(None)
+
+    def patience(self, seconds: float) -> float:
+        """How long this task may wait for background work: ``seconds``, or 0 in ``hurrying``."""
+        return 0 if asyncio.current_task() in self._hurrying else seconds
+
+    async def give_way(self) -> None:
+        """Yield between two steps of long work, so that pages and other tasks come first."""
+        await give_way()
+        if asyncio.current_task() in self._hurrying:
+            return
+        for ended, until in list(self._hurrying.values()):
+            if (left := until - asyncio.get_running_loop().time()) > 0:
+                await asyncio.wait([ended], timeout=left)
+
+    def refuse_another(self) -> None:
+        """Raise ``Locked`` if this task's user has signed out and somebody else is signed in.
+
+        This keeps a request from continuing under a colleague's name.
+        """
+        served = _served.get()
+        if served and self._here and self.is_attended and served.begun.person not in self._here:
+            raise Locked("another person has taken over this device", hint="unlock it again")
+
+    def __repr__(self) -> str:
+        return f"<Sessions {'unlocked' if self.unlocked else 'locked'}>"
+
+    # --- now --------------------------------------------------------------------------------
+
+    @property
+    def unlocked(self) -> bool:
+        """Whether the node is unlocked: at least one staff member is signed in."""
+        return self._first is not None
+
+    @property
+    def vault(self) -> Vault:
+        """The store of the open session's secret keys. Raises ``Locked``."""
+        self._refuse_if_closed()
+        is_nobody = not (_served.get() or self._terminal) and _acting.get() is None
+        if self._first is None or (is_nobody and self.is_attended):
+            raise self._locked()
+        self.refuse_another()
+        return self._first.vault
+
+    @property
+    def own_vault(self) -> Vault:
+        """The store of personal keys of the staff member for whom this task works.
+
+        Raises ``Locked``.
+        """
+        return self._own().vault
+
+    def _own(self) -> SignedIn:
+        self.must_be_open()
+        if self.current is None:
+            raise self._locked()
+        if (who := self._in_person()) is None:
+            raise Locked("the person in whose name this is done has not unlocked it", hint=HINT)
+        return who
+
+    def _locked(self) -> Locked:
+        why = f": {self._why}" if self._why else ""
+        return Locked(say("this device is locked{0}", why), hint=HINT)
+
+    def _refuse_if_closed(self) -> None:
+        if self.closed:
+            raise Locked("the node is closed", hint="open it again")
+
+    def must_be_open(self) -> None:
+        """Raise ``Locked`` unless a staff member is signed in."""
+        assert self.vault
+
+    def boxes(self) -> dict[bytes, KeptBox]:
+        """The device's secret X25519 keys, by key id. Raises ``Locked``."""
+        vault = self.vault
+        assert self._first is not None  # ``vault`` has looked
+        return vault.kept(self._first.begun.boxes)
+
+    @property
+    def person_box(self) -> bytes:
+        """The X25519 public key of the person for whom this task works. Raises ``Locked``."""
+        return self._own().begun.person_box
+
+    def countersign(self, purpose: str, digest: bytes) -> Countersignature:
+        """Sign ``digest`` (32 bytes) with the personal key of the current staff member.
+
+        That is whoever made the request that is being served. Raises ``Locked``.
+        """
+        return self.own_vault.countersign(self._node.network, purpose, digest)
+
+    def status(self) -> dict[str, Any]:
+        """The session's status, such as who is signed in for this task, as plain values."""
+        return self._status(self.current)
+
+    def _status(self, who: SignedIn | None) -> dict[str, Any]:
+        begun, left = who.begun if who else None, None
+        if who and self.idle_s is not None:
+            left = max(0, int(self.idle_s - (time.monotonic() - who.touched)))
+        return {
+            "locked": begun is None,
+            "staff": begun.name if begun else None,
+            "person": begun.person.hex() if begun and not begun.anonymous else None,
+            "locks_in_s": left,
+            "memory_locked": begun.memory_locked if begun else None,
+            "why": "" if begun else self._why,
+        }
+
+    def touch(self) -> None:
+        """Note this person's activity, which postpones their automatic sign-out."""
+        if who := self.current:
+            who.touched = time.monotonic()
+
+    @property
+    def recoverable(self) -> bool:
+        """Whether a new device could read this one's patients if this one were lost."""
+        return self._home is None or were_told(self._home, self._node.key)
+
+    @property
+    def backed_up(self) -> str | None:
+        """When the node's data was last backed up, in ISO 8601."""
+        return backed_up(self._home) if self._home else None
+
+    # --- beginning and ending ---------------------------------------------------------------
+
+    async def unlock(self, words: str, *, name: str = "", by_pin: bool = False) -> dict[str, Any]:
+        """Sign in ``name`` as the staff member for commands and programs, replacing any other.
+
+        Users of the web pages stay signed in. Takes 0.1 to 0.5 s. Raises ``Locked`` (a wrong
+        passphrase or too many, a PIN that is blocked or needs the passphrase first),
+        ``ConfigError`` (nobody of that name). A failed or cancelled call only counts as a try.
+        """
+        async with self._changing:
+            vault, begun = await self._opened(words, name, by_pin=by_pin)
+            if (before := self._terminal) and not before.on_pages:
+                self.sign_out(before, "another person takes over")
+            self._terminal = self._joined(vault, begun)
+        return self._status(self._terminal)
+
+    async def sign_in(self, words: str, name: str) -> SignedIn:
+        """Sign a person in to the web pages by PIN or passphrase; others stay signed in.
+
+        If the node was locked, commands and programs run as this person too. Raises as ``unlock``.
+        """
+        async with self._changing:
+            vault, begun = await self._opened(words, name, by_pin=self.is_pin(words, name))
+            who = self._joined(vault, begun)
+            who.on_pages = True
+        return who
+
+    def _joined(self, vault: Vault, begun: Begun) -> SignedIn:
+        if who := self._here.get(begun.person):
+            vault.end()
+            who.touched = time.monotonic()
+            return who
+        who = self._here[begun.person] = SignedIn(begun, vault)
+        if self._first is None:
+            self._first = self._terminal = who
+            self.number += 1
+        self.owed.pay_soon()
+        return who
+
+    def sign_out(self, who: SignedIn, why: str = "", *, heir: SignedIn | None = None) -> None:
+        """Sign one person out; the session ends with the last one. Safe to repeat.
+
+        If commands and programs ran as that person, they run as ``heir`` from now on.
+        """
+        if not self.is_here(who):
+            return
+        if len(self._here) == 1:
+            self.lock(why)
+            return
+        del self._here[who.begun.person]
+        self._node.opener.forget_passphrases(who.begun.person)
+        if who is self._terminal:
+            self._terminal, self._why = heir, why
+        if who is self._first:
+            with contextlib.suppress(Locked):  # its process has died, and the keys with it
+                who.vault.forget_person()
+        else:
+            who.vault.end()
+
+    async def _opened(self, words: str, name: str, *, by_pin: bool) -> tuple[Vault, Begun]:
+        """A new vault, opened by somebody's words."""
+        self._refuse_if_closed()
+        home = self.folder
+        file, raw = files.file_of(home, name)
+        pepper = files.pepper_of(home)
+        if by_pin:
+            held = self._pin_peppers.get(file.person)
+            if held is None:
+                raise Locked(
+                    "a PIN needs the passphrase once after each start",
+                    hint="unlock by passphrase first",
+                )
+            pepper = held
+        async with self.guesses.staff(home, file.person, by_pin=by_pin):
+            vault, begun = await asyncio.to_thread(self._open, raw, words, pepper, by_pin)
+        if begun.pin_pepper:
+            self._pin_peppers[begun.person] = begun.pin_pepper
+        return vault, begun
+
+    @contextlib.asynccontextmanager
+    async def signing(self, words: str, name: str) -> AsyncIterator[StaffSigner]:
+        """Let a second staff member sign within the block, by PIN or passphrase, without changing
+        who is signed in. Raises as ``unlock``.
+        """
+        async with self._changing:
+            vault, begun = await self._opened(words, name, by_pin=self.is_pin(words, name))
+        try:
+            yield StaffSigner(begun.person, vault)
+        finally:
+            vault.end()
+
+    @contextlib.asynccontextmanager
+    async def visiting(self, words: str, name: str) -> AsyncIterator[None]:
+        """Within the block, act as a colleague who has typed their PIN at this screen.
+
+        Raises as ``unlock``.
+        """
+        self.must_be_open()
+        async with self._changing:
+            who = self._joined(*await self._opened(words, name, by_pin=self.is_pin(words, name)))
+        try:
+            with self.serving(who):
+                yield
+        finally:
+            if not who.on_pages and who is not self._terminal:
+                self.sign_out(who)
+
+    def is_pin(self, words: str, name: str) -> bool:
+        """Whether the typed secret is to be read as a PIN: it is all digits, and the person has
+        one.
+        """
+        file, _ = files.file_of(self.folder, name)
+        return file.pin is not None and words.strip().isdecimal()
+
+    async def unlock_default(self, passphrase: str) -> bool:
+        """Unlock as the default user, created with the node, if ``passphrase`` fits; returns
+        whether it did.
+        """
+        known = files.every_staff(self.folder)
+        first = next((file for file, _ in known if file.anonymous), None)
+        if first is None:
+            return False
+        try:
+            await self.unlock(passphrase, name=first.person.hex())
+        except (Locked, ConfigError) as error:  # the node serves its peers all the same
+            self._why = str(error)
+        return self.unlocked
+
+    def _open(self, raw: bytes, words: str, pepper: bytes, by_pin: bool) -> tuple[Vault, Begun]:
+        if self._vault_of is None:
+            raise ConfigError("this node runs without medicine")
+        vault = self._vault_of()
+        try:
+            begun = vault.begin(raw, words, device=self._node.key, pepper=pepper, by_pin=by_pin)
+        except BaseException:
+            vault.end()
+            raise
+        return vault, begun
+
+    def lock(self, why: str = "") -> None:
+        """Sign everybody out, and drop all decrypted keys and data from memory. Safe to repeat."""
+        first, here = self._first, self._here
+        self._first, self._terminal, self._here, self._why = None, None, {}, why
+        if first is None:
+            return
+        for who in {first, *here.values()}:
+            who.vault.end()
+        self._node.opener.forget()
+        self._node.search.forget_keys()
+        self._node.visits.forget()
+        for drop in self.at_lock:
+            drop()
+        gc.collect()
+        _trim()
+
+    async def watch(self, *, look_s: float = LOOK_S) -> None:
+        """Background task: lock after inactivity or sleep; runs until it is cancelled."""
+        slept = slept_s()
+        while True:
+            await asyncio.sleep(look_s)
+            slept, before = slept_s(), slept
+            if slept - before > SLEPT_S:
+                self.lock("the machine was asleep")
+            for who in list(self._here.values()):
+                if self.idle_s is not None and time.monotonic() - who.touched > self.idle_s:
+                    self.sign_out(who, "nobody has used it for a while")
+
+    # --- people -----------------------------------------------------------------------------
+
+    def staff(self) -> list[StaffFile]:
+        """The staff members who may unlock this device."""
+        return [file for file, _ in files.every_staff(self.folder)]
+
+    def may(self, person: bytes, operation: str) -> bool:
+        """Whether ``person`` is on the staff, with a role for an act that changes something."""
+        if (name := self._node.desk.staff().get(person)) is None:
+            return False
+        roles = roles_at(self.folder).get(name)
+        return not roles or not set(roles).isdisjoint(allowed(operation))
+
+    def names(self) -> dict[bytes, str]:
+        """Names by key, for the audit: also of people who were removed or got new keys."""
+        former = rows_under(self._node.desk.disk, Space.LOCAL, FORMER)
+        return {**{key: name.decode() for key, name in former}, **self._node.desk.staff()}
+
+    async def add(self, name: str, words: str) -> bytes:
+        """Add a staff member who may unlock this device; returns their new key (32 bytes).
+
+        The node must be unlocked, because the new member needs the device's secret. Raises
+        ``Locked`` or ``ConfigError``.
+        """
+        home, vault = self.folder, self.own_vault
+        raw = await asyncio.to_thread(
+            vault.add_staff,
+            name,
+            words,
+            pepper=files.pepper_of(home),
+            created_ms=self._node.desk.clock.wall_ms(),
+            cost=self._cost,
+        )
+        return files.keep_staff(home, raw).person
+
+    async def reset(self, name: str, words: str) -> bytes:
+        """Give new keys to a person who forgot the passphrase; returns the public key (32 bytes).
+
+        The person can again read what the device can. Their signing key changes, so their
+        qualifications must be issued again. Raises ``Locked``, ``ConfigError``.
+        """
+        home, vault = self.folder, self.own_vault
+        old, _ = files.file_of(home, name)
+        if old.person == self.person:
+            raise ConfigError("that is who is unlocked", hint="use `p2pmed staff passwd`")
+        raw = await asyncio.to_thread(
+            vault.add_staff,
+            old.name,
+            words,
+            pepper=files.pepper_of(home),
+            created_ms=self._node.desk.clock.wall_ms(),
+            cost=self._cost,
+        )
+        file = files.keep_staff(home, raw, former=old.person)
+        ended = self._end_keys(old.person, old.name)
+        self.endings.note(*ended)  # the person stays, their tokens do not
+        await self._node.desk.flush()
+        return file.person
+
+    def remove(self, name: str) -> bytes:
+        """Remove a staff member's access to this device; returns their key.
+
+        Raises ``Locked`` or ``ConfigError``.
+
+        Anybody who had the device's secret may have copied it: if they are not trusted, enrol the
+        device again.
+        """
+        self.must_be_open()
+        home = self.folder
+        file, _ = files.file_of(home, name)
+        if all(each.name in (files.ENVELOPE, file.name) for each in self.staff()):
+            raise ConfigError(
+                "the last staff member cannot be removed", hint="add another one first"
+            )
+        self.expel(file.person)
+        self.endings.note(file.person)
+        return file.person
+
+    def expel(self, person: bytes) -> None:
+        """Delete a person's keys and sign them out; unlike ``remove``, also while locked."""
+        name = self._node.desk.staff().get(person, "")
+        files.remove_staff(self.folder, person)
+        self._end_keys(person, name)
+
+    def _end_keys(self, person: bytes, name: str) -> list[bytes]:
+        """End what a person's deleted keys began; returns the ids of the tokens among it."""
+        self._pin_peppers.pop(person, None)
+        if who := self._here.get(person):
+            self.sign_out(who, "that person was removed")
+        self._node.desk.disk.stage(Space.LOCAL, FORMER + person, name.encode())
+        return ended_with(self.folder, person)
+
+    async def new_words(self, words: str) -> None:
+        """Change the passphrase of the person who is signed in, and lock that person's browsers.
+
+        Raises ``Locked``, ``ConfigError``.
+        """
+        home, who = self.folder, self._own()
+        async with self._changing:
+            raw = await asyncio.to_thread(
+                who.vault.new_words, words, pepper=files.pepper_of(home), cost=self._cost
+            )
+            files.keep_staff(home, raw)
+            who.changes += 1
+
+    async def new_pin(self, pin: str) -> None:
+        """Set the PIN of the person who is signed in; empty removes it.
+
+        If there was one before, that person's browsers lock. Raises ``Locked``, ``ConfigError``.
+        """
+        home, who = self.folder, self._own()
+        async with self._changing:
+            had_one = any(e.pin is not None for e in self.staff() if e.person == who.begun.person)
+            raw = await asyncio.to_thread(who.vault.new_pin, pin, cost=self._cost)
+            file = files.keep_staff(home, raw)
+            who.changes += had_one
+        files.forget_tries(home, file.person)
+
+    @property
+    def folder(self) -> Path:
+        """The node's data folder. Raises ``ConfigError`` if this node has none."""
+        if self._home is None:
+            raise ConfigError("this node has no home in which staff could be")
+        return self._home
+
+
+def _trim() -> None:
+    """Give freed memory back to the kernel, where the C library can."""
+    with contextlib.suppress(OSError, AttributeError):
+        ctypes.CDLL(None).malloc_trim(0)
+
+
+class StaffSigner:
+    """A member of staff who signs: ``identity/persons.py``, ``Signer``."""
+
+    def __init__(self, person: bytes, vault: Vault) -> None:
+        self.person = person
+        self._vault = vault
+
+    def countersign(self, network: bytes, purpose: str, digest: bytes) -> Countersignature:
+        """As ``PersonKeys.countersign``."""
+        return self._vault.countersign(network, purpose, digest)

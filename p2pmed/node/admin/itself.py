@@ -1,0 +1,288 @@
+"""The node itself: what it does now, and any transaction by its type's name or its id."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
+
+import msgspec
+
+from p2pmed.errors import ConfigError, LocalProtocolError
+from p2pmed.functions.answers import Written, outcome
+from p2pmed.functions.desk import Desk, Receipt
+from p2pmed.functions.function import Says, act
+from p2pmed.identity.keys import short_id
+from p2pmed.identity.revocation import EVERY_SERIAL, Revocation, RevocationReason
+from p2pmed.kinds.reasons import Rejection
+from p2pmed.node.admin.holdings import Holdings, holdings_lines, holdings_of, revoked_lines
+from p2pmed.node.core.pruning import keepers
+from p2pmed.node.lookup import find_any_device, find_entry_id
+from p2pmed.sentences import say
+from p2pmed.values import Value
+from p2pmed.wire.faults import in_words
+from p2pmed.wire.typed_codes import read_hex
+
+if TYPE_CHECKING:
+    from p2pmed.node.ports import Machine, Operator
+
+OWN_ROWS: Final = "x/"
+"""Before each row of an application's own types."""
+
+
+AnyDevice: TypeAlias = Annotated[
+    bytes, Says(help="its name, short number, or first digits of its key", find=find_any_device)
+]
+"""A member's device key, or the whole key of a device that has no log, such as a gateway."""
+
+
+class Logs(Value):
+    """How many transactions of each device are on this disk."""
+
+    logs: dict[str, int]
+
+
+class Online(Value):
+    """Whether the node is on the network."""
+
+    online: bool
+
+
+class Revoked(Written, kw_only=True):
+    """A credential that was withdrawn."""
+
+    device: bytes
+    held: Holdings | None = None
+    """What only that device held."""
+
+
+class Row(Value):
+    """What a row holds; ``None`` if there is none."""
+
+    value: bytes | None
+
+
+def _key(name: str, size: int) -> Any:
+    """For ``Says.find``: ``size`` bytes, given in hex, as the argument ``name``."""
+
+    def find(desk: Desk, text: str) -> bytes:
+        try:
+            found = bytes.fromhex(read_hex(text))
+        except ValueError:
+            found = b""
+        if len(found) != size:
+            raise ConfigError(
+                say("{0}: {1} bytes in hex ({2} digits) are needed", name, size, 2 * size)
+            )
+        return found
+
+    return find
+
+
+TransactionDigits: TypeAlias = Annotated[str, Says(help="first digits of the transaction's id")]
+Wait: TypeAlias = Annotated[int, Says(option="wait", metavar="S", limit=3_600)]
+
+
+class Itself:
+    """``node.service("itself")``: the node's status, and any transaction by its id."""
+
+    def __init__(self, node: Machine) -> None:
+        self._node = node
+
+    @act(alone=True)
+    def status(self) -> dict[str, Any]:
+        """Show the node's status."""
+        return self._node.status()
+
+    @act(alone=True, example="3f2a...")
+    def show(self, id: TransactionDigits) -> dict[str, Any]:
+        """Show a transaction's progress and verdict.
+
+        Its envelope and the packs or visits that it names are told, never a sealed body's contents.
+        If the county refused what a village had applied, the verdict is the county's.
+        """
+        from p2pmed.medical.oversight.discrepancies.service import things_named
+        from p2pmed.node.proofs.proving import Prover
+
+        entry_id = find_entry_id(self._node, id)
+        if (absent := self._absent(entry_id)) is not None:
+            return absent
+        receipt = self._node.receipt(entry_id)
+        entry = self._node.find(receipt.id)
+        assert entry is not None
+        envelope, told = entry.envelope, outcome(receipt)
+        is_passed = receipt.verdict.applied or receipt.verdict.code == Rejection.CARRIED
+        if is_passed and (refused := Prover(self._node).refusal(entry)):
+            told |= {
+                "verdict": refused.code,
+                "contradicts": refused.other.hex() or None,
+                "meaning": self._node.meaning(refused.code),
+                "refused_by": "county",
+                "verdict_here": receipt.verdict.code,
+            }
+        return {
+            **told,
+            "kind": envelope.kind,
+            "author": entry.author.hex(),
+            "seq": entry.seq,
+            "wall": envelope.wall,
+            "hlc": envelope.hlc,
+            "subject": envelope.subject.hex() or None,
+            "refs": [ref.hex() for ref in envelope.refs],
+            "bytes": len(entry.raw),
+            "names": things_named(self._node.body(entry)),
+        }
+
+    def _absent(self, entry_id: bytes) -> dict[str, Any] | None:
+        """What is known of a transaction whose id alone is here; ``None`` if that is not so."""
+        logs, home = self._node.inner.replica.logs, self._node.inner.replica.home
+        place = logs.place(entry_id)
+        if place is None or home is None or logs.entry(*place) or logs.id_at(*place) != entry_id:
+            return None
+        kept_by = keepers(home.epoch, entry_id, self._node.inner.shell.config.retention.keepers)
+        return {
+            "id": entry_id.hex(),
+            "level": "final",
+            "here": "its id only: pruned, or still to be fetched",
+            "author": place[0].author.hex(),
+            "seq": place[1],
+            "kept_by": [self._node.desk.describe(key).name or short_id(key) for key in kept_by],
+        }
+
+    @act(typed=False)
+    def logs(self) -> Logs:
+        """How many transactions of each device are on this disk."""
+        held: dict[str, int] = {}
+        for lane, next_seq in self._node.inner.replica.logs.frontier():
+            device = lane.author.hex()
+            held[device] = held.get(device, 0) + next_seq
+        return Logs(held)
+
+    @act(alone=True, example="off", does="Save")
+    def online(self, on: Annotated[bool, Says(help="off is as pulling its cable")]) -> Online:
+        """Take a running node off the network, or back."""
+        self._node.inner.shell.set_online(on)
+        return Online(self._node.inner.shell.online)
+
+    @act(alone=True, example="'Mu clinic'", words=holdings_lines)
+    async def holds(self, device: AnyDevice) -> Holdings:
+        """Show what only one device holds: patients, stock, entries, a seat."""
+        return await holdings_of(self._node, device)
+
+    @act(
+        alone=True,
+        example="'Mu clinic' --reason key_compromised",
+        does="Withdraw",
+        confirm="holds",
+        words=revoked_lines,
+    )
+    async def revoke(
+        self,
+        device: AnyDevice,
+        *,
+        reason: RevocationReason = RevocationReason.KEY_COMPROMISED,
+        text: Annotated[str, Says(help="for people; names no patient", limit=256)] = "",
+    ) -> Revoked:
+        """Withdraw a device's credential: stolen, copied, replaced, or no longer a member."""
+        body = Revocation(subject=device, serial=EVERY_SERIAL, reason=reason, text=text)
+        held = await self.holds(device)
+        return Revoked(device=device, held=held, receipt=await self._node.submit(body))
+
+    @act(
+        alone=True,
+        example='drug.recall \'{"gtin": "09506000134352", "lot": "L1", "reason": "mould"}\'',
+    )
+    async def submit(
+        self,
+        kind: Annotated[str, Says(help="its type's name, such as drug.recall", limit=64)],
+        fields: Annotated[
+            dict[str, Any],
+            Says(form="json", metavar="FIELDS", help='its fields as JSON; bytes are "hex:..."'),
+        ],
+        *,
+        patient: Annotated[
+            bytes,
+            Says(help="the patient's pseudonym in hex", find=_key("patient", 16), metavar="HEX"),
+        ] = b"",
+        version: Annotated[int, Says(help="of the type")] = 1,
+        refs: Annotated[
+            tuple[bytes, ...],
+            Says(
+                help="id of a transaction that it follows from",
+                find=_key("refs", 32),
+                metavar="HEX",
+            ),
+        ] = (),
+    ) -> Receipt:
+        """Write any registered transaction."""
+        known = self._node.inner.replica.registry.find(kind, version)
+        if known is None:
+            raise ConfigError(say("no transaction type {0} is registered here", repr(kind)))
+        try:
+            body = msgspec.convert(_by_position(fields, known.body), known.body, dec_hook=_refuse)
+        except msgspec.ValidationError as error:
+            raise ConfigError(say("{0}: {1}", kind, in_words(str(error), known.body))) from None
+        return await self._node.submit(body, patient=patient, refs=refs)
+
+
+def _by_position(fields: Mapping[str, Any], body: type[Any]) -> list[Any]:
+    """Fields by name, as the array that an array-like Struct is."""
+    known = msgspec.structs.fields(body)
+    unknown = sorted(set(fields) - {field.name for field in known})
+    if unknown:
+        raise ConfigError(
+            say("no field {0}; there are {1}", repr(unknown[0]), ", ".join(f.name for f in known))
+        )
+    values = []
+    for field in known:
+        if field.name in fields:
+            values.append(_unhex(fields[field.name]))
+        elif field.default is not msgspec.NODEFAULT:
+            values.append(field.default)
+        else:
+            raise ConfigError(say("the field {0} is missing", repr(field.name)))
+    return values
+
+
+def _unhex(value: Any) -> Any:
+    """Bytes are written ``hex:...`` in JSON."""
+    if isinstance(value, str) and value.startswith("hex:"):
+        try:
+            return bytes.fromhex(value[4:])
+        except ValueError:
+            raise ConfigError("a value that begins with hex: and is not hex") from None
+    if isinstance(value, list):
+        return [_unhex(item) for item in value]
+    return value
+
+
+def _refuse(kind: type[Any], value: Any) -> Any:
+    raise ConfigError(say("a {0} cannot be given as JSON", kind.__name__))
+
+
+class Rows:
+    """``node.service("rows")``: rows of an application's own transaction types.
+
+    Rule: only rows below ``x/`` are told; what others mean is for the functions that write them.
+    """
+
+    def __init__(self, node: Operator) -> None:
+        self._node = node
+
+    @act(typed=False)
+    async def read(self, key: Annotated[str, Says(limit=256)], *, wait_s: Wait = 0) -> Row:
+        """One row of the certified state, as the mesh decided it.
+
+        With ``wait_s`` the read is linearizable: it shows whatever was final anywhere when it was
+        asked, or fails after so many seconds without a quorum in reach.
+        """
+        if not key.startswith(OWN_ROWS):
+            raise ConfigError(say("key: a row that begins with {0} is needed", OWN_ROWS))
+        if wait_s:
+            try:
+                await self._node.read_barrier(timeout=wait_s)
+            except TimeoutError:
+                raise LocalProtocolError(
+                    say("no quorum confirmed the read within {0} s", wait_s),
+                    hint="it needs a majority of the validators in reach",
+                ) from None
+        return Row(self._node.final_state().get(key.encode()))

@@ -1,0 +1,134 @@
+"""How the home ledger stands: its epoch, seats and learners, and what it waits for."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+import p2pmed
+from p2pmed.ledger.checkpoints import mark_of
+from p2pmed.ledger.light import Checkpoint
+from p2pmed.mesh.county import closed_into
+from p2pmed.mesh.elections import elects_by_itself
+from p2pmed.mesh.machine import registry_under
+from p2pmed.mesh.membership import member
+from p2pmed.mesh.motions import Motion, motions, voices_missing
+from p2pmed.mesh.programs import version_of
+from p2pmed.mesh.rule_changes import rules_told
+from p2pmed.mesh.seats import keys_ahead, learners
+from p2pmed.mesh.waiting import next_election, waits_of
+from p2pmed.node.admin.merges import describe_merges
+
+if TYPE_CHECKING:
+    from p2pmed.node.core.home_ledger import HomeLedger
+    from p2pmed.node.ports import Machine
+
+
+def mesh_status(node: Machine) -> dict[str, Any]:
+    """All of it as plain values; ``ledger`` is ``None`` where there is none."""
+    home = node.inner.replica.home
+    if home is None:
+        return {"ledger": None, "programs": programs(node)}
+    chains = node.inner.replica.chains
+    return {
+        "ledger": home.ledger.hex(),
+        "name": home.founding.genesis.name,
+        "engine": home.founding.genesis.engine,
+        "liars": home.epoch.liars,
+        "quorum": home.epoch.quorum,
+        "height": home.chain.height,
+        "checkpoint": str(
+            mark_of(Checkpoint(home.chain.epoch, home.chain.height, home.chain.head_digest))
+        ),
+        "time_ms": home.chain.time_ms,
+        "halted": home.halted,
+        "muted": node.inner.replica.identity.muted,
+        "abstains": 0 if home.engine is None else home.engine.status().get("abstains", 0),
+        **describe_seats(node, home),
+        **describe_merges(node.inner.replica, home),
+        "waiting_types": dict(sorted(node.inner.replica.ledgers.resuming.count().items())),
+        "villages": chains.villages,
+        **({"villages_max": chains.villages_max} if chains.is_nearly_full else {}),
+        **({"turned_away": [each.hex() for each in chains.refused]} if chains.refused else {}),
+        "programs": programs(node),
+    }
+
+
+def programs(node: Machine) -> list[dict[str, Any]]:
+    """Which version of p2pmed this device and its connected neighbours run, as each has told."""
+    state, found = node.state(), []
+    for device in (node.key, *sorted(node.inner.replica.links)):
+        known = member(state, device)
+        version = p2pmed.__version__ if device == node.key else version_of(state, device) or None
+        name = known.name if known else None
+        found.append({"device": device.hex(), "name": name, "version": version})
+    return found
+
+
+def describe_seats(node: Machine, home: HomeLedger) -> dict[str, Any]:
+    """Seats, learners and the change that is under way, for people."""
+    state = home.chain.state
+    newer = node.inner.replica.ledgers.updating.newer()
+    behind = node.inner.replica.ledgers.updating.behind()
+    seats = []
+    for seat, validator in enumerate(() if closed_into(home.epoch) else home.epoch.validators):
+        known = member(state, validator.node)
+        ready = not newer or newer[0] in rules_told(state, validator.node)
+        seats.append(
+            {
+                "seat": seat,
+                "device": validator.node.hex(),
+                "name": known.name if known else None,
+                "here": validator.node == node.key or validator.node in node.inner.replica.links,
+                "keys_ahead": len(keys_ahead(state, validator.node)),
+                "updated": ready and validator.node not in behind,
+                "lacks_rules": validator.node in behind,
+            }
+        )
+    following = []
+    for device, word in learners(state):
+        known = member(state, device)
+        name = known.name if known else None
+        following.append({"device": device.hex(), "name": name, "standing": word})
+    return {
+        "epoch": home.epoch.number,
+        "seat": home.seat,
+        "votes": home.engine is not None,
+        "vote_key_lost": node.inner.replica.ledgers.seating.is_keyless(),
+        "rules": home.chain.rules.hex(),
+        "newer_rules": bool(newer),
+        "seats": seats,
+        "learners": following,
+        **_describe_waits(node, home),
+    }
+
+
+def _describe_waits(node: Machine, home: HomeLedger) -> dict[str, Any]:
+    """When the mesh elects next, and what it waits for."""
+    state, epoch, time_ms = home.chain.state, home.epoch, home.chain.time_ms
+    rules = registry_under(node.inner.replica.registry, home.chain.rules)
+    elects = rules is not None and elects_by_itself(rules)
+    waits = []
+    here = node.key, *node.inner.replica.links
+    for wait in () if closed_into(epoch) else waits_of(state, epoch, here=here, time_ms=time_ms):
+        known = member(state, wait.device)
+        name = known.name if known else None
+        device = wait.device.hex() or None
+        waits.append({"what": wait.what, "device": device, "name": name, "count": wait.count})
+    return {
+        "next_election_ms": next_election(state, epoch, time_ms) if elects else None,
+        "waits": waits,
+        "motions": [_describe_motion(home, *row) for row in motions(state, epoch).items()],
+    }
+
+
+def _describe_motion(home: HomeLedger, said: Motion, voices: list[bytes]) -> dict[str, Any]:
+    """What some seats ask for, in the words by which others can ask for the same."""
+    known = (member(home.chain.state, device) for device in voices)
+    return {
+        "by": [each.name for each in known if each],
+        "voices_missing": voices_missing(home.epoch, voices),
+        "elect": said.elect,
+        "add": [device.hex() for device in said.add],
+        "remove": [device.hex() for device in said.remove],
+        "liars": said.liars,
+    }

@@ -1,0 +1,442 @@
+"""``node.mesh``: found a ledger, follow it, and change who votes in it and by which rules.
+
+A change is one transaction: one that is refused stands in the log like any other, and says why.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from typing import TYPE_CHECKING, Annotated, Any, Final, Protocol, TypeAlias
+
+from p2pmed.aio.receipts import Receipt
+from p2pmed.errors import ConfigError, LocalProtocolError
+from p2pmed.functions.asked import DeviceKey
+from p2pmed.functions.function import Says, act
+from p2pmed.identity.keys import short_id
+from p2pmed.limits import VALIDATORS_MAX
+from p2pmed.mesh.agreements import agreeing
+from p2pmed.mesh.county import closed_into
+from p2pmed.mesh.elections import SEATS_DEFAULT, MeshBallot, MeshElect
+from p2pmed.mesh.membership import member
+from p2pmed.mesh.merging import MeshAdmit, MeshClose
+from p2pmed.mesh.motions import motions, voices_missing
+from p2pmed.mesh.rule_changes import MeshRules, ready_for
+from p2pmed.mesh.seat_changes import MeshChange, MeshJoin, MeshLeave
+from p2pmed.mesh.seats import supervises
+from p2pmed.node.admin import merges
+from p2pmed.node.admin import mesh_words as words
+from p2pmed.node.admin.mesh_answers import (
+    Founded,
+    HomeLedgerNow,
+    Joined,
+    MeshEngine,
+    Moved,
+    Offer,
+    Offers,
+    Resumed,
+    Villages,
+)
+from p2pmed.node.admin.mesh_status import mesh_status
+from p2pmed.node.core.events import MoveToLedger
+from p2pmed.sentences import say
+from p2pmed.wire.typed_codes import is_same_code, read_hex
+
+if TYPE_CHECKING:
+    from p2pmed.node.core.home_ledger import HomeLedger
+    from p2pmed.node.ports import Operator
+
+__all__ = ["MeshEngine", "Meshes"]
+
+CATCH_UP_POLL_S: Final = 0.2
+TOLD_EVERY_S: Final = 1.0
+UNSIGNED: Final = "have accepted; the others do it with `p2pmed mesh offers`"
+
+
+class Report(Protocol):
+    """What is told while others are waited for."""
+
+    def __call__(self, done: int, total: int, what: str) -> None:
+        """So many of ``total``."""
+
+
+def _silent(done: int, total: int, what: str) -> None:
+    pass
+
+
+Patience: TypeAlias = Annotated[int, Says(option="patience", metavar="S", limit=3_600)]
+Faulty: TypeAlias = Annotated[
+    int | None,
+    Says(
+        option="faulty liars",
+        metavar="SEATS",
+        help="how many faulty seats to tolerate from then on",
+        limit=6,
+    ),
+]
+Devices: TypeAlias = Annotated[
+    tuple[DeviceKey, ...],
+    Says(metavar="DEVICE", help="names or first digits", items=VALIDATORS_MAX),
+]
+Together: TypeAlias = Annotated[Devices, Says(together=True)]
+LedgerDigits: TypeAlias = Annotated[str, Says(help="first digits of the ledger's id", limit=64)]
+
+
+OtherMesh: TypeAlias = Annotated[
+    str, Says(help="its name, or the first digits of its ledger's id", limit=64)
+]
+
+
+class Meshes:
+    """``node.mesh``: found or follow a ledger, see its status, and change who votes."""
+
+    def __init__(self, node: Operator) -> None:
+        self._node = node
+
+    # --- founding ---------------------------------------------------------------------------
+
+    @act(example='"Tam clinic" "Mu pharmacy" --engine bft', progress="report", does="Start")
+    async def found(
+        self,
+        members: Annotated[
+            tuple[str, ...], Says(help="names, as `peers` shows them", items=VALIDATORS_MAX)
+        ] = (),
+        *,
+        engine: MeshEngine = MeshEngine.BFT,
+        name: Annotated[str, Says(limit=64)] = "mesh",
+        patience_s: Annotated[Patience, Says(help="wait so long for the others")] = 300,
+        successor_of: Annotated[
+            str,
+            Says(metavar="LEDGER", help="follow this home ledger, whose quorum is gone for good"),
+        ] = "",
+        report: Annotated[Report, Says(hidden=True)] = _silent,
+    ) -> Founded:
+        """Create a ledger with connected devices, or alone."""
+        devices = [self.connected(text) for text in members]
+        telling = asyncio.create_task(self._tell_signed(report))
+        try:
+            ledger = await self._node.found_mesh(
+                devices,
+                engine=engine.value,
+                name=name,
+                patience_s=patience_s,
+                successor=self._succeeds(successor_of),
+            )
+        finally:
+            telling.cancel()
+        return Founded(ledger=ledger, members=len(devices) + 1, engine=engine)
+
+    async def _tell_signed(self, report: Report) -> None:
+        """Say how many have accepted: nothing happens until somebody does at each of the others."""
+        while True:
+            await asyncio.sleep(TOLD_EVERY_S)
+            signed, members = self._node.inner.replica.formation.signed
+            if signed < members:
+                report(signed, members, what=UNSIGNED)
+
+    def _succeeds(self, wanted: str) -> bool:
+        """Whether a successor is asked for; the operator names the ledger that is given up."""
+        if not wanted:
+            return False
+        own = self._node.ledger
+        if own is None or len(wanted) < 4 or not own.hex().startswith(wanted.lower()):
+            raise ConfigError(
+                say("{0} is not the ledger in which this node lives", repr(wanted)),
+                hint="give at least four digits of the id that `p2pmed status` shows",
+            )
+        return True
+
+    def connected(self, text: str) -> bytes:
+        """A connected device by its name, its short number, or the first digits of its key."""
+        wanted, links = text.strip().casefold(), self._node.inner.replica.links
+        known = {peer: member(self._node.state(), peer) for peer in links}
+        named = [
+            peer
+            for peer, row in known.items()
+            if (row and row.name.casefold() == wanted) or is_same_code(short_id(peer), text)
+        ]
+        digits = read_hex(text)
+        found = named or [
+            peer for peer in links if len(digits) > 3 and peer.hex().startswith(digits)
+        ]
+        if len(found) != 1:
+            raise ConfigError(
+                say("{0} names {1} connected devices", repr(text), len(found)),
+                hint="give the name that `p2pmed peers` shows; it tells two of one name apart by "
+                "the number behind it, which will do alone",
+            )
+        return found[0]
+
+    @act(words=words.offers)
+    def offers(self) -> Offers:
+        """List invitations to create a ledger."""
+        return Offers(
+            tuple(
+                Offer(
+                    proposer=proposer,
+                    name=genesis.name,
+                    engine=genesis.engine,
+                    members=len(genesis.validators),
+                )
+                for proposer, genesis in self._node.mesh_offers()
+            )
+        )
+
+    @act(example="46f6", does="Sign")
+    async def accept(
+        self,
+        proposer: Annotated[
+            str, Says(help="first digits of the key that `mesh offers` shows", limit=64)
+        ],
+    ) -> HomeLedgerNow:
+        """Accept another device's invitation to create a ledger."""
+        return HomeLedgerNow(await self._node.accept_mesh(self.connected(proposer)))
+
+    @act(example="5512f2", does="Start")
+    async def follow(self, ledger: LedgerDigits) -> HomeLedgerNow:
+        """Follow a ledger without voting."""
+        known = self._known(ledger, hint="see `p2pmed status`")
+        await self._node.follow(known)
+        return HomeLedgerNow(known)
+
+    def _known(self, text: str, *, hint: str) -> bytes:
+        wanted = text.lower()
+        heads = self._node.inner.replica.chains.heads()
+        known = [name for name, _ in heads if name.hex().startswith(wanted)]
+        if len(known) != 1:
+            raise ConfigError(
+                say("{0} names {1} known ledgers", repr(wanted), len(known)), hint=hint
+            )
+        return known[0]
+
+    @act(words=words.villages)
+    def villages(self) -> Villages:
+        """Known ledgers of villages, and how far a county has executed each.
+
+        Lists each village's ledger with the county's progress in processing its blocks.
+        """
+        return Villages(tuple(self._node.inner.replica.anchoring.village_progress()))
+
+    @act(name="show", command="status", words=words.status)
+    def status(self) -> dict[str, Any]:
+        """Show the ledger's epoch, validators, learners and height."""
+        return mesh_status(self._node)
+
+    @act(words=words.resumed, does="Start")
+    async def resume(self) -> Resumed:
+        """Let a node that was restored from a backup vote again."""
+        was_muted = self._node.inner.replica.identity.muted
+        await self._node.resume_voting()
+        return Resumed(was_muted=was_muted, muted=self._node.inner.replica.identity.muted)
+
+    # --- who votes --------------------------------------------------------------------------
+
+    def _home(self) -> HomeLedger:
+        home = self._node.inner.replica.home
+        if home is None:
+            raise LocalProtocolError(
+                "this node lives in no ledger yet",
+                hint="`p2pmed mesh join LEDGER` follows it first",
+            )
+        return home
+
+    @act(example="5512f2 --wait 10", words=words.moved, refusal=words.moved)
+    async def join(
+        self,
+        ledger: LedgerDigits = "",
+        *,
+        patience_s: Annotated[Patience, Says(help="wait so long to catch up")] = 60,
+    ) -> Joined:
+        """Follow a ledger, catch up, and offer to become a validator."""
+        wanted = ledger.lower()
+        if self._node.inner.replica.home is None:
+            hint = "wait until a member is in sight, and see `p2pmed mesh villages`"
+            await self._node.follow(self._known(wanted, hint=hint))
+        home = self._home()
+        if not home.ledger.hex().startswith(wanted):
+            raise LocalProtocolError(
+                "this node lives in another ledger already",
+                hint=say("in {0}: see `p2pmed mesh move --help`", home.ledger.hex()[:8]),
+            )
+        try:
+            async with asyncio.timeout(patience_s):
+                while not self._has_caught_up(home):
+                    await asyncio.sleep(CATCH_UP_POLL_S)
+                    home = self._home()  # a successor, perhaps
+        except TimeoutError:
+            raise LocalProtocolError(
+                "this node has not caught up with the ledger, or the ledger not ordered its log "
+                "yet",
+                hint="leave it running near a member, and join again",
+            ) from None
+        body = MeshJoin(height=home.chain.height, digest=home.chain.head_digest)
+        return Joined(receipt=await self._node.submit(body), ledger=home.ledger)
+
+    def _has_caught_up(self, home: HomeLedger) -> bool:
+        """Whether it executed all that it verified, its own credential among it."""
+        verified = self._node.inner.replica.chains.height(home.ledger)
+        known = member(home.chain.state, self._node.key) is not None
+        settled = self._node.inner.replica.ledgers.moving.move is None  # with new vote keys
+        return known and settled and home.chain.height >= verified
+
+    @act(example="--wait 10", words=words.moved, refusal=words.moved)
+    async def leave(self) -> Receipt:
+        """Stop being a validator."""
+        return await self._node.submit(MeshLeave(epoch=self._home().epoch.number))
+
+    @act(example="b1e2", words=words.moved, refusal=words.moved)
+    async def add(self, devices: Devices, *, liars: Faulty = None) -> Moved:
+        """Make devices that joined validators."""
+        return await self.change(add=devices, liars=liars)
+
+    @act(example="b1e2", words=words.moved, refusal=words.moved)
+    async def remove(self, devices: Devices, *, liars: Faulty = None) -> Moved:
+        """Remove validators."""
+        return await self.change(remove=devices, liars=liars)
+
+    @act(example="--add b1e2 --remove 90ff --faulty 1", words=words.moved, refusal=words.moved)
+    async def change(
+        self, *, add: Together = (), remove: Together = (), liars: Faulty = None
+    ) -> Moved:
+        """Add and remove validators at once, in BFT."""
+        home, new, gone = self._home(), frozenset(add), frozenset(remove)
+        seats = len(home.epoch.validators) + len(new) - len(gone)
+        most = 0 if home.founding.genesis.engine == "raft" else max(0, (seats - 1) // 3)
+        body = MeshChange(
+            epoch=home.epoch.number,
+            add=tuple(sorted(new)),
+            remove=tuple(sorted(gone)),
+            liars=min(home.epoch.liars, most) if liars is None else liars,
+        )
+        return await self._moved(body)
+
+    async def _moved(self, body: MeshChange | MeshElect) -> Moved:
+        """Submit a change of the seats, and say how many more seats must ask for the same."""
+        receipt, home = await self._node.submit(body), self._home()
+        known = member(home.chain.state, self._node.key)
+        if home.epoch.number != body.epoch or (known is not None and supervises(known)):
+            return Moved(receipt=receipt, voices_missing=0)
+        voices = {*motions(home.chain.state, home.epoch).get(body.motion, ()), self._node.key}
+        return Moved(receipt=receipt, voices_missing=voices_missing(home.epoch, voices))
+
+    @act(example="46f6 bc26 b1e2", words=words.moved, refusal=words.moved)
+    async def ballot(self, approve: Devices = ()) -> Receipt:
+        """Vote for the devices that should be validators."""
+        body = MeshBallot(epoch=self._home().epoch.number, approve=tuple(sorted(set(approve))))
+        return await self._node.submit(body)
+
+    @act(example="--seats 13", words=words.moved, refusal=words.moved)
+    async def elect(
+        self,
+        *,
+        seats: Annotated[int, Says(limit=VALIDATORS_MAX)] = SEATS_DEFAULT,
+        liars: Faulty = None,
+    ) -> Moved:
+        """Count the ballots and make the winners validators; a large mesh does so by itself."""
+        home = self._home()
+        usual = min(home.epoch.liars, (seats - 1) // 3)
+        tolerated = usual if liars is None else liars
+        return await self._moved(MeshElect(epoch=home.epoch.number, seats=seats, liars=tolerated))
+
+    @act(example="--wait 30", words=words.moved, refusal=words.moved)
+    async def update(self) -> Receipt:
+        """Adopt a newer version's rules although a validator is not updated yet."""
+        home, newer = self._home(), self._node.inner.replica.ledgers.updating.newer()
+        if not newer:
+            raise LocalProtocolError(
+                "this program knows no newer rules than the ledger's",
+                hint="install the newer version here first",
+            )
+        state = home.chain.state
+        ready = {rules: len(ready_for(state, home.epoch, rules)) for rules in newer}
+        wanted = next((rules for rules in newer if ready[rules] >= home.epoch.quorum), None)
+        if wanted is None:
+            raise LocalProtocolError(
+                say(
+                    "{0} of {1} seats are updated, and {2} are needed",
+                    max(ready.values()),
+                    len(home.epoch.validators),
+                    home.epoch.quorum,
+                ),
+                hint="`p2pmed mesh status` shows which; update the others and let them meet",
+            )
+        return await self._node.submit(MeshRules(epoch=home.epoch.number, rules=wanted))
+
+    # --- merging and moving -----------------------------------------------------------------
+
+    @act(example="5512f2 --wait 10", words=words.moved, refusal=words.moved)
+    async def admit(
+        self,
+        mesh: OtherMesh,
+        *,
+        devices_only: Annotated[bool, Says(help="single devices come, not the whole mesh")] = False,
+    ) -> Moved:
+        """Agree to take in another mesh: the first step of a merge or a move.
+
+        The other mesh then runs ``mesh merge``, or one of its devices ``mesh move``.
+        """
+        replica = self._node.inner.replica
+        home, ledger = self._home(), merges.find_mesh(replica, mesh, closed_too=True)
+        if not devices_only and not closed_into(replica.chains.epoch(ledger)):
+            merges.must_not_have_admitted(replica, home, ledger)
+        return await self._agreed(merges.admission(replica, ledger, closes=not devices_only))
+
+    @act(example="46f6bc --wait 10", words=words.moved, refusal=words.moved)
+    async def merge(self, mesh: OtherMesh) -> Moved:
+        """End this mesh's ledger, and go on in a mesh that has admitted it.
+
+        Every device follows by itself, also one that is off now. This cannot be undone.
+        """
+        replica, home = self._node.inner.replica, self._home()
+        target = merges.find_mesh(replica, mesh)
+        merges.must_be_admitted(replica, home, target, closes=True)
+        merges.must_see_if_mutual(replica, home, target)
+        return await self._agreed(MeshClose(into=target))
+
+    def is_admitted_by(self, ledger: bytes) -> bool:
+        """Whether another mesh has agreed that this one merges into it."""
+        replica = self._node.inner.replica
+        known = ledger in merges.other_meshes(replica)
+        return known and merges.is_admitted(replica, self._home(), ledger, closes=True)
+
+    async def _agreed(self, body: MeshAdmit | MeshClose) -> Moved:
+        """Submit a step of a merge, and say how many more seats must ask for the same."""
+        home = self._home()
+        epoch, state = home.epoch, home.chain.state
+        voices, known = (
+            {*agreeing(state, epoch, body), self._node.key},
+            member(state, self._node.key),
+        )
+        missing = 0 if known is not None and supervises(known) else voices_missing(epoch, voices)
+        return Moved(receipt=await self._node.submit(body), voices_missing=missing)
+
+    @act(example="46f6bc", does="Start")
+    async def move(
+        self,
+        mesh: OtherMesh,
+        *,
+        patience_s: Annotated[Patience, Says(help="wait so long to arrive")] = 120,
+    ) -> HomeLedgerNow:
+        """Move this device, with its records, to a mesh that has admitted it."""
+        replica, home = self._node.inner.replica, self._home()
+        target = merges.find_mesh(replica, mesh)
+        merges.must_be_admitted(replica, home, target, closes=False)
+        if home.seat is not None and len(home.epoch.validators) == 1:
+            raise LocalProtocolError(
+                "this device has the only seat of its mesh", hint="use `p2pmed mesh merge`"
+            )
+        try:
+            async with asyncio.timeout(patience_s):
+                if home.seat is not None:
+                    left = (await (await self.leave()).final()).verdict
+                    if not left.applied:
+                        raise LocalProtocolError(self._node.meaning(left.code))
+                await self._node.inner.ask(lambda request: MoveToLedger(request, target))
+                while replica.ledgers.moving.move is not None:  # noqa: ASYNC110 (a core has no events)
+                    await asyncio.sleep(CATCH_UP_POLL_S)
+        except TimeoutError:
+            raise LocalProtocolError(
+                "the move is not finished yet",
+                hint="keep this device near both meshes; if `p2pmed mesh status` does not say "
+                "that it moves, run this again",
+            ) from None
+        return HomeLedgerNow(target)

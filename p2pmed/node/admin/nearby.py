@@ -1,0 +1,160 @@
+"""Other nodes: who is connected, where to dial, and how this one is found."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Annotated, Any, TypeAlias
+
+from p2pmed.discovery.doubles import DOUBLE_MS
+from p2pmed.discovery.invitation import is_invitation, read_invitation, write_invitation
+from p2pmed.discovery.records import format_address, network_tag, parse_address
+from p2pmed.errors import ConfigError
+from p2pmed.functions.function import Says, act
+from p2pmed.identity.keys import short_id
+from p2pmed.node.admin import near_words as words
+from p2pmed.node.home.config import DEFAULT_PORT
+from p2pmed.node.progress import progress_text
+from p2pmed.values import Value, asdict
+
+if TYPE_CHECKING:
+    from p2pmed.node.admin.neighbours import Neighbour
+    from p2pmed.node.ports import Operator
+
+ALARMS_MAX = 8
+
+
+class Text(Value):
+    """An invitation, or figures."""
+
+    text: str
+
+
+class Peers(Value, kw_only=True):
+    """Who is connected, how well, and which addresses are dialled in vain."""
+
+    peers: tuple[Mapping[str, Any], ...]
+    catching_up: str
+    wall_ms: int
+    trying: tuple[Mapping[str, str], ...]
+    alarms: tuple[Mapping[str, Any], ...]
+    discovery: str
+
+
+class Dialled(Value):
+    """What is dialled from now on."""
+
+    address: str
+    addresses: tuple[str, ...]
+
+
+class Forgotten(Value):
+    """What is no longer dialled."""
+
+    forgotten: tuple[str, ...]
+
+
+class Tried(Value):
+    """What came of one try to connect."""
+
+    address: str
+    why: str
+
+
+Address: TypeAlias = Annotated[
+    str, Says(help="host:port, or the text that `peers --invite` shows", limit=512)
+]
+
+
+class Nearby:
+    """``node.service("nearby")``: commands about other nodes."""
+
+    def __init__(self, node: Operator) -> None:
+        self._node = node
+
+    @act(alone=True, words=words.peers)
+    def peers(
+        self,
+        *,
+        invite: Annotated[
+            bool, Says(help="show where this node is, as a text and a QR code")
+        ] = False,
+    ) -> Peers | Text:
+        """Who is connected, since when and how well."""
+        if invite:
+            return self._invitation()
+        node, gossip = self._node, self._node.inner.replica.gossip
+        views = {view.peer: view for view in gossip.peers()}
+        catching_up = gossip.catching_up()
+        alarms = [
+            {"kind": alarm.kind, "text": alarm.text, "ms_ago": ms_ago}
+            for alarm, ms_ago in node.neighbours.lately(DOUBLE_MS)
+            if alarm.kind in ("twin", "address")
+        ]
+        failures = node.inner.shell.finder.failures.items()
+        return Peers(
+            peers=tuple(_described(peer, views.get(peer.device)) for peer in node.neighbours.now()),
+            catching_up=progress_text(catching_up) if catching_up else "",
+            wall_ms=node.inner.replica.spreading.common_wall(),
+            trying=tuple({"address": address, "why": why} for address, why in failures),
+            alarms=tuple(alarms[-ALARMS_MAX:]),
+            discovery=node.inner.shell.discovery_status,
+        )
+
+    def _invitation(self) -> Text:
+        """Where this node is, for another node of its network."""
+        from p2pmed.aio.interfaces import reachable
+
+        config = self._node.inner.shell.config
+        links = reachable(config.host, nearby=config.loopback)
+        hosts = [address for link in links for address in link.addresses]
+        port = self._node.port or config.port
+        if not hosts or not port:
+            raise ConfigError(
+                "this node has no address to be found at",
+                hint="connect the cable or the Wi-Fi, and start the node",
+            )
+        return Text(write_invitation(network_tag(self._node.network), port, hosts))
+
+    @act(alone=True, example="192.168.1.5:7420", words=words.dialled, does="Save")
+    async def dial(
+        self, address: Address, *, forget: Annotated[bool, Says(help="no longer dial it")] = False
+    ) -> Dialled | Forgotten:
+        """Connect to a node by address or invitation, and remember it."""
+        addresses = self._addresses(address)
+        for each in addresses:
+            (self._node.inner.shell.forget if forget else self._node.dial)(each)
+        await self._node.inner.shell.flush()
+        return Forgotten(addresses) if forget else Dialled(addresses[0], addresses)
+
+    @act(typed=False, does="Connect")
+    async def attempt(self, address: Address) -> Tried:
+        """Dial an address once, and say what came of it; nothing is remembered."""
+        first = self._addresses(address)[0]
+        return Tried(first, await self._node.inner.shell.finder.attempt(first))
+
+    def _addresses(self, text: str) -> tuple[str, ...]:
+        if is_invitation(text):
+            return tuple(read_invitation(text, network_tag(self._node.network)))
+        return (format_address(*parse_address(text, default_port=DEFAULT_PORT)),)
+
+    @act(alone=True, words=words.figures)
+    def metrics(self) -> Text:
+        """Print the node's metrics for a scraper."""
+        from p2pmed.node.admin.metrics import metrics
+
+        return Text(metrics(self._node))
+
+
+def _described(peer: Neighbour, view: Any) -> dict[str, Any]:
+    """One connected peer; ``view`` is what gossip knows of it."""
+    told = asdict(peer)
+    return {
+        name: told[name] for name in told if name not in ("up_ms", "equal", "sent", "received")
+    } | {
+        "short": short_id(peer.device),
+        "name": peer.name or None,
+        "up_s": peer.up_ms // 1_000,
+        "in_step": peer.equal,
+        "missing": view.missing if view else 0,
+        "lacks": view.lacks if view else 0,
+    }

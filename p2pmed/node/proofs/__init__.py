@@ -1,0 +1,1 @@
+"""Proofs of transactions, and evidence that a device broke the protocol."""

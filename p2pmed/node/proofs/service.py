@@ -1,0 +1,179 @@
+"""Proof files: writing one for a record, and telling in words what one proves."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, Annotated, Any, Final
+
+from p2pmed.aio.threads import in_thread
+from p2pmed.errors import LocalProtocolError
+from p2pmed.functions.columns import utc_text
+from p2pmed.functions.function import Says, act
+from p2pmed.functions.hooks import load
+from p2pmed.identity.keys import short_id
+from p2pmed.kinds.reasons import Rejection, meaning_of
+from p2pmed.ledger.state import APPLIED
+from p2pmed.medical.oversight.cases.proof import PROOF_BYTES_MAX, Checked, Standing, check_proof
+from p2pmed.medical.record.records import record_row
+from p2pmed.medical.record.timeline import Mark, rivals_of
+from p2pmed.mesh.discrepancies import decided_discrepancies, open_discrepancies
+from p2pmed.mesh.membership import is_revoked
+from p2pmed.node.admin import words
+from p2pmed.node.admin.itself import TransactionDigits
+from p2pmed.node.functions import all_functions
+from p2pmed.node.home.setup import read_retirements
+from p2pmed.node.lookup import find_entry_id
+from p2pmed.node.proofs.evidence_page import as_named, read_evidence
+from p2pmed.node.proofs.evidence_page.shapes import stated_in
+from p2pmed.node.proofs.proving import Prover, prove
+from p2pmed.storage.given import local_path
+from p2pmed.storage.new_file import write_new
+from p2pmed.values import Value, field
+
+if TYPE_CHECKING:
+    from p2pmed.medical.ports import Records
+
+CLOCKS: Final = ("unknown", "plausible against peers", "set from the county")
+
+
+class ProofFile(Value, kw_only=True):
+    """A proof that was written to a file."""
+
+    file: str
+    size: int = field(name="bytes")
+    network: bytes
+    since: str = ""
+    """``retracted`` or ``superseded``, if this node knows that of the record; the file does not."""
+    doubts: tuple[str, ...] = ()
+    """What else speaks against it here: ``refused``, ``contradicted``, ``revoked`` (its device);
+    or ``carried``, if the file does not hold the verdict of the ledger that judged it."""
+
+
+class Proofs:
+    """``node.service("proofs")``: make proofs that single transactions are in a ledger."""
+
+    def __init__(self, node: Records) -> None:
+        self._node = node
+
+    @act(command="proof", alone=True, example="3f2a... -o visit.proof --open", words=words.proven)
+    async def make(
+        self,
+        id: TransactionDigits,
+        *,
+        file: Annotated[Path, Says(option="output o", metavar="FILE", form="new", find=local_path)],
+        open: Annotated[
+            bool,
+            Says(help="put the content in clear into the file; needs the patient's keys"),
+        ] = False,
+        force: Annotated[bool, Says(help="replace the file if it is there")] = False,
+    ) -> ProofFile:
+        """Write the proof of one transaction, for `p2pmed verify --proof`.
+
+        A file whose name ends in `.html` also checks itself in a browser.
+        """
+        node = self._node
+        entry = node.find(find_entry_id(node, id))
+        if entry is None:
+            raise LocalProtocolError(
+                "only the id of that transaction is here", hint="ask a node that has it"
+            )
+        raw = await prove(node, entry, reveal=open)
+        checked = check_proof(raw, network=node.network)  # what is handed out holds
+        raw = await in_thread(lambda: as_named(file, raw))
+        await in_thread(lambda: write_new(file, raw, force=force))
+        since = ""
+        row = record_row(node.state(), entry.id)
+        hooks = (load(each.undone) for each in all_functions(medicine=True) if each.undone)
+        if (row and row.retracted) or any(undone(node, entry) for undone in hooks):
+            since = Mark.RETRACTED.value
+        elif rivals_of(node.state(), entry.id):
+            since = Mark.SUPERSEDED.value
+        doubts = tuple(_doubts(node, checked))
+        return ProofFile(
+            file=str(file), size=len(raw), network=node.network, since=since, doubts=doubts
+        )
+
+
+def _doubts(node: Records, checked: Checked) -> Iterator[str]:
+    """What the node knows against a transaction, whatever its type."""
+    entry, state = checked.record.entry, node.state()
+    place = node.final_place(entry)
+    verdicts = {checked.record.verdict, place.verdict.code if place else APPLIED}
+    by_county = checked.refused_by_county or Prover(node).refusal(entry)
+    if by_county or verdicts - {APPLIED, Rejection.CARRIED.value}:
+        yield "refused"
+    if checked.record.verdict == Rejection.CARRIED:
+        yield "carried"
+    rows = (*open_discrepancies(state), *decided_discrepancies(state))
+    sides = [(row.first, row.second) for row in rows]
+    if any(entry.id in each[:2] for each in (*sides, *node.desk.told_by_county())):
+        yield "contradicted"
+    if is_revoked(state, entry.author):
+        yield "revoked"
+
+
+def check_file(
+    path: Path, *, network: bytes | None = None, retired: Sequence[Path] = ()
+) -> dict[str, Any]:
+    """What the proof in ``path`` proves, as plain values; no home and no key is needed.
+
+    ``retired`` are files of the roots' statements, known from elsewhere.
+
+    Blocking. Raises ``DecodeError`` or ``CredentialError`` if it does not hold, ``ConfigError``
+    if it is longer than any proof.
+    """
+    raw = read_evidence(path, PROOF_BYTES_MAX, "proof", "name the .proof file")
+    checked = check_proof(raw, network=network, retired=read_retirements(retired))
+    return {"bytes": len(raw), **describe_checked(checked)}
+
+
+def describe_checked(checked: Checked) -> dict[str, Any]:
+    """A checked proof as plain values, ready for people."""
+    resource = checked.resource
+    return {
+        "network": checked.network.hex(),
+        "network_name": checked.network_name,
+        "network_compared": checked.pinned,
+        "record": _standing(checked.record),
+        "states": stated_in(checked.record.entry),
+        "county": None if checked.anchored is None else _standing(checked.anchored),
+        "county_executed_height": checked.anchor_height,
+        "county_refused": checked.refused_by_county,
+        "commitment": checked.committed.hex() if checked.committed else None,
+        "content": None if resource is None else resource.decode("utf-8", "replace"),
+        "retired_roots": [key.hex() for key in checked.retired],
+        "not_proven": list(checked.limits),
+    }
+
+
+def _standing(standing: Standing) -> dict[str, Any]:
+    author, envelope = standing.author, standing.entry.envelope
+    return {
+        "id": standing.entry.id.hex(),
+        "kind": standing.entry.kind,
+        "author": standing.entry.author.hex(),
+        "author_short": short_id(standing.entry.author),
+        "author_name": author.name,
+        "author_roles": [role.value for role in author.roles],
+        "author_place": author.place,
+        "credential_until": utc_text(author.not_after),
+        "credential_valid_then": standing.valid_then,
+        "actor": envelope.actor.hex() or None,
+        "patient": envelope.subject.hex() or None,
+        "written_at": utc_text(envelope.wall),
+        "writer_clock": CLOCKS[envelope.clock],
+        "ledger": standing.ledger.hex(),
+        "ledger_name": standing.name,
+        "engine": standing.engine,
+        "height": standing.height,
+        "ordered_at": utc_text(standing.time_ms),
+        "epoch": standing.epoch,
+        "seats": standing.seats,
+        "quorum": standing.quorum,
+        "liars": standing.liars,
+        "certified_by": [{"seat": s, "device": device.hex()} for s, device in standing.signers],
+        "verdict": standing.verdict,
+        "meaning": meaning_of(standing.verdict),
+        "contradicts": standing.contradicts.hex() or None,
+    }
