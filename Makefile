@@ -1,6 +1,6 @@
 # Two commands do all on a fresh machine with Python 3.11 or later, its venv module, and make:
 #   make demo    the main job on real processes, sockets, disks and records
-#   make test    every test of the ordinary run; the simulators play for P2PMED_SEEDS_S seconds
+#   make test    quick tests of every package, in under five minutes
 # Each sets up its own virtual environment in .venv; nothing else is touched.
 
 PYTHON ?= python3
@@ -13,7 +13,7 @@ FOLDER ?= p2pmed-stick
 # Images for containers often set it, and then each process that is started compiles p2pmed anew.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: demo test check stick docs lint types clean
+.PHONY: demo test test-rest test-all check stick docs lint types clean
 
 $(VENV)/.installed: pyproject.toml
 	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' \
@@ -30,16 +30,23 @@ $(VENV)/.tested: $(VENV)/.installed
 demo: $(VENV)/.installed
 	$(BIN)/p2pmed demo $(DEMO)
 
+PYTEST := $(BIN)/pytest -q -n $(JOBS) --dist worksteal -m "not slow"
+QUICK  := $(addprefix tests/,$(shell grep '^[a-z]' tests/quick.txt))
+
 test: $(VENV)/.tested
-	$(BIN)/pytest -q -n $(JOBS) --dist worksteal -m "not slow"
+	@$(PYTEST) $(QUICK)
 
-# What a contributor runs before each commit: about two minutes of rules, codecs and layers.
-CHECKED := test_tidy.py test_exports.py wire identity quorum transport ledger medical
+# Browsers, servers, simulators and all else. The simulators play for P2PMED_SEEDS_S seconds.
+test-rest: $(VENV)/.tested
+	@$(PYTEST) $(addprefix --ignore=,$(QUICK))
 
-check: lint $(VENV)/.tested
+test-all: test test-rest
+
+# What a contributor runs before each commit.
+check: lint test
 	$(BIN)/python -m pip install --quiet --group types
 	$(BIN)/mypy p2pmed
-	$(BIN)/pytest -q -n $(JOBS) --dist worksteal -m "not slow" $(addprefix tests/,$(CHECKED))
+	$(BIN)/pytest -q tests/test_tidy.py
 
 # FOLDER, on a stick: p2pmed and all that it needs, to be installed without internet.
 stick: $(VENV)/.installed
