@@ -133,6 +133,7 @@ async def test_what_is_erased_is_in_no_run_and_no_journal(tmp_path):
         for step in range(60):
             disk.stage(SPACES[step % 3], b"secret %d" % step, None if step % 2 else b"blank")
         disk.scrub()
+        disk.low = True  # or the sorting that follows a commit writes to the emptied log at once
         await disk.commit()
         assert path.with_name("node.db-wal").stat().st_size == 0
         whole = path.read_bytes()
