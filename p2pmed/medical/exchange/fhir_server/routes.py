@@ -402,7 +402,8 @@ class _Server:
         with self._node.reads.unseen(), self._node.closing.collecting() as stay:
             found, new = await change
         if not new and wants_resource(asked):
-            found = await self._store.read(found.type, found.id)
+            # For the audit only: another request may have written a newer version by now.
+            await self._store.read(found.type, found.id)
         answer = one(found, asked.base, status=201 if new else 200, asked=asked)
         text, warning = STILL_PREGNANT, still_pregnant_outcome() if stay else None
         if found.type == PATIENT:

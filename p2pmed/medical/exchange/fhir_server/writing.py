@@ -59,7 +59,7 @@ class Writing:
         self._find = searching.find
         self.ids: Final = ChosenIds(node)
         self.one_by_one: Final = asyncio.Lock()
-        """Held from checking a condition until the change is written."""
+        """Held from checking a condition until the change is written and read for the answer."""
 
     async def create(
         self, kind: str, raw: bytes, base: str, unless: str = ""
@@ -74,8 +74,7 @@ class Writing:
             if unless and (row := await self.only(kind, unless, base)):
                 return await self._store.read(kind, row.id), False
             name, receipt = await self._written(resource)
-        await self.must_hold(receipt)
-        return await self._store.read(kind, name), True
+            return await self._now(kind, name, receipt), True
 
     async def _written(self, resource: Resource) -> tuple[str, Receipt]:
         """The id of a resource that was written as a new one."""
@@ -225,7 +224,7 @@ class Writing:
                 name, receipt = await self._written(resource)
             else:
                 receipt = await self._updated(kind, name, raw, base, match, patch=patch)
-        return await self._now(kind, name, receipt), is_new
+            return await self._now(kind, name, receipt), is_new
 
     async def _now(self, kind: str, name: str, receipt: Receipt | None) -> Given:
         """A resource after a change, if any. Raises ``RestError`` if a rule refused that."""
@@ -335,7 +334,7 @@ class Writing:
                         raise RestError(400, f"{kind}.id: the search finds one of another id")
                     raw = spelled({**parse(resource.raw, kind), "id": name})
                 receipt = await self._updated(kind, name, raw, base, match, patch=patch)
-        return await self._now(kind, name, receipt), row is None
+            return await self._now(kind, name, receipt), row is None
 
     async def delete(self, kind: str, name: str, match: str, asked: str, base: str) -> None:
         """Retract a resource, unless that was done already. Raises ``RestError``."""

@@ -10,6 +10,8 @@ from typing import Any
 
 import pytest
 
+from p2pmed.medical.exchange.fhir_server.writing import Writing
+
 SYNTHEA = Path(__file__).parents[5] / "shared/data/synthea-r4/patients"
 RESULT = {"resourceType": "Observation", "status": "final", "code": {"text": "weight"}}
 
@@ -128,6 +130,24 @@ async def test_no_change_undoes_one_made_at_the_same_time(fhir: Any) -> None:
             return str((await told.json())["code"]["text"])
 
     assert await asyncio.gather(*(put(text) for text in "abcd")) == list("abcd")
+
+
+async def test_a_change_is_answered_with_its_own_version(fhir: Any, monkeypatch: Any) -> None:
+    """Not with one that followed it: a client would then overwrite a version it never meant to."""
+    made = await fhir.ask("POST", "Observation", 201, json=about(await fhir.patient()))
+    at, update = f"Observation/{made['id']}", Writing.update
+
+    async def overtaken(*given: Any, **named: Any) -> Any:
+        written = await update(*given, **named)
+        monkeypatch.undo()
+        await fhir.ask("PUT", at, json={**made, "code": {"text": "second"}})
+        return written
+
+    monkeypatch.setattr(Writing, "update", overtaken)
+    first = await fhir.ask("PUT", at, json={**made, "code": {"text": "first"}})
+    latest = await fhir.ask("GET", at)
+    assert (first["code"]["text"], latest["code"]["text"]) == ("first", "second")
+    assert first["meta"]["versionId"] != latest["meta"]["versionId"]
 
 
 async def test_nothing_gets_into_the_record_of_somebody_else(fhir: Any) -> None:
