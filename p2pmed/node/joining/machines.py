@@ -45,18 +45,19 @@ class _Caller:
         self._rules = rules
         # The last one freed is used next, so that few rows hold outcomes. A cancelled call frees
         # its slot at once: its log orders it before the next one.
-        self._slots = asyncio.LifoQueue[int]()
-        for slot in reversed(range(SLOTS)):
-            self._slots.put_nowait(slot)
+        self._slots = list(reversed(range(SLOTS)))
+        self._turns = asyncio.Semaphore(SLOTS)
+        """Serves callers in order; from a queue, a task that frees a slot would take it again."""
 
     async def call(self, name: str, /, *args: Any, **kwargs: Any) -> Any:
         arguments = self._rules.arguments(name, args, kwargs)
-        slot = await self._slots.get()
-        try:
-            receipt = await self._order(name, slot, arguments)
-            return self._rules.result(name, self._node.final_state(), receipt.entry, slot)
-        finally:
-            self._slots.put_nowait(slot)
+        async with self._turns:
+            slot = self._slots.pop()
+            try:
+                receipt = await self._order(name, slot, arguments)
+                return self._rules.result(name, self._node.final_state(), receipt.entry, slot)
+            finally:
+                self._slots.append(slot)
 
     async def current(self) -> Readable:
         """The state, with all that was final anywhere before this call."""

@@ -20,6 +20,7 @@ import p2pmed
 from p2pmed.aio.clock import SystemClock
 from p2pmed.cli import main
 from p2pmed.medical import Demographics, Encounter, PatientName
+from p2pmed.mesh.own_machine import SLOTS
 from p2pmed.mesh.posts import POST
 from p2pmed.node.joining import invitations, joining
 from p2pmed.testing import PASSPHRASE, local_network, until
@@ -552,3 +553,16 @@ async def test_a_bound_that_is_no_number_is_named(tmp_path: Path, option: Any) -
     """As when it comes from an environment variable."""
     with pytest.raises(p2pmed.ConfigError, match=f"{next(iter(option))} is a number"):
         await p2pmed.join(tmp_path / "a", p2pmed.invite(tmp_path / "a"), **option).__aenter__()
+
+
+async def test_callers_are_served_in_order(tmp_path: Path) -> None:
+    """With more callers than slots, none gets a second answer before all have had their first."""
+    callers = SLOTS + 20
+    async with joined(tmp_path / "mu", p2pmed.invite(tmp_path / "mu"), Counter) as node:
+        counter = node.machine(Counter)
+
+        async def twice() -> tuple[int, int]:
+            return await counter.add(1), await counter.add(1)
+
+        answers = await asyncio.gather(*(twice() for _ in range(callers)))
+    assert sorted(first for first, _ in answers) == list(range(1, callers + 1))
