@@ -12,9 +12,9 @@ import pytest
 from p2pmed.cli import main
 from p2pmed.errors import ConfigError
 from p2pmed.node.home import daily_backup
-from p2pmed.node.home.backup import backed_up, restore_home
+from p2pmed.node.home.backup import SUFFIX, backed_up, restore_home
 from p2pmed.node.home.config import Config
-from p2pmed.node.home.daily_backup import KEPT, daily_file, renew
+from p2pmed.node.home.daily_backup import KEPT, daily_file, daily_name, renew
 from p2pmed.node.home.practice import enrol_to_practise
 from p2pmed.node.home.setup import init_home
 from p2pmed.node.node import open_node
@@ -78,6 +78,19 @@ def test_damaged_backups_do_not_push_the_last_whole_one_out(home: Path, stick: P
     (made,) = renew(home, due_s=0)
     assert made.stem.endswith("-damaged")
     assert sorted(stick.iterdir()) == [whole[1], *damaged[1:], made]
+
+
+def test_backups_from_a_wrong_clock_push_no_later_one_out(home: Path, stick: Path) -> None:
+    """Nor do they make every look due; they are the first to go."""
+    ahead = [stick / f"{daily_name(home)}2135-01-0{day}-080000{SUFFIX}" for day in (1, 2)]
+    for file in ahead:
+        file.touch()
+        os.utime(file, (2**32 - 1, 2**32 - 1))
+    made = renew(home)
+    assert renew(home) == []
+    for _ in range(KEPT - 1):
+        made += renew(home, due_s=0)
+    assert sorted(stick.iterdir()) == made
 
 
 async def test_a_running_node_does_it(

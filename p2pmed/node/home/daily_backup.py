@@ -5,6 +5,7 @@ names a path that another stick has tomorrow. The file's name holds the device, 
 two clinics whose homes are called alike are told apart.
 
 Rule: never to the disk that the home lies on, which is lost with the laptop.
+Rule: backups are ordered by a counter in their names, never by a clock that may have been wrong.
 Rule: backups with damaged rows never push the last whole one off a stick.
 """
 
@@ -12,6 +13,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import re
 import time
 from collections.abc import Mapping
 from glob import escape
@@ -67,7 +69,21 @@ def daily_file(home: Path, folder: Path) -> Path:
             hint="lock that stick away, and take another for backups",
         )
     day = time.strftime("%Y-%m-%d-%H%M%S", time.gmtime())
-    return stick / f"{daily_name(home)}{day}{SUFFIX}"
+    begins = daily_name(home)
+    number = 1 + max(map(_number, _backups_on(stick, begins)), default=0)
+    return stick / f"{begins}{day}-n{number}{SUFFIX}"
+
+
+def _number(file: Path) -> int:
+    """A backup's counter; 0 for one of version 0.3.0 or earlier, which had none."""
+    found = re.search(rf"-n(\d+)({DAMAGED})?$", file.stem)
+    return int(found[1]) if found else 0
+
+
+def _backups_on(stick: Path, begins: str) -> list[Path]:
+    """The daily backups whose names begin so, the oldest first."""
+    found = stick.glob(f"{escape(begins)}*{SUFFIX}")
+    return sorted(found, key=lambda file: (_number(file), file.name))
 
 
 def is_looked_for(file: Path) -> bool:
@@ -90,7 +106,7 @@ def renew(home: Path, *, due_s: float = DUE_S) -> list[Path]:
     begins, made = daily_name(home), []
     for stick in sticks():
         try:
-            kept = sorted(stick.glob(f"{escape(begins)}*{SUFFIX}"))
+            kept = _backups_on(stick, begins)
             # Apart in either direction: a laptop whose clock went back must not wait for years.
             if kept and abs(time.time() - kept[-1].stat().st_mtime) >= due_s:
                 whole = [old for old in kept if not old.stem.endswith(DAMAGED)]
