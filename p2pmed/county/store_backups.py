@@ -28,7 +28,7 @@ from p2pmed.node.home.backup import MADE, MADE_FORMAT, copy_home, restore_home
 from p2pmed.node.home.config import read_config, with_setting
 from p2pmed.node.home.setup import read_chain
 from p2pmed.sentences import say
-from p2pmed.storage.files import replace_file
+from p2pmed.storage.files import read_file, replace_file
 from p2pmed.storage.home import HomeFile, read_home, write_home
 from p2pmed.storage.new_file import NewFile
 from p2pmed.storage.shelf import FOLDER
@@ -37,6 +37,8 @@ FILE: Final = "store.toml"
 """The home's copy of the store's file. No backup has it."""
 SCRATCH: Final = "to-store"
 """The folder of a home in which a backup waits for its upload."""
+WHOLE: Final = "whole-in-store"
+"""The file of a home that names its last backup without damaged rows."""
 KEPT: Final = 3
 ALIVE_S: Final = 2 * 86_400
 VERSIONS: Final = (
@@ -200,18 +202,26 @@ def back_up(store: Store, home: Path, erasures: int) -> Backup:
     backup, scratch = Backup(time.time_ns() // 1_000_000, erasures), home / SCRATCH
     scratch.mkdir(mode=0o700, exist_ok=True)
     try:
-        copy_home(home, scratch / "backup", force=True, for_store=True)
+        copied = copy_home(home, scratch / "backup", force=True, for_store=True)
         store.seal_file(backup.name(seat_of(home)), scratch / "backup")
     finally:
         shutil.rmtree(scratch, ignore_errors=True)
+    if not copied.get("damaged_rows"):
+        replace_file(home / WHOLE, backup.name("").encode())
     replace_file(home / MADE, backup.made.encode())
     return backup
 
 
-def thin_out(store: Store, seat: str, newest: Backup) -> None:
-    """Delete the backups from before an erasure, and all but the last ``KEPT``."""
+def thin_out(store: Store, home: Path, newest: Backup) -> None:
+    """Delete the backups from before an erasure, and all but the last ``KEPT``.
+
+    The last one without damaged rows stays too; the oldest, if the home knows of no such one.
+    """
+    seat, whole = seat_of(home), read_file(home / WHOLE)
     others = [each for each in backups_of(store, seat) if each != newest]
-    kept = [e for e in others if e.erasures == newest.erasures and e < newest][1 - KEPT :]
+    earlier = [each for each in others if each.erasures == newest.erasures and each < newest]
+    spared = [each for each in earlier if each.name("").encode() == whole] if whole else earlier[:1]
+    kept = {*earlier[1 - KEPT :], *spared}
     for each in others:
         if each not in kept:
             store.delete(each.name(seat))

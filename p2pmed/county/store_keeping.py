@@ -162,7 +162,7 @@ class Keeper:
             newest = await in_thread(back_up, store, self._home, erasures)
         elif not (self._home / MADE).exists():  # the home was restored from it
             await in_thread(replace_file, self._home / MADE, newest.made.encode())
-        await in_thread(thin_out, store, seat, newest)
+        await in_thread(thin_out, store, self._home, newest)
         self._newest, self._erasures = newest, erasures
         (self._home / OWED).unlink(missing_ok=True)
         self.note_erasure()

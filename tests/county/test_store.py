@@ -9,10 +9,11 @@ import random
 import secrets
 import shutil
 import signal
+import sqlite3
 import subprocess
 import sys
 import threading
-from contextlib import asynccontextmanager, contextmanager
+from contextlib import asynccontextmanager, closing, contextmanager
 from functools import partial
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
@@ -527,6 +528,26 @@ async def test_a_seat_mends_its_backup_and_can_leave_the_store(run, access, tmp_
         seats.forget(store, seat)
         async with open_node(home, passphrase=PASSPHRASE) as node:
             assert [await read(node, link) for link, _ in added] == [each for _, each in added]
+
+
+async def test_damaged_rows_do_not_push_the_last_whole_backup_out(run, access, tmp_path):
+    """However many days the damage lasts; without damage only the newest three stay."""
+    async with seat_home(run, access, tmp_path / "file") as home:
+        store, seat = seats.store_of(home), seats.seat_of(home)
+        async with open_node(home, passphrase=PASSPHRASE):
+            await eventually(lambda: (home / "backed-up").exists(), "the first backup")
+        erasures = seats.backups_of(store, seat)[0].erasures
+
+        def day():
+            seats.thin_out(store, home, made := seats.back_up(store, home, erasures))
+            return made
+
+        whole = [day() for _ in range(seats.KEPT)]
+        assert seats.backups_of(store, seat) == whole
+        with closing(sqlite3.connect(home / "node.db")) as connection, connection:
+            connection.execute("UPDATE bulk SET sum = sum + 1")
+        damaged = [day() for _ in range(seats.KEPT + 1)]
+        assert seats.backups_of(store, seat) == [whole[-1], *damaged[1:]]
 
 
 async def test_a_backup_that_is_damaged_while_the_seat_runs(run, access, tmp_path):
