@@ -22,6 +22,7 @@ from p2pmed.medical import (
     Quantity,
 )
 from p2pmed.medical.record.keyring import Category
+from p2pmed.medical.record.records import RecordRetract
 from p2pmed.testing.homes import PASSPHRASE, local_network, until
 from p2pmed.web.server import serve_http
 
@@ -202,3 +203,30 @@ async def test_a_photograph_is_shown_to_a_specialist() -> None:
 
         await until(lambda: nodes[0].consultations.all()[0].replies, "the answer")
         assert "Measles." in await village.get(await village.find("Wang Mei"))
+
+
+async def test_a_withdrawal_that_the_ledger_refused_strikes_nothing_out() -> None:
+    """Only the writer withdraws an allergy; the page then names her reason, not the neighbour's."""
+    async with local_network() as network:
+        mu = await network.open(network.home("clinic", name="Mu", place="shan/mu"))
+        nan = await network.open(network.home("clinic", name="Nan", place="shan/nan"))
+        await network.in_sight()
+        who = Demographics(patient=mu.patients.new_pseudonym(), names=(PatientName(text="Sun"),))
+        patient, _ = await mu.patients.register(who)
+        allergy = await mu.submit(AllergyIntolerance(patient=patient, substance="sulfa"))
+        await until(lambda: nan.find(allergy.id), "the allergy at Nan")
+        attempt = RecordRetract(record=allergy.id, reason="wrong-patient")
+        refused = await nan.submit(attempt, patient=patient, refs=[allergy.id])
+        await until(lambda: mu.find(refused.id), "the attempt at Mu")
+        await mu.catch_up()
+        assert mu.receipt(refused.id).verdict.code == "not_the_author"
+        async with signed_in(mu) as clinic:
+            _, _, found = await clinic.post("/find", who="Sun")
+            at = re.search(r'href="(/p/[^/"]+)', found)[1]
+            page = await clinic.get(at)
+            assert "sulfa" in page
+            assert "Withdrawn by" not in page
+            await mu.patients.retract(allergy.id, reason="typo")
+            page = await clinic.get(at)
+            assert "typo" in page
+            assert "wrong patient" not in page

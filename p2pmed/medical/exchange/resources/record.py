@@ -85,17 +85,23 @@ def chains(node: Records, items: Iterable[TimelineItem]) -> dict[bytes, list[Tim
 
 
 def retractions(
-    node: Records, patient: bytes, items: Iterable[TimelineItem] = ()
+    node: Records, patient: bytes, items: Iterable[TimelineItem]
 ) -> dict[bytes, tuple[Entry, str]]:
-    """By record: the entry that retracted it, and its reason; also of results among ``items``."""
+    """For each of ``items`` that is retracted: the entry that did it, and its reason.
+
+    The timeline decides what is retracted, so an attempt that the ledger refused changes nothing.
+    """
+    retracted = {item.id: item for item in items if item.retracted}
     found = {
         item.id: (by, item.withdrawal.reason)
-        for item in items
+        for item in retracted.values()
         if item.withdrawal and (by := node.find(item.withdrawal.id))
     }
-    for entry in sorted(node.desk.about(patient), key=lambda each: (each.envelope.hlc, each.id)):
-        body = node.body(entry) if entry.kind == "record.retract" else None
-        if isinstance(body, RecordRetract):
+    attempts = [each for each in node.desk.about(patient) if each.kind == "record.retract"]
+    attempts.sort(key=lambda e: (not node.receipt(e.id).verdict.applied, e.envelope.hlc, e.id))
+    for entry in attempts:
+        body = node.body(entry)
+        if isinstance(body, RecordRetract) and body.record in retracted:
             found.setdefault(body.record, (entry, body.reason))
     return found
 
