@@ -95,6 +95,8 @@ FOR_ANYBODY: Final = frozenset(
 """Types that tell no illness."""
 ANSWER_MIB_MAX: Final = 16
 """Of resources in the answer to a Bundle; its entries may all ask for the same large one."""
+PAGING: Final = ("_count", "_sort")
+"""Parameters that cannot change an answer of one resource."""
 PARTS: Final = ("_summary", "_elements")
 """A reading gives the whole resource all the same, as R4 allows."""
 BEYOND: Final = re.compile(r"^_(?:has|include|revinclude|filter)|\.")
@@ -310,7 +312,7 @@ class _Server:
         return json_answer(found)
 
     async def _read(self, asked: Asked) -> Answer:
-        _must_know(asked, *PARTS)
+        _must_know(asked, *PARTS, *PAGING)
         known = asked.headers.get("If-None-Match")
         if known and version_of(known) == (await self._store.row(*asked.path)).version:
             with self._node.reads.unseen():
@@ -320,7 +322,7 @@ class _Server:
         return one(await self._store.read(*asked.path), asked.base)
 
     async def _vread(self, asked: Asked) -> Answer:
-        _must_know(asked, *PARTS)
+        _must_know(asked, *PARTS, *PAGING)
         kind, name, _, version = asked.path
         with self._node.reads.unseen():
             versions = await self._store.history(kind, name)
@@ -333,7 +335,9 @@ class _Server:
         raise RestError(404, f"{kind}: no such version of it")
 
     async def _history(self, asked: Asked) -> Answer:
-        _must_know(asked, "_since", "_count", OFFSET, *PARTS)
+        sorts = {value for name, value in asked.pairs if name == "_sort"}
+        as_given = ("_sort",) if sorts <= {"-_lastUpdated", "none"} else ()
+        _must_know(asked, "_since", "_count", OFFSET, *PARTS, *as_given)
         (kind, name), values = asked.path[:2], {key: value for key, value in asked.pairs if value}
         with self._node.reads.unseen():
             found = versions = await self._store.history(kind, name)

@@ -150,6 +150,14 @@ async def test_a_change_is_answered_with_its_own_version(fhir: Any, monkeypatch:
     assert first["meta"]["versionId"] != latest["meta"]["versionId"]
 
 
+async def test_a_parameter_that_changes_no_answer_is_taken(fhir: Any) -> None:
+    """As in version 0.2.0. One that asks for another order than ours is refused."""
+    at = f"Patient/{await fhir.patient()}"
+    assert await fhir.ask("GET", f"{at}?_count=1") == await fhir.ask("GET", at)
+    assert (await fhir.ask("GET", f"{at}/_history?_sort=-_lastUpdated"))["total"] == 1
+    await fhir.ask("GET", f"{at}/_history?_sort=_lastUpdated", 400)
+
+
 async def test_nothing_gets_into_the_record_of_somebody_else(fhir: Any) -> None:
     """Neither by a change within a transaction, nor by a number that only looks like another's."""
     mine, other = await fhir.patient(), await fhir.patient()
