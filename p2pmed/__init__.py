@@ -147,16 +147,18 @@ _WHERE = {
 """Where a public name lives; it is imported when it is first used."""
 
 
-def __getattr__(name: str) -> Any:
-    module = _WHERE.get(name)
-    if module is None:
-        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    from p2pmed.exports import loading
+if not TYPE_CHECKING:  # or type checkers would accept every misspelt name
 
-    with loading():
-        value = getattr(import_module(module), name)
-    globals()[name] = value
-    return value
+    def __getattr__(name: str) -> Any:
+        module = _WHERE.get(name)
+        if module is None:
+            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+        from p2pmed.exports import loading
+
+        with loading():
+            value = getattr(import_module(module), name)
+        globals()[name] = value
+        return value
 
 
 def __dir__() -> list[str]:

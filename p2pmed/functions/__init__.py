@@ -37,4 +37,5 @@ __all__ = [
     "act",
     "say",
 ]
-__getattr__ = on_demand(globals())
+if not TYPE_CHECKING:  # or type checkers would accept every misspelt name
+    __getattr__ = on_demand(globals())

@@ -252,7 +252,8 @@ __all__ = [
     "stock",
     "verify_unit",
 ]
-__getattr__ = on_demand(globals())
+if not TYPE_CHECKING:  # or type checkers would accept every misspelt name
+    __getattr__ = on_demand(globals())
 
 
 _KINDS_IN: Final = (
