@@ -23,7 +23,9 @@ if TYPE_CHECKING:
     from p2pmed.medical.care.traditional.service import Traditional
     from p2pmed.medical.care.vaccines.service import Vaccines
     from p2pmed.medical.care.visits.service import Visits
+    from p2pmed.medical.exchange.couriers.service import Couriers
     from p2pmed.medical.exchange.epcis.service import Epcis
+    from p2pmed.medical.exchange.province.service import Province
     from p2pmed.medical.insurance.arbitration.service import Arbitration
     from p2pmed.medical.insurance.cashier.service import Cashier
     from p2pmed.medical.insurance.claims.service import Claims
@@ -92,6 +94,7 @@ class MedicalServices:
     consent: Consent
     consultations: Consultations
     contradictions: Discrepancies
+    couriers: Couriers
     disputes: Disputes
     drugs: Drugs
     emergency: Emergencies
@@ -115,6 +118,7 @@ class MedicalServices:
     prescriptions: Prescriptions
     prices: Prices
     products: Products
+    province: Province
     qualifications: Qualifications
     quality: Quality
     reactions: Reactions
