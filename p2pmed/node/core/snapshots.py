@@ -82,12 +82,12 @@ class Snapshots:
         self._links = replica.links
         self.giving = Giving(disk=disk, logs=replica.logs, home=self._standing)
         self.expiry = Expiry(replica)
-        self.missing = Missing(
+        self.missing: Missing = Missing(
             replica, disk=disk, gaps=self.gaps, verify=verify, expiry=self.expiry
         )
         self.pruning = Pruning(replica, disk=disk, gaps=self.gaps)
         self._ledgers.heads_seen = self.look
-        self.from_file = StateImport(replica, self)
+        self.from_file: StateImport = StateImport(replica, self)
         self._placing: Placing | None = None
         self._moved: tuple[int, Instant] | None = None
         """Executed height, and since when it is that."""
