@@ -43,7 +43,7 @@ def add(commands: Any) -> None:
     restore.add_argument("folder", type=Path, help="the new home")
     add_end_tokens(restore)
     restore.add_argument(
-        "--older", type=int, choices=(1, 2), default=0, help="go back by so many backups"
+        "--older", type=int, choices=(1, 2, 3), default=0, help="go back by so many backups"
     )
     add_flag(connect, "--same-disk", "the file is on the home's disk; you copy it elsewhere")
     add_flag(forget, "--yes", "do not ask")

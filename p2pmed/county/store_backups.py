@@ -24,7 +24,7 @@ from p2pmed.county.store_shelf import MARKS, StoreShelf, files_in, marks_in
 from p2pmed.errors import ConfigError
 from p2pmed.identity.credentials import open_credential
 from p2pmed.identity.manifest import open_manifest
-from p2pmed.node.home.backup import MADE, MADE_FORMAT, copy_home, restore_home
+from p2pmed.node.home.backup import MADE, MADE_FORMAT, copy_home, lacks_nothing, restore_home
 from p2pmed.node.home.config import read_config, with_setting
 from p2pmed.node.home.setup import read_chain
 from p2pmed.sentences import say
@@ -38,7 +38,7 @@ FILE: Final = "store.toml"
 SCRATCH: Final = "to-store"
 """The folder of a home in which a backup waits for its upload."""
 WHOLE: Final = "whole-in-store"
-"""The file of a home that names its last backup without damaged rows."""
+"""The file of a home that names its last backup that lacks nothing."""
 KEPT: Final = 3
 ALIVE_S: Final = 2 * 86_400
 VERSIONS: Final = (
@@ -206,7 +206,7 @@ def back_up(store: Store, home: Path, erasures: int) -> Backup:
         store.seal_file(backup.name(seat_of(home)), scratch / "backup")
     finally:
         shutil.rmtree(scratch, ignore_errors=True)
-    if not copied.get("damaged_rows"):
+    if lacks_nothing(copied):
         replace_file(home / WHOLE, backup.name("").encode())
     replace_file(home / MADE, backup.made.encode())
     return backup
@@ -215,7 +215,7 @@ def back_up(store: Store, home: Path, erasures: int) -> Backup:
 def thin_out(store: Store, home: Path, newest: Backup) -> None:
     """Delete the backups from before an erasure, and all but the last ``KEPT``.
 
-    The last one without damaged rows stays too; the oldest, if the home knows of no such one.
+    The last one that lacks nothing stays too; the oldest, if the home knows of no such one.
     """
     seat, whole = seat_of(home), read_file(home / WHOLE)
     others = [each for each in backups_of(store, seat) if each != newest]

@@ -11,6 +11,7 @@ import pytest
 
 from p2pmed.cli import main
 from p2pmed.errors import ConfigError
+from p2pmed.ledger.stubs import Why, make_stub
 from p2pmed.node.home import daily_backup
 from p2pmed.node.home.backup import SUFFIX, backed_up, restore_home
 from p2pmed.node.home.config import Config
@@ -18,7 +19,9 @@ from p2pmed.node.home.daily_backup import KEPT, daily_file, daily_name, renew
 from p2pmed.node.home.practice import enrol_to_practise
 from p2pmed.node.home.setup import init_home
 from p2pmed.node.node import open_node
+from p2pmed.storage.schema import checksum
 from p2pmed.testing.homes import until
+from p2pmed.world import Space
 
 PASSPHRASE = "for these tests only"
 
@@ -78,6 +81,21 @@ def test_damaged_backups_do_not_push_the_last_whole_one_out(home: Path, stick: P
     (made,) = renew(home, due_s=0)
     assert made.stem.endswith("-damaged")
     assert sorted(stick.iterdir()) == [whole[1], *damaged[1:], made]
+
+
+def test_a_backup_that_awaits_an_entry_is_not_whole(home: Path, stick: Path) -> None:
+    """The stub of a damaged entry has a right checksum; that of a pruned one is no loss."""
+    daily_file(home, stick).touch()
+    for why, is_whole in ((Why.PRUNED, True), (Why.AWAITED, False)):
+        key, stub = bytes([255]) * 12, make_stub(bytes(32), why)
+        with closing(sqlite3.connect(home / "node.db")) as connection, connection:
+            connection.execute("DELETE FROM bulk WHERE key = ?", (key,))
+            connection.execute(
+                "INSERT INTO bulk (space, key, value, sum) VALUES (?, ?, ?, ?)",
+                (int(Space.ENTRY), key, stub, checksum(Space.ENTRY, key, stub)),
+            )
+        (made,) = renew(home, due_s=0)
+        assert made.stem.endswith("-damaged") is not is_whole
 
 
 def test_backups_from_a_wrong_clock_push_no_later_one_out(home: Path, stick: Path) -> None:

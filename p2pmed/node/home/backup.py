@@ -39,7 +39,7 @@ import logging
 import os
 import shutil
 import sqlite3
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import closing, contextmanager, suppress
 from datetime import UTC, datetime
 from functools import partial
@@ -48,6 +48,7 @@ from typing import Any, Final
 
 from p2pmed.aio.clock import SystemClock
 from p2pmed.errors import ConfigError, DiskFull, StorageError
+from p2pmed.ledger.stubs import Why, make_stub
 from p2pmed.node.access.endings import carry_over
 from p2pmed.node.access.recovery import TOLD
 from p2pmed.node.access.staff_roles import FILE as ROLES
@@ -80,6 +81,7 @@ from p2pmed.storage.schema import (
     storage_error,
 )
 from p2pmed.storage.system import PRIVATELY, hold
+from p2pmed.world import Space
 
 log = logging.getLogger("p2pmed.node")
 
@@ -173,7 +175,8 @@ def copy_home(
         _refuse_if_short(path.parent, _size(database) + chosen.bytes + len(files[LIBRARY]))
         _make_private(temporary)
         with _sqlite("copying the database", temporary):
-            damaged = _copy(open_source, temporary, files, partial(add_files, home, chosen))
+            add = partial(add_files, home, chosen)
+            damaged, missing = _copy(open_source, temporary, files, add)
         flush_and_compare(temporary, path)
         keep_file(path, force=force)
         size = path.stat().st_size
@@ -194,7 +197,17 @@ def copy_home(
         "attachments": len(chosen.here),
         "attachments_elsewhere": chosen.elsewhere,
         "damaged_rows": damaged,
+        "missing_entries": missing,
     }
+
+
+def lacks_nothing(answer: Mapping[str, Any]) -> bool:
+    """Whether the backup that gave this answer can replace older ones.
+
+    A running node replaces a damaged entry with a stub, whose checksum is right, until a peer
+    sends the entry again. On a lone device none ever does.
+    """
+    return not (answer.get("damaged_rows") or answer.get("missing_entries"))
 
 
 def _library(home: Path) -> str:
@@ -266,8 +279,8 @@ def _copy(
     path: Path,
     files: dict[str, bytes | str],
     add: Callable[[sqlite3.Connection], None],
-) -> int:
-    """Write the backup; how many of its rows are damaged."""
+) -> tuple[int, int]:
+    """Write the backup; how many of its rows are damaged, and how many entries it still awaits."""
     with (
         closing(open_source()) as source,
         closing(sqlite3.connect(path, isolation_level=None)) as target,
@@ -284,7 +297,12 @@ def _copy(
         add(target)
         target.execute("COMMIT")
         _refuse_damaged(target)
-        return rotten_rows(target)
+        awaited = make_stub(b"", Why.AWAITED)
+        (missing,) = target.execute(
+            "SELECT count(*) FROM bulk WHERE space = ? AND substr(value, 1, ?) = ?",
+            (int(Space.ENTRY), len(awaited), awaited),
+        ).fetchone()
+        return rotten_rows(target), missing
 
 
 def _flush(path: Path) -> None:

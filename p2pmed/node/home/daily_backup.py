@@ -25,7 +25,7 @@ from p2pmed.errors import ConfigError, P2pmedError
 from p2pmed.identity.credentials import open_credential
 from p2pmed.identity.keys import short_id
 from p2pmed.identity.manifest import open_manifest
-from p2pmed.node.home.backup import SUFFIX, copy_home
+from p2pmed.node.home.backup import SUFFIX, copy_home, lacks_nothing
 from p2pmed.node.home.setup import read_chain
 from p2pmed.sentences import say
 from p2pmed.storage.disks import mount_of, share_a_disk, sticks
@@ -92,8 +92,8 @@ def is_looked_for(file: Path) -> bool:
 
 
 def marked(file: Path, answer: Mapping[str, Any]) -> Path:
-    """Rename a new daily backup if its ``answer`` counts damaged rows; the file's path."""
-    if not answer.get("damaged_rows"):
+    """Rename a new daily backup if its ``answer`` says that it is not whole; the file's path."""
+    if lacks_nothing(answer):
         return file
     return file.rename(file.with_stem(file.stem + DAMAGED))
 
