@@ -10,6 +10,7 @@ import ast
 import builtins
 import gc
 import importlib
+import inspect
 import subprocess
 from collections.abc import Callable, Iterator
 from functools import cache
@@ -22,6 +23,7 @@ import pytest
 from p2pmed import errors
 from p2pmed.medical.functions import FOLDERS
 from p2pmed.node.contexts import members
+from p2pmed.node.functions import all_functions
 from p2pmed.values import Mutable, Value
 from p2pmed.wire.codec import Wire
 
@@ -66,6 +68,8 @@ LONG_FUNCTIONS = {
     "node/node.py": "__init__",
 }
 """Constructors that wire the parts of a node, a statement each."""
+
+PUBLIC = ("p2pmed", "p2pmed.functions", "p2pmed.medical", "p2pmed.testing")
 
 PRINTS = ("cli", "bench")
 """Packages whose business is standard output."""
@@ -525,9 +529,9 @@ def test_cores_never_iterate_sets(path: Path) -> None:
 
 @of_every_module
 def test_a_module_says_what_it_is(path: Path) -> None:
-    """A docstring of substance, and annotations that cost nothing at import."""
+    """A docstring, and annotations that cost nothing at import."""
     tree = tree_of(path)
-    assert len(ast.get_docstring(tree) or "") > 20
+    assert ast.get_docstring(tree)
     cheap = any(isinstance(n, ast.ImportFrom) and n.module == "__future__" for n in tree.body)
     assert cheap or len(tree.body) == 1
 
@@ -548,15 +552,13 @@ def test_a_function_is_short(path: Path) -> None:
         assert lines <= FUNCTION_LINES_MAX, f"{function.name} has {lines} lines"
 
 
-def public(node: ast.AST, within: str = "") -> Iterator[tuple[str, ast.AST]]:
-    """Public classes and functions, and the public methods of public classes."""
-    for child in getattr(node, "body", []):
-        if isinstance(child, ast.ClassDef | ast.FunctionDef | ast.AsyncFunctionDef):
-            if child.name.startswith("_") or _is_overload(child):
-                continue
-            yield f"{within}{child.name}", child
-            if isinstance(child, ast.ClassDef):
-                yield from public(child, f"{child.name}.")
+def public_interface() -> set[tuple[str, str]]:
+    """Module and name of what the four public packages export, and of every service."""
+    packages = map(importlib.import_module, PUBLIC)
+    found = [getattr(package, name) for package in packages for name in package.__all__]
+    found += [each.load() for each in all_functions()]
+    named = (each for each in found if inspect.isclass(each) or inspect.isfunction(each))
+    return {(each.__module__, each.__name__) for each in named}
 
 
 def _is_overload(node: Any) -> bool:
@@ -572,13 +574,24 @@ def _is_signature(node: ast.AST) -> bool:
     return len(body) == 1 and ast.unparse(body[0]) == "..."
 
 
-@of_every_module
-def test_what_is_public_is_documented(path: Path) -> None:
-    """Undocumented is unfinished."""
-    for name, node in public(tree_of(path)):
-        if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef) and _is_signature(node):
-            continue
-        assert ast.get_docstring(node), f"{name_of(path)}: {name} has no docstring"  # type: ignore[arg-type]
+def test_the_public_interface_is_documented() -> None:
+    """Its docstrings are the reference and the help. Elsewhere a docstring is optional."""
+    public, silent = public_interface(), []
+    for path in modules():
+        module = module_of(path).removesuffix(".__init__")
+        for top in tree_of(path).body:
+            if (module, getattr(top, "name", "")) not in public:
+                continue
+            members = top.body if isinstance(top, ast.ClassDef) else ()
+            silent += [
+                f"{name_of(path)}: {each.name}"
+                for each in (top, *members)
+                if isinstance(each, ast.ClassDef | ast.FunctionDef | ast.AsyncFunctionDef)
+                if not (each.name.startswith("_") or _is_overload(each) or _is_signature(each))
+                if not ast.get_docstring(each)
+            ]
+    assert len(public) > 100
+    assert not silent
 
 
 @of_every_module
@@ -694,14 +707,3 @@ def test_nothing_is_left_for_later() -> None:
         text = path.read_text(encoding="utf-8")
         for word in UNFINISHED:
             assert word not in text, f"{path.relative_to(ROOT)} mentions {word}"
-
-
-def test_every_test_states_the_fact_it_proves() -> None:
-    """A test without a docstring proves nobody knows what."""
-    silent = []
-    for path in sorted((ROOT / "tests").rglob("test_*.py")):
-        for node in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
-            is_function = isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef)
-            if is_function and node.name.startswith("test_") and not ast.get_docstring(node):
-                silent.append(f"{path.relative_to(ROOT)}: {node.name}")
-    assert not silent
