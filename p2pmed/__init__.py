@@ -33,10 +33,10 @@ from p2pmed.errors import (
 
 if TYPE_CHECKING:
     from p2pmed.aio.receipts import FinalPlace, Receipt
+    from p2pmed.functions.roles import StaffRole
     from p2pmed.identity.persons import PersonKeys
     from p2pmed.ledger.state import View
     from p2pmed.mesh.own_machine import Machine, command
-    from p2pmed.node.access.staff_roles import StaffRole
     from p2pmed.node.admin.meshes import MeshEngine
     from p2pmed.node.admin.neighbours import Neighbour, PeerBehind, PeerDown, PeerEqual, PeerUp
     from p2pmed.node.connecting import connect
@@ -127,7 +127,7 @@ _WHERE = {
     "PeerUp": "p2pmed.node.admin.neighbours",
     "PersonKeys": "p2pmed.identity.persons",
     "Receipt": "p2pmed.aio.receipts",
-    "StaffRole": "p2pmed.node.access.staff_roles",
+    "StaffRole": "p2pmed.functions.roles",
     "Topic": "p2pmed.node.joining.topics",
     "View": "p2pmed.ledger.state",
     "Wire": "p2pmed.wire.codec",

@@ -43,6 +43,7 @@ from p2pmed.functions.deciding import deciding
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.hooks import Link, load
 from p2pmed.functions.parameters import Parameter, Says, parameters_of
+from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, CARE, StaffRole, StaffRoles
 from p2pmed.identity.roles import Role
 from p2pmed.values import Value, asdict, replace
 
@@ -109,11 +110,15 @@ class _Said(Value, kw_only=True):
     """
 
 
-class act(_Said, kw_only=True):  # noqa: N801 (a decorator)
+class act(_Said):  # noqa: N801 (a decorator)
     """Mark a service's method as an operation: it gets a command, an HTTP route and a form.
 
     The first line of its docstring is the help.
     """
+
+    roles: StaffRoles | None = None
+    """The staff roles that may do it: ``@act(CARE)``. If left out, a change is the administrator's,
+    reading about a ``patient`` is for ``CARE``, and any other reading is for anybody."""
 
     def __call__(self, method: MethodT) -> MethodT:
         """Mark the method, and make it run the ``check`` of each argument that has one.
@@ -170,6 +175,7 @@ class Act(_Said, kw_only=True):
     """One act of a function, with all that a face needs to know."""
 
     function: str
+    roles: StaffRoles
     help: str
     text: str
     """The whole docstring."""
@@ -194,6 +200,11 @@ class Act(_Said, kw_only=True):
         return self._is_receipt or any(
             isinstance(each, type) and issubclass(each, Written) for each in several
         )
+
+    @property
+    def changes(self) -> bool:
+        """Whether it writes a transaction or changes something else."""
+        return self.writes or bool(self.does)
 
     @property
     def public(self) -> tuple[Parameter, ...]:
@@ -303,7 +314,7 @@ class Function(Value, kw_only=True):
     on_demand: bool = False
     """A built-in service is built when it is first used, as an application's always is."""
     staff: tuple[str, ...] = ()
-    """Staff roles that may write with a built-in function; else ``staff_roles.py`` decides."""
+    """Staff roles, beside the administrator, for those of its changes that declare none."""
     kinds: tuple[str, ...] = ()
     """Modules whose ``KINDS`` are its transaction types."""
     tasks: tuple[str, ...] = ()
@@ -382,7 +393,7 @@ def _declared(function: Function, method: str, value: Any, marked: act) -> Act:
     first = text.partition("\n")[0].rstrip(".")
     name = marked.name or method
     said = {**asdict(marked), "name": name, "command": marked.command or name}
-    return Act(
+    made = Act(
         **said,
         function=function.name,
         help=first[:1].lower() + first[1:],
@@ -391,3 +402,8 @@ def _declared(function: Function, method: str, value: Any, marked: act) -> Act:
         parameters=tuple(each for each in given if not each.says.hidden),
         answer=typing.get_type_hints(value, include_extras=True)["return"],
     )
+    if marked.roles is not None:
+        return made
+    if made.changes:
+        return replace(made, roles=ADMINISTRATOR.union(map(StaffRole, function.staff)))
+    return replace(made, roles=CARE if any(each.name == "patient" for each in given) else ANYBODY)

@@ -18,6 +18,7 @@ from p2pmed.engine import Entropy
 from p2pmed.errors import ConfigError, LocalProtocolError
 from p2pmed.functions.desk import Desk, Device
 from p2pmed.functions.finding import find_one
+from p2pmed.functions.roles import CARE, STOCK
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.identity.sealing import BoxSecret
 from p2pmed.kinds.fields import DAY_MS
@@ -31,7 +32,7 @@ from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.mesh.county import continued_in
 from p2pmed.mesh.machine import MedicalMachine, kind_under
 from p2pmed.mesh.membership import member
-from p2pmed.node.access.staff_roles import CARE, STORE, has_role, require
+from p2pmed.node.access.staff_roles import allowed, has_role, require_role
 from p2pmed.node.admin.restored import RESTORED, accounts_logs, has_caught_up
 from p2pmed.node.core.events import AboutFiles
 from p2pmed.node.core.trusted_time import REST_MS
@@ -489,11 +490,11 @@ class NodeDesk:
 
     def require(self, operation: str) -> None:
         """Raise ``Denied`` unless the current user's staff role may do this act."""
-        require(self._node.sessions, operation)
+        require_role(self._node.sessions, allowed(operation, self._node.functions))
 
     def handles_medicines(self) -> bool:
         """Whether the current user's staff role may see who got a medicine."""
-        return has_role(self._node.sessions, STORE)
+        return has_role(self._node.sessions, STOCK)
 
     def staff(self) -> dict[bytes, str]:
         """Names of this device's staff, by the person's key."""

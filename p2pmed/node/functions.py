@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator
 from typing import Final
 
 from p2pmed.errors import ConfigError, StorageError
-from p2pmed.functions.function import Function
+from p2pmed.functions.function import Act, Function
 from p2pmed.functions.hooks import Erased, load
 from p2pmed.node.home.kinds import installed, loaded
 from p2pmed.sentences import say
@@ -222,6 +222,16 @@ def all_functions(*, medicine: bool = True) -> Iterator[Function]:
         yield from (*functions(), *AT_HOME)
     else:
         yield from (each for each in (*OWN, *AT_HOME) if each.attribute in ENGINE)
+
+
+def act_named(operation: str, among: Iterable[Function]) -> tuple[Function, Act] | None:
+    """The operation ``function.act`` with its function; other functions' services stay unloaded."""
+    for function in among:
+        if function.name == operation.partition(".")[0]:
+            for act in function.acts():
+                if act.operation == operation:
+                    return function, act
+    return None
 
 
 def no_medicine() -> ConfigError:

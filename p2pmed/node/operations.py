@@ -20,9 +20,10 @@ from p2pmed.errors import ConfigError
 from p2pmed.functions.answers import Written, plain
 from p2pmed.functions.arguments import Arguments
 from p2pmed.functions.function import Act, Function
-from p2pmed.node.access.staff_roles import CARE, allowed_for, require_role
+from p2pmed.functions.roles import CARE
+from p2pmed.node.access.staff_roles import require_role
 from p2pmed.node.assembling import ending_tokens
-from p2pmed.node.functions import all_functions, no_medicine
+from p2pmed.node.functions import act_named, all_functions, no_medicine
 from p2pmed.node.node import Node
 from p2pmed.values import Value, replace
 
@@ -43,11 +44,8 @@ def operations() -> Mapping[str, Operation]:
 
 def operation_of(node: Node, name: str) -> Operation:
     """What ``name`` means at this node. Raises ``ConfigError`` if it means nothing."""
-    for function in (*all_functions(medicine=node.has_medicine), *node.functions):
-        if name.startswith(f"{function.name}.") and (
-            found := dict(operations_of(function)).get(name)
-        ):
-            return found
+    if found := act_named(name, (*all_functions(medicine=node.has_medicine), *node.functions)):
+        return partial(carry_out, *found)
     if not node.has_medicine:
         raise no_medicine()
     raise ConfigError("no such operation", hint="the running node may be older")
@@ -65,7 +63,7 @@ async def carry_out(
     """Do one act of a function as it was asked."""
     service = node.service(function.attribute)
     if node.has_medicine:  # else it has no staff
-        require_role(node.sessions, allowed_for(act))
+        require_role(node.sessions, act.roles)
     telling: AbstractContextManager[list[dict[str, str]]] = nullcontext([])
     if act.reads and node.has_medicine:
         from p2pmed.medical.patient.search.naming import telling_whom
@@ -89,7 +87,7 @@ def judges_words(act: Act) -> bool:
     if act.previews or any(e.name == "leave_open" for e in act.parameters):
         return True
     has_words = any(each.type is str or each.says.form == "text" for each in act.parameters)
-    return act.writes and has_words and set(allowed_for(act)) <= set(CARE)
+    return act.writes and has_words and act.roles <= CARE
 
 
 async def _plain_in_parts(node: Node, answer: Any) -> dict[str, Any]:

@@ -22,9 +22,9 @@ from aiohttp import web
 
 from p2pmed.errors import ConfigError, P2pmedError, from_system
 from p2pmed.functions.arguments import read_values
-from p2pmed.functions.function import Act, Function
+from p2pmed.functions.function import Act
 from p2pmed.node.access.tokens import EVENTS, Token
-from p2pmed.node.functions import functions
+from p2pmed.node.functions import act_named, functions
 from p2pmed.node.node import Happening, Node
 from p2pmed.node.operations import Arguments, carry_out
 from p2pmed.sentences import say
@@ -91,7 +91,7 @@ async def _act(node: Node, request: web.Request, once: Idempotent) -> web.Stream
     try:
         values = read_values(await request.read())
         with node.tokens.using(token):
-            found = _find(node, operation)
+            found = act_named(operation, (*functions(), *node.functions))
             if found is None:
                 return problem(404, f"no act is called {operation}", "see /v1/openapi.json")
             _refuse_unknown(found[1], values)
@@ -100,21 +100,12 @@ async def _act(node: Node, request: web.Request, once: Idempotent) -> web.Stream
             async def serve() -> web.Response:
                 return await _json(await carry_out(*found, node, arguments, lambda progress: None))
 
-            body, changes = await request.read(), found[1].writes or bool(found[1].does)
+            body, changes = await request.read(), found[1].changes
             return await once.answer(request, token.id, body, serve, changes=changes)
     except P2pmedError as error:
         return refused(error)
     except OSError as error:  # a file that the caller named, mostly
         return refused(from_system(error))
-
-
-def _find(node: Node, name: str) -> tuple[Function, Act] | None:
-    """What programs may ask for: acts of medicine, of this node, and of installed applications."""
-    for function in (*functions(), *node.functions):
-        for act in function.acts():
-            if act.operation == name:
-                return function, act
-    return None
 
 
 def _refuse_unknown(act: Act, values: dict[str, Any]) -> None:

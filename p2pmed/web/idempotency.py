@@ -17,8 +17,9 @@ import msgspec
 from aiohttp import web
 
 from p2pmed.errors import Locked, P2pmedError
+from p2pmed.functions.roles import ANYBODY
 from p2pmed.medical.record.access.refiled import is_closed_now
-from p2pmed.node.access.staff_roles import ANYBODY, own_roles
+from p2pmed.node.access.staff_roles import own_roles
 from p2pmed.node.repeats import Attempt, Repeats
 
 if TYPE_CHECKING:

@@ -14,6 +14,7 @@ from aiohttp import web
 from p2pmed.errors import ConfigError, P2pmedError
 from p2pmed.functions.columns import money
 from p2pmed.functions.function import Act
+from p2pmed.functions.roles import ADMINISTRATOR
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.insurance.claims.adjudication import PRODUCTS
 from p2pmed.medical.insurance.claims.answers import Claim
@@ -25,7 +26,6 @@ from p2pmed.medical.supply.drugs.queries import holders_of_lot
 from p2pmed.medical.supply.drugs.views import recalled_lots
 from p2pmed.medical.supply.products import product_of
 from p2pmed.mesh.membership import MEMBERS
-from p2pmed.node.access.staff_roles import ADMINISTRATOR, allowed_for
 from p2pmed.node.node import Node
 from p2pmed.values import Value
 from p2pmed.web.pages.mesh import news_of
@@ -171,9 +171,7 @@ def _to_publish(site: Site) -> list[Act]:
     return [
         act
         for act, _, _ in tables_of(site).values()
-        if allowed_for(act) == ADMINISTRATOR
-        and act.writes
-        and act.function not in ("claim", "scheme")
+        if act.roles == ADMINISTRATOR and act.writes and act.function not in ("claim", "scheme")
     ]
 
 

@@ -10,6 +10,7 @@ from contextlib import nullcontext
 from typing import Any, Final
 
 from p2pmed.aio.threads import by_count
+from p2pmed.functions.roles import COUNTER
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display import Described
 from p2pmed.medical.fhir.display.names import is_former_name, name_text
@@ -24,7 +25,7 @@ from p2pmed.medical.patient.timelines.service import TimelineItem
 from p2pmed.medical.record.cards import CardKind, fallback_number
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.timeline import Mark
-from p2pmed.node.access.staff_roles import COUNTER, has_role
+from p2pmed.node.access.staff_roles import has_role
 from p2pmed.node.node import Node
 from p2pmed.values import Discreet, replace
 

@@ -16,6 +16,7 @@ from aiohttp import web
 from p2pmed.errors import ConfigError
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.finding import day_text
+from p2pmed.functions.roles import CARE
 from p2pmed.ledger.lane import accounts_log_of
 from p2pmed.medical import Correction
 from p2pmed.medical.care.visits.answers import ClinicDay, Listed, Recorded
@@ -28,7 +29,7 @@ from p2pmed.medical.pages.recalls import recalled_here
 from p2pmed.medical.patient.chart import spoken_age
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.typed_fields import DIED
-from p2pmed.node.access.staff_roles import CARE, has_role, require
+from p2pmed.node.access.staff_roles import has_role, require
 from p2pmed.node.node import Node
 from p2pmed.values import Discreet
 from p2pmed.web.pages.rights import is_of_here, may_write, oversees

@@ -18,6 +18,7 @@ from p2pmed.aio.interfaces import reachable
 from p2pmed.errors import ConfigError, DecodeError
 from p2pmed.extras import Extra
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
 from p2pmed.identity import sealing
 from p2pmed.node.access.tls import Authority, is_private, make_authority
 from p2pmed.sentences import joined, say
@@ -98,7 +99,7 @@ class Pages:
         self.server: Serve | None = None
         """Set by a running web server: listens as it is told, or raises ``ConfigError``."""
 
-    @act(words=told, does="Start")
+    @act(ADMINISTRATOR, words=told, does="Start")
     async def share(
         self,
         *,
@@ -135,7 +136,7 @@ class Pages:
                 raise
         return self.show()
 
-    @act(words=told)
+    @act(ANYBODY, words=told)
     def show(self) -> SharedPages:
         """Where phones and tablets find the pages, and the fingerprint to compare."""
         shared = self.shared()
@@ -151,7 +152,7 @@ class Pages:
             served=self.server is not None,
         )
 
-    @act(words=told, does="Stop")
+    @act(ADMINISTRATOR, words=told, does="Stop")
     async def stop(
         self,
         *,

@@ -11,10 +11,11 @@ from typing import TYPE_CHECKING, Annotated, Any, TypeAlias
 
 from p2pmed.errors import ConfigError
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, StaffRole
 from p2pmed.identity.stretching import CHARS_MAX
 from p2pmed.node.access import staff_words as words
 from p2pmed.node.access.safeguards import safeguards_of
-from p2pmed.node.access.staff_roles import StaffRole, keep_roles, must_keep_one, require, roles_at
+from p2pmed.node.access.staff_roles import keep_roles, must_keep_one, require, roles_at
 from p2pmed.node.home import staff_files as files
 from p2pmed.node.home.envelope import change_start, make_envelope
 from p2pmed.values import Value
@@ -80,7 +81,7 @@ class Session:
     def __init__(self, node: Records) -> None:
         self._node = node
 
-    @act(alone=True, example='--as "Ma Aye"', words=words.session)
+    @act(ANYBODY, alone=True, example='--as "Ma Aye"', words=words.session)
     async def unlock(
         self,
         *,
@@ -93,7 +94,7 @@ class Session:
         """Open patients' records on a running node, as a staff member."""
         return await self._node.sessions.unlock(words, name=name, by_pin=by_pin)
 
-    @act(alone=True, words=words.session)
+    @act(ANYBODY, alone=True, words=words.session)
     def lock(self) -> dict[str, Any]:
         """Close patients' records on a running node."""
         self._node.sessions.lock()
@@ -106,7 +107,7 @@ class Staff:
     def __init__(self, node: Records) -> None:
         self._node = node
 
-    @act(words=words.people)
+    @act(ANYBODY, words=words.people)
     def list(self) -> Everybody:
         """Who may unlock this device."""
         here = self._node.sessions.signed_in()
@@ -127,7 +128,7 @@ class Staff:
             )
         )
 
-    @act(example="Aye")
+    @act(ADMINISTRATOR, example="Aye")
     async def add(self, name: Name, *, words: NewWords, roles: Roles = ()) -> Person:
         """Let another person unlock this device."""
         home = self._node.sessions.folder
@@ -135,7 +136,7 @@ class Staff:
         keep_roles(home, files.file_of(home, person.hex())[0].name, roles)
         return Person(person)
 
-    @act(example="Aye --role nurse --role pharmacist", words=words.people)
+    @act(ADMINISTRATOR, example="Aye --role nurse --role pharmacist", words=words.people)
     def role(self, name: Name, *, roles: Roles = ()) -> Everybody:
         """Say what a person may do at this device."""
         self._node.sessions.must_be_open()
@@ -148,7 +149,7 @@ class Staff:
         keep_roles(home, file.name, roles)
         return self.list()
 
-    @act(typed=False, words=words.safeguards)
+    @act(ADMINISTRATOR, typed=False, words=words.safeguards)
     def safeguards(self, name: Name) -> Safeguards:
         """What ends with the keys of a person who is to be removed, or to get new ones."""
         file, _ = files.file_of(self._node.sessions.folder, name)
@@ -164,7 +165,7 @@ class Staff:
             )
         )
 
-    @act(example="Aye", words=words.ended, confirm="safeguards")
+    @act(ADMINISTRATOR, example="Aye", words=words.ended, confirm="safeguards")
     async def reset(self, name: Name, *, words: NewWords) -> Ended:
         """New keys for a person who forgot the passphrase."""
         hanging = self.safeguards(name).safeguards
@@ -172,7 +173,7 @@ class Staff:
         tokens = self._node.tokens.ending_with(file.person)
         return Ended(hanging, person=await self._node.sessions.reset(name, words), tokens=tokens)
 
-    @act(example="Aye", words=words.ended, confirm="safeguards")
+    @act(ADMINISTRATOR, example="Aye", words=words.ended, confirm="safeguards")
     def remove(self, name: Name) -> Ended:
         """No longer let a person unlock this device."""
         hanging = self.safeguards(name).safeguards
@@ -185,7 +186,7 @@ class Staff:
         keep_roles(home, file.name, ())
         return Ended(hanging, person=person, tokens=tokens)
 
-    @act(words=words.session)
+    @act(ANYBODY, words=words.session)
     async def passwd(
         self,
         *,
@@ -200,13 +201,13 @@ class Staff:
             await self._node.sessions.new_words(words)
         return self._node.sessions.status()
 
-    @act(words=words.session)
+    @act(ANYBODY, words=words.session)
     async def pin(self, *, words: Pin = "") -> dict[str, Any]:
         """Set the PIN of whoever is unlocked, or take it away."""
         await self._node.sessions.new_pin(words)
         return self._node.sessions.status()
 
-    @act(words=words.envelope)
+    @act(ADMINISTRATOR, words=words.envelope)
     async def envelope(self) -> Words:
         """Words for a sealed envelope: the way back when nobody remembers a passphrase."""
         return Words(await make_envelope(self._node))

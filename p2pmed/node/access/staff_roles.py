@@ -1,4 +1,4 @@
-"""What each member of staff may do at this device: one table for commands, pages, HTTP and FHIR.
+"""Which roles each member of staff has at this device, and the check against an operation's roles.
 
 Rule of this file: a person without roles may do everything, as in homes that never had any. Roles
 limit what is changed, shown and carried away; the keys are the same for all. They are this device's
@@ -7,136 +7,34 @@ own (``roles.json``, by name, so they outlast new keys), and no rule of the ledg
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
-from enum import StrEnum
-from fnmatch import fnmatchcase
+from collections.abc import Collection, Iterable, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 import msgspec
 
 from p2pmed.errors import ConfigError, Denied, StorageError
-from p2pmed.node.functions import functions
+from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, StaffRole, StaffRoles
+from p2pmed.node.functions import act_named, all_functions
 from p2pmed.node.home import staff_files
 from p2pmed.sentences import say
 from p2pmed.storage.files import read_file, replace_file
 
 if TYPE_CHECKING:
-    from p2pmed.functions.function import Act
+    from p2pmed.functions.function import Function
     from p2pmed.node.access.sessions import Sessions
 
 FILE: Final = "roles.json"
 
 
-class StaffRole(StrEnum):
-    """A staff member's role, such as nurse or pharmacist; one person may have several."""
-
-    RECEPTION = "reception"
-    NURSE = "nurse"
-    PRESCRIBER = "prescriber"
-    PHARMACIST = "pharmacist"
-    STOREKEEPER = "storekeeper"
-    ADMINISTRATOR = "administrator"
-
-
 Roles = Mapping[str, tuple[StaffRole, ...]]
 """By a person's name."""
-_Table = tuple[tuple[tuple[StaffRole, ...], str], ...]
-
-ANYBODY: Final = tuple(StaffRole)
-ADMINISTRATOR: Final[tuple[StaffRole, ...]] = (StaffRole.ADMINISTRATOR,)
-PRESCRIBER: Final = (StaffRole.PRESCRIBER,)
-CARE: Final = (StaffRole.NURSE, *PRESCRIBER)
-DESK: Final = (StaffRole.RECEPTION, *CARE)
-COUNTER: Final = (*CARE, StaffRole.PHARMACIST)
-STORE: Final = (*COUNTER, StaffRole.STOREKEEPER, *ADMINISTRATOR)
-
-ALWAYS: Final = "export.* bundle.* backup.* audit.* case.export evidence.export staff.*"
-"""Acts that are held against the table though they write no transaction and have no button."""
-_SCHEME: Final = (
-    "scheme.enrol scheme.renew scheme.join scheme.leave scheme.pay scheme.claim scheme.withdraw "
-    "scheme.report"
-)
-TABLE: Final[_Table] = (
-    (ANYBODY, "session.* staff.list staff.pin staff.passwd clock.confirm"),
-    (PRESCRIBER, "prescription.issue prescription.cancel patient.add patient.amend surgery.plan"),
-    (ADMINISTRATOR, "*.load *.remove *.publish vaccines.schedule emergency.key emergency.review"),
-    (ADMINISTRATOR, "roster.save visits.growth patient.policy patient.facility"),
-    (DESK, "patient.register patient.correct patient.grant patient.revoke patient.delegate"),
-    (DESK, "patient.request patient.passphrase patient.dispute card.* link.* appointment.*"),
-    (DESK, "visits.arrive visits.leave visits.call visits.question visits.plan"),
-    (DESK, "messages.agree messages.stop messages.called"),
-    (ADMINISTRATOR, "messages.modem"),
-    ((*DESK, StaffRole.PHARMACIST, *ADMINISTRATOR), "claim.submit claim.withdraw"),
-    ((*DESK, StaffRole.PHARMACIST, *ADMINISTRATOR), _SCHEME),
-    ((*DESK, *ADMINISTRATOR), "closure.withhold"),
-    (ADMINISTRATOR, "arbitration.seat arbitration.close"),
-    (PRESCRIBER, "medicines.confirm"),
-    (COUNTER, "prescription.* drugs.dispense medicines.give medicines.undo"),
-    (STORE, "drugs.* stock.* cold.* supplies.* equipment.* epcis.*"),
-    (STORE, "price.* medicines.*"),
-    (CARE, "patient.* visits.* vaccines.* phone.* certificate.* emergency.* attach.* refer.*"),
-    ((*CARE, *ADMINISTRATOR), "reports.save"),
-    (CARE, "reports.sign sums.give outbreaks.send outbreaks.contact outbreaks.follow"),
-    ((*PRESCRIBER, *ADMINISTRATOR), "reserves.sign"),
-    (CARE, "trials.consent trials.fill trials.missing trials.withdraw trials.safety"),
-    (CARE, "trials.retract"),
-    (ADMINISTRATOR, "feedback.print feedback.publish"),
-    (CARE, "episodes.* consult.* surgery.* forms.* pathways.* import.card"),
-)
-"""Who may do which acts; the first row that fits holds. The rest is the administrator's."""
-READING: Final[_Table] = (
-    (ANYBODY, "patient.readers patient.reads patient.audience card.list link.show erase.list"),
-    (ANYBODY, "claim.* emergency.list drugs.verify"),
-    ((*DESK, StaffRole.PHARMACIST, *ADMINISTRATOR), "scheme.cover scheme.quote scheme.show"),
-    ((*DESK, StaffRole.PHARMACIST, *ADMINISTRATOR), "cashier.*"),
-    (ADMINISTRATOR, "payments.* rebates.*"),
-    (COUNTER, "prescription.show prescription.sheet prescription.list medicines.check"),
-    (CARE, "patient.timeline patient.disputes find.record card.emergency proofs.* phone.waiting"),
-    (CARE, "refer.show consult.show consult.copy surgery.* pathways.deviations teaching.*"),
-    (CARE, "vaccines.due vaccines.day reports.show reports.register"),
-    ((*CARE, *ADMINISTRATOR), "reports.totals quality.*"),
-    (CARE, "outbreaks.cases outbreaks.contacts"),
-    (CARE, "monitoring.alarms messages.unsorted"),
-    (DESK, "messages.show messages.due"),
-    (CARE, "outcomes.* trials.participants consult.list"),
-    ((*CARE, *ADMINISTRATOR), "reactions.show trials.reports trials.protocol"),
-    (ADMINISTRATOR, "feedback.comments"),
-    ((*DESK, *ADMINISTRATOR), "roster.preview"),
-    (ADMINISTRATOR, "scheme.trial scheme.divide scheme.policies"),
-    (ADMINISTRATOR, "supervision.show fraud.*"),
-    ((*DESK, *ADMINISTRATOR), "arbitration.*"),
-    (STORE, "vaccines.events drugs.patients"),
-)
-"""Who may use acts that only read. The rest is for ``CARE`` if it names a patient, else for all."""
 
 
-def allowed(
-    operation: str, *, changes: bool = True, of_patient: bool = False
-) -> tuple[StaffRole, ...]:
-    """The roles that may do an act, such as ``prescription.issue``."""
-    if not changes and not _fits(operation, ALWAYS):
-        rest = CARE if of_patient else ANYBODY
-        return next((roles for roles, acts in READING if _fits(operation, acts)), rest)
-    listed = next((roles for roles, acts in TABLE if _fits(operation, acts)), None)
-    return listed or _declared(operation.partition(".")[0]) or ADMINISTRATOR
-
-
-def _declared(name: str) -> tuple[StaffRole, ...]:
-    """The roles that a function names in its own declaration."""
-    return tuple(
-        StaffRole(role) for each in functions() if each.name == name for role in each.staff
-    )
-
-
-def allowed_for(act: Act) -> tuple[StaffRole, ...]:
-    """The roles that may do a declared act."""
-    names_one = any(each.name == "patient" for each in act.parameters)
-    return allowed(act.operation, changes=act.writes or bool(act.does), of_patient=names_one)
-
-
-def _fits(operation: str, patterns: str) -> bool:
-    return any(fnmatchcase(operation, each) for each in patterns.split())
+def allowed(operation: str, applications: Iterable[Function] = ()) -> StaffRoles:
+    """The roles that an operation declares; one that does not exist is the administrator's."""
+    found = act_named(operation, (*all_functions(), *applications))
+    return found[1].roles if found else ADMINISTRATOR
 
 
 def own_roles(sessions: Sessions) -> tuple[StaffRole, ...]:
@@ -157,15 +55,16 @@ def has_role(sessions: Sessions, needed: Collection[StaffRole]) -> bool:
 def require_role(sessions: Sessions, needed: Collection[StaffRole]) -> None:
     """Raises ``Denied`` unless ``has_role``."""
     if not has_role(sessions, needed):
+        names = ", ".join(each for each in StaffRole if each in needed)
         raise Denied(
-            say("this needs one of these roles: {0}", ", ".join(needed)),
+            say("this needs one of these roles: {0}", names),
             hint="ask a colleague; an administrator gives roles with `p2pmed staff role`",
         )
 
 
-def require(sessions: Sessions, operation: str, *, changes: bool = True) -> None:
+def require(sessions: Sessions, operation: str) -> None:
     """Raises ``Denied`` unless the person for whom this task works has a role for an act."""
-    require_role(sessions, allowed(operation, changes=changes))
+    require_role(sessions, allowed(operation))
 
 
 def roles_at(home: Path) -> Roles:

@@ -25,6 +25,7 @@ import msgspec
 
 from p2pmed.errors import ConfigError, Denied, StorageError
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
 from p2pmed.identity.stretching import CHARS_MAX
 from p2pmed.node.access.staff_roles import roles_at
 from p2pmed.node.functions import functions
@@ -136,7 +137,12 @@ class Tokens:
         self._wrote: dict[bytes, str] = {}
         """For the newest transactions that programs wrote, the ``id`` of the token."""
 
-    @act(name="create", example="'lab program' --may 'claim.*' --staff 'Ma Aye' --pin", does="Make")
+    @act(
+        ADMINISTRATOR,
+        name="create",
+        example="'lab program' --may 'claim.*' --staff 'Ma Aye' --pin",
+        does="Make",
+    )
     async def make(
         self,
         name: Annotated[str, Says(help="the program, for people", limit=64, seen_by="here")],
@@ -212,13 +218,13 @@ class Tokens:
             parents=(parent.digest, *parent.parents),
         )
 
-    @act()
+    @act(ANYBODY)
     def list(self) -> AllTokens:
         """Programs that may use this node."""
         kept = self._kept()
         return AllTokens(tuple(_told(row, ended=not self._holds(row, kept)) for row in kept))
 
-    @act(example="'lab program'", does="Stop")
+    @act(ADMINISTRATOR, example="'lab program'", does="Stop")
     def revoke(self, name: Annotated[str, Says(help="the program's")]) -> AllTokens:
         """Revoke a program's token at once."""
         kept = self._kept()

@@ -9,6 +9,7 @@ from p2pmed.errors import ConfigError
 from p2pmed.functions.asked import Day
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ANYBODY
 from p2pmed.mesh.agreements import agreeing
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.motions import voices_missing
@@ -69,7 +70,7 @@ class Clocks:
     def __init__(self, node: Operator) -> None:
         self._node = node
 
-    @act(words=_lines)
+    @act(ANYBODY, words=_lines)
     def show(self) -> ClockStatus:
         """Today's date by this machine, and whether somebody must confirm it."""
         return self._status()
@@ -87,7 +88,7 @@ class Clocks:
             voices_missing=missing,
         )
 
-    @act(example="2026-03-01", words=_lines, does="Save")
+    @act(ANYBODY, example="2026-03-01", words=_lines, does="Save")
     async def confirm(
         self, today: Annotated[Day, Says(help="from a calendar, not from this machine")]
     ) -> ClockStatus:

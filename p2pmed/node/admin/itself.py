@@ -11,6 +11,7 @@ from p2pmed.errors import ConfigError, LocalProtocolError
 from p2pmed.functions.answers import Written, outcome
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
 from p2pmed.identity.keys import short_id
 from p2pmed.identity.revocation import EVERY_SERIAL, Revocation, RevocationReason
 from p2pmed.kinds.reasons import Rejection
@@ -88,12 +89,12 @@ class Itself:
     def __init__(self, node: Machine) -> None:
         self._node = node
 
-    @act(alone=True)
+    @act(ANYBODY, alone=True)
     def status(self) -> dict[str, Any]:
         """Show the node's status."""
         return self._node.status()
 
-    @act(alone=True, example="3f2a...")
+    @act(ANYBODY, alone=True, example="3f2a...")
     def show(self, id: TransactionDigits) -> dict[str, Any]:
         """Show a transaction's progress and verdict.
 
@@ -148,7 +149,7 @@ class Itself:
             "kept_by": [self._node.desk.describe(key).name or short_id(key) for key in kept_by],
         }
 
-    @act(typed=False)
+    @act(ANYBODY, typed=False)
     def logs(self) -> Logs:
         """How many transactions of each device are on this disk."""
         held: dict[str, int] = {}
@@ -157,18 +158,19 @@ class Itself:
             held[device] = held.get(device, 0) + next_seq
         return Logs(held)
 
-    @act(alone=True, example="off", does="Save")
+    @act(ADMINISTRATOR, alone=True, example="off", does="Save")
     def online(self, on: Annotated[bool, Says(help="off is as pulling its cable")]) -> Online:
         """Take a running node off the network, or back."""
         self._node.inner.shell.set_online(on)
         return Online(self._node.inner.shell.online)
 
-    @act(alone=True, example="'Mu clinic'", words=holdings_lines)
+    @act(ANYBODY, alone=True, example="'Mu clinic'", words=holdings_lines)
     async def holds(self, device: AnyDevice) -> Holdings:
         """Show what only one device holds: patients, stock, entries, a seat."""
         return await holdings_of(self._node, device)
 
     @act(
+        ADMINISTRATOR,
         alone=True,
         example="'Mu clinic' --reason key_compromised",
         does="Withdraw",
@@ -188,6 +190,7 @@ class Itself:
         return Revoked(device=device, held=held, receipt=await self._node.submit(body))
 
     @act(
+        ADMINISTRATOR,
         alone=True,
         example='drug.recall \'{"gtin": "09506000134352", "lot": "L1", "reason": "mould"}\'',
     )
@@ -268,7 +271,7 @@ class Rows:
     def __init__(self, node: Operator) -> None:
         self._node = node
 
-    @act(typed=False)
+    @act(ANYBODY, typed=False)
     async def read(self, key: Annotated[str, Says(limit=256)], *, wait_s: Wait = 0) -> Row:
         """One row of the certified state, as the mesh decided it.
 

@@ -12,6 +12,7 @@ from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import ConfigError, LocalProtocolError
 from p2pmed.functions.asked import DeviceKey
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
 from p2pmed.identity.keys import short_id
 from p2pmed.limits import VALIDATORS_MAX
 from p2pmed.mesh.agreements import agreeing
@@ -94,7 +95,12 @@ class Meshes:
 
     # --- founding ---------------------------------------------------------------------------
 
-    @act(example='"Tam clinic" "Mu pharmacy" --engine bft', progress="report", does="Start")
+    @act(
+        ADMINISTRATOR,
+        example='"Tam clinic" "Mu pharmacy" --engine bft',
+        progress="report",
+        does="Start",
+    )
     async def found(
         self,
         members: Annotated[
@@ -166,7 +172,7 @@ class Meshes:
             )
         return found[0]
 
-    @act(words=words.offers)
+    @act(ANYBODY, words=words.offers)
     def offers(self) -> Offers:
         """List invitations to create a ledger."""
         return Offers(
@@ -181,7 +187,7 @@ class Meshes:
             )
         )
 
-    @act(example="46f6", does="Sign")
+    @act(ADMINISTRATOR, example="46f6", does="Sign")
     async def accept(
         self,
         proposer: Annotated[
@@ -191,7 +197,7 @@ class Meshes:
         """Accept another device's invitation to create a ledger."""
         return HomeLedgerNow(await self._node.accept_mesh(self.connected(proposer)))
 
-    @act(example="5512f2", does="Start")
+    @act(ADMINISTRATOR, example="5512f2", does="Start")
     async def follow(self, ledger: LedgerDigits) -> HomeLedgerNow:
         """Follow a ledger without voting."""
         known = self._known(ledger, hint="see `p2pmed status`")
@@ -208,7 +214,7 @@ class Meshes:
             )
         return known[0]
 
-    @act(words=words.villages)
+    @act(ANYBODY, words=words.villages)
     def villages(self) -> Villages:
         """Known ledgers of villages, and how far a county has executed each.
 
@@ -216,12 +222,12 @@ class Meshes:
         """
         return Villages(tuple(self._node.inner.replica.anchoring.village_progress()))
 
-    @act(name="show", command="status", words=words.status)
+    @act(ANYBODY, name="show", command="status", words=words.status)
     def status(self) -> dict[str, Any]:
         """Show the ledger's epoch, validators, learners and height."""
         return mesh_status(self._node)
 
-    @act(words=words.resumed, does="Start")
+    @act(ADMINISTRATOR, words=words.resumed, does="Start")
     async def resume(self) -> Resumed:
         """Let a node that was restored from a backup vote again."""
         was_muted = self._node.inner.replica.identity.muted
@@ -239,7 +245,7 @@ class Meshes:
             )
         return home
 
-    @act(example="5512f2 --wait 10", words=words.moved, refusal=words.moved)
+    @act(ADMINISTRATOR, example="5512f2 --wait 10", words=words.moved, refusal=words.moved)
     async def join(
         self,
         ledger: LedgerDigits = "",
@@ -278,22 +284,27 @@ class Meshes:
         settled = self._node.inner.replica.ledgers.moving.move is None  # with new vote keys
         return known and settled and home.chain.height >= verified
 
-    @act(example="--wait 10", words=words.moved, refusal=words.moved)
+    @act(ADMINISTRATOR, example="--wait 10", words=words.moved, refusal=words.moved)
     async def leave(self) -> Receipt:
         """Stop being a validator."""
         return await self._node.submit(MeshLeave(epoch=self._home().epoch.number))
 
-    @act(example="b1e2", words=words.moved, refusal=words.moved)
+    @act(ADMINISTRATOR, example="b1e2", words=words.moved, refusal=words.moved)
     async def add(self, devices: Devices, *, liars: Faulty = None) -> Moved:
         """Make devices that joined validators."""
         return await self.change(add=devices, liars=liars)
 
-    @act(example="b1e2", words=words.moved, refusal=words.moved)
+    @act(ADMINISTRATOR, example="b1e2", words=words.moved, refusal=words.moved)
     async def remove(self, devices: Devices, *, liars: Faulty = None) -> Moved:
         """Remove validators."""
         return await self.change(remove=devices, liars=liars)
 
-    @act(example="--add b1e2 --remove 90ff --faulty 1", words=words.moved, refusal=words.moved)
+    @act(
+        ADMINISTRATOR,
+        example="--add b1e2 --remove 90ff --faulty 1",
+        words=words.moved,
+        refusal=words.moved,
+    )
     async def change(
         self, *, add: Together = (), remove: Together = (), liars: Faulty = None
     ) -> Moved:
@@ -318,13 +329,13 @@ class Meshes:
         voices = {*motions(home.chain.state, home.epoch).get(body.motion, ()), self._node.key}
         return Moved(receipt=receipt, voices_missing=voices_missing(home.epoch, voices))
 
-    @act(example="46f6 bc26 b1e2", words=words.moved, refusal=words.moved)
+    @act(ADMINISTRATOR, example="46f6 bc26 b1e2", words=words.moved, refusal=words.moved)
     async def ballot(self, approve: Devices = ()) -> Receipt:
         """Vote for the devices that should be validators."""
         body = MeshBallot(epoch=self._home().epoch.number, approve=tuple(sorted(set(approve))))
         return await self._node.submit(body)
 
-    @act(example="--seats 13", words=words.moved, refusal=words.moved)
+    @act(ADMINISTRATOR, example="--seats 13", words=words.moved, refusal=words.moved)
     async def elect(
         self,
         *,
@@ -337,7 +348,7 @@ class Meshes:
         tolerated = usual if liars is None else liars
         return await self._moved(MeshElect(epoch=home.epoch.number, seats=seats, liars=tolerated))
 
-    @act(example="--wait 30", words=words.moved, refusal=words.moved)
+    @act(ADMINISTRATOR, example="--wait 30", words=words.moved, refusal=words.moved)
     async def update(self) -> Receipt:
         """Adopt a newer version's rules although a validator is not updated yet."""
         home, newer = self._home(), self._node.inner.replica.ledgers.updating.newer()
@@ -363,7 +374,7 @@ class Meshes:
 
     # --- merging and moving -----------------------------------------------------------------
 
-    @act(example="5512f2 --wait 10", words=words.moved, refusal=words.moved)
+    @act(ADMINISTRATOR, example="5512f2 --wait 10", words=words.moved, refusal=words.moved)
     async def admit(
         self,
         mesh: OtherMesh,
@@ -380,7 +391,7 @@ class Meshes:
             merges.must_not_have_admitted(replica, home, ledger)
         return await self._agreed(merges.admission(replica, ledger, closes=not devices_only))
 
-    @act(example="46f6bc --wait 10", words=words.moved, refusal=words.moved)
+    @act(ADMINISTRATOR, example="46f6bc --wait 10", words=words.moved, refusal=words.moved)
     async def merge(self, mesh: OtherMesh) -> Moved:
         """End this mesh's ledger, and go on in a mesh that has admitted it.
 
@@ -409,7 +420,7 @@ class Meshes:
         missing = 0 if known is not None and supervises(known) else voices_missing(epoch, voices)
         return Moved(receipt=await self._node.submit(body), voices_missing=missing)
 
-    @act(example="46f6bc", does="Start")
+    @act(ADMINISTRATOR, example="46f6bc", does="Start")
     async def move(
         self,
         mesh: OtherMesh,

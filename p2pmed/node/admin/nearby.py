@@ -10,6 +10,7 @@ from p2pmed.discovery.invitation import is_invitation, read_invitation, write_in
 from p2pmed.discovery.records import format_address, network_tag, parse_address
 from p2pmed.errors import ConfigError
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
 from p2pmed.identity.keys import short_id
 from p2pmed.node.admin import near_words as words
 from p2pmed.node.home.config import DEFAULT_PORT
@@ -71,7 +72,7 @@ class Nearby:
     def __init__(self, node: Operator) -> None:
         self._node = node
 
-    @act(alone=True, words=words.peers)
+    @act(ANYBODY, alone=True, words=words.peers)
     def peers(
         self,
         *,
@@ -115,7 +116,7 @@ class Nearby:
             )
         return Text(write_invitation(network_tag(self._node.network), port, hosts))
 
-    @act(alone=True, example="192.168.1.5:7420", words=words.dialled, does="Save")
+    @act(ADMINISTRATOR, alone=True, example="192.168.1.5:7420", words=words.dialled, does="Save")
     async def dial(
         self, address: Address, *, forget: Annotated[bool, Says(help="no longer dial it")] = False
     ) -> Dialled | Forgotten:
@@ -126,7 +127,7 @@ class Nearby:
         await self._node.inner.shell.flush()
         return Forgotten(addresses) if forget else Dialled(addresses[0], addresses)
 
-    @act(typed=False, does="Connect")
+    @act(ADMINISTRATOR, typed=False, does="Connect")
     async def attempt(self, address: Address) -> Tried:
         """Dial an address once, and say what came of it; nothing is remembered."""
         first = self._addresses(address)[0]
@@ -137,7 +138,7 @@ class Nearby:
             return tuple(read_invitation(text, network_tag(self._node.network)))
         return (format_address(*parse_address(text, default_port=DEFAULT_PORT)),)
 
-    @act(alone=True, words=words.figures)
+    @act(ANYBODY, alone=True, words=words.figures)
     def metrics(self) -> Text:
         """Print the node's metrics for a scraper."""
         from p2pmed.node.admin.metrics import metrics

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import ConfigError, DecodeError
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
 from p2pmed.ledger.stubs import stub_id
 from p2pmed.ledger.transaction import open_entry
 from p2pmed.node.admin import words
@@ -58,7 +59,7 @@ class Storage:
     def __init__(self, node: Operator) -> None:
         self._node = node
 
-    @act(typed=False)
+    @act(ANYBODY, typed=False)
     async def report(self) -> dict[str, Any]:
         """Bytes by kind; those of the types of transactions are estimated from a sample."""
         node, path = self._node, _disk(self._node).path
@@ -86,7 +87,7 @@ class Storage:
             },
         }
 
-    @act(alone=True, example="--dry-run", words=words.pruned, does="Delete")
+    @act(ADMINISTRATOR, alone=True, example="--dry-run", words=words.pruned, does="Delete")
     async def prune(
         self, *, dry: Annotated[bool, Says(option="dry-run", help="only say what might go")] = False
     ) -> Pruned:
@@ -132,7 +133,14 @@ class Backups:
     def __init__(self, node: Machine) -> None:
         self._node = node
 
-    @act(name="make", command="backup", alone=True, example="/media/stick", words=words.backed_up)
+    @act(
+        ADMINISTRATOR,
+        name="make",
+        command="backup",
+        alone=True,
+        example="/media/stick",
+        words=words.backed_up,
+    )
     async def make(
         self,
         file: Annotated[

@@ -10,6 +10,7 @@ from p2pmed.functions.answers import Written
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import find_one, moment_ms
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
 from p2pmed.identity.roots import (
     KEPT_MAX,
     Retirement,
@@ -79,7 +80,7 @@ class Roots:
     def _now(self) -> VotersRow:
         return roots_now(self._node.state(), self._node.desk.manifest)
 
-    @act(words=words.roots)
+    @act(ANYBODY, words=words.roots)
     def roots(self) -> AllRoots:
         """The network's root keys."""
         now, state, enrolled = self._now(), self._node.state(), dict[str, tuple[str, ...]]()
@@ -95,7 +96,7 @@ class Roots:
             enrolled=enrolled,
         )
 
-    @act(example="77c0 --before 2027-03-01 --out retire.p2pmed", words=words.drafted)
+    @act(ANYBODY, example="77c0 --before 2027-03-01 --out retire.p2pmed", words=words.drafted)
     def retire(
         self,
         root: Annotated[str, Says(help="first digits of the stolen key: `p2pmed network roots`")],
@@ -155,7 +156,7 @@ class Roots:
         entry = self._node.find(opening)
         return entry is not None and self._node.final_place(entry) is not None
 
-    @act(example="retire.p2pmed --wait 10", words=words.retired)
+    @act(ADMINISTRATOR, example="retire.p2pmed --wait 10", words=words.retired)
     async def publish(self, statement: Signed) -> Retired:
         """Tell the network what its roots signed."""
         now = self._now()

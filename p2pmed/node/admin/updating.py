@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Annotated, Final
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import ConfigError
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ANYBODY
 from p2pmed.node.home.updates.trial import begin_trial
 from p2pmed.node.home.updates.turns import take_turn
 from p2pmed.node.progress import Report, silent
@@ -47,7 +48,7 @@ class Updating:
     def __init__(self, node: Operator) -> None:
         self._node = node
 
-    @act(typed=False, progress="report")
+    @act(ANYBODY, typed=False, progress="report")
     async def fetch(
         self,
         *,
@@ -69,7 +70,7 @@ class Updating:
         )
         return Fetched(codec.encode(release), str(path))
 
-    @act(typed=False, progress="report")
+    @act(ANYBODY, typed=False, progress="report")
     async def turn(
         self, *, patience_s: Annotated[int, Says(limit=86_400)] = 600, report: Report = silent
     ) -> Turn:
@@ -80,7 +81,7 @@ class Updating:
             )
         )
 
-    @act(typed=False)
+    @act(ANYBODY, typed=False)
     async def restart(self, version: Annotated[str, Says(limit=32)]) -> Restarts:
         """Close the node and start it with ``version``, which must be installed."""
         if self._node.updates.on_restart is None:

@@ -20,6 +20,7 @@ from p2pmed.discovery.records import format_address
 from p2pmed.engine import Instant
 from p2pmed.errors import ConfigError, CredentialError, P2pmedError, RemoteProtocolError
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
 from p2pmed.identity.authority import Issuer
 from p2pmed.identity.credentials import Role
 from p2pmed.identity.enrolment import Request
@@ -116,7 +117,7 @@ class Laptops:
         """Whether this device can add laptops."""
         return bool(issuing.public_half(self._node.sessions.folder))
 
-    @act(example="--clerk-file secret.txt", words=_lines, does="Start")
+    @act(ADMINISTRATOR, example="--clerk-file secret.txt", words=_lines, does="Start")
     async def open(self, passphrase: Clerk) -> Enrolling:
         """Let laptops on this network ask to be enrolled, for 15 minutes.
 
@@ -141,7 +142,7 @@ class Laptops:
             task.add_done_callback(self._watching.discard)
         return self.show()
 
-    @act(words=_lines)
+    @act(ANYBODY, words=_lines)
     def show(self) -> Enrolling:
         """Which laptop asks to be enrolled, and which were added."""
         window, config = self._open_window(), self._node.desk.settings
@@ -170,7 +171,7 @@ class Laptops:
             warning=self._warning,
         )
 
-    @act(example="493817 Mu", words=_lines, does="Sign")
+    @act(ADMINISTRATOR, example="493817 Mu", words=_lines, does="Sign")
     def accept(
         self,
         code: Annotated[str, Says(help="as the laptop shows it", limit=64)],
@@ -201,14 +202,14 @@ class Laptops:
         self._village = known.get(name.casefold(), name)
         return self.show()
 
-    @act(words=_lines, does="Stop")
+    @act(ADMINISTRATOR, words=_lines, does="Stop")
     def refuse(self) -> Enrolling:
         """Send away the laptop that asks, so that the next one has its turn."""
         if self._window and self._window.exchange:
             self._window.exchange.end()
         return self.show()
 
-    @act(words=_lines, does="Stop")
+    @act(ADMINISTRATOR, words=_lines, does="Stop")
     def close(self) -> Enrolling:
         """Stop accepting laptops, and lock the issuing key."""
         window, self._window, self._issuer = self._window, None, None
@@ -217,7 +218,7 @@ class Laptops:
             window.exchange.end()
         return self.show()
 
-    @act(example="--wait 10", does="Withdraw")
+    @act(ADMINISTRATOR, example="--wait 10", does="Withdraw")
     async def revoke(self) -> Receipt:
         """Revoke the issuing key; laptops that have written in a ledger stay members."""
         home = self._node.sessions.folder

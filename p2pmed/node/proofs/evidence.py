@@ -11,6 +11,7 @@ from p2pmed.errors import ConfigError
 from p2pmed.functions.desk import Desk, Device, Receipt
 from p2pmed.functions.finding import find_one
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
 from p2pmed.ledger.evidence import EVIDENCE_BYTES_MAX, Case, check_evidence, decode_evidence
 from p2pmed.mesh.evidence import EvidenceReport, EvidenceSettle, Judgement, cases
 from p2pmed.node.admin import words
@@ -100,7 +101,7 @@ class Evidence:
         self._desk = node.desk
         self._node = node
 
-    @act(name="list", words=words.cases)
+    @act(ANYBODY, name="list", words=words.cases)
     def everything(self) -> AllEvidence:
         """List cases of protocol violation, and what was decided."""
         known = []
@@ -123,7 +124,7 @@ class Evidence:
         proofs = tuple(Proof(**_told(raw, case)) for raw, case in self._proofs())
         return AllEvidence(cases=tuple(known), proofs=proofs)
 
-    @act(example="3f2a9c01")
+    @act(ANYBODY, example="3f2a9c01")
     def show(self, case: Digits) -> ShownCase:
         """Show one case of protocol violation, with its proof."""
         raw, found = self._find(case)
@@ -135,7 +136,7 @@ class Evidence:
         devices = tuple(map(self._desk.describe, found.guilty))
         return ShownCase(**_told(raw, found), devices=devices, decided=tuple(decided))
 
-    @act(example="3f2a9c01 fork.evidence", words=words.written_file)
+    @act(ADMINISTRATOR, example="3f2a9c01 fork.evidence", words=words.written_file)
     async def export(
         self,
         case: Digits,
@@ -148,7 +149,7 @@ class Evidence:
         await in_thread(lambda: write_new(file, raw, force=force))
         return WrittenProof(**_told(raw, found), file=str(file))
 
-    @act(example="3f2a9c01 restored --reason power_cut")
+    @act(ADMINISTRATOR, example="3f2a9c01 restored --reason power_cut")
     async def settle(
         self,
         case: Annotated[bytes, Says(help="the first digits of the case's number", find=_known)],

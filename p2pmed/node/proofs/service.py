@@ -11,6 +11,7 @@ from p2pmed.errors import LocalProtocolError
 from p2pmed.functions.columns import utc_text
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.hooks import load
+from p2pmed.functions.roles import CARE
 from p2pmed.identity.keys import short_id
 from p2pmed.kinds.reasons import Rejection, meaning_of
 from p2pmed.ledger.state import APPLIED
@@ -56,7 +57,13 @@ class Proofs:
     def __init__(self, node: Records) -> None:
         self._node = node
 
-    @act(command="proof", alone=True, example="3f2a... -o visit.proof --open", words=words.proven)
+    @act(
+        CARE,
+        command="proof",
+        alone=True,
+        example="3f2a... -o visit.proof --open",
+        words=words.proven,
+    )
     async def make(
         self,
         id: TransactionDigits,

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Annotated, Any
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import ConfigError
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ADMINISTRATOR
 from p2pmed.node.progress import Report, silent, tell
 from p2pmed.node.stick import words
 from p2pmed.node.stick.contents import NOTHING, describe_known, read_known
@@ -27,6 +28,7 @@ class Bundles:
         self._node = node
 
     @act(
+        ADMINISTRATOR,
         example="/media/stick/mu-2024-05.bundle --since /media/stick/old.bundle",
         words=words.exported,
         progress="report",
@@ -72,6 +74,7 @@ class Bundles:
         )
 
     @act(
+        ADMINISTRATOR,
         name="import",
         example="/media/stick/mu-2024-05.bundle",
         words=words.imported,
@@ -91,7 +94,7 @@ class Bundles:
         left_out = told["refusals"] or told["waiting"] or told["halted"]
         return {**told, "whole": told["complete"] and not left_out}
 
-    @act(example="--json > county-has.json", words=words.held)
+    @act(ADMINISTRATOR, example="--json > county-has.json", words=words.held)
     def have(self) -> dict[str, Any]:
         """List what is here, for --since of somebody else's export."""
         return describe_known(self._node)

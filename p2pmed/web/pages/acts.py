@@ -17,13 +17,14 @@ from p2pmed.aio.threads import in_thread
 from p2pmed.aio.workbooks import table_text
 from p2pmed.errors import ConfigError, P2pmedError
 from p2pmed.functions.function import Act, Function, Parameter
+from p2pmed.functions.roles import ANYBODY
 from p2pmed.functions.saved_tables import json_or_sheet, read_json
 from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.medical.pages import pickers
 from p2pmed.medical.pages.outcomes import outcome
 from p2pmed.mesh.membership import member
-from p2pmed.node.access.staff_roles import ANYBODY, allowed_for, own_roles, require_role
-from p2pmed.node.functions import functions
+from p2pmed.node.access.staff_roles import own_roles, require_role
+from p2pmed.node.functions import act_named
 from p2pmed.node.operations import Arguments, carry_out, judges_words
 from p2pmed.sentences import joined, say
 from p2pmed.web.pages.field_words import asked, called, offered, passed_over
@@ -49,7 +50,7 @@ def add_acts(site: Site) -> None:
             acts = [
                 act
                 for act in each.acts()
-                if roles.intersection(allowed_for(act))
+                if roles.intersection(act.roles)
                 and (not handle or any(map(pickers.is_patient, act.parameters)))
             ]
             needed = own is None or each.is_offered(own.roles, ())
@@ -90,14 +91,11 @@ def _fits(words: str, *texts: str) -> bool:
 
 
 def _act(site: Site, request: web.Request) -> tuple[Function, Act]:
-    wanted = request.match_info["operation"]
-    for function in (*functions(), *site.node.functions):
-        for act in function.acts():
-            if act.operation == wanted:
-                site.node.service(function.attribute)  # raises where it is not offered
-                require_role(site.node.sessions, allowed_for(act))
-                return function, act
-    raise web.HTTPNotFound
+    if not (found := act_named(request.match_info["operation"], site.functions)):
+        raise web.HTTPNotFound
+    site.node.service(found[0].attribute)  # raises where it is not offered
+    require_role(site.node.sessions, found[1].roles)
+    return found
 
 
 async def _form(

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Collection
 from typing import Final
 
-from p2pmed.node.access.staff_roles import ANYBODY, CARE, COUNTER, StaffRole, allowed
+from p2pmed.functions.roles import ANYBODY, CARE, COUNTER, StaffRole
+from p2pmed.node.access.staff_roles import allowed
 from p2pmed.node.functions import functions
 
 ACTS: Final = {
@@ -105,5 +106,5 @@ def readers_of(path: str) -> tuple[StaffRole, ...]:
     if path == "/dispense":
         return COUNTER
     if path in ("/emergencies", "/totals", "/quality", "/quality/fhir", "/reactions", "/trials"):
-        return (*CARE, StaffRole.ADMINISTRATOR)
+        return CARE | {StaffRole.ADMINISTRATOR}
     return CARE if path.startswith(CLINICAL) else ANYBODY

@@ -5,16 +5,10 @@ from __future__ import annotations
 from typing import Final
 
 from p2pmed.functions.function import GOODS
+from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, DESK, PRESCRIBER, StaffRole
 from p2pmed.identity.roles import Role
 from p2pmed.mesh.membership import MEMBERS, member
-from p2pmed.node.access.staff_roles import (
-    ADMINISTRATOR,
-    ANYBODY,
-    DESK,
-    PRESCRIBER,
-    StaffRole,
-    own_roles,
-)
+from p2pmed.node.access.staff_roles import own_roles
 from p2pmed.node.node import Node
 
 TREATING: Final = frozenset({Role.CLINIC, Role.HOSPITAL})
@@ -23,8 +17,8 @@ DESKS: Final = (
     ("/ward", {Role.HOSPITAL}, PRESCRIBER, "refer"),
     ("/today", TREATING, DESK, "visits"),
     ("/county", OVERSEEING, ADMINISTRATOR, "claim"),
-    ("/dispense", {*TREATING, Role.PHARMACY}, (StaffRole.PHARMACIST,), "prescription"),
-    ("/store", GOODS, (StaffRole.STOREKEEPER,), "drugs"),
+    ("/dispense", {*TREATING, Role.PHARMACY}, {StaffRole.PHARMACIST}, "prescription"),
+    ("/store", GOODS, {StaffRole.STOREKEEPER}, "drugs"),
 )
 """Each first page: at which devices, for which staff roles, and the function that it needs."""
 

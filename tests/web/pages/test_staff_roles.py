@@ -4,20 +4,17 @@ from __future__ import annotations
 
 import io
 import json
-from fnmatch import fnmatchcase
 from typing import Any
 
 import pytest
 
 from p2pmed.errors import ConfigError, Denied, Locked
+from p2pmed.functions.roles import StaffRole
 from p2pmed.medical import Demographics, PatientName
-from p2pmed.medical.exchange.fhir_server import routes
 from p2pmed.mesh.membership import member
 from p2pmed.node.access import staff_roles
-from p2pmed.node.access.staff_roles import StaffRole, allowed_for
 from p2pmed.node.functions import all_functions
 from p2pmed.node.operations import Arguments, operation_of
-from p2pmed.web.pages import duties
 
 WORDS = "seven other words"
 ACTS = {act.operation: act for function in all_functions() for act in function.acts()}
@@ -26,15 +23,6 @@ ACTS = {act.operation: act for function in all_functions() for act in function.a
 async def _as(clinic: Any, *roles: StaffRole) -> None:
     await clinic.node.service("staff").add("Ma Aye", words=WORDS, roles=roles)
     await clinic.post("/signin", person="Ma Aye", words=WORDS, to="/find")
-
-
-def test_the_tables_name_acts_that_exist() -> None:
-    """A misspelt one would leave its act to the wrong role."""
-    patterns = " ".join(
-        [staff_roles.ALWAYS, *(acts for _, acts in (*staff_roles.TABLE, *staff_roles.READING))]
-    ).split()
-    for each in (*patterns, *duties.ACTS.values(), *routes.ACTS.values()):
-        assert any(fnmatchcase(name, each) for name in ACTS), each
 
 
 @pytest.mark.parametrize("role", StaffRole)
@@ -47,7 +35,7 @@ async def test_every_act_is_refused_to_the_roles_that_lack_it(clinic: Any, role:
     own = {"Authorization": f"Bearer {node.tokens.create('own', staff='Ma Aye').secret}"}
     offered = {act.operation for each in node.offered() for act in each.acts()}
     for name, act in ACTS.items():
-        roles = allowed_for(act)
+        roles = act.roles
         assert not act.writes or set(roles) != set(StaffRole) or name.startswith("claim."), name
         if role not in roles and (name in offered or name.startswith("staff.")):
             with pytest.raises(Denied, match="one of these roles"):

@@ -21,6 +21,7 @@ from p2pmed.functions.asked import Day, DeviceKey, Patient, ReasonCode
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import built, find_row, own_place
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ANYBODY, DESK
 from p2pmed.functions.typed_dates import read_stamp
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.care.appointments import words
@@ -127,7 +128,11 @@ class Appointments:
 
     # --- the hospital -----------------------------------------------------------------------
 
-    @act(example="'Mu clinic' 'Eye clinic' 2027-01-12 --at 09:00 --at 09:30", words=words.offered)
+    @act(
+        DESK,
+        example="'Mu clinic' 'Eye clinic' 2027-01-12 --at 09:00 --at 09:30",
+        words=words.offered,
+    )
     async def offer(
         self,
         to: DeviceKey,
@@ -175,12 +180,12 @@ class Appointments:
             receipt=receipt, times=len(starts), first=Moment(starts[0]), last=Moment(starts[-1])
         )
 
-    @act(example="3f2a91c7 surgeon-ill", does="Withdraw")
+    @act(DESK, example="3f2a91c7 surgeon-ill", does="Withdraw")
     async def withdraw(self, slot: SlotName, reason: ReasonCode) -> Receipt:
         """Withdraw a slot; its patient keeps a place in line, and the village is notified."""
         return await self._note(slot, Note.WITHDRAWN, reason=reason)
 
-    @act(name="day", words=words.visits)
+    @act(ANYBODY, name="day", words=words.visits)
     async def show_day(self, day: Day | None = None) -> Visits:
         """Who comes to this place on a day; else today.
 
@@ -217,7 +222,7 @@ class Appointments:
             if row.what is Note.ARRIVED and (entry := self._desk.find(note)) is not None:
                 yield entry.envelope.hlc >> 16
 
-    @act(example="3f2a91c7", words=words.received)
+    @act(DESK, example="3f2a91c7", words=words.received)
     async def arrive(self, booking: Booking) -> Received:
         """Check a patient in by their slip, even if the booking has not arrived here."""
         slot, name = self._at_desk(booking)
@@ -256,7 +261,7 @@ class Appointments:
         others = [each for each in slot.bookings if each != name]
         return words.SENTENCES["taken"] if others and slot.bookings[0] != name else ""
 
-    @act(example="3f2a91c7")
+    @act(DESK, example="3f2a91c7")
     async def done(self, booking: Booking) -> Receipt:
         """Note that somebody was seen.
 
@@ -265,7 +270,7 @@ class Appointments:
         slot, name = self._at_desk(booking)
         return await self._note(slot.id, Note.DONE, name)
 
-    @act(example="3f2a91c7")
+    @act(DESK, example="3f2a91c7")
     async def missed(self, booking: Booking) -> Receipt:
         """Somebody did not come. Half an hour after the time somebody else may be taken.
 
@@ -277,7 +282,7 @@ class Appointments:
             raise ConfigError("this appointment began less than half an hour ago, or is to come")
         return await self._note(slot.id, Note.MISSED, name)
 
-    @act(words=words.counted)
+    @act(ANYBODY, words=words.counted)
     def count(self) -> Times:
         """Count the slots that this facility offered since last month, by outcome."""
         here = own_place(self._desk)
@@ -289,7 +294,7 @@ class Appointments:
 
     # --- the village ------------------------------------------------------------------------
 
-    @act(example="'Eye clinic'", words=words.free)
+    @act(ANYBODY, example="'Eye clinic'", words=words.free)
     def free(
         self, service: Annotated[str, Says(help="part of its name; else all", limit=80)] = ""
     ) -> Free:
@@ -305,7 +310,7 @@ class Appointments:
             kept=len(kept),
         )
 
-    @act(name="list", words=words.visits)
+    @act(ANYBODY, name="list", words=words.visits)
     async def show_booked(self) -> Visits:
         """List appointments that this facility booked, and patients who must be notified."""
         return await self._audited(self._booked())
@@ -349,7 +354,7 @@ class Appointments:
         assert slot.row is not None
         return slot.owner == self._desk.key or (slot.row.owner_place == here != "")
 
-    @act(name="pass", command="pass", example="3f2a91c7 'Mu tablet'")
+    @act(DESK, name="pass", command="pass", example="3f2a91c7 'Mu tablet'")
     async def hand_on(self, slot: SlotName, to: DeviceKey) -> Receipt:
         """Transfer a slot to another device.
 
@@ -359,7 +364,7 @@ class Appointments:
         must_not_be_revoked(self._desk, to)
         return await self._note(slot, Note.PASSED, to)
 
-    @act(name="return", example="3f2a91c7 nobody-needs-it")
+    @act(DESK, name="return", example="3f2a91c7 nobody-needs-it")
     async def give_back(self, slot: SlotName, reason: ReasonCode) -> Receipt:
         """Return a free slot to the hospital."""
         self._refuse(slot)
@@ -384,6 +389,7 @@ class Appointments:
         return await self._desk.submit(SlotNote(slot=slot, what=what, about=about, reason=reason))
 
     @act(
+        DESK,
         example="3f2a 91c7e0d2 --why 'Sees badly with the left eye'",
         words=words.booked,
         within=by_hand,
@@ -407,7 +413,7 @@ class Appointments:
             )
         return await self._book(patient, slot, why)
 
-    @act(example="77c0 91c7e0d2", words=words.booked)
+    @act(DESK, example="77c0 91c7e0d2", words=words.booked)
     async def move(self, booking: Booking, slot: SlotName) -> Booked:
         """Reschedule an appointment."""
         before, name = find_booking(self._desk, booking)
@@ -419,13 +425,13 @@ class Appointments:
         await self._note(before.id, Note.CANCELLED, name, reason="moved")
         return booked
 
-    @act(example="77c0 cannot-travel", does="End")
+    @act(DESK, example="77c0 cannot-travel", does="End")
     async def cancel(self, booking: Booking, reason: CareReason) -> Receipt:
         """Cancel an appointment; its slot is free again for the device that owns it."""
         slot, name = find_booking(self._desk, booking)
         return await self._note(slot.id, Note.CANCELLED, name, reason=reason)
 
-    @act(example="77c0", words=words.printed)
+    @act(ANYBODY, example="77c0", words=words.printed)
     def slip(self, booking: Booking) -> OnPaper:
         """What the patient takes along: when, where, what to bring, and a code.
 

@@ -16,6 +16,7 @@ from p2pmed.functions.asked import Day, Patient, Record
 from p2pmed.functions.calendars import asked_about
 from p2pmed.functions.finding import day_of, day_text
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ANYBODY, CARE
 from p2pmed.identity.credentials import covers
 from p2pmed.medical.care.certificates import words
 from p2pmed.medical.care.certificates.answers import Issued, Read, Standing
@@ -80,7 +81,7 @@ class Certificates:
                     hint="use other words, or confirm that it must stand there (--sure)",
                 )
 
-    @act(example="3f2a 2027-03-31", words=words.issued)
+    @act(CARE, example="3f2a 2027-03-31", words=words.issued)
     async def sick(
         self,
         patient: Patient,
@@ -94,7 +95,7 @@ class Certificates:
         first = today if since is None else since
         return await self.issue(patient, today, sick_note(today, first, until, light=light))
 
-    @act(example="3f2a 'work on a ship'", words=words.issued)
+    @act(CARE, example="3f2a 'work on a ship'", words=words.issued)
     async def fit(
         self,
         patient: Patient,
@@ -112,7 +113,7 @@ class Certificates:
         today = self._node.desk.days.this_day()
         return await self.issue(patient, today, fitness(today, purpose, result, limits))
 
-    @act(example="77c0", words=words.issued)
+    @act(CARE, example="77c0", words=words.issued)
     async def vaccinated(self, record: Record) -> Issued:
         """Certify one vaccination of the record, and no other.
 
@@ -131,7 +132,7 @@ class Certificates:
         number = await self._node.vaccines.number_of(patient, record, series) if series else None
         return await self.issue(patient, day, vaccination(members, day, number), of=[record])
 
-    @act(example="3f2a 2027-03-04 --sex female --place 'Mu clinic'", words=words.issued)
+    @act(CARE, example="3f2a 2027-03-04 --sex female --place 'Mu clinic'", words=words.issued)
     async def born(
         self,
         mother: Patient,
@@ -156,7 +157,7 @@ class Certificates:
         told = birth(person.name, child, day, sex=sex, at=hour, place=place, more=more)
         return await self.issue(mother, self._node.desk.days.this_day(), told)
 
-    @act(example="3f2a 2027-03-04 'Mu village' --reported 'her son'", words=words.issued)
+    @act(CARE, example="3f2a 2027-03-04 'Mu village' --reported 'her son'", words=words.issued)
     async def died(
         self,
         patient: Patient,
@@ -237,7 +238,7 @@ class Certificates:
         receipt = await node.patients.add(record, patient=patient, category=secret)
         return Issued(receipt=receipt, number=number, code=code, title=title, lines=lines)
 
-    @act(example="'P2PC1:...'", words=words.read)
+    @act(ANYBODY, example="'P2PC1:...'", words=words.read)
     async def check(self, code: Annotated[str, Says(help="what the scanner read")]) -> Read:
         """Is this certificate genuine, and does it still hold?"""
         node = self._node
@@ -268,7 +269,7 @@ class Certificates:
             elsewhere=bool(hold) and not (is_sure or is_held or (signer and signer.revoked)),
         )
 
-    @act(example="77c0", does="Withdraw")
+    @act(CARE, example="77c0", does="Withdraw")
     async def withdraw(self, record: Record) -> Receipt:
         """Withdraw a certificate; its number reaches every member.
 

@@ -21,6 +21,7 @@ from p2pmed.functions.asked import Hidden, Patient, ReaderKey, Record, Until
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import find_one, moment_text
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import CARE
 from p2pmed.identity.sealing import box_id
 from p2pmed.kinds.fields import DAY_MS, check_body
 from p2pmed.ledger.drafts import Draft
@@ -150,7 +151,12 @@ class Consultations:
 
     # --- asking -------------------------------------------------------------------------------
 
-    @act(example='3f2a hospital "what is this?" --attach a.jpg', wrote="consultation", does="Ask")
+    @act(
+        CARE,
+        example='3f2a hospital "what is this?" --attach a.jpg',
+        wrote="consultation",
+        does="Ask",
+    )
     async def ask(
         self,
         patient: Patient,
@@ -215,7 +221,7 @@ class Consultations:
         size = sum(len(each.content) for each in text.attachments)
         return await self._node.desk.by_size(size, lambda: seal(codec.encode(text)))
 
-    @act(example='77c0 "Skin clinic"', does="Ask")
+    @act(CARE, example='77c0 "Skin clinic"', does="Ask")
     async def invite(self, consult: ConsultationId, specialist: ReaderKey) -> Receipt:
         """Ask a further specialist, who then reads the question and everybody's answers.
 
@@ -276,7 +282,7 @@ class Consultations:
             raise Denied("this device cannot open what it would copy")
         return Attachment(name=item.kind, type=FHIR_TYPE, content=item.resource)
 
-    @act(example="77c0", does="Close")
+    @act(CARE, example="77c0", does="Close")
     async def close(self, consult: ConsultationId, *, actor: Hidden = b"") -> Receipt:
         """Close a consultation: the specialist reads it no longer.
 
@@ -285,7 +291,7 @@ class Consultations:
         self._island.must_treat()
         return await self._about(consult, ConsultClose(consult=consult), actor)
 
-    @act(example="77c0 --card card.txt")
+    @act(CARE, example="77c0 --card card.txt")
     async def teach(
         self,
         consult: ConsultationId,
@@ -310,7 +316,7 @@ class Consultations:
 
     # --- answering ----------------------------------------------------------------------------
 
-    @act(example='77c0 "not before Monday"')
+    @act(CARE, example='77c0 "not before Monday"')
     async def reply(
         self,
         consult: ConsultationId,
@@ -329,7 +335,7 @@ class Consultations:
         drafts = await self._replying(patient, consult, case, answer, actor)
         return (await self._node.submit_drafts(drafts))[-1]
 
-    @act(example='5be0 "the dose was wrong: give 50 mg"', does="Take back")
+    @act(CARE, example='5be0 "the dose was wrong: give 50 mg"', does="Take back")
     async def withdraw(
         self,
         answer: AnswerId,
@@ -380,14 +386,14 @@ class Consultations:
 
     # --- reading ------------------------------------------------------------------------------
 
-    @act(name="list", words=listed)
+    @act(CARE, name="list", words=listed)
     def overview(
         self, *, mine: Annotated[bool, Says(help="only those that are asked of us")] = False
     ) -> AllConsultations:
         """Consultations known here."""
         return AllConsultations(tuple(ConsultationRow(**self._row(e)) for e in self.all(mine=mine)))
 
-    @act(example="77c0 --into folder")
+    @act(CARE, example="77c0 --into folder")
     async def show(
         self,
         consult: ConsultationId,
@@ -624,7 +630,7 @@ class Consultations:
         size = sum(len(each.content) for each in question.attachments)
         return await desk.by_size(size, without_identifiers, desk, question)
 
-    @act(example="77c0 lesson.json")
+    @act(CARE, example="77c0 lesson.json")
     async def copy(
         self, consult: ConsultationId, file: Annotated[Path, Says(form="new", find=local_path)]
     ) -> WrittenFile:

@@ -13,6 +13,7 @@ from p2pmed.errors import ConfigError, Denied, P2pmedError
 from p2pmed.functions.asked import Day, Patient, When
 from p2pmed.functions.finding import day_text
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import CARE
 from p2pmed.medical.care.certificates.papers import check_birth, newborn_grams
 from p2pmed.medical.care.episodes import resources as fhir
 from p2pmed.medical.care.episodes import words
@@ -55,7 +56,7 @@ class Episodes:
     def __init__(self, node: Records) -> None:
         self._node = node
 
-    @act(example="3f2a tuberculosis", words=words.ended)
+    @act(CARE, example="3f2a tuberculosis", words=words.ended)
     async def cure(self, patient: Patient, illness: Named, *, at: When = None) -> EpisodeEnded:
         """Record that an illness is over."""
         opened, moment = await self._node.charts.open(patient), self._moment(at)
@@ -71,7 +72,7 @@ class Episodes:
         await self._ending(written, opened, ends, lambda chart: chart.problems)
         return EpisodeEnded(receipt=(await written.write())[-1], ended=_names(found))
 
-    @act(example="3f2a amlodipine --why 'swollen ankles'", words=words.ended)
+    @act(CARE, example="3f2a amlodipine --why 'swollen ankles'", words=words.ended)
     async def stop(
         self, patient: Patient, medicine: Named, *, why: Why = "", at: When = None
     ) -> EpisodeEnded:
@@ -81,7 +82,7 @@ class Episodes:
         written, ends = await self._stopping(patient, opened, found, moment, why.strip())
         return await self._stopped(written, opened, list(ends))
 
-    @act(example="3f2a amlodipine 'Amlodipine 10 mg, 1 a day'", words=words.ended)
+    @act(CARE, example="3f2a amlodipine 'Amlodipine 10 mg, 1 a day'", words=words.ended)
     async def change(
         self,
         patient: Patient,
@@ -122,7 +123,7 @@ class Episodes:
         stops = [fhir.stopped(patient, each, self._moment(None), "", found) for each in found]
         return await self._node.medicines.screen(patient, to, extra=stops)
 
-    @act(example="3f2a 2027-03-04 --sex female --weight 3.1", words=words.born)
+    @act(CARE, example="3f2a 2027-03-04 --sex female --weight 3.1", words=words.born)
     async def birth(
         self,
         mother: Patient,
@@ -168,7 +169,7 @@ class Episodes:
             await node.visits.arrive(newborn, signs=danger)
         return Born(receipt=receipt, child=newborn, name=name, danger=danger)
 
-    @act(example="3f2a 2027-03-04 miscarriage", words=words.ended)
+    @act(CARE, example="3f2a 2027-03-04 miscarriage", words=words.ended)
     async def loss(self, mother: Patient, day: Day, how: Loss) -> EpisodeEnded:
         """End a pregnancy without a living child."""
         _check_end((await self._mother(mother, day))[1], day)

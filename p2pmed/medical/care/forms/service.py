@@ -23,6 +23,7 @@ from p2pmed.functions.asked import Patient
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.desk import Rows
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, CARE
 from p2pmed.medical.care.forms import words
 from p2pmed.medical.care.forms.answers import (
     AllForms,
@@ -99,7 +100,7 @@ class Forms:
 
     # --- which there are --------------------------------------------------------------------
 
-    @act(example="/media/stick/antenatal.json", words=words.loaded, does="Save")
+    @act(ADMINISTRATOR, example="/media/stick/antenatal.json", words=words.loaded, does="Save")
     async def load(
         self,
         file: Annotated[str, Says(help="a Questionnaire, or a FHIR package", form="path")],
@@ -143,14 +144,16 @@ class Forms:
         )
         return LoadedForms(forms=told, works=len(loaded.works) if loaded else 0, others=others)
 
-    @act(name="list", words=words.listed)
+    @act(ANYBODY, name="list", words=words.listed)
     async def all(self) -> AllForms:
         """Forms that can be filled in."""
         loaded = await self._loaded()
         every = {**_own(), **{form.url: form for form in loaded}}
         return AllForms(tuple([await self._told(form) for form in every.values()]))
 
-    @act(example="http://clinic.example/forms/tea", words=words.listed, does="Delete")
+    @act(
+        ADMINISTRATOR, example="http://clinic.example/forms/tea", words=words.listed, does="Delete"
+    )
     async def remove(self, form: FormName) -> AllForms:
         """Take a loaded form away; answers that were given to it stay."""
 
@@ -207,7 +210,7 @@ class Forms:
             lacks=tuple(dict.fromkeys(lacks)),
         )
 
-    @act(example="'Antenatal contact'", words=words.shown)
+    @act(ANYBODY, example="'Antenatal contact'", words=words.shown)
     async def show(self, form: FormName) -> FormShown:
         """The questions of a form."""
         found = await self.form(form)
@@ -240,7 +243,7 @@ class Forms:
             fill, form, answers, offers, clock, seen=seen, patient=person
         )
 
-    @act(example="3f2a 'Antenatal contact' answers.json", words=words.filled, within=by_hand)
+    @act(CARE, example="3f2a 'Antenatal contact' answers.json", words=words.filled, within=by_hand)
     async def fill(self, patient: Patient, form: FormName, answers: Answers) -> FilledIn:
         """Fill in a form for a patient.
 

@@ -21,7 +21,6 @@ FUNCTION: Final = Function(
     places=CLINICS,
     context="records",
     needs=("appointments", "charts", "drugs", "linking", "monitoring", "vaccines", "visits"),
-    staff=("nurse", "prescriber"),
     tasks=("keep",),
     views=("p2pmed.medical.care.messages.resources:TEXTED",),
     erase="p2pmed.medical.care.messages.rows:erase",

@@ -14,6 +14,7 @@ from p2pmed.functions.asked import Patient
 from p2pmed.functions.calendars import calendar_day
 from p2pmed.functions.finding import day_text, find_one
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, CARE, DESK
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.care.messages import resources as fhir
 from p2pmed.medical.care.messages import rows, words
@@ -87,7 +88,7 @@ class Messages:
 
     # --- the modem --------------------------------------------------------------------------
 
-    @act(example="/var/spool/gammu", words=words.status, does="Save")
+    @act(ADMINISTRATOR, example="/var/spool/gammu", words=words.status, does="Save")
     async def modem(
         self,
         folder: Annotated[
@@ -122,7 +123,7 @@ class Messages:
         self._last_round = (0, 0)
         return self.status()
 
-    @act(words=words.status)
+    @act(ANYBODY, words=words.status)
     def status(self) -> ModemStatus:
         """Show the modem's folder, and how many messages wait or have failed."""
         modem, since = self._modem(), self._node.desk.now_ms() - SHOWN_MS
@@ -162,7 +163,7 @@ class Messages:
                     log.warning("text messages wait: %s; see `p2pmed messages status`", fault)
             await asyncio.sleep(LOOK_S)
 
-    @act(words=words.exchanged, does="Send")
+    @act(CARE, words=words.exchanged, does="Send")
     async def exchange(self) -> Exchanged:
         """File what has come, and send what is due; a running node does this by itself."""
         node, modem = self._node, self._modem()
@@ -334,7 +335,7 @@ class Messages:
         done = (Fate.SENT, Fate.CALLED)
         return [e for e in every if e.fate not in ((Fate.CALLED,) if e.occasion in stays else done)]
 
-    @act(words=words.reminders)
+    @act(DESK, words=words.reminders)
     async def due(self) -> Reminders:
         """List who is to be reminded or called back, and has got no message."""
         node = self._node
@@ -378,7 +379,7 @@ class Messages:
         is_late = is_over and is_near and due.occasion is not Occasion.MISSED
         return WhyCall.TOO_LATE if is_late else WhyCall.WILL_BE_SENT
 
-    @act(example="3f2a visit", words=words.reminders, does="Save")
+    @act(DESK, example="3f2a visit", words=words.reminders, does="Save")
     async def called(self, patient: Patient, occasion: Occasion) -> Reminders:
         """Note that a patient on the list was told by telephone or in person."""
         if occasion is Occasion.RECALL:
@@ -398,7 +399,7 @@ class Messages:
 
     # --- consent ----------------------------------------------------------------------------
 
-    @act(example="3f2a zh")
+    @act(DESK, example="3f2a zh")
     async def agree(
         self,
         patient: Patient,
@@ -428,7 +429,7 @@ class Messages:
         person = (await self._node.visits.people([patient])).get(patient)
         return distinct(person.phone.split(", ") if person else ())
 
-    @act(example="3f2a")
+    @act(DESK, example="3f2a")
     async def stop(self, patient: Patient) -> Receipt:
         """Record that a patient wants no more text messages; those not sent yet are withdrawn."""
         written = Together(self._node, patient)
@@ -439,7 +440,7 @@ class Messages:
             await self._withdraw_stopped()
         return receipt
 
-    @act(example="3f2a", words=words.consent, reads=True)
+    @act(DESK, example="3f2a", words=words.consent, reads=True)
     async def show(self, patient: Patient) -> MessageConsent:
         """Show whether a patient gets text messages, and in which language."""
         await self.numbers(patient)  # audits the name
@@ -456,7 +457,7 @@ class Messages:
 
     # --- what waits for a person ------------------------------------------------------------
 
-    @act(words=words.unsorted)
+    @act(CARE, words=words.unsorted)
     async def unsorted(self) -> Unsorted:
         """List messages from unknown or shared numbers, and others that are in no record."""
         await self.receive()
@@ -480,7 +481,7 @@ class Messages:
             )
         return Unsorted(tuple(sorted(found, key=lambda each: not each.urgent)))
 
-    @act(example="77c0 --patient 3f2a", words=words.unsorted, does="Save")
+    @act(CARE, example="77c0 --patient 3f2a", words=words.unsorted, does="Save")
     async def sort(
         self,
         message: MessageId,

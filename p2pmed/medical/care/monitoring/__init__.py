@@ -20,7 +20,6 @@ FUNCTION: Final = Function(
     places=CLINICS,
     context="records",
     needs=("charts", "linking", "timelines", "visits"),
-    staff=("nurse", "prescriber"),
     views=("p2pmed.medical.care.monitoring.judging:HOME",),
     pages=("p2pmed.medical.care.monitoring.pages:add_monitoring",),
     menu=(Link("/monitoring", "Readings from home", act="monitoring.close"),),

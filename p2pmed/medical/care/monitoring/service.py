@@ -19,6 +19,7 @@ from p2pmed.functions.asked import Day, Patient, Record
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import calendar_day, day_text, moment_ms
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import CARE
 from p2pmed.functions.typed_dates import read_stamp, zone_s
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.care.monitoring import resources as fhir
@@ -119,7 +120,7 @@ class Monitoring:
 
     # --- readings come in -------------------------------------------------------------------
 
-    @act(example="3f2a --pressure 150/95 --sugar '126 mg/dl' --at 07:30", words=words.saved)
+    @act(CARE, example="3f2a --pressure 150/95 --sugar '126 mg/dl' --at 07:30", words=words.saved)
     async def record(
         self,
         patient: Patient,
@@ -141,7 +142,7 @@ class Monitoring:
         written = Together(self._node, patient)
         return await self.save(written, patient, [Line(typed, at)], device, again=again)
 
-    @act(example="3f2a meter.csv", words=words.saved)
+    @act(CARE, example="3f2a meter.csv", words=words.saved)
     async def upload(
         self,
         patient: Patient,
@@ -159,7 +160,7 @@ class Monitoring:
         saved = await self.save(written, patient, lines, device, file=file)
         return replace(saved, left_out=found.left_out)
 
-    @act(example="77c0 --reason wrong-patient", does="Withdraw")
+    @act(CARE, example="77c0 --reason wrong-patient", does="Withdraw")
     async def withdraw(self, reading: Record, *, reason: CareReason) -> Receipt:
         """Retract a reading together with all others of the same file."""
         patient, history = await self._of_reading(reading)
@@ -288,7 +289,7 @@ class Monitoring:
             facts = facts_of(b"", parse(raw, "record"), written_ms=now, mine=True)
             yield raw, next(each for each in facts if isinstance(each, Taken))
 
-    @act(example="77c0 '126 mg/dl'", words=words.saved)
+    @act(CARE, example="77c0 '126 mg/dl'", words=words.saved)
     async def correct(
         self, reading: Record, value: Typed = "", *, at: TakenAt = None
     ) -> ReadingsSaved:
@@ -322,7 +323,7 @@ class Monitoring:
 
     # --- alarms and tasks -------------------------------------------------------------------
 
-    @act(words=words.watchlist)
+    @act(CARE, words=words.watchlist)
     async def alarms(self) -> Watchlist:
         """List open alarms, the most urgent first, and readings that are late."""
         node = self._node
@@ -346,7 +347,7 @@ class Monitoring:
         late.sort(key=lambda each: -each.late)
         return Watchlist(alarms=tuple(alarms), late=tuple(late), unread=unread)
 
-    @act(example="77c0 called", within=by_hand)
+    @act(CARE, example="77c0 called", within=by_hand)
     async def close(
         self,
         reading: Record,
@@ -367,7 +368,7 @@ class Monitoring:
             written.add(fhir.closing(about, [reading], done, note.strip()), about=reading)
         return (await written.write())[0]
 
-    @act(example="3f2a pressure 7")
+    @act(CARE, example="3f2a pressure 7")
     async def plan(
         self,
         patient: Patient,
@@ -420,7 +421,7 @@ class Monitoring:
 
     # --- one patient ------------------------------------------------------------------------
 
-    @act(example="3f2a", words=words.monitored, reads=True)
+    @act(CARE, example="3f2a", words=words.monitored, reads=True)
     async def show(self, patient: Patient) -> Monitored:
         """Show a patient's readings in the order they were taken, with trends, alarms and plans."""
         opened = await self._node.charts.open(patient)
@@ -439,7 +440,7 @@ class Monitoring:
             advice=await self.advice_of(opened, history),
         )
 
-    @act(example="3f2a", words=words.advice, reads=True)
+    @act(CARE, example="3f2a", words=words.advice, reads=True)
     async def advice(self, patient: Patient) -> Advice:
         """Advice on food, movement and sleep that fits the patient's chart, with its sources."""
         opened = await self._node.charts.open(patient)

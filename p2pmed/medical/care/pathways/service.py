@@ -17,6 +17,7 @@ from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.desk import Rows
 from p2pmed.functions.finding import day_text
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, CARE
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.care.pathways import words
 from p2pmed.medical.care.pathways.answers import (
@@ -71,7 +72,7 @@ class Pathways:
 
     # --- which there are ----------------------------------------------------------------------
 
-    @act(example="/media/stick/diabetes.json", words=words.listed, does="Save")
+    @act(ADMINISTRATOR, example="/media/stick/diabetes.json", words=words.listed, does="Save")
     async def load(
         self, file: Annotated[str, Says(help="a PlanDefinition, or a FHIR package", form="path")]
     ) -> AllPathways:
@@ -100,12 +101,12 @@ class Pathways:
         others = package.left + len(package.resources) - len(plans)
         return AllPathways(tuple(_told(plan) for plan, _ in plans), others)
 
-    @act(name="list", words=words.listed)
+    @act(ANYBODY, name="list", words=words.listed)
     async def all(self) -> AllPathways:
         """Care pathways that are loaded."""
         return AllPathways(tuple(map(_told, await self._loaded())))
 
-    @act(example="'Diabetes, first year'", words=words.listed, does="Delete")
+    @act(ADMINISTRATOR, example="'Diabetes, first year'", words=words.listed, does="Delete")
     async def remove(self, pathway: PathwayName) -> AllPathways:
         """Take a pathway away; records of patients stay."""
         await self._node.desk.library.write(
@@ -125,7 +126,7 @@ class Pathways:
 
     # --- patients -----------------------------------------------------------------------------
 
-    @act(example="3f2a 'Diabetes, first year' 2026-03-01", words=words.begun)
+    @act(CARE, example="3f2a 'Diabetes, first year' 2026-03-01", words=words.begun)
     async def begin(self, patient: Patient, pathway: PathwayName, day: Day | None = None) -> Begun:
         """Put a patient on a pathway, from today or an earlier day.
 
@@ -159,7 +160,7 @@ class Pathways:
             )
         return known
 
-    @act(example="3f2a 'Diabetes, first year' eyes 'no eye doctor came'")
+    @act(CARE, example="3f2a 'Diabetes, first year' eyes 'no eye doctor came'")
     async def skip(
         self,
         patient: Patient,
@@ -201,7 +202,7 @@ class Pathways:
             if any(url == plan.url for url, *_ in _begun([(each, parse(each.resource, each.kind))]))
         ]
 
-    @act(example="3f2a", words=words.progress, reads=True)
+    @act(CARE, example="3f2a", words=words.progress, reads=True)
     async def check(self, patient: Patient) -> Progress:
         """See what a patient's pathways ask for, and what was done.
 
@@ -209,7 +210,7 @@ class Pathways:
         """
         return Progress(await self.followed(await self._node.timelines.of(patient, person=True)))
 
-    @act(words=words.deviating, reads=True)
+    @act(CARE, words=words.deviating, reads=True)
     async def deviations(self) -> Deviations:
         """List all patients whose care went another way than their pathways.
 

@@ -15,6 +15,7 @@ from p2pmed.errors import ConfigError, DecodeError, Denied, Locked
 from p2pmed.functions.asked import Patient
 from p2pmed.functions.finding import find_one
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ANYBODY, CARE
 from p2pmed.identity.sealing import wrap
 from p2pmed.medical.care.phones import words
 from p2pmed.medical.care.phones.answers import (
@@ -76,7 +77,7 @@ class Phones:
 
     # --- a list leaves ----------------------------------------------------------------------
 
-    @act(example="3f2a 77c0 --by 'Ma Aye'", words=words.lent, does="Make")
+    @act(CARE, example="3f2a 77c0 --by 'Ma Aye'", words=words.lent, does="Make")
     async def lend(
         self,
         patients: Annotated[tuple[Patient, ...], Says(items=PEOPLE_MAX)] = (),
@@ -188,7 +189,7 @@ class Phones:
 
     # --- lists on phones --------------------------------------------------------------------
 
-    @act(words=words.listed)
+    @act(ANYBODY, words=words.listed)
     def lists(self) -> PhoneLists:
         """Lists that phones have, or had in the last days.
 
@@ -212,7 +213,7 @@ class Phones:
             )
         return PhoneLists(tuple(sorted(found, key=lambda each: -each.made)))
 
-    @act(example="3f2a", words=words.listed, does="Stop")
+    @act(CARE, example="3f2a", words=words.listed, does="Stop")
     async def end(self, which: ListId) -> PhoneLists:
         """End a lost phone's list; it is deleted when that phone next connects."""
         names = (name for name, _ in self.rows.lists())
@@ -222,12 +223,12 @@ class Phones:
 
     # --- what came back ---------------------------------------------------------------------
 
-    @act(words=words.came)
+    @act(CARE, words=words.came)
     async def waiting(self) -> CameBack:
         """Visits that phones brought, and that are in no record yet."""
         return CameBack(waiting=tuple(await self._waiting()))
 
-    @act(words=words.came, does="Save")
+    @act(CARE, words=words.came, does="Save")
     async def save(self) -> CameBack:
         """Put visits that phones brought into the records; what is unclear waits for an answer."""
         saved = await self.bring_in()
@@ -247,7 +248,7 @@ class Phones:
                 saved += [found] if found else []
             return saved
 
-    @act(example="77c0 --patient 3f2a", words=words.came, does="Save")
+    @act(CARE, example="77c0 --patient 3f2a", words=words.came, does="Save")
     async def settle(
         self,
         visit: VisitId,

@@ -21,6 +21,7 @@ from p2pmed.functions.desk import Receipt
 from p2pmed.functions.finding import day_text, own_place
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.references import references
+from p2pmed.functions.roles import COUNTER, PRESCRIBER
 from p2pmed.functions.sheet_tables import read_sheet
 from p2pmed.identity.persons import Signer
 from p2pmed.kinds.fields import check_body
@@ -146,7 +147,7 @@ class Prescriptions:
         self._desk = node.desk
         self._node = node
 
-    @act(name="show", example="3f2a91c7", words=words.shown)
+    @act(COUNTER, name="show", example="3f2a91c7", words=words.shown)
     async def look_up(self, prescription: Prescription) -> Shown:
         """What a prescription says, and what is left on it."""
         found = self._to_show(prescription)
@@ -175,7 +176,7 @@ class Prescriptions:
             return found
         return replace(found, key=None, prescribed=None)
 
-    @act(example="3f2a91c7", words=words.held)
+    @act(COUNTER, example="3f2a91c7", words=words.held)
     async def hold(self, prescription: Prescription) -> Holding:
         """Prepare a prescription, so that no other pharmacy gives it.
 
@@ -190,7 +191,7 @@ class Prescriptions:
             left=counted(found.prescribed, left),
         )
 
-    @act(example="3f2a91c7")
+    @act(COUNTER, example="3f2a91c7")
     async def release(self, prescription: Prescription) -> Receipt:
         """Let another pharmacy prepare a prescription.
 
@@ -199,7 +200,7 @@ class Prescriptions:
         found = find_prescription(self._desk, prescription)
         return await self._write(found.name, PrescriptionRelease(prescription=found.id))
 
-    @act(example="3f2a91c7 14", words=words.gave)
+    @act(COUNTER, example="3f2a91c7 14", words=words.gave)
     async def give(
         self,
         prescription: Prescription,
@@ -304,7 +305,7 @@ class Prescriptions:
     def _name(self) -> str:
         return self._desk.describe(self._desk.key).name or ""
 
-    @act(example="3f2a91c7")
+    @act(COUNTER, example="3f2a91c7")
     async def undo(self, prescription: Prescription) -> Receipt:
         """Take back what this place gave last, while it is still on the counter.
 
@@ -321,7 +322,7 @@ class Prescriptions:
         await self._node.medicines.loose.take_back(self._booking(found, before=earlier))
         return await self._write(found.name, PrescriptionUndo(prescription=found.id, given=last))
 
-    @act(example="3f2a91c7 not-wanted", words=words.ended)
+    @act(COUNTER, example="3f2a91c7 not-wanted", words=words.ended)
     async def close(self, prescription: Prescription, reason: CareReason) -> Ended:
         """Close a prescription: the patient does not want the rest."""
         return await self._end(find_prescription(self._desk, prescription), reason, cancelled=False)
@@ -436,7 +437,10 @@ class Prescriptions:
             await self._write(found.name, PrescriptionRelease(prescription=found.id))
 
     @act(
-        example='3f2a "Amoxicillin 250 mg" 2 --times 2 --days 5', words=words.issued, within=by_hand
+        PRESCRIBER,
+        example='3f2a "Amoxicillin 250 mg" 2 --times 2 --days 5',
+        words=words.issued,
+        within=by_hand,
     )
     async def issue(
         self,
@@ -613,7 +617,7 @@ class Prescriptions:
     def _code(self, sheet: Sheet) -> str:
         return print_sheet(fitted(sheet), seed=self._node.keys.signing_seed, signer=self._desk.key)
 
-    @act(name="sheet", example="3f2a91c7", words=words.printed)
+    @act(COUNTER, name="sheet", example="3f2a91c7", words=words.printed)
     async def print_out(self, prescription: Prescription) -> OnPaper:
         """What the patient takes to a pharmacy: the words, and a code that holds them, signed.
 
@@ -644,7 +648,12 @@ class Prescriptions:
         read_there = shown(self._desk, found, at=found.terms.pharmacy)
         return OnPaper(number=number_of(found.id), code=self._code(sheet), shown=read_there)
 
-    @act(example="3f2a91c7 typing-error", words=words.ended, does="Cancel the prescription")
+    @act(
+        PRESCRIBER,
+        example="3f2a91c7 typing-error",
+        words=words.ended,
+        does="Cancel the prescription",
+    )
     async def cancel(self, prescription: Prescription, reason: CareReason) -> Ended:
         """Cancel a prescription. Only the place that prescribed it may.
 
@@ -690,7 +699,7 @@ class Prescriptions:
                 return True
         return False
 
-    @act(name="list", words=words.listed)
+    @act(COUNTER, name="list", words=words.listed)
     async def listed(
         self,
         *,
@@ -720,7 +729,7 @@ class Prescriptions:
                 self._node.reads.listed_soon((patient, each) for each in TOLD)
         return Waiting(prescriptions=tuple(line(self._desk, each) for each in found))
 
-    @act(name="facts", example="medicines.json", words=words.published)
+    @act(COUNTER, name="facts", example="medicines.json", words=words.published)
     async def publish(
         self,
         table: Annotated[

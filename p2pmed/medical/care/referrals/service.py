@@ -21,6 +21,7 @@ from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import find_one, own_place
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.hooks import Result
+from p2pmed.functions.roles import ANYBODY, CARE
 from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.kinds.fields import check_body
 from p2pmed.ledger.drafts import Draft
@@ -348,7 +349,7 @@ class Referrals:
 
     # --- sending ----------------------------------------------------------------------------
 
-    @act(example="3f2a shan/county --reason E11 --order 4548-4", words=sent, does="Send")
+    @act(CARE, example="3f2a shan/county --reason E11 --order 4548-4", words=sent, does="Send")
     async def send(
         self,
         patient: Patient,
@@ -439,7 +440,7 @@ class Referrals:
         body = ExamWindows(rows=tuple(sorted(days.items())), others=others)
         return await self._node.submit(body)
 
-    @act(name="windows", example="--days 4548-4=60", words=agreed)
+    @act(CARE, name="windows", example="--days 4548-4=60", words=agreed)
     async def change_windows(
         self,
         *,
@@ -478,7 +479,7 @@ class Referrals:
         found = await self.examinations(patient, orders, within=within)
         return list(found.warnings)
 
-    @act(name="check", example="3f2a --order 4548-4", reads=True, words=examined)
+    @act(CARE, name="check", example="3f2a --order 4548-4", reads=True, words=examined)
     async def examinations(
         self,
         patient: Patient,
@@ -496,7 +497,7 @@ class Referrals:
 
     # --- answering ----------------------------------------------------------------------------
 
-    @act(example="77c0")
+    @act(CARE, example="77c0")
     async def accept(self, referral: ReferralId, *, actor: Hidden = b"") -> Receipt:
         """Accept a referred patient.
 
@@ -510,7 +511,7 @@ class Referrals:
             raise Denied("this referral is closed", hint="ask for a new one")
         return await self._about(referral, ReferralAccept(referral=referral), actor)
 
-    @act(example="77c0", does="Close")
+    @act(CARE, example="77c0", does="Close")
     async def close(
         self, referral: ReferralId, *, reason: CareReason = "done", actor: Hidden = b""
     ) -> Receipt:
@@ -548,7 +549,7 @@ class Referrals:
                 return [grant.id for grant in found if grant and not grant.row.revoked]
         return []
 
-    @act(name="result", example="77c0 report.json", does="Send")
+    @act(CARE, name="result", example="77c0 report.json", does="Send")
     async def return_result(
         self,
         referral: ReferralId,
@@ -592,7 +593,7 @@ class Referrals:
 
     # --- reading ------------------------------------------------------------------------------
 
-    @act(name="list", words=listed)
+    @act(ANYBODY, name="list", words=listed)
     async def overview(
         self,
         *,
@@ -604,7 +605,7 @@ class Referrals:
         rows = await self._described(self.all(place=place))
         return AllReferrals(tuple(ReferralOverview(**row) for row in rows))
 
-    @act(example="77c0", words=shown)
+    @act(CARE, example="77c0", words=shown)
     async def show(self, referral: ReferralId) -> ReferralCase:
         """Show a referral: the letter, the records that came along, results."""
         (found,) = filter(None, [self.by_id(referral)])

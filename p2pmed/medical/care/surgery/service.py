@@ -35,6 +35,7 @@ from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import day_at, day_text, find_row, moment_text
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.hooks import Result
+from p2pmed.functions.roles import CARE, PRESCRIBER
 from p2pmed.identity.persons import Signer
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.state import APPLIED
@@ -209,7 +210,7 @@ class Surgery:
             closed=any(each.applied for each in closes),
         )
 
-    @act(name="list", words=listed)
+    @act(CARE, name="list", words=listed)
     async def overview(self) -> AllOperations:
         """Operations known here."""
         return AllOperations(tuple([self._row(await self.view(name)) for name in self.all()]))
@@ -223,7 +224,7 @@ class Surgery:
             odd=len(seen.told.missing) + len(seen.told.late) + len(seen.told.unmet),
         )
 
-    @act(example="77c0", words=shown)
+    @act(CARE, example="77c0", words=shown)
     async def show(self, surgery: OperationId) -> OperationRecord:
         """Show an operation's record, with the steps that are missing, late or answered no."""
         seen = await self.view(surgery)
@@ -332,7 +333,7 @@ class Surgery:
 
     # --- writing ------------------------------------------------------------------------------
 
-    @act(example="3f2a procedure.json", wrote="surgery")
+    @act(PRESCRIBER, example="3f2a procedure.json", wrote="surgery")
     async def plan(
         self,
         patient: Patient,
@@ -419,7 +420,11 @@ class Surgery:
             actor,
         )
 
-    @act(name="checklist", example="77c0 sign-in --sign anaesthetist=a.keys --sign nurse=n.keys")
+    @act(
+        CARE,
+        name="checklist",
+        example="77c0 sign-in --sign anaesthetist=a.keys --sign nurse=n.keys",
+    )
     async def record_phase(
         self,
         surgery: OperationId,
@@ -451,7 +456,7 @@ class Surgery:
         receipt = await self.checklist(surgery, phase, answers, signed, occurred_ms=at)
         return SignedEntry(receipt=receipt, unfit=unfit(self._node.desk, people))
 
-    @act(example="77c0 incision")
+    @act(CARE, example="77c0 incision")
     async def event(
         self,
         surgery: OperationId,
@@ -476,7 +481,7 @@ class Surgery:
             actor,
         )
 
-    @act(example='77c0 "appendix inflamed"')
+    @act(CARE, example='77c0 "appendix inflamed"')
     async def note(
         self,
         surgery: OperationId,
@@ -567,7 +572,7 @@ class Surgery:
             if not await node.charts.died(patient):
                 await node.patients.correct(patient, died, reason="died")
 
-    @act(name="close", example="77c0 --sign surgeon=s.keys")
+    @act(CARE, name="close", example="77c0 --sign surgeon=s.keys")
     async def finish(
         self,
         surgery: OperationId,

@@ -18,7 +18,6 @@ FUNCTION: Final = Function(
     places=CLINICS,
     context="records",
     needs=("appointments", "charts", "linking", "monitoring", "summaries", "timelines", "visits"),
-    staff=("nurse", "prescriber"),
     on_demand=True,
     pages=("p2pmed.medical.care.takehome.pages:add_takehome",),
 )

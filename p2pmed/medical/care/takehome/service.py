@@ -12,6 +12,7 @@ from p2pmed.functions.asked import Patient
 from p2pmed.functions.calendars import calendar_day
 from p2pmed.functions.finding import day_text
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import CARE
 from p2pmed.medical.care.monitoring.answers import Advice
 from p2pmed.medical.care.monitoring.words import advice as advice_lines
 from p2pmed.medical.care.takehome import words
@@ -45,7 +46,7 @@ class TakeHome:
     def __init__(self, node: Records) -> None:
         self._node = node
 
-    @act(example="3f2a wang.pdf", words=words.sealed)
+    @act(CARE, example="3f2a wang.pdf", words=words.sealed)
     async def seal(
         self,
         patient: Patient,

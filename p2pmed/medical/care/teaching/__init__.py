@@ -21,7 +21,6 @@ FUNCTION: Final = Function(
     places=CLINICS,
     context="records",
     needs=("attachments", "consultations", "erasure", "linking"),
-    staff=("nurse", "prescriber"),
     kinds=("p2pmed.medical.care.teaching.rules",),
     pages=("p2pmed.medical.care.teaching.pages:add_teaching",),
     menu=(Link("/teaching", "Cases for teaching", act="teaching.publish"),),

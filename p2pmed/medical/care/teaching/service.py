@@ -19,6 +19,7 @@ from p2pmed.functions.asked import Card, LeaveEnd, ReaderKey
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import find_one
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ADMINISTRATOR, CARE
 from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
@@ -111,7 +112,7 @@ class Teaching:
 
     # --- consent ------------------------------------------------------------------------------
 
-    @act(example="81b2 --card card.txt --pictures")
+    @act(CARE, example="81b2 --card card.txt --pictures")
     async def consent(
         self,
         consult: ConsultationId,
@@ -148,7 +149,7 @@ class Teaching:
             if terms.consult == found.id and consent_holds(state, found.patient, number, now):
                 yield terms
 
-    @act(example="81b2 --card card.txt", does="Take back")
+    @act(CARE, example="81b2 --card card.txt", does="Take back")
     async def revoke(self, consult: ConsultationId, *, card: Card | None = None) -> TakenBack:
         """End the consent: no node opens its cases any longer, once this has reached it.
 
@@ -210,7 +211,7 @@ class Teaching:
             raise ConfigError("the patient has not consented to pictures")
         return await picture_of(self._node, material, number, boxes.get(number, []))
 
-    @act(example="81b2 --into draft", words=words.draft)
+    @act(CARE, example="81b2 --into draft", words=words.draft)
     async def draft(
         self,
         consult: ConsultationId,
@@ -248,6 +249,7 @@ class Teaching:
         )
 
     @act(
+        CARE | ADMINISTRATOR,
         example='81b2 "A rash after a new drug" --reader place:shan/north --picture 1 --reviewed',
         words=words.published,
     )
@@ -335,7 +337,7 @@ class Teaching:
         media = fhir_json(resourceType="Media", status="completed", content=beside.to_attachment())
         return Attachment(name=name, type=FHIR_TYPE, content=media)
 
-    @act(example="5d1e", does="Take back")
+    @act(CARE, example="5d1e", does="Take back")
     async def withdraw(self, case: CaseId) -> Receipt:
         """Take back one case; the consent stays. Any reader can, such as one who finds a name."""
         entry, body, _ = self._opened(case)
@@ -344,7 +346,7 @@ class Teaching:
 
     # --- learning -----------------------------------------------------------------------------
 
-    @act(name="list", words=words.listed)
+    @act(CARE, name="list", words=words.listed)
     def cases(
         self, *, skip: Annotated[int, Says(help="so many of the newest")] = 0
     ) -> TeachingCases:
@@ -362,7 +364,7 @@ class Teaching:
                 listed.append(ListedCase(case=case, title=self._title(case), ours=ours))
         return TeachingCases(tuple(listed), len(rows[LISTED_MAX:]))
 
-    @act(example="5d1e --into lesson", words=words.shown)
+    @act(CARE, example="5d1e --into lesson", words=words.shown)
     async def show(self, case: CaseId, *, folder: Folder = None) -> ShownCase:
         """Read a case. Files that are written into a folder cannot be taken back."""
         title, lesson = await self.lesson(case)

@@ -12,6 +12,7 @@ import msgspec
 from p2pmed.errors import ConfigError, InvalidTransaction
 from p2pmed.functions.desk import Desk, Rows
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
 from p2pmed.medical.care.terminology import words
 from p2pmed.medical.care.terminology.answers import (
     Expanded,
@@ -66,7 +67,7 @@ class Terminology:
     def __init__(self, desk: Desk) -> None:
         self._desk = desk
 
-    @act(example="/media/stick/icd-10.tgz", words=words.loaded, does="Save")
+    @act(ADMINISTRATOR, example="/media/stick/icd-10.tgz", words=words.loaded, does="Save")
     async def load(
         self, file: Annotated[str, Says(help="a FHIR package or resource", form="path")]
     ) -> Loaded:
@@ -93,7 +94,7 @@ class Terminology:
 
         return Loaded(package=package.name, works=await self._desk.library.write(work), left=left)
 
-    @act(words=words.shelf)
+    @act(ANYBODY, words=words.shelf)
     async def list(self) -> Shelf:
         """Code systems, value sets and maps that are loaded."""
         return Shelf(
@@ -102,7 +103,7 @@ class Terminology:
             )
         )
 
-    @act(example="http://hl7.org/fhir/sid/icd-10", words=words.shelf, does="Delete")
+    @act(ADMINISTRATOR, example="http://hl7.org/fhir/sid/icd-10", words=words.shelf, does="Delete")
     async def remove(
         self, work: Annotated[str, Says(help="its address; with |version, that one only")]
     ) -> Shelf:
@@ -131,7 +132,7 @@ class Terminology:
 
         return Shelf(await self._desk.library.write(drop))
 
-    @act(example="'fever three days'", words=words.found)
+    @act(ANYBODY, example="'fever three days'", words=words.found)
     async def find(
         self,
         text: Annotated[
@@ -150,12 +151,14 @@ class Terminology:
             lambda rows: find_codes(rows, text, _within(rows, within), count)
         )
 
-    @act(example="E11.9", words=words.looked_up)
+    @act(ANYBODY, example="E11.9", words=words.looked_up)
     async def lookup(self, code: str, *, system: System = "") -> LookedUp:
         """What a code means."""
         return await self._desk.library.read(lambda rows: look_up(rows, code, system))
 
-    @act(example="http://hl7.org/fhir/ValueSet/administrative-gender", words=words.expanded)
+    @act(
+        ANYBODY, example="http://hl7.org/fhir/ValueSet/administrative-gender", words=words.expanded
+    )
     async def expand(
         self,
         set: Set,
@@ -195,7 +198,13 @@ class Terminology:
         """The numeric weights of answer codes in a questionnaire's score, by system and code."""
         return await self._desk.library.read(lambda rows: weights_of(rows, codes, within, beside))
 
-    @act(command="validate", example="E11.9 --system icd-10", words=words.validated, good="result")
+    @act(
+        ANYBODY,
+        command="validate",
+        example="E11.9 --system icd-10",
+        words=words.validated,
+        good="result",
+    )
     async def validate(
         self,
         code: str,
@@ -211,7 +220,12 @@ class Terminology:
             )
         )
 
-    @act(example="E11.9 http://hl7.org/fhir/sid/icd-10", words=words.translated, good="result")
+    @act(
+        ANYBODY,
+        example="E11.9 http://hl7.org/fhir/sid/icd-10",
+        words=words.translated,
+        good="result",
+    )
     async def translate(
         self,
         code: str,

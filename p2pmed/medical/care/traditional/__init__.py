@@ -21,7 +21,6 @@ FUNCTION: Final = Function(
     places=CLINICS,
     context="records",
     needs=("codes", "visits"),
-    staff=("nurse", "prescriber"),
     kinds=("p2pmed.medical.care.traditional.rules",),
     pages=("p2pmed.medical.care.traditional.pages:add_traditional",),
 )

@@ -15,6 +15,7 @@ from p2pmed.functions.asked import Patient, When
 from p2pmed.functions.desk import Receipt
 from p2pmed.functions.finding import built
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ANYBODY, CARE
 from p2pmed.medical.care.traditional import resources, words
 from p2pmed.medical.care.traditional.answers import (
     BookFormula,
@@ -80,7 +81,7 @@ class Traditional:
         self._node = node
         self._giving = asyncio.Lock()
 
-    @act(name="list", words=words.book)
+    @act(ANYBODY, name="list", words=words.book)
     def book(self) -> FormulaBook:
         """The formulas of this place."""
         return FormulaBook(
@@ -90,7 +91,7 @@ class Traditional:
             )
         )
 
-    @act(example='"Gan Cao Tang" --ingredient "Gan Cao 6 g"')
+    @act(CARE, example='"Gan Cao Tang" --ingredient "Gan Cao 6 g"')
     async def formula(
         self,
         name: Annotated[str, Says(help="names no patient", limit=NAME_MAX, seen_by="members")],
@@ -108,7 +109,7 @@ class Traditional:
         called = known.name if known else " ".join(name.split())
         return await self._node.desk.submit(built(lambda: FormulaSet(called, parts)))
 
-    @act(example='3f2a "Gan Cao Tang" --days 3', words=words.checked, reads=True)
+    @act(CARE, example='3f2a "Gan Cao Tang" --days 3', words=words.checked, reads=True)
     async def check(
         self,
         patient: Patient,
@@ -129,6 +130,7 @@ class Traditional:
         return _told(name, judged)
 
     @act(
+        CARE,
         example='3f2a "Gan Cao Tang" --days 3 --diagnosis "Sore throat"',
         words=words.treated,
         within=by_hand,

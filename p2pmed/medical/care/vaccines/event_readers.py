@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.functions.function import act
+from p2pmed.functions.roles import STOCK
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.care.vaccines import words
 from p2pmed.medical.care.vaccines.answers import AdverseEvents
@@ -39,7 +40,7 @@ class EventReaders:
         node.sessions.at_lock.append(self._owners.clear)
         node.erasure.at_erasure.append(self._owners.clear)
 
-    @act(words=words.events)
+    @act(STOCK, words=words.events)
     def events(self) -> AdverseEvents:
         """Adverse events of this place, and of those that this office oversees.
 

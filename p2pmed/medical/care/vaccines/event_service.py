@@ -12,6 +12,7 @@ from p2pmed.functions.finding import built, day_text, find_one
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.held_rows import overwrite
 from p2pmed.functions.hooks import Erased
+from p2pmed.functions.roles import CARE
 from p2pmed.identity.credentials import covers
 from p2pmed.kinds.roles import SUPERVISORS
 from p2pmed.ledger.transaction import Entry
@@ -89,7 +90,7 @@ class EventDesk:
         dose = body.sealed.key_id if isinstance(body, VaccineEvent) else event
         return entry.envelope.hlc if entry else 0, dose
 
-    @act(example="3f2a91c7 cold-chain-good --usable")
+    @act(CARE, example="3f2a91c7 cold-chain-good --usable")
     async def investigate(
         self, event: EventId, result: CareReason, *, usable: Usable = False
     ) -> Receipt:
@@ -97,7 +98,7 @@ class EventDesk:
         body = VaccineFinding(event=event, classified=False, result=result, usable=usable)
         return await self._desk.submit(built(lambda: body))
 
-    @act(example="3f2a91c7 coincidental --usable")
+    @act(CARE, example="3f2a91c7 coincidental --usable")
     async def classify(
         self, event: EventId, result: CareReason, *, usable: Usable = False
     ) -> Receipt:
@@ -105,7 +106,7 @@ class EventDesk:
         body = VaccineFinding(event=event, classified=True, result=result, usable=usable)
         return await self._desk.submit(built(lambda: body))
 
-    @act(example="3f2a91c7", does="Take back")
+    @act(CARE, example="3f2a91c7", does="Take back")
     async def retract(self, event: EventId) -> Receipt:
         """Withdraw this place's reports about one dose; a lot that they hold stays held."""
         desk, dose = self._desk, self._order(event)[1]

@@ -12,6 +12,7 @@ from p2pmed.functions.asked import Day
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import day_text
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ADMINISTRATOR
 from p2pmed.functions.sheet_tables import read_sheet
 from p2pmed.kinds.roles import OVERSEERS
 from p2pmed.medical.care.vaccines import words
@@ -86,6 +87,7 @@ class VaccineStore:
         return named(line, wanted)
 
     @act(
+        ADMINISTRATOR,
         name="schedule",
         example="schedule.json --confirmed-by 'Shan health office'",
         words=words.published,

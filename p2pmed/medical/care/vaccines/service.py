@@ -16,6 +16,7 @@ from p2pmed.functions.asked import Day, Patient, Record
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.columns import when
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import CARE
 from p2pmed.medical.care.certificates.answers import Issued
 from p2pmed.medical.care.certificates.papers import vaccination_card
 from p2pmed.medical.care.certificates.words import issued
@@ -228,7 +229,7 @@ class Vaccines:
         days = self._desk.days
         return await self.book.vaccinated_since(days.begins_ms(days.this_day()))
 
-    @act(words=words.due)
+    @act(CARE, words=words.due)
     async def due(
         self,
         *,
@@ -286,7 +287,7 @@ class Vaccines:
                 found[line.code] = dose.lot
         return found
 
-    @act(words=words.vaccine_day)
+    @act(CARE, words=words.vaccine_day)
     async def day(self, *, on: On = None) -> VaccineDay:
         """Add up a day: each team's vials and doses, wastage, and who got a dose twice."""
         when = self._day(on)
@@ -336,7 +337,7 @@ class Vaccines:
             raise ConfigError("on: that day is still to come")
         return found
 
-    @act(example="3f2a", words=words.card, reads=True)
+    @act(CARE, example="3f2a", words=words.card, reads=True)
     async def show(self, patient: Patient, *, on: On = None) -> VaccineCard:
         """Doses that somebody got, and what is next."""
         card = card_of(self.schedule, await self._child(patient), self._day(on))
@@ -359,7 +360,7 @@ class Vaccines:
             unchecked=tuple(dict.fromkeys(gap for each in found for gap in each.unchecked)),
         )
 
-    @act(example="77c0 'high fever, seizure' --serious hospital", words=words.reported)
+    @act(CARE, example="77c0 'high fever, seizure' --serious hospital", words=words.reported)
     async def reaction(
         self,
         dose: Record,
@@ -432,7 +433,7 @@ class Vaccines:
             },
         )
 
-    @act(example="3f2a", words=issued)
+    @act(CARE, example="3f2a", words=issued)
     async def paper(self, patient: Patient) -> Issued:
         """Print a vaccination card that anybody can check without a network."""
         child = await self._child(patient)
@@ -490,7 +491,7 @@ class Vaccines:
                     return (dose.number or 0) if dose.verdict is Verdict.VALID else 0
         return None
 
-    @act(example="3f2a penta --lot L42 --site left-thigh", words=words.gave)
+    @act(CARE, example="3f2a penta --lot L42 --site left-thigh", words=words.gave)
     async def give(
         self,
         patient: Patient,
@@ -552,7 +553,7 @@ class Vaccines:
         doses = given_in((await self._child(patient)).doses)
         return any(each.day == now and accepts(line, each.products) for each in doses)
 
-    @act(example="3f2a penta 2026-03-26 --source 'card seen'", words=words.gave)
+    @act(CARE, example="3f2a penta 2026-03-26 --source 'card seen'", words=words.gave)
     async def elsewhere(
         self,
         patient: Patient,
@@ -579,7 +580,7 @@ class Vaccines:
         )
         return self._told(await self._node.patients.add(made), made, found, child)
 
-    @act(example="3f2a penta ill")
+    @act(CARE, example="3f2a penta ill")
     async def skip(
         self, patient: Patient, vaccine: VaccineName, reason: NotVaccinated, *, on: On = None
     ) -> Receipt:
@@ -588,7 +589,7 @@ class Vaccines:
         made = self._made(patient, found, day)
         return await self._node.patients.add(replace(made, not_given=reason.value))
 
-    @act(example="77c0 --lot L43", words=words.gave)
+    @act(CARE, example="77c0 --lot L43", words=words.gave)
     async def correct(
         self,
         record: Record,
@@ -679,7 +680,7 @@ class Vaccines:
         )
         return [said] if dose.lot in lots else []
 
-    @act(example="77c0")
+    @act(CARE, example="77c0")
     async def undo(self, dose: Record) -> Receipt:
         """Retract a dose that was recorded by mistake, such as for the wrong child."""
         _, before = await self._dose(dose)

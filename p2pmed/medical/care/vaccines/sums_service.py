@@ -9,6 +9,7 @@ from p2pmed.functions.asked import Day
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import day_text
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ANYBODY
 from p2pmed.identity.credentials import covers
 from p2pmed.medical.care.vaccines import words
 from p2pmed.medical.care.vaccines.answers import (
@@ -45,7 +46,7 @@ class VaccineSums:
         self._desk = desk
         self._vials = vials
 
-    @act(example="penta 900 --doses 3", words=words.needed)
+    @act(ANYBODY, example="penta 900 --doses 3", words=words.needed)
     def need(
         self,
         item: Item,
@@ -80,7 +81,7 @@ class VaccineSums:
             smaller=size > 1 and 2 * given < opened,
         )
 
-    @act(example="--since 2027-03-01 --until 2027-03-31", words=words.use)
+    @act(ANYBODY, example="--since 2027-03-01 --until 2027-03-31", words=words.use)
     def use(self, *, since: Day | None = None, until: Day | None = None) -> VaccineUse:
         """Vaccine opened, given and wasted: here, and at each place that this office oversees.
 

@@ -11,6 +11,7 @@ from p2pmed.functions.columns import when
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import built, day_text, find_one
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ANYBODY, CARE
 from p2pmed.medical.care.vaccines import words
 from p2pmed.medical.care.vaccines.answers import (
     Evening,
@@ -87,7 +88,7 @@ class VialDesk:
         found = (each for each in self._store.schedule if _is_of(item, each))
         return max(found, key=lambda each: len(each.code), default=None)  # hepb-birth is no hepb
 
-    @act(name="open", example="mr --lot L7", words=words.opened)
+    @act(CARE, name="open", example="mr --lot L7", words=words.opened)
     async def open_vial(
         self,
         item: Item,
@@ -139,7 +140,7 @@ class VialDesk:
             doubts=doubts,
         )
 
-    @act(example="hpv --team A --peak-indicator", words=words.taken_out)
+    @act(CARE, example="hpv --team A --peak-indicator", words=words.taken_out)
     async def outside(
         self,
         item: Item,
@@ -187,7 +188,7 @@ class VialDesk:
         if last and last < day:
             yield error_text(say("Lot {0} expired on {1}.", lot, day_text(last)))
 
-    @act(words=words.vials)
+    @act(ANYBODY, words=words.vials)
     async def vials(self) -> OpenVials:
         """Open vials, with the doses left in each."""
         drawn, now = await self._drawn(), self._desk.now_ms()
@@ -223,7 +224,7 @@ class VialDesk:
             mine=row.by == self._desk.key,
         )
 
-    @act(name="close", example="3f2a91c7", words=words.closed, does="Save")
+    @act(CARE, name="close", example="3f2a91c7", words=words.closed, does="Save")
     async def close_vial(
         self,
         vial: Annotated[str, Says(help="its number: `vaccines vials`", limit=64)],
@@ -240,7 +241,7 @@ class VialDesk:
         await self._count(found, row, count, ended=True, holder=row.holder)
         return Evening(thrown=(self._rest(row, row.vial.doses - count),), kept=(), sealed=())
 
-    @act(example="--team A", words=words.closed, does="Save")
+    @act(CARE, example="--team A", words=words.closed, does="Save")
     async def evening(self, *, team: Team = "") -> Evening:
         """End the session: what may not be kept is thrown away, all else goes back to the store.
 

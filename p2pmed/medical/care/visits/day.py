@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.finding import day_text, own_place
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ANYBODY
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.care.visits import words
 from p2pmed.medical.care.visits.agenda import Agenda
@@ -64,7 +65,7 @@ class DayLists:
         self._shown.clear()
         self.agenda.forget()
 
-    @act(words=words.today)
+    @act(ANYBODY, words=words.today)
     async def today(
         self,
         *,

@@ -21,6 +21,7 @@ from p2pmed.functions.asked import Day, Patient, Record, When
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.finding import day_text
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ADMINISTRATOR, CARE, DESK
 from p2pmed.medical.care.visits import resources as fhir
 from p2pmed.medical.care.visits import words
 from p2pmed.medical.care.visits.answers import (
@@ -221,7 +222,7 @@ class Visits:
     people = delegate("_lists", DayLists.people)
     announce = delegate("_lists", DayLists.announce)
 
-    @act(example="3f2a", words=words.before)
+    @act(CARE, example="3f2a", words=words.before)
     async def before(self, patient: Patient) -> BeforeVisit:
         """What to know before a visit: last numbers, illnesses, medicines, signs to ask about."""
         return await self.known_before(patient, (), chart=await self._node.charts.read(patient))
@@ -391,7 +392,7 @@ class Visits:
         days = self._node.desk.days
         return local_time(days.begins_ms(day)), local_time(days.begins_ms(day + 1) - 1_000)
 
-    @act(example="3f2a 'May I take the tablets before food?'", within=by_hand)
+    @act(DESK, example="3f2a 'May I take the tablets before food?'", within=by_hand)
     async def question(self, patient: Patient, words: Words) -> Receipt:
         """Leave a question of a patient's for the clinic, under Today until somebody answers.
 
@@ -399,14 +400,14 @@ class Visits:
         """
         return await self._tell(patient, words)
 
-    @act(example="77c0 'Yes, with a glass of water.'", within=by_hand)
+    @act(CARE, example="77c0 'Yes, with a glass of water.'", within=by_hand)
     async def answer(self, question: Record, words: Words) -> Receipt:
         """Answer a question that a patient left; both stand in the record."""
         entry = self._node.find(question)
         assert entry is not None  # it was found here
         return await self._tell(entry.envelope.subject, words, answers=question)
 
-    @act(example="3f2a comes --until 2027-03-31")
+    @act(DESK, example="3f2a comes --until 2027-03-31")
     async def call(
         self, patient: Patient, result: CallResult, *, until: NextVisit = None
     ) -> Receipt:
@@ -417,7 +418,7 @@ class Visits:
         written.add(task(now.about, kind="call", result=result.value, until=day))
         return (await written.write())[-1]
 
-    @act(example="77c0 --then call")
+    @act(CARE, example="77c0 --then call")
     async def seen(self, record: Record, *, then: Then = Then.NOTHING) -> Receipt:
         """Mark a result as reviewed, and record the next step."""
         entry = self._node.find(record)
@@ -442,7 +443,7 @@ class Visits:
 
     # --- the waiting list -------------------------------------------------------------------
 
-    @act(example="3f2a --reason Fever --sign 'Breathes fast'", within=by_hand)
+    @act(DESK, example="3f2a --reason Fever --sign 'Breathes fast'", within=by_hand)
     async def arrive(
         self,
         patient: Patient,
@@ -471,7 +472,7 @@ class Visits:
         written.add(raw, instead=now.arrived, reason="came-again")
         return (await written.write())[-1]
 
-    @act(example="3f2a")
+    @act(DESK, example="3f2a")
     async def leave(self, patient: Patient) -> Receipt:
         """Somebody left without being seen; of an earlier day, on that day.
 
@@ -495,7 +496,7 @@ class Visits:
             written.add(raw, instead=fact.record, reason="left")
         return (await written.write())[-1]
 
-    @act(example="3f2a treated")
+    @act(CARE, example="3f2a treated")
     async def settle(self, patient: Patient, done: Ended) -> Receipt:
         """Clear a patient's urgent flag by recording what was done."""
         now = await self._standing(patient, None)
@@ -505,7 +506,7 @@ class Visits:
             raise ConfigError("this patient has no danger sign", hint="`p2pmed visits today`")
         return (await written.write())[-1]
 
-    @act(example="3f2a 4w")
+    @act(DESK, example="3f2a 4w")
     async def plan(self, patient: Patient, day: ComingDay) -> Receipt:
         """Schedule a follow-up without recording a visit."""
         now = await self._standing(patient, None)
@@ -519,6 +520,7 @@ class Visits:
     # --- the visit --------------------------------------------------------------------------
 
     @act(
+        CARE,
         example="3f2a --upper 138 --lower 84 --give 'Amlodipine 5 mg, 30 tablets' --next 4w",
         words=words.recorded,
         within=by_hand,
@@ -696,7 +698,7 @@ class Visits:
         )
         return fhir.appointment(now.about, planned)
 
-    @act(example="77c0 --weight 72.9", words=words.corrected)
+    @act(CARE, example="77c0 --weight 72.9", words=words.corrected)
     async def correct(
         self, record: Record, *, sure: Sure = False, **numbers: Unpack[Numbers]
     ) -> Corrected:
@@ -756,7 +758,13 @@ class Visits:
             written, patient, moved, at=start, encounter=now.about.encounter
         )
 
-    @act(name="growth", example="wflanthro.txt wfhanthro.txt", words=words.growth, does="Load")
+    @act(
+        ADMINISTRATOR,
+        name="growth",
+        example="wflanthro.txt wfhanthro.txt",
+        words=words.growth,
+        does="Load",
+    )
     async def load_growth(
         self,
         lying: Annotated[str, Says(form="table", limit=TABLE_CHARS_MAX, help="weight for length")],

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 from p2pmed.errors import ConfigError
 from p2pmed.functions.asked import Patient, Record
 from p2pmed.functions.function import act
+from p2pmed.functions.roles import CARE
 from p2pmed.medical.care.visits import words
 from p2pmed.medical.care.visits.answers import Undone, VisitEntry
 from p2pmed.medical.care.visits.danger import Danger
@@ -77,7 +78,7 @@ class WholeVisits:
         self._is_ours = is_ours
         self._rejudge = rejudge
 
-    @act(example="77c0 --reason written-twice", words=words.undone, does="Withdraw")
+    @act(CARE, example="77c0 --reason written-twice", words=words.undone, does="Withdraw")
     async def withdraw(self, visit: Record, *, reason: CareReason) -> Undone:
         """Withdraw a visit with all that it recorded; its entries stay readable, marked."""
         node = self._node
@@ -93,7 +94,7 @@ class WholeVisits:
             await self._node.medicines.take_back(opened.said[each.id][1])
         return self._undone(receipt, opened, whole)
 
-    @act(example="77c0 9b1e", words=words.undone, does="Move")
+    @act(CARE, example="77c0 9b1e", words=words.undone, does="Move")
     async def move(self, visit: Record, patient: Patient) -> Undone:
         """Move a visit that was recorded for the wrong person to the right patient.
 

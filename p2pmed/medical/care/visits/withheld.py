@@ -14,6 +14,7 @@ from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import ConfigError, Denied, P2pmedError
 from p2pmed.functions.asked import Card, Patient
 from p2pmed.functions.function import act
+from p2pmed.functions.roles import CARE
 from p2pmed.medical.care.visits import words
 from p2pmed.medical.care.visits.answers import AllWithheld, Withheld
 from p2pmed.medical.care.visits.resources import About
@@ -92,7 +93,7 @@ class WithheldEntries:
         self._node = node
         self.unfinished = unfinished
 
-    @act(words=words.withheld)
+    @act(CARE, words=words.withheld)
     def withheld(self, *, patient: Patient | None = None) -> AllWithheld:
         """What visits found that is not in the records yet, because it needs the patient's card.
 
@@ -107,7 +108,7 @@ class WithheldEntries:
             entries += (replace(each, text=say("closed")) if is_closed else each for each in found)
         return AllWithheld(entries=tuple(entries))
 
-    @act(example="3f2a --card wang.txt", words=words.completed, does="Save")
+    @act(CARE, example="3f2a --card wang.txt", words=words.completed, does="Save")
     async def complete(self, patient: Patient, *, card: Card | None = None) -> AllWithheld:
         """Save the entries that visits withheld for lack of a key; no card is needed
         after a grant.
@@ -126,7 +127,7 @@ class WithheldEntries:
             await self.unfinished.drop(patient, form)
         return AllWithheld(entries=_described(patient, raws))
 
-    @act(example="3f2a", words=words.discarded, does="Delete")
+    @act(CARE, example="3f2a", words=words.discarded, does="Delete")
     async def discard(self, patient: Patient) -> AllWithheld:
         """Delete the entries that visits withheld for lack of a key."""
         gone = self.withheld(patient=patient)

@@ -18,7 +18,6 @@ FUNCTION: Final = Function(
     attribute="couriers",
     context="machine",
     needs=("attachments",),
-    staff=("reception", "nurse", "prescriber", "administrator"),
     on_demand=True,
     pages=("p2pmed.medical.pages.couriers:add_couriers",),
 )

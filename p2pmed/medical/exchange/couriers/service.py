@@ -16,6 +16,7 @@ from p2pmed.aio.threads import in_thread
 from p2pmed.errors import ConfigError, CredentialError
 from p2pmed.functions.asked import Facility
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, DESK
 from p2pmed.identity.credentials import covers
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.registry import Member
@@ -83,7 +84,12 @@ class Couriers:
 
     # --- packing ------------------------------------------------------------------------------
 
-    @act(example="shan/county /media/stick", words=words.packed, does="Make the parcel")
+    @act(
+        DESK | ADMINISTRATOR,
+        example="shan/county /media/stick",
+        words=words.packed,
+        does="Make the parcel",
+    )
     async def pack(
         self,
         to: Facility,
@@ -251,7 +257,13 @@ class Couriers:
 
     # --- taking in ----------------------------------------------------------------------------
 
-    @act(example="/media/stick", words=words.taken, good="whole", does="Take it in")
+    @act(
+        DESK | ADMINISTRATOR,
+        example="/media/stick",
+        words=words.taken,
+        good="whole",
+        does="Take it in",
+    )
     async def take(
         self,
         file: Annotated[
@@ -347,7 +359,7 @@ class Couriers:
 
     # --- the road -----------------------------------------------------------------------------
 
-    @act(words=words.roads)
+    @act(ANYBODY, words=words.roads)
     def road(self) -> Roads:
         """What is still on the road, from here and to here."""
         return Roads(tuple(self._roads()))

@@ -18,6 +18,7 @@ from p2pmed.functions.answers import Written
 from p2pmed.functions.finding import built
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.references import references
+from p2pmed.functions.roles import ANYBODY, STOCK
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.exchange.epcis import words
 from p2pmed.medical.exchange.epcis.acts import Lot, Movements, lot_of
@@ -79,7 +80,7 @@ class Epcis:
         """The search index of events; call its ``catch_up`` before a query."""
         return Index(self._node)
 
-    @act(example="shipment.json", words=words.captured, does="Save")
+    @act(STOCK, example="shipment.json", words=words.captured, does="Save")
     async def capture(
         self,
         file: Annotated[str, Says(help="a document or an event, in JSON or XML", form="path")],
@@ -103,7 +104,9 @@ class Epcis:
             refused=tuple(map(str, faults)),
         )
 
-    @act(example="EQ_bizStep=shipping GE_eventTime=2026-12-01T00:00:00Z", words=words.found)
+    @act(
+        ANYBODY, example="EQ_bizStep=shipping GE_eventTime=2026-12-01T00:00:00Z", words=words.found
+    )
     async def events(
         self,
         conditions: Annotated[
@@ -128,7 +131,7 @@ class Epcis:
                 break
         return FoundEvents(events=tuple(found), more=max(0, len(numbers) - len(found)))
 
-    @act(example="0614141000005")
+    @act(STOCK, example="0614141000005")
     async def place(
         self, gln: Annotated[str, Says(help="GS1's Global Location Number, 13 digits")]
     ) -> Written:

@@ -76,7 +76,10 @@ class _Server:
                 raise EpcisError(403, f"this token does not allow {needed}")
             asked = await _asked(request, token.id)
             with self._node.tokens.using(token):
-                require(self._node.sessions, "epcis.capture", changes=needed == EPCIS_WRITE)
+                require(
+                    self._node.sessions,
+                    "epcis.capture" if needed == EPCIS_WRITE else "epcis.events",
+                )
                 serve = partial(self._answer, asked)
                 return await self._once.answer(request, token.id, asked.body, serve, changes=True)
         except P2pmedError as error:

@@ -14,6 +14,7 @@ from p2pmed.errors import ConfigError
 from p2pmed.functions.asked import Patient
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ADMINISTRATOR, CARE
 from p2pmed.medical.exchange.fhir_files.exporting import Exporter
 from p2pmed.medical.exchange.fhir_files.importing import Importer, Refused
 from p2pmed.medical.exchange.fhir_files.sources import find_files
@@ -95,7 +96,14 @@ class Imports:
     def __init__(self, node: Records) -> None:
         self._node = node
 
-    @act(example="patients/", words=words.imported, good="complete", progress="report", does="Save")
+    @act(
+        ADMINISTRATOR,
+        example="patients/",
+        words=words.imported,
+        good="complete",
+        progress="report",
+        does="Save",
+    )
     async def fhir(
         self,
         paths: Annotated[
@@ -148,7 +156,7 @@ class Imports:
             complete=not importer.refused and not importer.left_out,
         )
 
-    @act(name="card", typed=False, does="Save")
+    @act(CARE, name="card", typed=False, does="Save")
     async def card(
         self,
         chunks: Annotated[tuple[str, ...], Says(help="QR texts, or a card file's", items=32)],
@@ -178,7 +186,7 @@ class Exports:
     def __init__(self, node: Records) -> None:
         self._node = node
 
-    @act(example="out/", words=words.exported, progress="report")
+    @act(ADMINISTRATOR, example="out/", words=words.exported, progress="report")
     async def fhir(
         self,
         folder: Annotated[

@@ -22,6 +22,7 @@ from p2pmed import __version__
 from p2pmed.aio.threads import by_size
 from p2pmed.aio.turns import give_way
 from p2pmed.errors import P2pmedError
+from p2pmed.functions.roles import ANYBODY, CARE, COUNTER, StaffRoles
 from p2pmed.medical.exchange.fhir_server.calls import Called, read_parameters
 from p2pmed.medical.exchange.fhir_server.confined import confined, reading_only
 from p2pmed.medical.exchange.fhir_server.definitions import Definitions
@@ -67,7 +68,7 @@ from p2pmed.medical.fhir.rest.outcomes import RestError, outcome, outcome_of, st
 from p2pmed.medical.fhir.rest.parameters import types
 from p2pmed.medical.fhir.rest.ranges import moment
 from p2pmed.medical.fhir.schema import is_resource_type
-from p2pmed.node.access.staff_roles import ANYBODY, CARE, COUNTER, StaffRole, require, require_role
+from p2pmed.node.access.staff_roles import require, require_role
 from p2pmed.node.access.tokens import FHIR_READ, FHIR_WRITE
 from p2pmed.sentences import say
 from p2pmed.values import replace
@@ -113,7 +114,7 @@ def add_fhir(app: web.Application, node: Node) -> None:
     app.router.add_route("*", ROOT + "{tail:.*}", server.handle)
 
 
-def _readers(asked: Asked, method: str, path: tuple[str, ...]) -> tuple[StaffRole, ...]:
+def _readers(asked: Asked, method: str, path: tuple[str, ...]) -> StaffRoles:
     """The roles that may be shown the answer. What reaches beyond one type is for ``CARE``."""
     if path[0] in DEFINITIONS or path[-1] == "$validate":
         return ANYBODY

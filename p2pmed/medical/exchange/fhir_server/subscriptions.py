@@ -21,6 +21,7 @@ import msgspec
 from aiohttp import web
 
 from p2pmed.errors import InvalidTransaction, P2pmedError, counted
+from p2pmed.functions.roles import CARE
 from p2pmed.ledger.transaction import LaneKey
 from p2pmed.medical.exchange.fhir_server.requests import Answer, Asked, json_answer
 from p2pmed.medical.exchange.fhir_server.searching import singles_out
@@ -32,7 +33,7 @@ from p2pmed.medical.fhir.rest.parameters import parameters
 from p2pmed.medical.fhir.rest.questions import Question
 from p2pmed.medical.fhir.rest.subscribing import Wanted, as_resource, read_subscription
 from p2pmed.medical.record.records import first_version
-from p2pmed.node.access.staff_roles import CARE, require_role
+from p2pmed.node.access.staff_roles import require_role
 from p2pmed.values import Mutable, field, replace
 from p2pmed.web.kept import Kept, Lasting
 

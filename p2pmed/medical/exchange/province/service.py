@@ -15,6 +15,7 @@ from msgspec.structs import asdict, replace
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import ConfigError, DecodeError, P2pmedError
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
 from p2pmed.identity.credentials import covers
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.registry import Member
@@ -73,7 +74,7 @@ class Province:
         self._busy = asyncio.Lock()
         self._fault = ""
 
-    @act(example="shan.invitation", words=answers.written, does="Save")
+    @act(ADMINISTRATOR, example="shan.invitation", words=answers.written, does="Save")
     async def invite(self, file: NewFile, *, force: Force = False) -> Letter:
         """At the province: write the file by which counties join; it holds no secret."""
         must_be_province(self._node)
@@ -82,7 +83,7 @@ class Province:
         await _save(file, opening.raw, force)
         return Letter(str(file))
 
-    @act(example="shan.invitation", words=answers.status, does="Save")
+    @act(ADMINISTRATOR, example="shan.invitation", words=answers.status, does="Save")
     async def join(
         self,
         invitation: GivenFile,
@@ -111,13 +112,13 @@ class Province:
         await node.desk.flush()
         return self.show()
 
-    @act(example="east.report", words=answers.written, does="Save")
+    @act(ADMINISTRATOR, example="east.report", words=answers.written, does="Save")
     async def report(self, file: NewFile, *, force: Force = False) -> Letter:
         """At a county: write what the province has not confirmed to a sealed file."""
         await _save(file, await self._report(), force)
         return Letter(str(file))
 
-    @act(example="east.report east.answer", words=answers.status, does="Save")
+    @act(ADMINISTRATOR, example="east.report east.answer", words=answers.status, does="Save")
     async def answer(
         self, report: GivenFile, file: NewFile, *, force: Force = False
     ) -> ProvinceStatus:
@@ -126,13 +127,13 @@ class Province:
         await _save(file, answer, force)
         return self._at_province(answer=str(file))
 
-    @act(example="east.answer", words=answers.status, does="Take it in")
+    @act(ADMINISTRATOR, example="east.answer", words=answers.status, does="Take it in")
     async def take(self, answer: GivenFile) -> ProvinceStatus:
         """At a county: take in the province's answer; taking it twice changes nothing."""
         await self._heed(await self._node.desk.file(str(answer), LETTER_BYTES_MAX))
         return self.show()
 
-    @act(words=answers.status, does="Send")
+    @act(ADMINISTRATOR, words=answers.status, does="Send")
     async def exchange(self) -> ProvinceStatus:
         """At a county: report to the province's address now, and take in its answer."""
         node, address = self._node, self._province().address
@@ -152,7 +153,7 @@ class Province:
         self._fault = ""
         return self.show()
 
-    @act(words=answers.status)
+    @act(ANYBODY, words=answers.status)
     def show(self) -> ProvinceStatus:
         """Each county's head, and what was spent in two counties."""
         node = self._node

@@ -20,7 +20,6 @@ FUNCTION: Final = Function(
     attribute="arbitration",
     context="records",
     needs=("scheme", "surgery"),
-    staff=("reception", "nurse", "prescriber", "administrator"),
     kinds=("p2pmed.medical.insurance.arbitration.rules",),
     pages=("p2pmed.medical.insurance.arbitration.pages:add_arbitration",),
     unfinished="p2pmed.medical.insurance.arbitration.service:unfinished",

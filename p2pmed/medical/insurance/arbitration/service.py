@@ -16,6 +16,7 @@ from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import built, find_one, find_row, own_place
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.references import references
+from p2pmed.functions.roles import ADMINISTRATOR, DESK
 from p2pmed.functions.typed_numbers import minor_units
 from p2pmed.identity.persons import Countersignature
 from p2pmed.kinds.fields import DAY_MS
@@ -106,7 +107,7 @@ class Arbitration:
 
     # --- arbiters -----------------------------------------------------------------------------
 
-    @act(example='"Dr Hla"')
+    @act(DESK | ADMINISTRATOR, example='"Dr Hla"')
     async def offer(
         self, name: Annotated[str, Says(help="your name", limit=64, seen_by="members")]
     ) -> Receipt:
@@ -115,7 +116,7 @@ class Arbitration:
         word = self._sign(name, box)
         return await self._desk.submit(built(lambda: rules.ArbiterOffer(name, box, word)))
 
-    @act(words=words.arbiters)
+    @act(DESK | ADMINISTRATOR, words=words.arbiters)
     def arbiters(self, dispute: DisputeId | None = None) -> Arbiters:
         """List who has offered to arbitrate, and who may not decide a dispute."""
         state, now = self._desk.state(), self._desk.now_ms()
@@ -151,6 +152,7 @@ class Arbitration:
     # --- the parties --------------------------------------------------------------------------
 
     @act(
+        DESK | ADMINISTRATOR,
         example='--claim c4c4 --office county --amount 45.00 --words "The X-ray was needed"',
         wrote="dispute",
     )
@@ -279,7 +281,7 @@ class Arbitration:
             if is_rival or other.is_about(matter, asked):
                 raise ConfigError("there is already a dispute about this", hint=SEE)
 
-    @act(example='d15b --words "The form was signed" --record 77c0')
+    @act(DESK | ADMINISTRATOR, example='d15b --words "The form was signed" --record 77c0')
     async def evidence(
         self,
         dispute: DisputeId,
@@ -311,24 +313,24 @@ class Arbitration:
         statement = replace(statement, copies=tuple(copies))
         return await self._say("evidence", Step.EVIDENCE, dispute, card, statement, is_private)
 
-    @act(example="d15b", does="Accept")
+    @act(DESK | ADMINISTRATOR, example="d15b", does="Accept")
     async def accept(self, dispute: DisputeId, *, card: Card | None = None) -> Receipt:
         """Accept a decision, and give up the right to appeal."""
         return await self._say("accept", Step.ACCEPT, dispute, card, Statement())
 
-    @act(example='d15b --words "The night was overlooked"', does="Appeal")
+    @act(DESK | ADMINISTRATOR, example='d15b --words "The night was overlooked"', does="Appeal")
     async def appeal(
         self, dispute: DisputeId, *, words: Words, card: Card | None = None
     ) -> Receipt:
         """Appeal against a decision within 30 days. Other arbiters then decide finally."""
         return await self._say("appeal", Step.APPEAL, dispute, card, self._statement(words))
 
-    @act(example="d15b", does="Withdraw")
+    @act(DESK | ADMINISTRATOR, example="d15b", does="Withdraw")
     async def withdraw(self, dispute: DisputeId, *, card: Card | None = None) -> Receipt:
         """Take back a complaint before it is decided."""
         return await self._say("withdraw", Step.WITHDRAW, dispute, card, Statement())
 
-    @act(example="d15b")
+    @act(DESK | ADMINISTRATOR, example="d15b")
     async def paid(self, dispute: DisputeId, *, card: Card | None = None) -> Receipt:
         """Say that the provider has paid the patient what was awarded; the patient confirms it."""
         owed = self._open(dispute, card).owed
@@ -362,7 +364,7 @@ class Arbitration:
 
     # --- the office and the arbiters ----------------------------------------------------------
 
-    @act(example='d15b --arbiter "Dr Hla"')
+    @act(ADMINISTRATOR, example='d15b --arbiter "Dr Hla"')
     async def seat(
         self,
         dispute: DisputeId,
@@ -393,6 +395,7 @@ class Arbitration:
             return await self._desk.submit(body)
 
     @act(
+        DESK | ADMINISTRATOR,
         example='d15b --amount 30.00 --reasons "The X-ray was needed, the second was not"',
         does="Sign",
     )
@@ -427,7 +430,7 @@ class Arbitration:
             opinion = Opinion(amount=granted, review=review, reasons=reasons.strip())
             return await self._write(make, opinion, key, self._subject(file))
 
-    @act(example="d15b", does="Close")
+    @act(ADMINISTRATOR, example="d15b", does="Close")
     async def close(self, dispute: DisputeId) -> Receipt:
         """Make a decision binding, once nobody can appeal. A claim is then paid as decided."""
         async with self._writing:
@@ -451,7 +454,7 @@ class Arbitration:
 
     # --- reading ------------------------------------------------------------------------------
 
-    @act(name="list", words=words.listed)
+    @act(DESK | ADMINISTRATOR, name="list", words=words.listed)
     async def overview(self, *, card: Card | None = None) -> Disputes:
         """List the disputes in which you have a part, those that wait for you first."""
         await self._node.catch_up()
@@ -469,7 +472,7 @@ class Arbitration:
         recent = (e for e in files if (e.steps[-1] if e.steps else e.row).at > since)
         return sum(any(each.may.values()) for each in recent if each.role)
 
-    @act(example="d15b", words=words.shown)
+    @act(DESK | ADMINISTRATOR, example="d15b", words=words.shown)
     async def show(self, dispute: DisputeId, *, card: Card | None = None) -> Dispute:
         """Show a dispute: its evidence, the votes, the decision and what follows from it."""
         await self._node.catch_up()
@@ -485,7 +488,7 @@ class Arbitration:
             raise Denied("no such file opens for you")
         return found.file_name, found.file
 
-    @act(example="d15b 88e2 receipt.jpg")
+    @act(DESK | ADMINISTRATOR, example="d15b 88e2 receipt.jpg")
     async def save(
         self,
         dispute: DisputeId,

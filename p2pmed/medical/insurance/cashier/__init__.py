@@ -21,7 +21,6 @@ FUNCTION: Final = Function(
     places=(*CLINICS, Role.PHARMACY, Role.INSURER, Role.COUNTY, Role.AUTHORITY, Role.REGULATOR),
     on_demand=True,
     needs=("scheme",),
-    staff=("reception", "nurse", "prescriber", "pharmacist", "administrator"),
     kinds=("p2pmed.medical.insurance.cashier.rules",),
     views=("p2pmed.medical.insurance.cashier.views:ISSUED",),
     pages=("p2pmed.medical.insurance.cashier.pages:add_cashier",),

@@ -15,6 +15,7 @@ from p2pmed.functions.columns import money
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import built, day_text, find_row, own_place
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import BILLING
 from p2pmed.functions.typed_numbers import minor_units, whole_number
 from p2pmed.identity import sealing
 from p2pmed.medical.fhir.secrecy import hints_at
@@ -130,14 +131,14 @@ class Cashier:
         self._desk, self._scheme, self._book = desk, scheme, scheme.book
         self._writing = desk.one_at_a_time()  # a button that is pressed twice books once
 
-    @act(example="c4c4", words=words.bill)
+    @act(BILLING, example="c4c4", words=words.bill)
     def bill(self, claim: ClaimId) -> Bill:
         """Show what a patient still pays for a claim, or gets back."""
         found = _bill(self._share(self._judged(claim), None, Method.CASH, ""), claim)
         self._audit([found])
         return found
 
-    @act(example="c4c4", words=words.issued)
+    @act(BILLING, example="c4c4", words=words.issued)
     async def pay(
         self,
         claim: ClaimId,
@@ -163,7 +164,7 @@ class Cashier:
                 raise ConfigError(say("only {0} was paid", money(paid.before, paid.currency)))
             return await self._issue(paid, judged, over=over)
 
-    @act(example="--line Dressing:2:15.00 --currency CNY", words=words.issued)
+    @act(BILLING, example="--line Dressing:2:15.00 --currency CNY", words=words.issued)
     async def sell(
         self,
         *,
@@ -208,7 +209,7 @@ class Cashier:
             )
             return await self._issue(paid, None, over=over)
 
-    @act(example="7d01 typing-error", does="Cancel")
+    @act(BILLING, example="7d01 typing-error", does="Cancel")
     async def cancel(self, receipt: ReceiptId, reason: CareReason) -> Written:
         """Cancel a receipt that was a mistake. It keeps its number."""
         async with self._writing:
@@ -226,7 +227,7 @@ class Cashier:
             body = built(lambda: CancelReceipt(receipt, reason))
             return Written(receipt=await self._desk.submit(body))
 
-    @act(example="RECEIPT7D01", words=words.verified, good="valid")
+    @act(BILLING, example="RECEIPT7D01", words=words.verified, good="valid")
     def verify(self, code: Annotated[str, Says(help="on the paper", limit=200)]) -> Verified:
         """Show the signed receipt behind the code on a patient's paper, at any member."""
         found = _CODE.fullmatch(plainly(code).strip().upper())
@@ -242,7 +243,7 @@ class Cashier:
             hint="it is forged, or the news of its facility has not come here yet",
         )
 
-    @act(words=words.cash_day)
+    @act(BILLING, words=words.cash_day)
     def day(self, date: Day | None = None) -> CashDay:
         """List a day's receipts, with the takings."""
         days, place = self._desk.days, own_place(self._desk)

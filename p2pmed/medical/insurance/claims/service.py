@@ -16,6 +16,7 @@ from p2pmed.functions.asked import Day, DeviceKey, Patient
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import built, day_text, find_row
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, BILLING
 from p2pmed.functions.sheet_tables import read_sheet
 from p2pmed.functions.table_files import LeftOut
 from p2pmed.functions.typed_numbers import whole_number
@@ -212,18 +213,22 @@ class Claims:
     def __init__(self, desk: Desk, *, audit: Audit) -> None:
         self._desk, self._audit = desk, audit
 
-    @act(example="basic.json", words=words.written)
+    @act(ADMINISTRATOR, example="basic.json", words=words.written)
     async def product(self, terms: Terms) -> Published:
         """Publish a product and its rules."""
         read = terms if isinstance(terms, _TermsFile) else _TermsFile(terms, None)
         return Published(receipt=await self._desk.submit(read.terms), left_out=read.left_out)
 
-    @act(example="91ab", words=words.written)
+    @act(ADMINISTRATOR, example="91ab", words=words.written)
     async def approve(self, product: ProductId) -> Written:
         """Sign an insurance product for the hospital."""
         return Written(receipt=await self._desk.submit(ProductApprove(product=product)))
 
-    @act(example="91ab --member 3f2a --start 2026-01-01 --end 2026-12-31", words=words.written)
+    @act(
+        ADMINISTRATOR,
+        example="91ab --member 3f2a --start 2026-01-01 --end 2026-12-31",
+        words=words.written,
+    )
     async def policy(
         self,
         product: ProductId,
@@ -239,7 +244,7 @@ class Claims:
         body = built(lambda: PolicyIssue(product=product, members=members, start=begins, end=ends))
         return Insured(receipt=await self._desk.submit(body))
 
-    @act(example='3f2a "Good Insurance"', words=words.named, ignored=("--wait S",))
+    @act(ANYBODY, example='3f2a "Good Insurance"', words=words.named, ignored=("--wait S",))
     def name(self, patient: Patient, insurer: DeviceKey) -> InsuredName:
         """Show the pseudonym by which an insurer knows a patient.
 
@@ -253,7 +258,7 @@ class Claims:
             )
         return InsuredName(name=insured_name(self._desk.ring(patient), insurer))
 
-    @act(example="3f2a 5d01 --encounter 88e2 --line consult:1:1500", words=words.written)
+    @act(BILLING, example="3f2a 5d01 --encounter 88e2 --line consult:1:1500", words=words.written)
     async def submit(
         self,
         patient: Patient,
@@ -291,7 +296,7 @@ class Claims:
             currency=_currency_of(self._desk.state(), policy),
         )
 
-    @act(example="c4c4", words=words.written)
+    @act(ADMINISTRATOR, example="c4c4", words=words.written)
     async def adjudicate(self, claim: ClaimId) -> Settled:
         """Settle a claim: sign what its rule gives.
 
@@ -312,7 +317,7 @@ class Claims:
             lines=_results(row, right.lines),
         )
 
-    @act(example="c4c4 typing-error", words=words.written, does="Withdraw")
+    @act(BILLING, example="c4c4 typing-error", words=words.written, does="Withdraw")
     async def withdraw(self, claim: ClaimId, reason: CareReason) -> Written:
         """Take back a claim that was wrong.
 
@@ -332,7 +337,7 @@ class Claims:
                 hint="a member of that mesh decides about it, such as the insurer",
             )
 
-    @act(example="c4c4", words=words.shown, ignored=("--wait S",))
+    @act(ANYBODY, example="c4c4", words=words.shown, ignored=("--wait S",))
     def show(self, claim: ClaimId | None = None) -> Claim | AllClaims:
         """Show one claim, or all of them."""
         state = self._desk.state()
@@ -356,7 +361,7 @@ class Claims:
         fields = {name: getattr(overview, name) for name in ClaimOverview.__struct_fields__}
         return Claim(**fields, lines=_results(row, results))
 
-    @act(example="3f2a", reads=True, words=words.shown)
+    @act(ANYBODY, example="3f2a", reads=True, words=words.shown)
     def cover(self, patient: Patient) -> AllClaims:
         """A patient's policies, what is left of each, and the claims."""
         policies, claims = cover_of(self._desk, patient)

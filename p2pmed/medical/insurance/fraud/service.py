@@ -16,6 +16,7 @@ from p2pmed.functions.asked import Day, DeviceKey
 from p2pmed.functions.desk import Receipt
 from p2pmed.functions.finding import built, day_of, day_text, find_one
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ADMINISTRATOR
 from p2pmed.kinds.roles import OVERSEERS, Role
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.insurance.fraud import notes, words
@@ -69,7 +70,7 @@ class Fraud:
         if not self._has(self._desk.key, Role.INSURER):
             raise Denied("only an insurer reads its claims", hint="see `p2pmed fraud reports`")
 
-    @act(example="facts.csv")
+    @act(ADMINISTRATOR, example="facts.csv")
     async def load(
         self,
         table: Annotated[
@@ -94,7 +95,7 @@ class Fraud:
         await self._desk.by_size(len(table), built, lambda: note)
         return await notes.write(self._node, self._desk.key, note)
 
-    @act(example='"Shan mutual"', does="Send")
+    @act(ADMINISTRATOR, example='"Shan mutual"', does="Send")
     async def tell(self, insurer: DeviceKey) -> Receipt:
         """Tell an insurer which of its members have died, and which share a phone.
 
@@ -127,7 +128,7 @@ class Fraud:
         note = Note(replaces=notes.OF_CLINICS, facts=tuple(facts))
         return await notes.write(node, insurer, built(lambda: note))
 
-    @act(example="--since 2027-01-01", words=words.found)
+    @act(ADMINISTRATOR, example="--since 2027-01-01", words=words.found)
     async def search(
         self,
         *,
@@ -238,7 +239,7 @@ class Fraud:
                 if (before.level, before.list) != (place.level, place.list):
                     yield Fact(Sort.CLASS, path, "", new.terms.valid_from)
 
-    @act(example='5a1e --confirmed --words "The ward book has no such stay"')
+    @act(ADMINISTRATOR, example='5a1e --confirmed --words "The ward book has no such stay"')
     async def review(
         self,
         sign: Annotated[str, Says(help="its first digits: `fraud search`", limit=32)],
@@ -256,7 +257,7 @@ class Fraud:
         note = Note(review=Review(one.sign, confirmed, words.strip(), one.day, counts))
         return await notes.write(self._node, self._desk.key, built(lambda: note))
 
-    @act(example="county", does="Send")
+    @act(ADMINISTRATOR, example="county", does="Send")
     async def send(
         self,
         auditor: DeviceKey,
@@ -273,7 +274,7 @@ class Fraud:
         note = Note(report=Report(found.since, found.until, found.claims, totals, lacking))
         return await notes.write(self._node, auditor, built(lambda: note))
 
-    @act(words=words.reported)
+    @act(ADMINISTRATOR, words=words.reported)
     async def reports(self) -> Summaries:
         """Show the newest report that each insurer has sent to this device."""
         newest = {

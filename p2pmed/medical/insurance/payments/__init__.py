@@ -23,7 +23,6 @@ FUNCTION: Final = Function(
     places=(*CLINICS, Role.PHARMACY, Role.INSURER, Role.COUNTY, Role.AUTHORITY, Role.REGULATOR),
     on_demand=True,
     needs=("scheme",),
-    staff=("administrator",),
     kinds=("p2pmed.medical.insurance.payments.rules",),
     pages=("p2pmed.medical.insurance.payments.pages:add_payments",),
     menu=(Link("/payments", "Payments", act="payments.pay"),),

@@ -17,6 +17,7 @@ from p2pmed.functions.asked import DeviceKey, Facility, Hidden, reason_code
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import built, find_one, own_place
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ADMINISTRATOR
 from p2pmed.functions.typed_dates import DateOrder
 from p2pmed.functions.typed_numbers import minor_units
 from p2pmed.identity.roles import Role
@@ -212,7 +213,7 @@ class Payments:
 
     # --- what is owed ----------------------------------------------------------------------
 
-    @act(words=words.debts)
+    @act(ADMINISTRATOR, words=words.debts)
     async def owed(self) -> answers.Debts:
         """Show what each provider is owed, and since when.
 
@@ -243,7 +244,7 @@ class Payments:
             discarded=branches.was_discarded(desk),
         )
 
-    @act(example="KE12-3456-7890")
+    @act(ADMINISTRATOR, example="KE12-3456-7890")
     async def account(
         self,
         number: Annotated[
@@ -255,13 +256,13 @@ class Payments:
 
     # --- the insurer pays ------------------------------------------------------------------
 
-    @act(words=words.booked)
+    @act(ADMINISTRATOR, words=words.booked)
     async def book(self, *, alone: Alone = False) -> answers.Booked:
         """Write settled claims, reversals and premiums into the journal."""
         async with self._writing:
             return await self._booked(await self._to_write(alone=alone))
 
-    @act(example="shan/mu --amount 250.00", words=words.ordered)
+    @act(ADMINISTRATOR, example="shan/mu --amount 250.00", words=words.ordered)
     async def pay(
         self,
         provider: Facility | None = None,
@@ -292,7 +293,7 @@ class Payments:
                 raise ConfigError("nothing is left to pay", hint="see `p2pmed payments owed`")
             return answers.Ordered(receipt=await self._write(funds), payments=tuple(orders))
 
-    @act(example="PM3F2A91B0C4", words=words.booked)
+    @act(ADMINISTRATOR, example="PM3F2A91B0C4", words=words.booked)
     async def confirm(self, reference: Reference) -> answers.Booked:
         """Note that a payment was made, in cash or before a statement shows it."""
         async with self._writing:
@@ -300,7 +301,7 @@ class Payments:
             keeper.confirm(payment)
             return await self._booked(funds)
 
-    @act(example="PM3F2A91B0C4 account-closed", words=words.booked)
+    @act(ADMINISTRATOR, example="PM3F2A91B0C4 account-closed", words=words.booked)
     async def fail(
         self,
         reference: Reference,
@@ -312,7 +313,7 @@ class Payments:
             keeper.fail(payment, reason)
             return await self._booked(funds)
 
-    @act(example="shan/mu 12.50 late-payment-interest", words=words.booked)
+    @act(ADMINISTRATOR, example="shan/mu 12.50 late-payment-interest", words=words.booked)
     async def adjust(
         self,
         provider: Facility,
@@ -339,7 +340,7 @@ class Payments:
 
     # --- statements ------------------------------------------------------------------------
 
-    @act(example="statement.xml", words=words.reconciled)
+    @act(ADMINISTRATOR, example="statement.xml", words=words.reconciled)
     async def reconcile(
         self,
         statement: File,
@@ -390,7 +391,7 @@ class Payments:
                 checked=all(file.closing is not None for file in files),
             )
 
-    @act(example="3f2a --payment PM3F2A91B0C4", words=words.booked)
+    @act(ADMINISTRATOR, example="3f2a --payment PM3F2A91B0C4", words=words.booked)
     async def match(
         self,
         line: LineTag,
@@ -416,7 +417,7 @@ class Payments:
                 keeper.match(tag, kind or Account.OWED, provider or "")
             return await self._booked(funds)
 
-    @act(example="3f2a", words=words.booked)
+    @act(ADMINISTRATOR, example="3f2a", words=words.booked)
     async def unmatch(self, line: LineTag) -> answers.Booked:
         """Take back what a line of a statement was matched with."""
         async with self._writing:
@@ -424,7 +425,7 @@ class Payments:
             keeper.unmatch(tag)
             return await self._booked(funds)
 
-    @act(words=words.trial_balance)
+    @act(ADMINISTRATOR, words=words.trial_balance)
     async def books(self) -> answers.TrialBalance:
         """Show the insurer's balances, and the lines of statements that are open."""
         funds, sealed = await self._own(), journal_row(self._desk.state(), self._desk.key).sealed
@@ -443,7 +444,7 @@ class Payments:
 
     # --- quarters --------------------------------------------------------------------------
 
-    @act(example='2026-Q3 --auditor "Audit office"', words=words.sealed, does="Seal")
+    @act(ADMINISTRATOR, example='2026-Q3 --auditor "Audit office"', words=words.sealed, does="Seal")
     async def seal(
         self,
         quarter: QuarterName,
@@ -486,7 +487,7 @@ class Payments:
                 open_lines=sum(quarter_of(line.day) <= last for line in left),
             )
 
-    @act(example='2026-Q3 "Audit office"')
+    @act(ADMINISTRATOR, example='2026-Q3 "Audit office"')
     async def share(self, quarter: QuarterName, auditor: DeviceKey) -> Written:
         """Let an auditor read a sealed quarter and those before it."""
         desk = self._desk
@@ -494,13 +495,13 @@ class Payments:
         root = root_key(desk.state(), desk.key, desk.secrets())
         return Written(receipt=await desk.submit(self._share(root, _quarter(quarter), auditor)))
 
-    @act(words=words.seals)
+    @act(ADMINISTRATOR, words=words.seals)
     def seals(self) -> answers.Seals:
         """List the sealed quarters, and who has attested them."""
         rows = sorted(SEALS.scan(self._desk.state()), key=lambda each: -each[1].seal.quarter)
         return answers.Seals(seals=tuple(showing.seal_of(self._desk, k[:32], r) for k, r in rows))
 
-    @act(example='"Good Insurance" 2026-Q3', words=words.checked, good="good")
+    @act(ADMINISTRATOR, example='"Good Insurance" 2026-Q3', words=words.checked, good="good")
     async def check(
         self,
         insurer: DeviceKey,
@@ -546,7 +547,7 @@ class Payments:
         shown = partial(showing.checked, whole=True, bank=bool(statement))
         return await aside(shown, seal, journal, last, findings)
 
-    @act(example='"Good Insurance" 2026-Q3', words=words.attested, does="Sign")
+    @act(ADMINISTRATOR, example='"Good Insurance" 2026-Q3', words=words.attested, does="Sign")
     async def attest(
         self,
         insurer: DeviceKey,

@@ -21,7 +21,6 @@ FUNCTION: Final = Function(
     attribute="rebates",
     places=(Role.MANUFACTURER, Role.PHARMACY, Role.HOSPITAL, Role.CLINIC, Role.COUNTY),
     on_demand=True,
-    staff=("administrator",),
     kinds=("p2pmed.medical.insurance.rebates.rules",),
     pages=("p2pmed.medical.insurance.rebates.pages:add_rebates",),
     menu=(Link("/rebates", "Rebates", act="rebates.offer"),),

@@ -13,6 +13,7 @@ from p2pmed.functions.columns import DECIMALS, money
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import built, day_text, find_row
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ADMINISTRATOR
 from p2pmed.functions.typed_numbers import minor_units
 from p2pmed.identity.sealing import KEY_BYTES
 from p2pmed.medical.insurance.parties import READERS_MAX, decrypt, encrypt, unwrap_key, wrap_key
@@ -77,6 +78,7 @@ class Rebates:
         self._writing = desk.one_at_a_time()  # a button that is pressed twice books once
 
     @act(
+        ADMINISTRATOR,
         example='"Shan Wholesale" terms.csv --start 2026-01-01 --end 2026-12-31',
         words=words.offered,
     )
@@ -103,7 +105,7 @@ class Rebates:
         left_out = table_file.TERMS.find(table).left_out
         return answers.Offered(receipt=await desk.submit(body), left_out=left_out)
 
-    @act(example="3f2a")
+    @act(ADMINISTRATOR, example="3f2a")
     async def accept(self, contract: ContractId) -> Written:
         """Accept terms that were offered."""
         async with self._writing:
@@ -112,7 +114,7 @@ class Rebates:
                 raise ConfigError("this offer is no longer open", hint=SEE)
             return Written(receipt=await self._write(opened, self._note(opened, Step.ACCEPT)))
 
-    @act(example="3f2a", words=words.reconciled)
+    @act(ADMINISTRATOR, example="3f2a", words=words.reconciled)
     async def claim(
         self,
         contract: ContractId,
@@ -140,7 +142,7 @@ class Rebates:
                 left=len(packs) - len(note.packs),
             )
 
-    @act(example="3f2a", words=words.reconciled)
+    @act(ADMINISTRATOR, example="3f2a", words=words.reconciled)
     async def answer(self, contract: ContractId) -> answers.Reconciled:
         """Answer the oldest claim by the packs that really moved, and take off what went back."""
         async with self._writing:
@@ -157,7 +159,7 @@ class Rebates:
                 left=len(opened.contract.open),
             )
 
-    @act(example="3f2a 250.00 --reference CN-1042")
+    @act(ADMINISTRATOR, example="3f2a 250.00 --reference CN-1042")
     async def paid(
         self,
         contract: ContractId,
@@ -183,7 +185,7 @@ class Rebates:
             note = self._note(opened, Step.PAID, amount=signed, reference=reference)
             return Written(receipt=await self._write(opened, note))
 
-    @act(example="3f2a", does="End")
+    @act(ADMINISTRATOR, example="3f2a", does="End")
     async def end(self, contract: ContractId) -> Written:
         """End a contract with today, or take back or decline an offer.
 
@@ -194,7 +196,7 @@ class Rebates:
             self._desk.days.must_be_sure()
             return Written(receipt=await self._write(opened, self._note(opened, Step.END)))
 
-    @act(example="3f2a", words=words.contracts)
+    @act(ADMINISTRATOR, example="3f2a", words=words.contracts)
     async def show(self, contract: ContractId | None = None) -> answers.Contracts:
         """Show this facility's contracts: terms, claims, and what is owed since when."""
         rows = [(key, row) for key, row in self._rows() if contract in (None, key)]

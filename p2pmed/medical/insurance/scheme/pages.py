@@ -55,7 +55,7 @@ def add_insurance(site: Site) -> None:
 
 def _add(site: Site, path: str, template: str, shows: Shows, press: Press) -> None:
     async def page(request: web.Request, told: Told, typed: Form) -> web.StreamResponse:
-        require_role(site.node.sessions, allowed("scheme.show", changes=False))
+        require_role(site.node.sessions, allowed("scheme.show"))
         typed = _Typed() if told.done else typed
         known = await shows(site, request, typed)
         if (fault := known.pop("fault", None)) and not told.fault and not told.done:

@@ -15,6 +15,7 @@ from p2pmed.functions.asked import Day, Facility, Patient, PatientRecord
 from p2pmed.functions.desk import Receipt
 from p2pmed.functions.finding import built, day_text, own_place
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, BILLING
 from p2pmed.functions.typed_numbers import minor_units
 from p2pmed.identity.roles import Role
 from p2pmed.ledger.transaction import Entry
@@ -118,7 +119,7 @@ class Scheme:
 
     # --- products and policies -------------------------------------------------------------
 
-    @act(example="basic.xlsx", words=words.offered)
+    @act(ADMINISTRATOR, example="basic.xlsx", words=words.offered)
     async def publish(self, table: TermsTable) -> Offered:
         """Publish a product, as the insurer.
 
@@ -141,7 +142,7 @@ class Scheme:
         raw = await self._desk.by_size(size, lambda: packed(built(lambda: terms)))
         return await self._insuring.write(SchemeProduct(terms=raw))
 
-    @act(example="basic")
+    @act(ADMINISTRATOR, example="basic")
     async def sign(self, product: ProductName) -> Written:
         """Sign a product for this facility."""
         found, place = self._insuring.product(product), own_place(self._desk)
@@ -149,7 +150,7 @@ class Scheme:
             raise ConfigError(say("this product does not name {0}", place), hint="ask the insurer")
         return Written(receipt=await self._insuring.write(SchemeAgree(product=found.id), found.id))
 
-    @act(words=words.offers)
+    @act(ANYBODY, words=words.offers)
     def products(self) -> Offers:
         """List the products, and who has signed them."""
         state, found = self._desk.state(), []
@@ -169,7 +170,7 @@ class Scheme:
             found.append(offer)
         return Offers(products=tuple(found))
 
-    @act(example="basic --member 3f2a --member 77c0", words=words.enrolled)
+    @act(BILLING, example="basic --member 3f2a --member 77c0", words=words.enrolled)
     async def enrol(
         self,
         product: ProductName,
@@ -192,7 +193,7 @@ class Scheme:
             receipt = await self._insuring.begin(found, key, day, start, entries)
         return self._insuring.enrolled(receipt, self.book.family(found.insurer, key), receipt.id)
 
-    @act(example="3f2a", words=words.enrolled)
+    @act(BILLING, example="3f2a", words=words.enrolled)
     async def renew(
         self,
         patient: Patient,
@@ -227,7 +228,7 @@ class Scheme:
         renewed = self._insuring.enrolled(receipt, family, receipt.id)
         return replace(renewed, died=len(staying) - len(living))
 
-    @act(example="3f2a 91ab", words=words.enrolled)
+    @act(BILLING, example="3f2a 91ab", words=words.enrolled)
     async def join(
         self,
         patient: Patient,
@@ -251,7 +252,7 @@ class Scheme:
         receipts = [await self._insuring.write(each, each.policy) for each in bodies]
         return self._insuring.enrolled(receipts[0], family, policies[0].id)
 
-    @act(example="3f2a", words=words.enrolled)
+    @act(BILLING, example="3f2a", words=words.enrolled)
     async def leave(
         self,
         patient: Patient,
@@ -274,7 +275,7 @@ class Scheme:
         receipts = [await self._insuring.write(each, each.policy) for each in bodies]
         return self._insuring.enrolled(receipts[0], family, policies[0].id)
 
-    @act(example="3f2a 100.00 R-2041", words=words.enrolled)
+    @act(BILLING, example="3f2a 100.00 R-2041", words=words.enrolled)
     async def pay(
         self,
         patient: Patient,
@@ -298,7 +299,7 @@ class Scheme:
                 family, policy, amount, receipt, day, back=back
             )
 
-    @act(example="3f2a", reads=True, words=words.covered)
+    @act(BILLING, example="3f2a", reads=True, words=words.covered)
     def cover(self, patient: Patient) -> Covered:
         """Show what a patient is insured for, what is left, and the claims."""
         day, place, found = self._desk.days.this_day(), own_place(self._desk), []
@@ -336,7 +337,7 @@ class Scheme:
         day = day or (judged.first_day if (judged := self.book.claim(claim)) else 1)
         return closed_since(self._node, patient, entry, self._desk.days.begins_ms(day))
 
-    @act(words=words.policies)
+    @act(ADMINISTRATOR, words=words.policies)
     def policies(
         self, *, unpaid: Annotated[bool, Says(help="only those that are not paid in full")] = False
     ) -> Policies:
@@ -367,21 +368,21 @@ class Scheme:
             ]
         return Policies(policies=tuple(sorted(found, key=lambda each: (each.start, each.policy))))
 
-    @act(example="5d01", words=words.enrolled)
+    @act(ADMINISTRATOR, example="5d01", words=words.enrolled)
     async def accept(self, policy: PolicyName) -> Enrolled:
         """Let a policy cover from today although its premium is not paid in full."""
         family, found = self._insuring.insured_here(policy)
         body = SchemeStanding(family.id, found.id, self._insuring.day(None), ends=False)
         return self._insuring.enrolled(await self._insuring.write(body, found.id), family, found.id)
 
-    @act(example="5d01", words=words.enrolled)
+    @act(ADMINISTRATOR, example="5d01", words=words.enrolled)
     async def end(self, policy: PolicyName) -> Enrolled:
         """End a policy after today."""
         family, found = self._insuring.insured_here(policy)
         body = SchemeStanding(family.id, found.id, self._insuring.day(None), ends=True)
         return self._insuring.enrolled(await self._insuring.write(body, found.id), family, found.id)
 
-    @act(example="5d01 100.00 QK71X2", words=words.enrolled)
+    @act(ADMINISTRATOR, example="5d01 100.00 QK71X2", words=words.enrolled)
     async def receive(
         self,
         policy: PolicyName,
@@ -399,7 +400,7 @@ class Scheme:
 
     # --- claiming --------------------------------------------------------------------------
 
-    @act(example="3f2a --item xray", reads=True, words=words.quote)
+    @act(BILLING, example="3f2a --item xray", reads=True, words=words.quote)
     async def quote(
         self,
         patient: Patient,
@@ -418,7 +419,7 @@ class Scheme:
         )
         return made.quote
 
-    @act(example="3f2a", words=words.sent)
+    @act(BILLING, example="3f2a", words=words.sent)
     async def claim(
         self,
         patient: Patient,
@@ -453,7 +454,7 @@ class Scheme:
             receipt = await self._insuring.write(body, *refs, name=name)
             return Sent(receipt=receipt, quote=made.quote)
 
-    @act(example="c4c4", does="Withdraw")
+    @act(BILLING, example="c4c4", does="Withdraw")
     async def withdraw(self, claim: ClaimId) -> Written:
         """Take back a claim of this facility. If it is settled, the insurer reverses it."""
         head, found = rules.claim_head(self._desk.state(), claim), self.book.claim(claim)
@@ -470,7 +471,7 @@ class Scheme:
             receipt=await self._insuring.write(SchemeWithdraw(head.family, claim), claim)
         )
 
-    @act(example="")
+    @act(BILLING, example="")
     async def report(
         self, *, date: Annotated[Day | None, Says(help="else yesterday")] = None
     ) -> Written:
@@ -483,7 +484,7 @@ class Scheme:
 
     # --- settling --------------------------------------------------------------------------
 
-    @act(example="", words=words.decided, does="Settle")
+    @act(ADMINISTRATOR, example="", words=words.decided, does="Settle")
     async def settle(self, *, claims: tuple[ClaimId, ...] = ()) -> Decided:
         """Settle all claims that are certain, or those that are named, as their insurer.
 
@@ -569,7 +570,7 @@ class Scheme:
         await self._insuring.write(body, claim)
         return self._shown(claim)
 
-    @act(example='c4c4 2 0 "not in the record"', words=words.shown, does="Settle")
+    @act(ADMINISTRATOR, example='c4c4 2 0 "not in the record"', words=words.shown, does="Settle")
     async def cut(
         self,
         claim: ClaimId,
@@ -590,7 +591,9 @@ class Scheme:
             cuts = [each for each in family.cuts(opened) if each.line != line - 1]
             return await self._decide(claim, Order.REOPEN, [*cuts, Cut(line - 1, units, reason)])
 
-    @act(example='c4c4 "the patient was not there"', words=words.shown, does="Reverse")
+    @act(
+        ADMINISTRATOR, example='c4c4 "the patient was not there"', words=words.shown, does="Reverse"
+    )
     async def reverse(self, claim: ClaimId, reason: Why) -> Judged:
         """Reverse a claim: nothing is owed, and ceiling, deductible and units are given back."""
         async with self._one_by_one:
@@ -600,13 +603,13 @@ class Scheme:
                 raise ConfigError(say("{0} is needed", "reason"))
             return await self._decide(claim, Order.REVERSE, why=reason)
 
-    @act(example="c4c4", words=words.shown, does="Settle")
+    @act(ADMINISTRATOR, example="c4c4", words=words.shown, does="Settle")
     async def reopen(self, claim: ClaimId) -> Judged:
         """Calculate a decided claim again, without cuts; the difference is owed or taken back."""
         async with self._one_by_one:
             return await self._decide(claim, Order.REOPEN)
 
-    @act(example="shan/mu")
+    @act(ADMINISTRATOR, example="shan/mu")
     async def waive(
         self, place: Facility, *, date: Annotated[Day | None, Says(help="else yesterday")] = None
     ) -> Written:
@@ -651,7 +654,7 @@ class Scheme:
         found = [self.book.patient_of(each) async for each in self._desk.paced(shown, 16)]
         return [(each, Category.INSURANCE) for each in found if each]
 
-    @act(example="c4c4", words=words.shown)
+    @act(BILLING, example="c4c4", words=words.shown)
     def show(self, claim: ClaimId | None = None) -> Judged | Listed:
         """Show one claim line by line, or list those that wait and the last ones."""
         if claim is not None:
@@ -669,7 +672,7 @@ class Scheme:
         found = filter(None, map(self.book.claim, self.drafts.all_undone()))
         return sorted(map(self.veiled, found), key=lambda each: (each.first_day, each.claim))
 
-    @act(example="basic-2.xlsx", words=words.tried)
+    @act(ADMINISTRATOR, example="basic-2.xlsx", words=words.tried)
     async def trial(self, table: TermsTable) -> Tried:
         """Try a product on the past claims that this device reads, and write nothing.
 
@@ -696,7 +699,12 @@ class Scheme:
             changed=tuple(each for each, _ in found if each.paid != each.would_pay),
         )
 
-    @act(example="export/ TZS --place JMHOS001=shan/county", words=words.loaded, does="Load")
+    @act(
+        ADMINISTRATOR,
+        example="export/ TZS --place JMHOS001=shan/county",
+        words=words.loaded,
+        does="Load",
+    )
     async def load(
         self,
         folder: Annotated[Path, Says(help="Product.jsonl and so on", form="path", find=local_path)],
@@ -742,7 +750,11 @@ class Scheme:
             notes=tuple(export.notes),
         )
 
-    @act(example="basic 7000.00 --first 2026-01-01 --last 2026-03-31", words=words.shares)
+    @act(
+        ADMINISTRATOR,
+        example="basic 7000.00 --first 2026-01-01 --last 2026-03-31",
+        words=words.shares,
+    )
     def divide(
         self,
         product: ProductName,

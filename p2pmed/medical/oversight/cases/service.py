@@ -20,6 +20,7 @@ from p2pmed.functions.asked import Patient
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import find_one, find_row
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ADMINISTRATOR
 from p2pmed.identity.retired import wrap
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.genesis import Founding
@@ -82,7 +83,10 @@ class Cases:
     # --- opening ------------------------------------------------------------------------------
 
     @act(
-        name="open", example="--surgery 77c0 --reviewer 5d1e... --reason complication", wrote="case"
+        ADMINISTRATOR,
+        name="open",
+        example="--surgery 77c0 --reviewer 5d1e... --reason complication",
+        wrote="case",
     )
     async def open_about(
         self,
@@ -205,7 +209,7 @@ class Cases:
             entropy=self._node.desk.entropy,
         )
 
-    @act(name="export", example="77c0 surgery.case", words=exported)
+    @act(ADMINISTRATOR, name="export", example="77c0 surgery.case", words=exported)
     async def write(
         self,
         case: Annotated[bytes, Says(help="the first digits of its number", find=_case)],

@@ -15,6 +15,7 @@ from p2pmed.errors import ConfigError
 from p2pmed.functions.asked import DeviceKey, Patient
 from p2pmed.functions.function import CLINICS, Says, act
 from p2pmed.functions.hooks import load
+from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, DESK
 from p2pmed.kinds.roles import CARERS
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.lane import accounts_log_of
@@ -89,7 +90,7 @@ class Closure:
         self._desk = node.desk
         self._running = asyncio.Lock()
 
-    @act(example="'Tam clinic'", words=words.planned)
+    @act(ANYBODY, example="'Tam clinic'", words=words.planned)
     async def plan(
         self, to: Successor, *, write_off: WriteOff = False, alone: Alone = False
     ) -> ClosurePlan:
@@ -101,7 +102,12 @@ class Closure:
         return await self._plan(closing, patients, counts)
 
     @act(
-        example="'Tam clinic'", words=words.progress, confirm="plan", good="finished", does="Start"
+        ADMINISTRATOR,
+        example="'Tam clinic'",
+        words=words.progress,
+        confirm="plan",
+        good="finished",
+        does="Start",
     )
     async def run(
         self,
@@ -136,7 +142,7 @@ class Closure:
                 waits += (say("some patients or goods are still here: refused, or new"),)
             return ClosureProgress(**asdict(plan), waits=waits, finished=not (waits or plan.to_do))
 
-    @act(example="3f2a", does="Save")
+    @act(DESK | ADMINISTRATOR, example="3f2a", does="Save")
     async def withhold(
         self, patient: Patient, *, undo: Annotated[bool, Says(help="hand over after all")] = False
     ) -> Withheld:

@@ -10,6 +10,7 @@ from p2pmed.functions.columns import verdict_lines
 from p2pmed.functions.desk import Desk, Device
 from p2pmed.functions.finding import built, find_one
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
 from p2pmed.medical.oversight.discrepancies import words
 from p2pmed.medical.oversight.discrepancies.deciding import HAPPENED, meanings
 from p2pmed.mesh.discrepancies import (
@@ -86,7 +87,7 @@ class Discrepancies:
     def __init__(self, desk: Desk) -> None:
         self._desk = desk
 
-    @act(command="discrepancies", alone=True, words=words.listed)
+    @act(ANYBODY, command="discrepancies", alone=True, words=words.listed)
     def unresolved(self) -> Unresolved:
         """Contradictions that people must resolve.
 
@@ -111,7 +112,7 @@ class Discrepancies:
             decided=row.get("decided"),
         )
 
-    @act(command="decisions", alone=True, words=words.listed)
+    @act(ANYBODY, command="decisions", alone=True, words=words.listed)
     def decided(self) -> Unresolved:
         """Contradictions that somebody decided; a later decision takes the earlier one's place."""
         return Unresolved(tuple(map(self._told, self._decisions())))
@@ -157,7 +158,7 @@ class Discrepancies:
         by = self._desk.describe(entry.author)
         return Fact(id=entry_id, kind=entry.kind, by=by, wall=entry.envelope.wall)
 
-    @act(example="9a31 first scanned-twice", alone=True, words=verdict_lines)
+    @act(ADMINISTRATOR, example="9a31 first scanned-twice", alone=True, words=verdict_lines)
     async def resolve(
         self,
         discrepancy: Annotated[bytes, Says(help="first digits of its number", find=_found)],

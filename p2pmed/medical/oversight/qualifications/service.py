@@ -15,6 +15,7 @@ from p2pmed.functions.asked import Until
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import built, find_one, moment_ms
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical import medical_registry
@@ -104,7 +105,9 @@ class Qualifications:
     def __init__(self, node: Records) -> None:
         self._node = node
 
-    @act(example="5d1e... --role doctor --scope record", words=issued, confirm="stops")
+    @act(
+        ADMINISTRATOR, example="5d1e... --role doctor --scope record", words=issued, confirm="stops"
+    )
     async def issue(
         self,
         person: Person,
@@ -135,7 +138,7 @@ class Qualifications:
         receipt, elsewhere = await self._node.submit(body), self._elsewhere(person)
         return Issued(receipt=receipt, person=person, stops=stops, elsewhere=elsewhere)
 
-    @act(example="5d1e... --scope record", words=stopped)
+    @act(ANYBODY, example="5d1e... --scope record", words=stopped)
     def stops(self, person: Person, scopes: Scopes) -> Stops:
         """List whose work would need a qualification once this person gets the first one."""
         found = stopped_by_the_first(self._node, person, scopes)
@@ -148,7 +151,7 @@ class Qualifications:
             )
         )
 
-    @act(example="77c0 --until 2027-03-31 --reason inquiry", does="Suspend")
+    @act(ADMINISTRATOR, example="77c0 --until 2027-03-31 --reason inquiry", does="Suspend")
     async def suspend(
         self,
         qualification: QualificationId,
@@ -165,19 +168,19 @@ class Qualifications:
             )
         )
 
-    @act(example="77c0 --reason cleared")
+    @act(ADMINISTRATOR, example="77c0 --reason cleared")
     async def lift(self, qualification: QualificationId, *, reason: ReasonGiven) -> Receipt:
         """End the suspension of a qualification."""
         return await self.suspend(qualification, until_ms=0, reason=reason)
 
-    @act(example="77c0 --reason struck-off", does="Withdraw")
+    @act(ADMINISTRATOR, example="77c0 --reason struck-off", does="Withdraw")
     async def revoke(self, qualification: QualificationId, *, reason: ReasonGiven) -> Receipt:
         """Revoke a qualification permanently."""
         return await self._node.submit(
             built(lambda: QualificationRevoke(qualification=qualification, reason=reason))
         )
 
-    @act(name="list", words=listed)
+    @act(ANYBODY, name="list", words=listed)
     def overview(
         self, person: Annotated[Person | None, Says(help="only this one's")] = None
     ) -> AllQualifications:

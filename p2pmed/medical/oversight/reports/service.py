@@ -17,6 +17,7 @@ from p2pmed.functions.answers import plain
 from p2pmed.functions.asked import Day
 from p2pmed.functions.calendars import EPOCH, Calendar
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ADMINISTRATOR, CARE
 from p2pmed.functions.sheet_files import file_of
 from p2pmed.functions.table_files import LeftOut
 from p2pmed.identity.credentials import covers
@@ -122,7 +123,7 @@ class Reports:
     def _vaccines(self) -> tuple[Vaccine, ...]:
         return self._node.vaccines.schedule or self._node.vaccines.shipped
 
-    @act(example="month.csv --since 2027-01-01", words=words.defined)
+    @act(ADMINISTRATOR, example="month.csv --since 2027-01-01", words=words.defined)
     async def publish(
         self,
         table: Annotated[
@@ -244,12 +245,12 @@ class Reports:
     def _open(self, row: rules.SignedRow, place: str) -> Sums | None:
         return open_sums(row.report, self._node.desk.secrets(), self._node.network, place)
 
-    @act(example="2027-03", words=words.report)
+    @act(CARE, example="2027-03", words=words.report)
     async def show(self, period: When = "", *, patience_s: Patience = None) -> Report:
         """This facility's report, and what has changed since it was signed."""
         return (await self._count(*self.period(period), patience_s))[0]
 
-    @act(example="2027-03 --cell malaria", words=words.register)
+    @act(CARE, example="2027-03 --cell malaria", words=words.register)
     async def register(
         self,
         period: When = "",
@@ -281,7 +282,7 @@ class Reports:
         lines = (replace(each[1], number=number) for number, each in enumerate(found, 1))
         return Register(period=span.name, cell=cell, lines=tuple(lines), not_counted=gaps)
 
-    @act(example="2027-03", words=words.signed, does="Sign")
+    @act(CARE, example="2027-03", words=words.signed, does="Sign")
     async def sign(
         self, period: When = "", *, seen: Annotated[str, Says(hidden=True)] = ""
     ) -> Signed:
@@ -325,7 +326,7 @@ class Reports:
         within = (row for _, row in members if covers(office, row.place) and not row.revoked)
         return {each.place for each in within if not TREATING.isdisjoint(each.roles)}
 
-    @act(example="march.xlsx 2027-03", words=words.saved, does="Save")
+    @act(CARE | ADMINISTRATOR, example="march.xlsx 2027-03", words=words.saved, does="Save")
     async def save(
         self,
         file: File,
@@ -349,7 +350,7 @@ class Reports:
         me = member(self._node.state(), self._node.key)
         return me is not None and Role.COUNTY.value in me.roles
 
-    @act(example="2027-03", words=words.totals)
+    @act(CARE | ADMINISTRATOR, example="2027-03", words=words.totals)
     def totals(self, period: When = "") -> Totals:
         """The sums of a county's places, and who is missing.
 
@@ -407,7 +408,7 @@ class Reports:
                 values, more = dhis2.value_set(ids, totals.period, each.place, each.cells)
                 yield each, values if values["dataValues"] else None, notes + more
 
-    @act(example="ids.csv out 2027-03", words=words.saved, does="Save")
+    @act(ADMINISTRATOR, example="ids.csv out 2027-03", words=words.saved, does="Save")
     async def files(
         self,
         ids: IdTable,
@@ -427,6 +428,7 @@ class Reports:
         return SavedFiles(files=tuple(map(str, files)), notes=notes)
 
     @act(
+        ADMINISTRATOR,
         example="ids.csv https://dhis.example.org 2027-03 --dry-run",
         words=words.delivered,
         good="good",

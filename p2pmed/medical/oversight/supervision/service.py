@@ -13,6 +13,7 @@ from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.desk import Receipt
 from p2pmed.functions.finding import built, own_place
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ADMINISTRATOR
 from p2pmed.identity.credentials import covers
 from p2pmed.kinds.roles import OVERSEERS
 from p2pmed.ledger.transaction import LaneKey
@@ -46,7 +47,7 @@ class Supervision:
         self._node, self._desk = node, node.desk
         self._sealing = asyncio.Lock()
 
-    @act(example="2027-03", words=words.audited)
+    @act(ADMINISTRATOR, example="2027-03", words=words.audited)
     async def show(self, period: Month = "") -> Audited:
         """Show who read how much, open reviews, lapsed qualifications, late entries and seals."""
         node, desk, office = self._node, self._desk, own_place(self._desk)
@@ -72,7 +73,7 @@ class Supervision:
             seals=tuple(self._checked(key, row) for key, row in self._seals(span.name, office)),
         )
 
-    @act(example="2027-03")
+    @act(ADMINISTRATOR, example="2027-03")
     async def seal(
         self,
         period: Month = "",

@@ -25,6 +25,7 @@ from p2pmed.functions.columns import field_lines
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import find_one
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ANYBODY, CARE
 from p2pmed.ledger.drafts import Draft
 from p2pmed.limits import RECORD_BYTES_MAX
 from p2pmed.medical.fhir.secrecy import hints_at
@@ -441,7 +442,7 @@ class Attachments:
             "nodes_that_may_be_lost": spread.lost_nodes(nodes),
         }
 
-    @act()
+    @act(ANYBODY)
     def status(self) -> dict[str, Any]:
         """Show disk space, copies and transfers of attachments."""
         engine, now = self._engine, self._node.desk.clock.now()
@@ -461,7 +462,14 @@ class Attachments:
             "rotten_since_start": engine.rotten,
         } | ({"copies_counted_of": COUNTED_MAX} if len(engine.wanted) > COUNTED_MAX else {})
 
-    @act(name="add", example="3f2a wound.jpg", words=field_lines, progress="report", within=by_hand)
+    @act(
+        CARE,
+        name="add",
+        example="3f2a wound.jpg",
+        words=field_lines,
+        progress="report",
+        within=by_hand,
+    )
     async def attach_file(
         self,
         patient: Patient,
@@ -496,7 +504,7 @@ class Attachments:
             return AttachedFile(receipt=receipt, attachment=name)
         return SpreadFile(receipt=receipt, attachment=name, **self.outlook(attached.link))
 
-    @act(name="list", example="3f2a", reads=True, words=listed)
+    @act(CARE, name="list", example="3f2a", reads=True, words=listed)
     async def overview(self, patient: Patient) -> AllAttachments:
         """Attachments of a patient."""
         rows = {
@@ -518,7 +526,7 @@ class Attachments:
             deleted=self.is_dropped(attached.link),
         )
 
-    @act(name="get", example="3f2a 77c0 wound.jpg", reads=True, progress="report")
+    @act(CARE, name="get", example="3f2a 77c0 wound.jpg", reads=True, progress="report")
     async def save(
         self,
         patient: Annotated[str, Says(help="first digits, card number or name")],
@@ -556,7 +564,7 @@ class Attachments:
         await self.write(attached.link, file, report=report)
         return SavedFile(file=str(file), bytes=attached.link.size, type=attached.type)
 
-    @act(name="drop", example="3f2a 77c0", does="Delete")
+    @act(CARE, name="drop", example="3f2a 77c0", does="Delete")
     async def delete(self, patient: Patient, attachment: Digits) -> DeletedFile:
         """Permanently delete an attachment on every node.
 
@@ -566,7 +574,7 @@ class Attachments:
         await self.drop(attached.link)
         return DeletedFile(attached.link.file)
 
-    @act(name="mend", example="3f2a 77c0", does="Make")
+    @act(CARE, name="mend", example="3f2a 77c0", does="Make")
     async def make_again(self, patient: Patient, attachment: Digits) -> MendedFile:
         """Restore the lost fragments of an attachment."""
         attached = await self._one(patient, attachment)

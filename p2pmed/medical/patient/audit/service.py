@@ -38,6 +38,7 @@ from p2pmed.errors import DecodeError, Denied, LocalProtocolError, Locked, P2pme
 from p2pmed.functions.asked import DeviceKey
 from p2pmed.functions.deciding import DECISION, Decision, decision
 from p2pmed.functions.function import act
+from p2pmed.functions.roles import ADMINISTRATOR
 from p2pmed.identity.sealing import BoxSecret, unpad
 from p2pmed.kinds.roles import OVERSEERS
 from p2pmed.ledger.drafts import Draft
@@ -599,7 +600,7 @@ class Audit:
 
     # --- afterwards ---------------------------------------------------------------------------
 
-    @act(name="reads", example="'Ward 1'", words=reads)
+    @act(ADMINISTRATOR, name="reads", example="'Ward 1'", words=reads)
     async def of_device(self, device: DeviceKey) -> ReadsOf:
         """What a device has read.
 

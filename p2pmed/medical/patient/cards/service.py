@@ -24,6 +24,7 @@ from p2pmed.functions.asked import Patient, People, ReaderKey
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import day_text, find_one, moment_text
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ANYBODY, CARE, DESK
 from p2pmed.identity import sealing
 from p2pmed.identity.credentials import covers
 from p2pmed.identity.persons import PersonKeys
@@ -542,7 +543,7 @@ class Cards:
         secret = card_secret_key(scanned.card, "", None)
         return await self.custodians.release(patient, request, person, secrets=[secret])
 
-    @act(name="issue", example="3f2a --out card.svg", does="Make")
+    @act(DESK, name="issue", example="3f2a --out card.svg", does="Make")
     async def make(
         self, patient: Patient | None = None, *, card: PresentedCard | None = None, pin: NewPin = ""
     ) -> MadeCard:
@@ -557,7 +558,7 @@ class Cards:
             raise ConfigError("whose card?", hint="name the patient, or give --card")
         return _made(patient, await self.first(patient, pin=pin))
 
-    @act(name="enrol", typed=False, words=alike)
+    @act(DESK, name="enrol", typed=False, words=alike)
     async def register(
         self,
         fhir: PatientFile = None,
@@ -597,7 +598,7 @@ class Cards:
             family=_printed(made.family) if made.family else None,
         )
 
-    @act(name="list", example="3f2a", reads=True, words=listed)
+    @act(ANYBODY, name="list", example="3f2a", reads=True, words=listed)
     def overview(self, patient: Patient) -> CardsOf:
         """A patient's cards."""
         rows = [
@@ -611,7 +612,7 @@ class Cards:
         ]
         return CardsOf(patient=patient, cards=tuple(rows))
 
-    @act(name="revoke", example="3f2a 77c0")
+    @act(DESK, name="revoke", example="3f2a 77c0")
     async def report_lost(
         self,
         patient: Patient,
@@ -624,7 +625,7 @@ class Cards:
         """Report a card lost."""
         return await self.revoke(id, reason=reason)
 
-    @act(name="scan", example="card.txt", words=scanned, good="good")
+    @act(ANYBODY, name="scan", example="card.txt", words=scanned, good="good")
     def read(
         self, card: Annotated[CardText, Says(help="the scanned text")]
     ) -> ScannedCard | ScannedEmergency:
@@ -659,7 +660,7 @@ class Cards:
             elsewhere=self.is_from_elsewhere(seen),
         )
 
-    @act(name="fallback", example="0421337", words=listed)
+    @act(ANYBODY, name="fallback", example="0421337", words=listed)
     def whose(
         self, number: Annotated[Short, Says(help="the seven digits under the code")]
     ) -> CardsFound:
@@ -672,7 +673,9 @@ class Cards:
             )
         )
 
-    @act(name="emergency", example="--patient 3f2a --blood 0+ --out emergency.svg", reads=True)
+    @act(
+        CARE, name="emergency", example="--patient 3f2a --blood 0+ --out emergency.svg", reads=True
+    )
     async def from_chart(
         self,
         *,
@@ -719,7 +722,7 @@ class Cards:
 
     # --- lost, and made again ---------------------------------------------------------------
 
-    @act(name="request", example="3f2a", wrote="request")
+    @act(DESK, name="request", example="3f2a", wrote="request")
     async def ask_custodians(self, patient: Patient, *, reason: CareReason = "lost") -> Receipt:
         """A card is lost: ask its custodians.
 
@@ -728,7 +731,7 @@ class Cards:
         """
         return await self.custodians.request(patient, reason=reason)
 
-    @act(name="requests", words=asked)
+    @act(ANYBODY, name="requests", words=asked)
     def asked(self) -> ShareRequests:
         """List other devices' requests for this device's shares of lost cards' keys."""
         found = self.custodians.asked()
@@ -736,7 +739,7 @@ class Cards:
             tuple(ShareRequest(patient=patient, request=name) for patient, name in found)
         )
 
-    @act(name="release", example="77c0 --person nurse.keys", ignored=("--card-pin",))
+    @act(DESK, name="release", example="77c0 --person nurse.keys", ignored=("--card-pin",))
     async def release(
         self,
         request: LostCard,
@@ -756,7 +759,7 @@ class Cards:
             return await self.release_by_family(patient, name, card, people[0])
         return await self.custodians.release(patient, name, people[0])
 
-    @act(name="reissue", example="77c0 --out card.svg", does="Make")
+    @act(DESK, name="reissue", example="77c0 --out card.svg", does="Make")
     async def make_again(self, request: LostCard, *, pin: NewPin = "") -> MadeCard:
         """Issue the replacement card after two custodians have released their shares.
 

@@ -12,6 +12,7 @@ from p2pmed.functions.asked import Patient
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.finding import day_text
 from p2pmed.functions.function import act
+from p2pmed.functions.roles import CARE
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display import describe
 from p2pmed.medical.fhir.display.stored import describe_person
@@ -70,7 +71,7 @@ class Charts:
     def __init__(self, node: Records) -> None:
         self._node = node
 
-    @act(example="3f2a", words=words.chart, reads=True)
+    @act(CARE, example="3f2a", words=words.chart, reads=True)
     async def show(self, patient: Patient) -> PatientChart:
         """Show a patient's current chart."""
         opened, day = await self.open(patient), today(self._node)

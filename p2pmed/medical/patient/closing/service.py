@@ -19,6 +19,7 @@ from p2pmed.errors import ConfigError, Denied
 from p2pmed.functions.asked import Card, Patient, PatientRecord
 from p2pmed.functions.finding import own_place
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ANYBODY, CARE
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.asked import CategoryName
 from p2pmed.medical.clinic_time import today
@@ -95,7 +96,13 @@ class Closing:
         self._node = node
         self._nameless = NamelessEntries(node)
 
-    @act(example="3f2a 'HIV test: negative' Cough", reads=True, previews=True, words=words.audience)
+    @act(
+        ANYBODY,
+        example="3f2a 'HIV test: negative' Cough",
+        reads=True,
+        previews=True,
+        words=words.audience,
+    )
     def audience(
         self, patient: Patient, texts: Texts = (), *, medicines: Medicines = ()
     ) -> Audiences:
@@ -138,7 +145,7 @@ class Closing:
             rows = tuple(row for row in rows if row.grant not in own)
         return tuple(dict.fromkeys(row.name or row.grant.hex()[:12] for row in rows))
 
-    @act(example="3f2a 77c0", words=words.refiled, does="Close")
+    @act(CARE, example="3f2a 77c0", words=words.refiled, does="Close")
     async def close(
         self,
         patient: Patient,
@@ -159,7 +166,7 @@ class Closing:
             chosen = category or await by_size(len(raw), _secret_of, raw) or NARROWEST
             return await self._with_copies(patient, record, raw, chosen)
 
-    @act(example="3f2a 77c0", words=words.refiled, does="Open")
+    @act(CARE, example="3f2a 77c0", words=words.refiled, does="Open")
     async def open(
         self, patient: Patient, record: PatientRecord, *, card: Card | None = None
     ) -> Refiled:
@@ -172,7 +179,7 @@ class Closing:
             raw, usual = await by_size(len(raw), _unlabelled, raw)
             return await self._with_copies(patient, record, raw, usual)
 
-    @act(example="--close", words=words.exposed, does="Look")
+    @act(CARE, example="--close", words=words.exposed, does="Look")
     async def exposed(
         self,
         *,

@@ -21,6 +21,7 @@ from p2pmed.functions.answers import Written
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import find_one
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, DESK
 from p2pmed.functions.upkeep import PAUSE_S, Upkeep
 from p2pmed.identity.sealing import box_id
 from p2pmed.ledger.drafts import Draft
@@ -465,7 +466,7 @@ class Consent:
         found = (*self._node.patients.refs(patient), *others)
         return tuple(dict.fromkeys(ref for ref in found if ref))
 
-    @act(name="grant", example='3f2a "County hospital" --category laboratory', wrote="grant")
+    @act(DESK, name="grant", example='3f2a "County hospital" --category laboratory', wrote="grant")
     async def share(
         self,
         patient: Patient,
@@ -498,7 +499,7 @@ class Consent:
                 by=hand,
             )
 
-    @act(name="revoke", example="3f2a 77c0")
+    @act(DESK, name="revoke", example="3f2a 77c0")
     async def withdraw(
         self,
         patient: Patient,
@@ -527,7 +528,7 @@ class Consent:
         with at_hand(self._node, patient, card):
             return await self.revoke(patient, grant)
 
-    @act(name="readers", example="3f2a", reads=True, words=reader_lines)
+    @act(ANYBODY, name="readers", example="3f2a", reads=True, words=reader_lines)
     def overview(
         self,
         patient: Patient,
@@ -579,7 +580,7 @@ class Consent:
             words=asked.words,
         )
 
-    @act(name="delegate", example="--card child.txt --guardian-card mother.txt")
+    @act(DESK, name="delegate", example="--card child.txt --guardian-card mother.txt")
     async def make_guardian(
         self,
         *,
@@ -603,7 +604,7 @@ class Consent:
             )
         return Delegated(receipt=receipt, patient=card.patient)
 
-    @act(name="reads", example="3f2a", reads=True, words=reads)
+    @act(ANYBODY, name="reads", example="3f2a", reads=True, words=reads)
     async def read_by(self, patient: Patient) -> ReadsOf:
         """Who has read what.
 
@@ -612,6 +613,7 @@ class Consent:
         return self._node.reads.told(await self._node.reads.all_of(patient))
 
     @act(
+        DESK,
         name="request",
         example="3f2a --category laboratory --words 'for the operation'",
         wrote="request",
@@ -635,6 +637,7 @@ class Consent:
         )
 
     @act(
+        ADMINISTRATOR,
         name="policy",
         example="--category surgery --to device --to facility",
         words=policy,
@@ -658,7 +661,9 @@ class Consent:
         found = self.facility.policy()
         return PolicyNow({each: tuple(found[each]) for each in Category})
 
-    @act(name="facility", example="--device 'Ward 1' --device 'Ward 2'", words=renewed)
+    @act(
+        ADMINISTRATOR, name="facility", example="--device 'Ward 1' --device 'Ward 2'", words=renewed
+    )
     async def renew(
         self,
         *,
@@ -681,7 +686,7 @@ class Consent:
             devices=tuple(map(self._node.desk.describe, devices or self.facility.staff())),
         )
 
-    @act(name="passphrase", example="3f2a --category mental_health")
+    @act(DESK, name="passphrase", example="3f2a --category mental_health")
     async def lock(
         self,
         patient: Patient,

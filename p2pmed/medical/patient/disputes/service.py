@@ -17,6 +17,7 @@ from p2pmed.functions.asked import Card, Patient
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import find_one
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import CARE, DESK
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
@@ -92,6 +93,7 @@ class Disputes:
     # --- as people say it -------------------------------------------------------------------
 
     @act(
+        DESK,
         name="dispute",
         example="--card wang.txt 77c0 --words 'I never took this drug'",
         writes_words=True,
@@ -116,7 +118,7 @@ class Disputes:
             receipt = await self.dispute(found, words, by=hand)
         return Raised(receipt=receipt, patient=hand.patient)
 
-    @act(name="disputes", reads=True, words=listed)
+    @act(CARE, name="disputes", reads=True, words=listed)
     async def overview(
         self,
         patient: Annotated[Patient | None, Says(help="of this one, answered ones too")] = None,
@@ -139,7 +141,7 @@ class Disputes:
             answer_words=each.answer_words,
         )
 
-    @act(name="answer", example="5ac1 --words 'the pharmacy confirms it'")
+    @act(CARE, name="answer", example="5ac1 --words 'the pharmacy confirms it'")
     async def reply(
         self, dispute: DisputeId, *, words: Annotated[Words, Says(help="sealed")]
     ) -> Receipt:

@@ -28,6 +28,7 @@ from p2pmed.errors import (
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import find_one
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, CARE
 from p2pmed.functions.upkeep import PAUSE_S, Upkeep
 from p2pmed.identity import persons, sealing
 from p2pmed.identity.joint import deal
@@ -475,7 +476,7 @@ class Emergencies:
                 with contextlib.suppress(P2pmedError):
                     await self.turn_keys(patient)
 
-    @act(name="key", example="--person nurse.keys --person doctor.keys", words=key)
+    @act(ADMINISTRATOR, name="key", example="--person nurse.keys --person doctor.keys", words=key)
     async def make_key(
         self,
         *,
@@ -498,7 +499,7 @@ class Emergencies:
             )
         return KeyMade(receipt=await self.publish(staff), holders=len(staff))
 
-    @act(name="admit", example="3f2a 81b2")
+    @act(CARE, name="admit", example="3f2a 81b2")
     async def let_in(
         self,
         patients: tuple[Patient, ...] = (),
@@ -539,6 +540,7 @@ class Emergencies:
         )
 
     @act(
+        CARE,
         name="open",
         example="3f2a --reason unconscious --person nurse.keys --person doctor.keys",
         words=opened,
@@ -566,7 +568,12 @@ class Emergencies:
         return EmergencyRow(**self._told(event))
 
     @act(
-        name="ask", example="3f2a --reason unconscious", words=seconded, good="seconded", does="Ask"
+        CARE,
+        name="ask",
+        example="3f2a --reason unconscious",
+        words=seconded,
+        good="seconded",
+        does="Ask",
     )
     async def ask_colleague(
         self,
@@ -596,7 +603,7 @@ class Emergencies:
             return Waiting(ask=receipt.id)
         return Seconded(ask=receipt.id, **self._told(await self.asks.open(receipt.id, by=signer)))
 
-    @act(name="asked", words=asked)
+    @act(ANYBODY, name="asked", words=asked)
     async def requests(self) -> Asks:
         """What colleagues ask: who, for whom and why.
 
@@ -619,7 +626,7 @@ class Emergencies:
             until=Moment(each.row.until),
         )
 
-    @act(name="second", example="81b2")
+    @act(CARE, name="second", example="81b2")
     async def agree(self, ask: AskId, *, people: Signer = ()) -> Receipt:
         """Agree to what a colleague asks.
 
@@ -627,7 +634,7 @@ class Emergencies:
         """
         return await self.asks.second(ask, by=next(iter(people), None))
 
-    @act(name="take", example="81b2", words=opened, does="Open")
+    @act(CARE, name="take", example="81b2", words=opened, does="Open")
     async def take(self, ask: AskId, *, people: Signer = ()) -> EmergencyRow:
         """Open a record once a colleague has agreed.
 
@@ -635,7 +642,7 @@ class Emergencies:
         """
         return EmergencyRow(**self._told(await self.asks.open(ask, by=next(iter(people), None))))
 
-    @act(name="holder", words=holder)
+    @act(ANYBODY, name="holder", words=holder)
     def code(self) -> HolderCode:
         """Show your code for becoming a holder of the emergency key."""
         who = self._node.sessions.status()
@@ -646,12 +653,12 @@ class Emergencies:
         box = self._node.sessions.person_box.hex()
         return HolderCode(name=who["staff"], holder=who["person"] + box)
 
-    @act(name="close", example="77c0")
+    @act(CARE, name="close", example="77c0")
     async def end(self, opening: Opening) -> Receipt:
         """End an emergency before its time."""
         return await self.close(opening)
 
-    @act(name="review", example="77c0 --finding justified --person chief.keys")
+    @act(ADMINISTRATOR, name="review", example="77c0 --finding justified --person chief.keys")
     async def judge(
         self,
         opening: Opening,
@@ -669,7 +676,7 @@ class Emergencies:
             )
         return await self.review(opening, finding, people[0])
 
-    @act(name="list", reads=True, words=listed)
+    @act(ANYBODY, name="list", reads=True, words=listed)
     def overview(
         self,
         patient: Annotated[Patient | None, Says(help="of one patient")] = None,

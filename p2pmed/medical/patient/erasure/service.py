@@ -19,6 +19,7 @@ from p2pmed.functions.asked import Patient, People
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import find_row, moment_text
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
 from p2pmed.identity.persons import Countersignature
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
@@ -117,6 +118,7 @@ class Erasure:
         """What else is destroyed then: copies of what records say, however sealed."""
 
     @act(
+        ADMINISTRATOR,
         name="patient",
         example="3f2a --reason patient-wish --card wang.txt --for-good",
         words=erased,
@@ -146,6 +148,7 @@ class Erasure:
         return await self._erase(patient, (), reason, for_good, by, people, keep_nameless)
 
     @act(
+        ADMINISTRATOR,
         name="records",
         command="record",
         example="77c0 --reason unlawful --person nurse.keys --person doctor.keys --for-good",
@@ -205,7 +208,7 @@ class Erasure:
         )
         return _row(next(each for each in self.known(patient) if each.shred == receipt.id))
 
-    @act(name="list", words=listed)
+    @act(ANYBODY, name="list", words=listed)
     def overview(
         self, patient: Annotated[Patient, Says(help="of one patient")] = b""
     ) -> AllErasures:

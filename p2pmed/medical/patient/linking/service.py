@@ -18,6 +18,7 @@ from p2pmed.errors import DecodeError, Denied, LocalProtocolError
 from p2pmed.functions.asked import Patient
 from p2pmed.functions.finding import find_one
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ANYBODY, DESK
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.patient.linking.answers import Candidate, Candidates, LinkRow, LinksOf
 from p2pmed.medical.patient.linking.words import proposed, shown
@@ -55,7 +56,7 @@ class Linking:
     def __init__(self, node: Records) -> None:
         self._node = node
 
-    @act(name="candidates", words=proposed)
+    @act(ANYBODY, name="candidates", words=proposed)
     async def propose(
         self,
         *,
@@ -77,7 +78,7 @@ class Linking:
 
     # --- deciding -----------------------------------------------------------------------------
 
-    @act(name="join", example="3f2a 77c0 --reason same-card", wrote="link")
+    @act(DESK, name="join", example="3f2a 77c0 --reason same-card", wrote="link")
     async def link(
         self,
         one: Patient,
@@ -102,7 +103,7 @@ class Linking:
         body = PatientLink(other=other, reason=reason, score=score)
         return (await self._node.submit_drafts([Draft(body=body, subject=one, refs=refs)]))[-1]
 
-    @act(example="3f2a 90ab --reason mistake")
+    @act(DESK, example="3f2a 90ab --reason mistake")
     async def undo(
         self,
         patient: Patient,
@@ -126,7 +127,7 @@ class Linking:
         draft = Draft(body=PatientUnlink(link=link, reason=reason), subject=row.one, refs=refs)
         return (await self._node.submit_drafts([draft]))[-1]
 
-    @act(example="3f2a", reads=True, words=shown)
+    @act(ANYBODY, example="3f2a", reads=True, words=shown)
     def show(self, patient: Patient) -> LinksOf:
         """Links of a patient."""
         return LinksOf(

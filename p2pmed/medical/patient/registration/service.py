@@ -17,6 +17,7 @@ from p2pmed.aio.turns import give_way
 from p2pmed.errors import ConfigError, DecodeError, Denied, InvalidTransaction, LocalProtocolError
 from p2pmed.functions.asked import Resource as ResourceFile
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ANYBODY, CARE, DESK, PRESCRIBER
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.asked import (
@@ -566,6 +567,7 @@ class Registration:
     # --- who somebody is --------------------------------------------------------------------
 
     @act(
+        DESK,
         name="register",
         example="--family Wang --given Mei --birth-date 1985-03-12 --gender female",
         words=words.registered,
@@ -608,7 +610,7 @@ class Registration:
             left_open=() if close_secrets else await _left_open(who),
         )
 
-    @act(name="alike", words=words.compared, typed=False)
+    @act(ANYBODY, name="alike", words=words.compared, typed=False)
     async def compare(
         self,
         fhir: PatientFile = None,
@@ -644,6 +646,7 @@ class Registration:
         return demographics(typed, self.new_pseudonym(), days, ahead=clock_behind)
 
     @act(
+        DESK,
         name="correct",
         example="3f2a --family Zhang --birth-date 1985-03-12",
         words=words.corrected,
@@ -675,7 +678,7 @@ class Registration:
         left_open = await _left_open(known)
         return Corrected(receipt=receipt, patient=patient, left_open=left_open, **who)
 
-    @act(name="list", words=words.listed)
+    @act(ANYBODY, name="list", words=words.listed)
     async def everybody(
         self,
         *,
@@ -712,7 +715,7 @@ class Registration:
             rows = PATIENTS.scan(self._node.state(), start)
             yield from [start + rest for rest, _ in rows if start + rest > after]
 
-    @act(name="who", typed=False)
+    @act(ANYBODY, name="who", typed=False)
     async def who(
         self, patients: Annotated[tuple[Patient, ...], Says(help="digits of each", items=64)]
     ) -> Found:
@@ -749,7 +752,7 @@ class Registration:
 
     # --- what is written --------------------------------------------------------------------
 
-    @act(name="add", example="3f2a visit.json", words=words.added)
+    @act(PRESCRIBER, name="add", example="3f2a visit.json", words=words.added)
     async def write(
         self,
         patient: Patient,
@@ -784,7 +787,12 @@ class Registration:
             still_read=tuple(stay),
         )
 
-    @act(name="amend", example="3f2a 77c0 visit.json --reason typing-error", words=words.amended)
+    @act(
+        PRESCRIBER,
+        name="amend",
+        example="3f2a 77c0 visit.json --reason typing-error",
+        words=words.amended,
+    )
     async def replace(
         self,
         patient: Patient,
@@ -806,7 +814,7 @@ class Registration:
             receipt=receipt, rivals=() if is_person else tuple(earlier), still_read=tuple(stay)
         )
 
-    @act(name="retract", example="3f2a 77c0 --reason wrong-patient", does="Withdraw")
+    @act(CARE, name="retract", example="3f2a 77c0 --reason wrong-patient", does="Withdraw")
     async def take_back(
         self,
         patient: Patient,

@@ -19,7 +19,6 @@ FUNCTION: Final = Function(
     places=CLINICS,
     context="records",
     needs=("search",),
-    staff=("reception", "nurse", "prescriber", "administrator"),
     views=("p2pmed.medical.patient.roster.lines:MARKS",),
     pages=("p2pmed.medical.patient.roster.pages:add_roster",),
 )

@@ -14,6 +14,7 @@ from p2pmed.errors import ConfigError, InvalidTransaction
 from p2pmed.functions.asked import Day
 from p2pmed.functions.calendars import EPOCH, calendar_day
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ADMINISTRATOR, DESK
 from p2pmed.functions.saved_tables import TABLE_BYTES_MAX
 from p2pmed.functions.sheet_files import Cells, file_of
 from p2pmed.medical.clinic_time import today
@@ -112,14 +113,25 @@ class Roster:
         self._node = node
         self._adding = asyncio.Lock()
 
-    @act(example="register.xlsx --ages-on 2027-01-31", words=words.read, progress="report")
+    @act(
+        DESK | ADMINISTRATOR,
+        example="register.xlsx --ages-on 2027-01-31",
+        words=words.read,
+        progress="report",
+    )
     async def preview(
         self, table: Table, *, report: Progress = None, **how: Unpack[Reading]
     ) -> RosterRead:
         """Show who would be registered from a spreadsheet."""
         return await self._read(table, how, report, writes=False)
 
-    @act(example="register.xlsx", words=words.read, progress="report", does="Save")
+    @act(
+        DESK | ADMINISTRATOR,
+        example="register.xlsx",
+        words=words.read,
+        progress="report",
+        does="Save",
+    )
     async def add(
         self, table: Table, *, report: Progress = None, **how: Unpack[Reading]
     ) -> RosterRead:
@@ -220,7 +232,7 @@ class Roster:
             await give_way()
         return [HEAD, *sorted(found)], closed
 
-    @act(example="patients.xlsx", progress="report", does="Save")
+    @act(ADMINISTRATOR, example="patients.xlsx", progress="report", does="Save")
     async def save(
         self,
         file: Annotated[Path, Says(help="ends in .csv or .xlsx", form="new", find=local_path)],

@@ -18,6 +18,7 @@ from p2pmed.errors import ConfigError, Denied
 from p2pmed.functions.asked import DeviceKey
 from p2pmed.functions.calendars import typed_date
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, CARE
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.patient.search import words as told
@@ -327,7 +328,7 @@ class Search:
         """Drop all decrypted search keys from memory, when the session ends."""
         self.keys.forget()
 
-    @act(name="patient", example="王小明", words=told.people)
+    @act(ANYBODY, name="patient", example="王小明", words=told.people)
     async def find_people(
         self,
         words: Annotated[
@@ -383,7 +384,7 @@ class Search:
             patient=found.patient, score=found.score, why=found.reasons, linked=linked, **details
         )
 
-    @act(name="record", example="--code E11.9", words=told.records)
+    @act(CARE, name="record", example="--code E11.9", words=told.records)
     async def find_records(
         self,
         *,
@@ -399,7 +400,7 @@ class Search:
         found = await self.records(code=code, drug=drug, limit=limit)
         return RecordsFound(tuple(RecordFound(patient=r.patient, record=r.record) for r in found))
 
-    @act(name="index", does="Start")
+    @act(ADMINISTRATOR, name="index", does="Start")
     async def index_all(
         self,
         *,
@@ -411,7 +412,7 @@ class Search:
         places = sorted({row.place for _, row in SCOPES.scan(self._node.state())})
         return Indexed(indexed=await self.index(again=again), places=tuple(places))
 
-    @act()
+    @act(ADMINISTRATOR)
     async def begin(self, *, place: Place = None, linkage: Linkage = False) -> Receipt:
         """Make the index keys of a place, for its devices.
 
@@ -419,7 +420,7 @@ class Search:
         """
         return await self.keys.begin(_use(linkage), place)
 
-    @act(example="'Mu clinic'")
+    @act(ADMINISTRATOR, example="'Mu clinic'")
     async def admit(
         self, device: DeviceKey, *, place: Place = None, linkage: Linkage = False
     ) -> Receipt:
@@ -430,7 +431,7 @@ class Search:
         where = self.keys.own_place() if place is None else place
         return await self.keys.admit(_use(linkage), where, self._reader(device))
 
-    @act(example="'Mu clinic'")
+    @act(ADMINISTRATOR, example="'Mu clinic'")
     async def expel(
         self, device: DeviceKey, *, place: Place = None, linkage: Linkage = False
     ) -> PutOut:

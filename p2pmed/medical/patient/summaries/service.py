@@ -16,6 +16,7 @@ from p2pmed.aio.threads import LONG_BYTES, MANY, OnLoop, by_size, in_thread
 from p2pmed.errors import ConfigError, DecodeError
 from p2pmed.functions.asked import Patient
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ANYBODY, CARE
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.stored import describe_person, is_directory
 from p2pmed.medical.fhir.json import parse, spelled
@@ -66,7 +67,13 @@ class Summaries:
     def __init__(self, node: Records) -> None:
         self._node = node
 
-    @act(name="summary", example="3f2a --ips wang.json --pdf wang.pdf", reads=True, words=summary)
+    @act(
+        CARE,
+        name="summary",
+        example="3f2a --ips wang.json --pdf wang.pdf",
+        reads=True,
+        words=summary,
+    )
     async def make(
         self,
         patient: Patient,
@@ -105,7 +112,7 @@ class Summaries:
             withheld=withheld,
         )
 
-    @act(name="read_summary", typed=False, words=code)
+    @act(ANYBODY, name="read_summary", typed=False, words=code)
     def check(self, code: Annotated[str, Says(help="its text, as scanned")]) -> CodeSaid:
         """What a printed code says, and whether a member signed it."""
         try:

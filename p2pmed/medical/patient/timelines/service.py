@@ -22,6 +22,7 @@ from p2pmed.functions.asked import Patient, PatientRecord, Until
 from p2pmed.functions.finding import moment_text
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.hooks import Result, Withdrawal
+from p2pmed.functions.roles import CARE
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import Entry
@@ -257,7 +258,7 @@ class Timelines:
                 and entry.kind in self._kinds
             ]
 
-    @act(name="timeline", example="3f2a", reads=True, words=words.timeline)
+    @act(CARE, name="timeline", example="3f2a", reads=True, words=words.timeline)
     async def by_date(
         self,
         patient: Patient,
@@ -314,7 +315,7 @@ class Timelines:
             awaited=bool(node.desk.gaps.holes),
         )
 
-    @act(name="show", example="3f2a 77c0", reads=True, words=words.shown)
+    @act(CARE, name="show", example="3f2a 77c0", reads=True, words=words.shown)
     async def in_full(self, patient: Patient, record: PatientRecord) -> ShownRecord:
         """Show one record in full."""
         node = self._node

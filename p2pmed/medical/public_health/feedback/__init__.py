@@ -20,7 +20,6 @@ FUNCTION: Final = Function(
     attribute="feedback",
     places=MEDICINES,
     context="records",
-    staff=("reception", "nurse", "prescriber", "pharmacist", "administrator"),
     kinds=("p2pmed.medical.public_health.feedback.rules",),
     tasks=("keep",),
     unfinished="p2pmed.medical.public_health.feedback.service:unfinished",

@@ -89,6 +89,6 @@ async def _publish(site: Site, typed: Form) -> Told:
 
 
 async def _comments(site: Site, typed: Form) -> Told:
-    require(site.node.sessions, "feedback.comments", changes=False)
+    require(site.node.sessions, "feedback.comments")
     read = await site.node.feedback.comments(site.handles.patient(typed["box"]))
     return Told(found={"comments": read})

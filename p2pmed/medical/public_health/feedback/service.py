@@ -20,6 +20,7 @@ from p2pmed.functions.asked import NamedFacility
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import built, day_text, find_row, own_place
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, BILLING
 from p2pmed.identity.credentials import covers
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.roles import OVERSEERS
@@ -75,7 +76,7 @@ class Feedback:
         me = member(self._desk.state(), self._desk.key)
         return me is not None and not OVERSEERS.isdisjoint(me.roles)
 
-    @act(name="list", words=words.listed)
+    @act(ANYBODY, name="list", words=words.listed)
     async def boxes(self) -> SlipBoxes:
         """Boxes of slips of the last two years, with their results and response rates."""
         desk, place = self._desk, own_place(self._desk)
@@ -91,7 +92,7 @@ class Feedback:
 
     # --- at the council -----------------------------------------------------------------------
 
-    @act(example="shan/mu 200", words=words.printed)
+    @act(ADMINISTRATOR, example="shan/mu 200", words=words.printed)
     async def print(
         self, place: NamedFacility, count: Annotated[int, Says(help="of slips, 50 to 500")]
     ) -> SlipsPrinted:
@@ -108,7 +109,7 @@ class Feedback:
         receipt = await desk.submit(rules.FeedbackBox(place, desk.days.this_day(), marks))
         return SlipsPrinted(receipt=receipt, place=place, codes=tuple(map(slips.code_of, secrets)))
 
-    @act(example="3f2a 20")
+    @act(ADMINISTRATOR, example="3f2a 20")
     async def publish(
         self, box: Box, returned: Annotated[int, Says(help="unused slips that came back")]
     ) -> Receipt:
@@ -131,7 +132,7 @@ class Feedback:
             body = rules.FeedbackResult(box=box, returned=returned, secrets=secrets, tally=tally)
             return await self._desk.submit(built(lambda: body))
 
-    @act(example="3f2a")
+    @act(ADMINISTRATOR, example="3f2a")
     async def comments(self, box: Box) -> SlipComments:
         """Read what patients wrote on the slips of a box; only its council can."""
         every = (await self._answers([self._own(box)]))[box]
@@ -141,7 +142,7 @@ class Feedback:
 
     # --- at the facility ----------------------------------------------------------------------
 
-    @act(example="3f2a 175 5 190")
+    @act(BILLING, example="3f2a 175 5 190")
     async def account(
         self,
         box: Box,
@@ -162,7 +163,7 @@ class Feedback:
 
     # --- anywhere else ------------------------------------------------------------------------
 
-    @act(does="Save")
+    @act(BILLING, does="Save")
     async def collect(
         self, *, stop: Annotated[bool, Says(help="take part no longer")] = False
     ) -> SlipTaken:
@@ -171,7 +172,7 @@ class Feedback:
             await self._send(last=stop)
         return SlipTaken(waiting=0)
 
-    @act(example="ABCD-EFGH-IJKL-MNOP --respect yes --waiting no", does="Save")
+    @act(BILLING, example="ABCD-EFGH-IJKL-MNOP --respect yes --waiting no", does="Save")
     async def answer(
         self,
         slip: Annotated[str, Says(help="the code inside the slip", limit=64)],
@@ -212,7 +213,7 @@ class Feedback:
             await desk.flush()
         return SlipTaken(waiting=len(self._waiting(_OUT)))
 
-    @act()
+    @act(BILLING)
     async def send(self) -> Receipt:
         """Send this week's bag early; doing so after each answer would tell when it was given."""
         if self._week() is None:

@@ -23,7 +23,6 @@ FUNCTION: Final = Function(
     places=(*CLINICS, Role.COUNTY),
     context="records",
     needs=("phones", "reports"),
-    staff=("nurse", "prescriber", "administrator"),
     kinds=("p2pmed.medical.public_health.outbreaks.rules",),
     tasks=("keep",),
     views=("p2pmed.medical.public_health.outbreaks.contacts:CONTACTS",),

@@ -16,6 +16,7 @@ from p2pmed.functions.asked import Day, Patient
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.finding import find_one, own_place
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, CARE
 from p2pmed.identity.credentials import covers
 from p2pmed.medical.oversight.reports import reading
 from p2pmed.medical.oversight.reports.answers import NotCounted
@@ -95,7 +96,9 @@ class Outbreaks:
             raise _wrong("illness", illness, known)
         return known[illness]
 
-    @act(example="thresholds.csv --village Mu --village Nawng", words=words.published)
+    @act(
+        ADMINISTRATOR, example="thresholds.csv --village Mu --village Nawng", words=words.published
+    )
     async def publish(
         self,
         table: Annotated[
@@ -179,7 +182,7 @@ class Outbreaks:
     def _mark(self) -> str:
         return thresholds.mark_of(self.table().thresholds)
 
-    @act(does="Send")
+    @act(CARE, does="Send")
     async def send(self) -> Sent:
         """Seal this facility's weekly counts for the county, where they have changed."""
         node, place, rows, sent = self._node, self._place, self._rows(), []
@@ -219,7 +222,7 @@ class Outbreaks:
         has_raised = any(e.place == self._place and e.week >= since for e in self.alerts())
         return has_raised or self.table() is not thresholds.shipped()
 
-    @act(example="measles", words=words.course)
+    @act(ANYBODY, example="measles", words=words.course)
     async def course(self, illness: Illness, *, patience_s: Patience = None) -> Course:
         """An illness's epidemic curve, and its villages side by side."""
         row, weeks, today = self._row(illness), self._weeks(), self._node.desk.days.this_day()
@@ -275,7 +278,7 @@ class Outbreaks:
                     fewer.append(each)
         return signals(rows, counts, today, place), fewer, gaps
 
-    @act(words=words.alerts)
+    @act(ANYBODY, words=words.alerts)
     async def show(
         self,
         *,
@@ -303,7 +306,7 @@ class Outbreaks:
         new = [] if village else [each for each in found if not is_raised(each, own)]
         return next(iter(new or (e for e in found if e.village == (village or self._place))), None)
 
-    @act(example="measles --village Mu")
+    @act(CARE | ADMINISTRATOR, example="measles --village Mu")
     async def alert(
         self,
         illness: Annotated[
@@ -361,7 +364,7 @@ class Outbreaks:
                 await self.send()
         return receipt
 
-    @act(example="3f2a9c verified")
+    @act(CARE | ADMINISTRATOR, example="3f2a9c verified")
     async def mark(self, alert: AlertId, stage: AlertStage) -> Receipt:
         """Mark an alert as verified or investigated, or close it as true, false or unknown.
 
@@ -404,7 +407,7 @@ class Outbreaks:
             (each for (each,) in self._node.views.query(CONTACTS, sql, (patient,))), patient
         )
 
-    @act(example="measles", words=words.line_list)
+    @act(CARE, example="measles", words=words.line_list)
     async def cases(self, illness: Illness) -> LineList:
         """The line list: this facility's cases of the last eight weeks, with names."""
         node, row, villages = self._node, self._row(illness), self.table().villages
@@ -458,7 +461,7 @@ class Outbreaks:
             raise _wrong("day", date_of(day).isoformat())
         return today if day is None else day
 
-    @act(example="3f2a measles 9c41d0 household")
+    @act(CARE, example="3f2a measles 9c41d0 household")
     async def contact(
         self,
         patient: Patient,
@@ -482,7 +485,7 @@ class Outbreaks:
         raw = contacts.listed(patient, row, name, exposure, self._past(day))
         return await self._node.patients.add(raw, patient=patient)
 
-    @act(example="3f2a well")
+    @act(CARE, example="3f2a well")
     async def follow(
         self,
         patient: Patient,
@@ -499,7 +502,7 @@ class Outbreaks:
             raise ConfigError(say("this person was on no list of contacts on that day"))
         return await self._node.patients.add(contacts.followed(patient, seen, day), patient=patient)
 
-    @act(example="measles")
+    @act(CARE, example="measles")
     async def contacts(self, illness: Illness) -> Contacts:
         """The contacts of an open alert's illness. Reading them is audited as an emergency."""
         node, row, today = self._node, self._must_be_open(illness), self._past(None)

@@ -22,7 +22,6 @@ FUNCTION: Final = Function(
     context="records",
     needs=("charts", "surgery", "visits"),
     on_demand=True,
-    staff=("nurse", "prescriber"),
     views=("p2pmed.medical.public_health.outcomes.records:OUTCOMES",),
     pages=("p2pmed.medical.public_health.outcomes.pages:add_outcomes",),
     menu=(Link("/outcomes", "Outcomes"),),

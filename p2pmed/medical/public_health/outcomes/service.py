@@ -16,6 +16,7 @@ from p2pmed.functions.deciding import showing_nothing
 from p2pmed.functions.desk import Receipt
 from p2pmed.functions.finding import day_at, day_text, find_one, own_place
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import CARE
 from p2pmed.medical.public_health.outcomes import counting, records, words
 from p2pmed.medical.public_health.outcomes.answers import (
     OutcomeCourse,
@@ -55,7 +56,7 @@ class Outcomes:
         self._performed: dict[bytes, int] = {}
         """By closed operation: when it took place."""
 
-    @act(words=words.table)
+    @act(CARE, words=words.table)
     async def show(self, *, since: Day | None = None) -> OutcomeTable:
         """Show the outcomes of this facility's patients, each with its response rate."""
         today = self._node.desk.days.this_day()
@@ -69,19 +70,19 @@ class Outcomes:
         unread = self._node.views.closed(OUTCOMES, ours=True)
         return OutcomeTable(rows=tuple(counting.rows(begun, today)), unread=unread)
 
-    @act(words=words.courses)
+    @act(CARE, words=words.courses)
     async def due(self) -> OutcomeCourses:
         """List the patients who should be asked now."""
         due = [each for each in await self._courses() if self._due(each)]
         listed = await self._listed(due)
         return OutcomeCourses(courses=tuple(sorted(listed, key=lambda each: each.until)))
 
-    @act(name="list", example="3f2a", words=words.courses, reads=True)
+    @act(CARE, name="list", example="3f2a", words=words.courses, reads=True)
     async def of(self, patient: Patient) -> OutcomeCourses:
         """List a patient's operations and rehabilitations."""
         return OutcomeCourses(courses=tuple(await self._listed(await self._courses(patient))))
 
-    @act(example="3f2a 2027-06-30 --of 'after a stroke'")
+    @act(CARE, example="3f2a 2027-06-30 --of 'after a stroke'")
     async def begin(
         self,
         patient: Patient,
@@ -119,7 +120,7 @@ class Outcomes:
         plan = records.rehabilitation(patient, desk.entropy.token(16), of, first, until)
         return await self._node.patients.add(plan, patient=patient)
 
-    @act(example="3f2a --pain 3 --work yes --regret no", words=words.kept)
+    @act(CARE, example="3f2a --pain 3 --work yes --regret no", words=words.kept)
     async def answer(
         self,
         patient: Patient,

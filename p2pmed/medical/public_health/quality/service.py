@@ -9,6 +9,7 @@ from p2pmed.errors import ConfigError
 from p2pmed.functions.answers import plain
 from p2pmed.functions.finding import own_place
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ADMINISTRATOR, CARE
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.oversight.reports import words as report_words
 from p2pmed.medical.oversight.reports.tally import Cells
@@ -31,7 +32,7 @@ class Quality:
     def __init__(self, node: Records) -> None:
         self._node = node
 
-    @act(example="2027-03", words=words.shown)
+    @act(CARE | ADMINISTRATOR, example="2027-03", words=words.shown)
     async def show(
         self, period: Month = "", *, patience_s: Annotated[float | None, Says(hidden=True)] = None
     ) -> Indicators:
@@ -68,7 +69,7 @@ class Quality:
             ),
         )
 
-    @act(example="2027-03", words=words.bundle)
+    @act(CARE | ADMINISTRATOR, example="2027-03", words=words.bundle)
     async def fhir(self, period: Month = "") -> Measures:
         """Give out a month's indicators as FHIR Measure and MeasureReport."""
         return Measures(bundle=fhir.bundle(await self.show(period)))

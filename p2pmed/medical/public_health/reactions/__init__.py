@@ -22,7 +22,6 @@ FUNCTION: Final = Function(
     places=(*CLINICS, Role.COUNTY),
     context="records",
     needs=("charts", "medicines", "reports", "vaccines"),
-    staff=("nurse", "prescriber"),
     tasks=("keep",),
     views=("p2pmed.medical.public_health.reactions.records:REACTIONS",),
     pages=("p2pmed.medical.public_health.reactions.pages:add_reactions",),

@@ -18,6 +18,7 @@ from p2pmed.errors import ConfigError, P2pmedError
 from p2pmed.functions.asked import Day, Patient
 from p2pmed.functions.finding import day_at, day_of, day_text, own_place
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ADMINISTRATOR, CARE
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.care.vaccines.answers import AdverseEvent
 from p2pmed.medical.care.vaccines.doses import Dose
@@ -71,6 +72,7 @@ class Reactions:
         self._node = node
 
     @act(
+        CARE,
         example="3f2a 'rash on the trunk' --medicine amoxicillin --lot A17 --serious not-serious",
         words=words.kept,
         within=by_hand,
@@ -192,7 +194,7 @@ class Reactions:
         every = (pair for _, members in reversed(known) for pair in records.given(members))
         return Suspects(given=tuple(dict.fromkeys(every)))
 
-    @act(words=words.counted)
+    @act(CARE | ADMINISTRATOR, words=words.counted)
     async def show(self) -> ReactionCounts:
         """Count the side effects of the last twelve months by medicine and lot, vaccines too."""
         node, own, since = self._node, own_place(self._node.desk), self._since()
@@ -227,7 +229,7 @@ class Reactions:
         """Days since these counts were sent."""
         return self._node.desk.days.this_day() - sums.at // DAY_MS
 
-    @act(does="Send")
+    @act(CARE, does="Send")
     async def send(self) -> ReactionsSent:
         """Seal this facility's counts for the county, if they changed; a node does so daily."""
         node, (counts, closed) = self._node, await self._own(secrets=False)

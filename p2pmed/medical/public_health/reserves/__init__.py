@@ -23,7 +23,6 @@ FUNCTION: Final = Function(
     places=MEDICINES,
     context="records",
     needs=("medicines", "stockbook"),
-    staff=("nurse", "prescriber", "pharmacist", "storekeeper", "administrator"),
     kinds=("p2pmed.medical.public_health.reserves.rules",),
     pages=("p2pmed.medical.public_health.reserves.pages:add_reserves",),
     menu=(Link("/reserves", "Days left", "storeroom", act="reserves.send"),),

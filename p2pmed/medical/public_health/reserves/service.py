@@ -10,6 +10,7 @@ from p2pmed.errors import ConfigError, Denied
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import built, find_row, own_place
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, PRESCRIBER, STOCK
 from p2pmed.identity.credentials import covers
 from p2pmed.kinds.roles import CARERS, SUPERVISORS
 from p2pmed.medical.public_health.reserves import planning, reading, words
@@ -59,7 +60,7 @@ class Reserves:
         me = member(self._desk.state(), self._desk.key)
         return me is not None and not SUPERVISORS.isdisjoint(me.roles)
 
-    @act(words=words.situation)
+    @act(ANYBODY, words=words.situation)
     def show(self, item: Item = "", *, place: Place = "") -> Situation:
         """Show days of stock left at this place and those under it, with transfers."""
         desk, state = self._desk, self._desk.state()
@@ -112,7 +113,7 @@ class Reserves:
                     old=source in old,
                 )
 
-    @act(example="oxygen --flow 20")
+    @act(STOCK, example="oxygen --flow 20")
     async def need(
         self,
         item: Item,
@@ -137,7 +138,7 @@ class Reserves:
         body = ResourceNeed(item=goods.code, day=desk.days.this_day(), daily=a_day, reserved=kept)
         return await desk.submit(built(lambda: body))
 
-    @act(example="ors 200 shan/north shan/mu")
+    @act(PRESCRIBER | ADMINISTRATOR, example="ors 200 shan/north shan/mu")
     async def sign(
         self,
         item: Item,
@@ -174,7 +175,7 @@ class Reserves:
             )
             return await desk.submit(built(lambda: body))
 
-    @act(example="3f2a91c7", words=stockbook.moved_lines)
+    @act(STOCK, example="3f2a91c7", words=stockbook.moved_lines)
     async def send(self, transfer: Order, quantity: Amount = "", *, lot: Lot = "") -> Moved:
         """Send the goods of a signed transfer from the store: all, or a part."""
         async with self._writing:
@@ -200,7 +201,7 @@ class Reserves:
                 evidence=reading.evidence(transfer),
             )
 
-    @act(example="3f2a91c7", words=stockbook.moved_lines)
+    @act(STOCK, example="3f2a91c7", words=stockbook.moved_lines)
     async def receive(self, transfer: Order, quantity: Amount = "", *, lot: Lot = "") -> Moved:
         """Confirm that the goods of a transfer have come: all of one lot, or a part."""
         async with self._writing:
@@ -215,7 +216,7 @@ class Reserves:
                 goods.code, str(many), lot=lot, sent=True, evidence=reading.evidence(transfer)
             )
 
-    @act(example='3f2a91c7 "the road is closed"')
+    @act(STOCK, example='3f2a91c7 "the road is closed"')
     async def cancel(self, transfer: Order, reason: Annotated[str, Says(limit=160)]) -> Receipt:
         """Cancel what has not been sent of a transfer; for the officer or the giver."""
         body = ResourceCancel(transfer=transfer, reason=reason.strip())

@@ -22,7 +22,6 @@ FUNCTION: Final = Function(
     places=(Role.CLINIC, Role.COUNTY),
     context="records",
     needs=("reports",),
-    staff=("nurse", "prescriber", "administrator"),
     kinds=("p2pmed.medical.public_health.sums.rules",),
     tasks=("keep",),
     hears=("upkeep.heard",),

@@ -16,6 +16,7 @@ from p2pmed.errors import ConfigError, Denied
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import built, find_one, own_place
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, CARE
 from p2pmed.functions.sheet_tables import Sheet
 from p2pmed.functions.upkeep import PAUSE_S, Upkeep
 from p2pmed.identity import sealing
@@ -86,7 +87,7 @@ class Sums:
 
     # --- for everybody ------------------------------------------------------------------------
 
-    @act(name="list", words=words.listed)
+    @act(ANYBODY, name="list", words=words.listed)
     async def questions(self) -> SumList:
         """The newest questions, and what each waits for."""
         desk, place = self._node.desk, own_place(self._node.desk)
@@ -100,7 +101,7 @@ class Sums:
             sums=tuple([await self.show(each.id) for each in near[:LISTED_MAX]]),
         )
 
-    @act(example="3f2a", words=words.shown)
+    @act(ANYBODY, example="3f2a", words=words.shown)
     async def show(self, question: Question) -> Sum:
         """A question's totals, checked on this device, and who took part."""
         desk, asked = self._node.desk, self._asked(question)
@@ -122,7 +123,7 @@ class Sums:
 
     # --- at the county ------------------------------------------------------------------------
 
-    @act(example='hiv.csv 2027-03 "planning of tests"', words=words.asked)
+    @act(CARE | ADMINISTRATOR, example='hiv.csv 2027-03 "planning of tests"', words=words.asked)
     async def ask(
         self,
         table: Annotated[
@@ -172,7 +173,7 @@ class Sums:
             self._must_be_first(body, {each.place for each in roll})
             return SumAsked(receipt=await desk.submit(body), clinics=len(roll), left_out=left_out)
 
-    @act(example="3f2a")
+    @act(CARE | ADMINISTRATOR, example="3f2a")
     async def close(self, question: Question) -> Receipt:
         """Fix the list of contributions; clinics that give later are left out."""
         async with self._writing:
@@ -186,7 +187,7 @@ class Sums:
 
     # --- at a clinic --------------------------------------------------------------------------
 
-    @act()
+    @act(CARE | ADMINISTRATOR)
     async def join(
         self, *, stop: Annotated[bool, Says(help="take part no longer")] = False
     ) -> Receipt:
@@ -207,7 +208,7 @@ class Sums:
         )
         return receipt
 
-    @act(example="3f2a", words=words.given)
+    @act(CARE, example="3f2a", words=words.given)
     async def give(self, question: Question) -> SumGiven:
         """Count this clinic's figures, and contribute them as shares that nobody can read."""
         async with self._writing:
@@ -231,7 +232,7 @@ class Sums:
             receipt = await self._write_once(body, codec.encode(spent))
             return SumGiven(receipt=receipt, not_counted=gaps)
 
-    @act(does="Send")
+    @act(CARE | ADMINISTRATOR, does="Send")
     async def work(self) -> SumWork:
         """Take the steps that are due; a node on the network does so by itself."""
         desk, written = self._node.desk, list[str]()

@@ -23,7 +23,6 @@ FUNCTION: Final = Function(
     context="records",
     needs=("charts", "forms", "reactions", "visits"),
     on_demand=True,
-    staff=("prescriber", "administrator"),
     kinds=("p2pmed.medical.public_health.trials.rules",),
     timeline="p2pmed.medical.public_health.trials.in_records:TIMELINE",
     pages=("p2pmed.medical.public_health.trials.pages:add_trials",),

@@ -10,6 +10,7 @@ from aiohttp import web
 from p2pmed.errors import ConfigError, P2pmedError
 from p2pmed.functions.answers import plain
 from p2pmed.functions.finding import calendar_day, own_place
+from p2pmed.functions.roles import CARE
 from p2pmed.kinds.roles import CARERS, OVERSEERS
 from p2pmed.medical.care.forms.pages import add_time, answers_of, is_news
 from p2pmed.medical.care.forms.reading import shown as answer_shown
@@ -18,7 +19,7 @@ from p2pmed.medical.public_health.trials import words
 from p2pmed.medical.public_health.trials.rules import What
 from p2pmed.medical.public_health.trials.site import ConsentBy, SafetyGrade, TrialSite
 from p2pmed.mesh.membership import MEMBERS
-from p2pmed.node.access.staff_roles import CARE, has_role
+from p2pmed.node.access.staff_roles import has_role
 from p2pmed.sentences import say
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.uploads import Sent, sent

@@ -12,6 +12,7 @@ from p2pmed.functions.asked import Day, DeviceKey, NamedFacility, Patient
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import built, day_text, find_one, find_row, own_place
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, CARE, PRESCRIBER
 from p2pmed.kinds.registry import Member
 from p2pmed.kinds.roles import OVERSEERS
 from p2pmed.medical.care.forms.filling import Filled
@@ -82,17 +83,17 @@ class Trials:
 
     # --- for everybody ------------------------------------------------------------------------
 
-    @act(name="list", words=words.listed)
+    @act(ANYBODY, name="list", words=words.listed)
     async def all(self) -> TrialList:
         """List all trials that were ever registered."""
         return TrialList(trials=tuple([await self._shown(e) for e in await self.boards()]))
 
-    @act(example="3f2a", words=words.shown)
+    @act(ANYBODY, example="3f2a", words=words.shown)
     async def show(self, trial: TrialId) -> Trial:
         """Show how many forms of a trial are due, committed, silent and withheld."""
         return await self._shown(await self.board(trial))
 
-    @act(example="results.json", words=words.checked, good="good")
+    @act(ANYBODY, example="results.json", words=words.checked, good="good")
     async def check(
         self, file: Annotated[str, Says(help="what the sponsor revealed", form="path")]
     ) -> TrialChecked:
@@ -119,7 +120,7 @@ class Trials:
             gaps=tuple(gaps),
         )
 
-    @act(example="3f2a")
+    @act(CARE | ADMINISTRATOR, example="3f2a")
     def protocol(self, trial: TrialId, *, version: int = 0) -> TrialProtocol:
         """Read the newest version's text of consent; the sponsor and the board get the protocol."""
         board = self._outline(trial)
@@ -135,6 +136,7 @@ class Trials:
     # --- at the sponsor -----------------------------------------------------------------------
 
     @act(
+        PRESCRIBER | ADMINISTRATOR,
         example="'Zinc for wounds' protocol.txt form.json consent.txt 2028-06-30 --day 0 --day 30 "
         "--site shan/mu --board Ethics --holder A --holder B --holder C --holder D --holder E",
         wrote="trial",
@@ -182,7 +184,7 @@ class Trials:
         version = self._made(terms, "first version", protocol, form, consent, sites)
         return await desk.submit(built(lambda: rules.TrialRegister(terms, version)))
 
-    @act(example="3f2a 'a further site' --site shan/north")
+    @act(PRESCRIBER | ADMINISTRATOR, example="3f2a 'a further site' --site shan/north")
     async def amend(
         self,
         trial: TrialId,
@@ -202,7 +204,7 @@ class Trials:
         )
         return await self._desk.submit(built(lambda: rules.TrialAmend(trial, version)))
 
-    @act(words=words.reports)
+    @act(CARE | ADMINISTRATOR, words=words.reports)
     def reports(self) -> SafetyReports:
         """Read the safety reports of the trials whose sponsor or board this device is."""
         rows = (row for _, row in TRIALS.scan(self._desk.state()))
@@ -211,7 +213,7 @@ class Trials:
         found.sort(key=lambda each: (each.forwarded, not each.until, each.until, each.day))
         return SafetyReports(reports=tuple(found))
 
-    @act(example="77c0")
+    @act(PRESCRIBER | ADMINISTRATOR, example="77c0")
     async def forward(self, report: ReportId) -> Receipt:
         """Say that a safety report was passed on to the regulator."""
         for each in self.reports().reports:
@@ -219,7 +221,7 @@ class Trials:
                 return await self._desk.submit(rules.TrialForward(each.trial, report))
         raise Denied("in this trial, this device cannot do that now")
 
-    @act(example="3f2a results.json")
+    @act(PRESCRIBER | ADMINISTRATOR, example="3f2a results.json")
     async def reveal(
         self, trial: TrialId, file: Annotated[Path, Says(form="new", find=local_path)]
     ) -> TrialRevealed:
@@ -258,7 +260,7 @@ class Trials:
 
     # --- at the board, and at a holder --------------------------------------------------------
 
-    @act(example="3f2a 1")
+    @act(PRESCRIBER | ADMINISTRATOR, example="3f2a 1")
     async def approve(self, trial: TrialId, version: int) -> Receipt:
         """Approve a version as the ethics board; participants must then consent to it."""
         step = self._numbered(await self._mine(trial, "approve"), version)
@@ -266,13 +268,13 @@ class Trials:
             raise ConfigError("this protocol does not open, or is not what was committed")
         return await self._desk.submit(rules.TrialApprove(trial, step.id))
 
-    @act(example="3f2a")
+    @act(PRESCRIBER | ADMINISTRATOR, example="3f2a")
     async def hold(self, trial: TrialId) -> Receipt:
         """Check this device's share of the escrow key, and say that it is true."""
         self._share(self._outline(trial))
         return await self._desk.submit(rules.TrialHold(trial))
 
-    @act(example="3f2a")
+    @act(PRESCRIBER | ADMINISTRATOR, example="3f2a")
     async def release(self, trial: TrialId, *, to: DeviceKey | None = None) -> Receipt:
         """Give this device's share to the board, from 30 days after the promised day."""
         board, days = self._outline(trial), self._desk.days
@@ -285,7 +287,7 @@ class Trials:
 
     # --- at a site ----------------------------------------------------------------------------
 
-    @act(example="3f2a", words=words.participants)
+    @act(CARE, example="3f2a", words=words.participants)
     async def participants(self, trial: TrialId) -> TrialParticipants:
         """List this site's participants and their visits."""
         return TrialParticipants(participants=tuple(await (await self.site(trial)).participants()))
@@ -302,7 +304,7 @@ class Trials:
         found = (each for each in every if each.must_report or each.has_closed_link)
         return sorted(found, key=lambda each: each.report_since)
 
-    @act(example="9c1e 3f2a 1 patient")
+    @act(CARE, example="9c1e 3f2a 1 patient")
     async def consent(
         self,
         patient: Patient,
@@ -316,7 +318,7 @@ class Trials:
         async with self._writing:
             return await (await self.site(trial)).consent(patient, version, ConsentBy(by), day)
 
-    @act(example="9c1e 3f2a 1 answers.json")
+    @act(CARE, example="9c1e 3f2a 1 answers.json")
     async def fill(
         self,
         patient: Patient,
@@ -358,7 +360,7 @@ class Trials:
         async with self._writing:
             return await (await self.site(trial)).form(patient, visit, response, reason)
 
-    @act(example="9c1e 3f2a 2 'did not come'")
+    @act(CARE, example="9c1e 3f2a 2 'did not come'")
     async def missing(
         self, patient: Patient, trial: TrialId, visit: int, reason: Reason
     ) -> Receipt:
@@ -366,7 +368,7 @@ class Trials:
         async with self._writing:
             return await (await self.site(trial)).missing(patient, visit, reason)
 
-    @act(example="9c1e 3f2a")
+    @act(CARE, example="9c1e 3f2a")
     async def withdraw(
         self, patient: Patient, trial: TrialId, reason: Reason = "", *, day: Day | None = None
     ) -> Receipt:
@@ -374,7 +376,7 @@ class Trials:
         async with self._writing:
             return await (await self.site(trial)).withdraw(patient, reason, day)
 
-    @act(example="9c1e 3f2a 77c0 'wrong participant'", does="Take back")
+    @act(CARE, example="9c1e 3f2a 77c0 'wrong participant'", does="Take back")
     async def retract(
         self,
         patient: Patient,
@@ -386,7 +388,7 @@ class Trials:
         async with self._writing:
             return await (await self.site(trial)).retract(patient, entry, reason)
 
-    @act(example="9c1e 3f2a serious 'in hospital with jaundice'")
+    @act(CARE, example="9c1e 3f2a serious 'in hospital with jaundice'")
     async def safety(
         self,
         patient: Patient,

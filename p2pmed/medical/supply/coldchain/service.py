@@ -15,6 +15,7 @@ from p2pmed.functions.asked import ReasonCode, When, reason_code
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import built, moment_ms, own_place
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ANYBODY, STOCK
 from p2pmed.functions.sheet_tables import read_sheet
 from p2pmed.functions.typed_dates import DateOrder
 from p2pmed.medical.supply.coldchain import words
@@ -100,7 +101,7 @@ class ColdChain:
                 hint="write it on the thermometer, too",
             ) from None
 
-    @act(example="fridge-1 4.5", words=words.read_out)
+    @act(STOCK, example="fridge-1 4.5", words=words.read_out)
     async def read(
         self,
         sensor: Sensor,
@@ -130,7 +131,7 @@ class ColdChain:
         phase = Phase.SHIPMENT if shipment else Phase.STORE
         return await self._write(typed(self._desk, sensor, new, phase, beside))
 
-    @act(name="load", example="fridge-1 readings.csv", words=words.read_out)
+    @act(STOCK, name="load", example="fridge-1 readings.csv", words=words.read_out)
     async def load(
         self,
         sensor: Sensor,
@@ -184,12 +185,12 @@ class ColdChain:
             )
         return read_out(self._desk, found, spoilt, receipt)
 
-    @act(name="close", example="fridge-1 sensor-broken", words=words.read_out)
+    @act(STOCK, name="close", example="fridge-1 sensor-broken", words=words.read_out)
     async def close(self, sensor: Sensor, why: SensorEnding) -> ReadOut:
         """Stop reading a thermometer: it is lost or broken, or its shipment has arrived."""
         return await self._write(closing(self._desk, sensor, why.value))
 
-    @act(name="list", words=words.overview)
+    @act(ANYBODY, name="list", words=words.overview)
     def overview(self) -> Overview:
         """Thermometers of this place, and all that is held.
 
@@ -203,7 +204,7 @@ class ColdChain:
             warmed=here(self._desk, own_place(self._desk)),
         )
 
-    @act(example="09506000134352 L1 adverse-event", words=words.set_aside)
+    @act(STOCK, example="09506000134352 L1 adverse-event", words=words.set_aside)
     async def hold(
         self,
         gtin: Annotated[str, Says(help="14 digits")],
@@ -225,7 +226,7 @@ class ColdChain:
         body = built(lambda: ColdHold(items=items, reason=reason, spoilt=spoilt))
         return SetAside(receipt=await self._desk.submit(body), items=len(items))
 
-    @act(example="3f2a shake-test", words=words.released)
+    @act(STOCK, example="3f2a shake-test", words=words.released)
     async def release(
         self,
         hold: HoldId,
@@ -238,7 +239,7 @@ class ColdChain:
         """Release what was held: it is good. Each lot is checked by itself."""
         return await self._decide(hold, lots, evidence, evidence, discard=False)
 
-    @act(example="3f2a frozen", words=words.discarded, does="Discard")
+    @act(STOCK, example="3f2a frozen", words=words.discarded, does="Discard")
     async def discard(self, hold: HoldId, reason: ReasonCode, *, lots: Lots = ()) -> SetAside:
         """Discard what was held: it is spoilt, and never used."""
         return await self._decide(hold, lots, "", reason, discard=True)
@@ -257,7 +258,7 @@ class ColdChain:
         )
         return SetAside(receipt=await self._desk.submit(built(lambda: body)), items=len(items))
 
-    @act(name="limits", example="limits.json", words=words.published)
+    @act(STOCK, name="limits", example="limits.json", words=words.published)
     async def publish(
         self,
         table: Annotated[

@@ -11,6 +11,7 @@ from p2pmed.functions.columns import columns, moment, who
 from p2pmed.functions.desk import Desk, Device
 from p2pmed.functions.finding import find_one
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ANYBODY, STOCK
 from p2pmed.medical.supply.drugs.alerts import Move, Seen, SettleSeen, impossible
 from p2pmed.medical.supply.products import product_of
 from p2pmed.mesh.membership import member
@@ -96,7 +97,7 @@ class Alerts:
     def __init__(self, desk: Desk) -> None:
         self._desk = desk
 
-    @act(words=_listed)
+    @act(ANYBODY, words=_listed)
     def alerts(self) -> SeenPacks:
         """Packs that were scanned at one place, and are at another by the ledger.
 
@@ -120,7 +121,7 @@ class Alerts:
             )
         return SeenPacks(tuple(found))
 
-    @act(example="3f2a copy")
+    @act(STOCK, example="3f2a copy")
     async def settle(
         self,
         alert: Annotated[bytes, Says(help="first digits, from `drugs alerts`", find=_alert)],

@@ -11,6 +11,7 @@ from p2pmed.functions.columns import columns, verdict_lines, who
 from p2pmed.functions.desk import Desk, Device
 from p2pmed.functions.finding import built
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ANYBODY, STOCK
 from p2pmed.medical.supply.drugs.boxes import around, box_name, packs_in
 from p2pmed.medical.supply.drugs.codes import PackCode, pack_readings
 from p2pmed.medical.supply.drugs.custody import UNITS_MAX
@@ -131,14 +132,14 @@ class Boxes:
     def __init__(self, desk: Desk) -> None:
         self._desk = desk
 
-    @act(example=f"{SSCC} '(01)09506000134352(21)A0001'", words=_packed)
+    @act(STOCK, example=f"{SSCC} '(01)09506000134352(21)A0001'", words=_packed)
     async def pack(self, box: Box, scans: Scans) -> PackedBox:
         """Put packs or boxes into a box. From then on they move with it."""
         packs, boxes = scanned_packs(self._desk, scans)
         body = built(lambda: PackBox(box=box, units=packs, boxes=boxes))
         return self._told(box, await self._desk.submit(body))
 
-    @act(example=SSCC, words=_packed)
+    @act(STOCK, example=SSCC, words=_packed)
     async def unpack(
         self,
         box: Box,
@@ -169,7 +170,7 @@ class Boxes:
         packs = sum(1 for _ in packs_in(self._desk.state(), box))
         return PackedBox(receipt=receipt, box=box, packs=packs)
 
-    @act(example=SSCC, words=_contents)
+    @act(ANYBODY, example=SSCC, words=_contents)
     def box(self, box: Box) -> BoxContents:
         """What is in a box."""
         state = self._desk.state()

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Annotated
 from p2pmed.functions.asked import Card, Patient
 from p2pmed.functions.finding import day_text
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ANYBODY
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.record.access.medicine_names import with_card
 from p2pmed.medical.record.keyring import Category
@@ -41,6 +42,7 @@ class PackChecks:
         self._node = node
 
     @act(
+        ANYBODY,
         name="verify",
         example=f"{PACK} A0001 L1 2027-03-31",
         words=words.checked,

@@ -14,6 +14,7 @@ from p2pmed.errors import ConfigError
 from p2pmed.functions.answers import Written
 from p2pmed.functions.finding import built
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import STOCK
 from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.record.access.closed_places import closed_places, is_at, taken_over
 from p2pmed.medical.record.access.people import entries_in
@@ -61,7 +62,7 @@ class RecallCalls:
         self._desk = node.desk
         self._node = node
 
-    @act(example=f"{PACK} L1", words=words.patients, ignored=("--wait S",))
+    @act(STOCK, example=f"{PACK} L1", words=words.patients, ignored=("--wait S",))
     async def patients(self, gtin: Scanned, lot: str = "") -> LotPatients:
         """To whom this place gave packs of a lot: whom to call after a recall.
 
@@ -141,7 +142,7 @@ class RecallCalls:
         closed = CallOutcome.STOPPED if row.reached else CallOutcome.VISIT
         return said.rstrip(b"\0").decode("ascii") if said else closed.value
 
-    @act(example=f"{PACK} L1 A0001 stopped", words=words.called)
+    @act(STOCK, example=f"{PACK} L1 A0001 stopped", words=words.called)
     async def called(
         self,
         gtin: Scanned,

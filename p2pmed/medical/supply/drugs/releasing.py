@@ -13,6 +13,7 @@ from p2pmed.functions.columns import columns, moment, verdict_lines, who
 from p2pmed.functions.desk import Desk, Device
 from p2pmed.functions.finding import built
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ANYBODY, STOCK
 from p2pmed.medical.supply.drugs.asked import Scanned
 from p2pmed.medical.supply.drugs.making import LotRecord, LotRelease, records_of
 from p2pmed.medical.supply.drugs.questions import read_code
@@ -95,7 +96,7 @@ class Makers:
     def __init__(self, desk: Desk) -> None:
         self._desk = desk
 
-    @act(name="record", example=f"{PACK} L1 sterility-test test.pdf", words=_recorded)
+    @act(STOCK, name="record", example=f"{PACK} L1 sterility-test test.pdf", words=_recorded)
     async def commit_record(
         self, gtin: Scanned, lot: str, step: ReasonCode, file: RecordFile
     ) -> RecordedStep:
@@ -119,7 +120,7 @@ class Makers:
         receipt = await self._desk.submit(built(lambda: body))
         return RecordedStep(receipt=receipt, records=len(known) + 1)
 
-    @act(example=f"{PACK} L1", words=_recorded)
+    @act(STOCK, example=f"{PACK} L1", words=_recorded)
     async def release(self, gtin: Scanned, lot: str) -> RecordedStep:
         """Release a lot for use: you have read all of its records."""
         code = read_code(self._desk, gtin, lot=lot, needed=("lot",))
@@ -131,7 +132,7 @@ class Makers:
         body = built(lambda: LotRelease(gtin=code.gtin, lot=code.lot, records=known))
         return RecordedStep(receipt=await self._desk.submit(body), records=len(known))
 
-    @act(example=f"{PACK} L1", words=_listed, good="good")
+    @act(ANYBODY, example=f"{PACK} L1", words=_listed, good="good")
     async def records(
         self,
         gtin: Scanned,

@@ -16,6 +16,7 @@ from p2pmed.functions.asked import Card, DeviceKey, Patient, ReasonCode, Record
 from p2pmed.functions.desk import Receipt
 from p2pmed.functions.finding import built, day_text
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ANYBODY, COUNTER, STOCK
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.fhir.display.parts import one_line
 from p2pmed.medical.parts import delegate
@@ -164,6 +165,7 @@ class Drugs:
     undoing = delegate("_undoing", PackUndoing.undoing)
 
     @act(
+        STOCK,
         example=f"{PACK} L1 2027-03-31 --count 50 --prefix A",
         words=words.written,
         refusal=words.written,
@@ -210,7 +212,7 @@ class Drugs:
             at_fault=self._at_fault(receipt, [Pack(gtin=body.gtin, serial=each) for each in packs]),
         )
 
-    @act(example=f"{PACK} L1 2027-03-31", words=words.written, refusal=words.written)
+    @act(STOCK, example=f"{PACK} L1 2027-03-31", words=words.written, refusal=words.written)
     async def redate(self, gtin: Scanned, lot: str, expiry: Expiry) -> RedatedLot:
         """Correct a lot's expiry date.
 
@@ -232,7 +234,11 @@ class Drugs:
         )
 
     @act(
-        example=f'"Mu clinic" {PACK} A0001', words=words.written, refusal=words.written, does="Send"
+        STOCK,
+        example=f'"Mu clinic" {PACK} A0001',
+        words=words.written,
+        refusal=words.written,
+        does="Send",
     )
     async def ship(self, to: DeviceKey, gtin: Scanned, serials: Serials = ()) -> ShippedPacks:
         """Packs leave for another member: by their serials, or all that is in a box."""
@@ -261,7 +267,7 @@ class Drugs:
     def _at_fault(self, receipt: Receipt, packs: Sequence[Pack]) -> tuple[PackAtFault, ...]:
         return packs_at_fault(self._desk, receipt.verdict.code, packs)
 
-    @act(example="77c0", words=words.written, refusal=words.written)
+    @act(STOCK, example="77c0", words=words.written, refusal=words.written)
     async def receive(
         self,
         shipment: Shipment,
@@ -280,7 +286,11 @@ class Drugs:
         return ReceivedPacks(receipt=receipt, packs=len(come), missing=left, addressee=addressee)
 
     @act(
-        example=f"{PACK} L1 contamination", words=words.written, refusal=words.written, does="Stop"
+        STOCK,
+        example=f"{PACK} L1 contamination",
+        words=words.written,
+        refusal=words.written,
+        does="Stop",
     )
     async def recall(
         self,
@@ -301,7 +311,7 @@ class Drugs:
             like=lots_meant(self._desk, code.gtin, code.lot),
         )
 
-    @act(words=words.stocked, ignored=("--wait S",))
+    @act(ANYBODY, words=words.stocked, ignored=("--wait S",))
     def stock(
         self, *, holder: Annotated[DeviceKey | None, Says(help="another device's")] = None
     ) -> Stock:
@@ -321,7 +331,7 @@ class Drugs:
             behind=bool(lots) and is_behind(self._desk, "" if own else place or ""),
         )
 
-    @act(example=f"{PACK} A0001", words=words.traced, alone=True)
+    @act(ANYBODY, example=f"{PACK} A0001", words=words.traced, alone=True)
     def trace(
         self,
         gtin: Scanned,
@@ -363,7 +373,7 @@ class Drugs:
             steps=tuple(reversed(steps) if backwards else steps),
         )
 
-    @act(example=f"{PACK} A0001 3f2a", words=words.written, refusal=words.written)
+    @act(COUNTER, example=f"{PACK} A0001 3f2a", words=words.written, refusal=words.written)
     async def dispense(
         self,
         gtin: Scanned,

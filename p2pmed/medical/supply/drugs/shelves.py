@@ -10,6 +10,7 @@ from p2pmed.functions.asked import ReasonCode, When
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import built, day_text
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ANYBODY, STOCK
 from p2pmed.medical.supply.behind import is_behind
 from p2pmed.medical.supply.drugs import shelf_words as words
 from p2pmed.medical.supply.drugs.asked import Full, Scanned, Shipment
@@ -60,7 +61,11 @@ class Shelves:
                     held.append(pack)
         return held
 
-    @act(example=f"{PACK} L1 48 --missing A0007 A0009 --reason broken", words=words.counted_shelf)
+    @act(
+        STOCK,
+        example=f"{PACK} L1 48 --missing A0007 A0009 --reason broken",
+        words=words.counted_shelf,
+    )
     async def count(
         self,
         gtin: Scanned,
@@ -100,7 +105,7 @@ class Shelves:
         new = tuple(Pack(gtin=code.gtin, serial=serial) for serial in back)
         return await self._counted(packs, book, away, new, reason, at)
 
-    @act(example="'(01)09506000134352(21)A0001' --reason broken", words=words.counted_shelf)
+    @act(STOCK, example="'(01)09506000134352(21)A0001' --reason broken", words=words.counted_shelf)
     async def stocktake(
         self,
         scans: Annotated[
@@ -170,7 +175,7 @@ class Shelves:
             receipt=receipt, counted=counted, book=len(book), missing=gone, again=back
         )
 
-    @act(name="left", example=f"{PACK} A0001 77 spilled", words=words.counted_shelf)
+    @act(STOCK, name="left", example=f"{PACK} A0001 77 spilled", words=words.counted_shelf)
     async def count_opened(
         self,
         gtin: Scanned,
@@ -196,7 +201,7 @@ class Shelves:
         receipt = await self._desk.submit(built(lambda: body))
         return CountedShelf(receipt=receipt, counted=left, book=book, missing=(), again=())
 
-    @act(name="return", example=f"{PACK} A0001 not-needed", words=words.moved_packs)
+    @act(STOCK, name="return", example=f"{PACK} A0001 not-needed", words=words.moved_packs)
     async def take_back(
         self,
         gtin: Scanned,
@@ -218,7 +223,7 @@ class Shelves:
         receipt = await self._desk.submit(body)
         return MovedPacks(receipt=receipt, packs=1, do=BACK if on_counter else DESTROY)
 
-    @act(example=f"{PACK} expired A0001 A0002", words=words.moved_packs)
+    @act(STOCK, example=f"{PACK} expired A0001 A0002", words=words.moved_packs)
     async def destroy(
         self,
         gtin: Scanned,
@@ -236,7 +241,7 @@ class Shelves:
         body = built(lambda: DestroyPacks(units=units, reason=reason))
         return MovedPacks(receipt=await self._desk.submit(body), packs=len(units), do="")
 
-    @act(words=words.ending)
+    @act(ANYBODY, words=words.ending)
     def expiring(
         self, *, days: Annotated[int, Says(help="look so far ahead", limit=3_660)] = SOON_DAYS
     ) -> Ending:
@@ -246,14 +251,14 @@ class Shelves:
         soon = [lot for lot in lots if lot.expiry is not None and lot.expiry <= until]
         return Ending(until=until, lots=tuple(sorted(soon, key=lambda lot: lot.expiry or "")))
 
-    @act(words=words.order_list)
+    @act(ANYBODY, words=words.order_list)
     def order(self) -> OrderList:
         """What to order, by what patients needed in the last six full months."""
         lines = [*orders(self._desk), *self._loose()]
         lines.sort(key=lambda line: (not line.now, -line.order))
         return OrderList(tuple(lines), behind=bool(lines) and is_behind(self._desk))
 
-    @act(example=f"{PACK} 30 --days 30", words=words.picks)
+    @act(ANYBODY, example=f"{PACK} 30 --days 30", words=words.picks)
     def pick(
         self,
         gtin: Scanned,
@@ -264,7 +269,7 @@ class Shelves:
         """Pick packs: first to expire first, unless the treatment lasts longer."""
         return picks(self._desk, read_code(self._desk, gtin).gtin, quantity, days)
 
-    @act(example="77c0", words=words.handed_over)
+    @act(ANYBODY, example="77c0", words=words.handed_over)
     def handover(self, shipment: Shipment) -> HandedOver:
         """Who signed a shipment on both sides, and what nobody has received.
 

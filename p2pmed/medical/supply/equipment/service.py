@@ -9,6 +9,7 @@ from p2pmed.functions.asked import Day
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import built, day_text
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ANYBODY, STOCK
 from p2pmed.identity.credentials import covers
 from p2pmed.kinds.roles import SUPERVISORS
 from p2pmed.medical.supply.drugs import pack_readings, typed_code
@@ -82,7 +83,7 @@ class Equipment:
     def __init__(self, desk: Desk) -> None:
         self._desk = desk
 
-    @act(name="list", words=words.listed)
+    @act(ANYBODY, name="list", words=words.listed)
     def devices(
         self, place: Annotated[str, Says(help="another place, with all below it")] = ""
     ) -> Devices:
@@ -95,12 +96,12 @@ class Equipment:
         oversees = own is not None and not SUPERVISORS.isdisjoint(own.roles)
         return devices_at(self._desk, at, below=bool(place) or oversees)
 
-    @act(example="HR7K2M", words=words.shown, good="usable")
+    @act(ANYBODY, example="HR7K2M", words=words.shown, good="usable")
     def show(self, device: DeviceTyped) -> Shown:
         """Show a device: whether it may be used, and all that happened to it."""
         return life_shown(self._desk, device)
 
-    @act(example='"Vaccine refrigerator" refrigerator --litres 60', words=words.registered)
+    @act(STOCK, example='"Vaccine refrigerator" refrigerator --litres 60', words=words.registered)
     async def register(
         self,
         name: Annotated[str, Says(help="as people call it", limit=160)],
@@ -144,17 +145,17 @@ class Equipment:
         drawn = self._desk.entropy.token(8)
         return "".join(LETTERS[each % len(LETTERS)] for each in drawn)
 
-    @act(example='HR7K2M "does not cool"', words=words.noted)
+    @act(STOCK, example='HR7K2M "does not cool"', words=words.noted)
     async def fault(self, device: DeviceTyped, what: Note) -> Noted:
         """Report a faulty device: nobody uses it until it was released."""
         return await self._note(device, Event.FAULT, note=what)
 
-    @act(example='HR7K2M "compressor ordered"', words=words.noted)
+    @act(STOCK, example='HR7K2M "compressor ordered"', words=words.noted)
     async def repair(self, device: DeviceTyped, what: Note = "") -> Noted:
         """Note that somebody repairs a device."""
         return await self._note(device, Event.REPAIR, note=what)
 
-    @act(example='HR7K2M "new compressor" --checked', words=words.noted)
+    @act(STOCK, example='HR7K2M "new compressor" --checked', words=words.noted)
     async def release(
         self,
         device: DeviceTyped,
@@ -179,12 +180,12 @@ class Equipment:
         )
         return await self._noted(device, body)
 
-    @act(example="HR7K2M", words=words.noted)
+    @act(STOCK, example="HR7K2M", words=words.noted)
     async def check(self, device: DeviceTyped, what: Note = "") -> Noted:
         """Note that a device passed its maintenance or safety check."""
         return await self._note(device, Event.CHECKED, note=what)
 
-    @act(example="HR7K2M shan/north", words=words.noted)
+    @act(STOCK, example="HR7K2M shan/north", words=words.noted)
     async def send(
         self, device: DeviceTyped, to: Annotated[str, Says(help="another place", limit=256)]
     ) -> Noted:
@@ -196,17 +197,17 @@ class Equipment:
             raise ConfigError(say("to: no place {0} is known here", repr(to.strip()[:40])))
         return await self._note(device, Event.SENT, to=place)
 
-    @act(example='HR7K2M "ward 2"', words=words.noted)
+    @act(STOCK, example='HR7K2M "ward 2"', words=words.noted)
     async def take(self, device: DeviceTyped, ward: Ward = "") -> Noted:
         """Record that a device has arrived here, or has moved to another ward."""
         return await self._note(device, Event.TAKEN, ward=ward)
 
-    @act(example='HR7K2M "beyond repair"', words=words.noted, does="Take out of use")
+    @act(STOCK, example='HR7K2M "beyond repair"', words=words.noted, does="Take out of use")
     async def retire(self, device: DeviceTyped, why: Note) -> Noted:
         """Take a device out of use for good."""
         return await self._note(device, Event.RETIRED, note=why)
 
-    @act(example='09506000134352 "battery burns"')
+    @act(STOCK, example='09506000134352 "battery burns"')
     async def recall(
         self,
         gtin: Annotated[str, Says(help="the number under its bar code", limit=20)],

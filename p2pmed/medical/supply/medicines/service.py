@@ -22,6 +22,7 @@ from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.desk import Receipt
 from p2pmed.functions.finding import built
 from p2pmed.functions.function import CLINICS, Says, act
+from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, COUNTER, PRESCRIBER, STOCK
 from p2pmed.identity.persons import Countersignature, Signer
 from p2pmed.kinds.roles import OVERSEERS
 from p2pmed.ledger.lane import logs_beside
@@ -134,7 +135,7 @@ class Medicines:
         """The whole list of medicines by code, including withdrawn ones."""
         return listing.medicines_at(self._node.state(), self._place)
 
-    @act(name="list", example="amox", words=words.found)
+    @act(ANYBODY, name="list", example="amox", words=words.found)
     def find(
         self,
         text: Annotated[str, Says(help="part of a name, in any language", limit=80)] = "",
@@ -197,7 +198,7 @@ class Medicines:
         """Suggested orders for stock that has no serial numbers."""
         return list(loose_orders(self._node.desk, self.rows(), self.loose.waiting()))
 
-    @act(example='"Quinine 300 mg tablet"', words=words.listed)
+    @act(STOCK, example='"Quinine 300 mg tablet"', words=words.listed)
     async def add(
         self,
         name: Annotated[str, Says(help="with its strength and form", limit=80)],
@@ -217,7 +218,7 @@ class Medicines:
         )
         return await self._listed(built(lambda: MedicineList(medicines=(row,))))
 
-    @act(example="list.csv", words=words.listed)
+    @act(ADMINISTRATOR, example="list.csv", words=words.listed)
     async def publish(
         self,
         table: Annotated[
@@ -259,7 +260,7 @@ class Medicines:
             ),
         )
 
-    @act(example="zinc-20-mg-tablet L1 contamination", does="Recall the lot")
+    @act(STOCK, example="zinc-20-mg-tablet L1 contamination", does="Recall the lot")
     async def recall(
         self,
         medicine: Named,
@@ -280,7 +281,9 @@ class Medicines:
 
     # --- the gate ---------------------------------------------------------------------------
 
-    @act(example='3f2a "Zinc 20 mg" 1 --times 1 --days 10', words=words.checked, reads=True)
+    @act(
+        COUNTER, example='3f2a "Zinc 20 mg" 1 --times 1 --days 10', words=words.checked, reads=True
+    )
     async def check(
         self,
         patient: Patient,
@@ -304,7 +307,12 @@ class Medicines:
         opened = await self._node.charts.open(patient)  # as the chart: nothing is written beside it
         return _told((await self.judge(patient, [wish], opened=opened))[0])
 
-    @act(example='3f2a "Zinc 20 mg" 1 --times 1 --days 10', words=words.given, writes_words=True)
+    @act(
+        COUNTER,
+        example='3f2a "Zinc 20 mg" 1 --times 1 --days 10',
+        words=words.given,
+        writes_words=True,
+    )
     async def give(
         self,
         patient: Patient,
@@ -687,7 +695,7 @@ class Medicines:
         at = local_time(self._node.desk.now_ms())
         return fhir.warning_json(judged, patient, at=at, because=because, encounter=encounter)
 
-    @act(example="77c0")
+    @act(COUNTER, example="77c0")
     async def undo(self, record: Record) -> Receipt:
         """Take back a medicine that was never given: it is on the shelf again."""
         entry = self._node.find(record)
@@ -717,7 +725,7 @@ class Medicines:
         if number := fhir.booking_of(dispense):
             await self.loose.take_back(number, is_unique=True)
 
-    @act(does="Save")
+    @act(STOCK, does="Save")
     async def book(self) -> GivenBooked:
         """Enter in the stock book now what patients got today; else that is done at night."""
         await self.loose.catch_up()
@@ -745,7 +753,7 @@ class Medicines:
 
     # --- the starter set --------------------------------------------------------------------
 
-    @act(words=words.starter)
+    @act(ANYBODY, words=words.starter)
     def starter(self) -> StarterSet:
         """Which tables count here, which are unconfirmed, and which are missing.
 
@@ -774,7 +782,7 @@ class Medicines:
         stocked = is_loose or bool(self._node.drugs.stock().lots)
         return StarterSet(parts=tuple(lines), stocked=stocked)
 
-    @act(does="Use the starter set")
+    @act(STOCK, does="Use the starter set")
     async def adopt(self) -> Receipt:
         """Use the starter set here: medicines, illnesses, a vaccination schedule and cold limits.
 
@@ -786,7 +794,7 @@ class Medicines:
             {part: starter.confirmed_by(state, self._place, part) or "" for part in StarterPart}
         )
 
-    @act(example="medicines 'Dr Hla Hla'", does="Confirm")
+    @act(PRESCRIBER, example="medicines 'Dr Hla Hla'", does="Confirm")
     async def confirm(
         self,
         part: StarterPart,

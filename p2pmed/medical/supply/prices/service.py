@@ -11,6 +11,7 @@ from p2pmed.functions.columns import columns, moment, money, verdict_lines, who
 from p2pmed.functions.desk import Desk, Device
 from p2pmed.functions.finding import built, day_text, own_place
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, STOCK
 from p2pmed.functions.table_files import LeftOut, left_out_lines
 from p2pmed.functions.typed_numbers import minor_units
 from p2pmed.medical.supply.drugs import pedigree, read_code
@@ -142,7 +143,7 @@ class Prices:
     def __init__(self, desk: Desk) -> None:
         self._desk = desk
 
-    @act(example="prices.csv", words=_published)
+    @act(ADMINISTRATOR, example="prices.csv", words=_published)
     async def publish(
         self,
         table: Annotated[
@@ -170,7 +171,7 @@ class Prices:
             unknown_places=tuple(sorted({each.place for each in found} - places)),
         )
 
-    @act(example=f"{PACK} 250.00 --quantity 21", words=compared_lines, good="good")
+    @act(ANYBODY, example=f"{PACK} 250.00 --quantity 21", words=compared_lines, good="good")
     def check(
         self,
         gtin: Gtin,
@@ -203,7 +204,7 @@ class Prices:
             good=times is None and (may is None or asked <= may),
         )
 
-    @act(example=f"{PACK} A0001 250.00")
+    @act(STOCK, example=f"{PACK} A0001 250.00")
     async def paid(
         self, gtin: Gtin, serial: str | None, amount: Money, *, currency: Currency = ""
     ) -> Written:
@@ -226,7 +227,7 @@ class Prices:
         )
         return Written(receipt=await self._desk.submit(body))
 
-    @act(example=f"{PACK} A0001", words=chain_lines)
+    @act(ANYBODY, example=f"{PACK} A0001", words=chain_lines)
     def chain(self, gtin: Gtin, serial: str = "") -> Chain:
         """What a pack cost at each step from its maker to the patient."""
         code = read_code(self._desk, gtin, serial=serial, needed=("serial",))

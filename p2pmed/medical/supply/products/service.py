@@ -12,6 +12,7 @@ from p2pmed.functions.columns import columns, verdict_lines
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import built
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
 from p2pmed.functions.table_files import LeftOut, left_out_lines
 from p2pmed.kinds.roles import OVERSEERS, Role
 from p2pmed.medical.supply.products.rows import Product, makers_of, products, singular
@@ -91,7 +92,7 @@ class Products:
     def __init__(self, desk: Desk) -> None:
         self._desk = desk
 
-    @act(example="products.csv", words=_described)
+    @act(ADMINISTRATOR, example="products.csv", words=_described)
     async def publish(
         self,
         table: Annotated[
@@ -136,7 +137,7 @@ class Products:
                     hint="if it is yours, an authority publishes it with you as its maker",
                 )
 
-    @act(name="list", example="amoxicillin", words=_listed)
+    @act(ANYBODY, name="list", example="amoxicillin", words=_listed)
     def find(
         self, text: Annotated[str, Says(help="part of a name or of a GTIN", limit=80)] = ""
     ) -> Catalogue:

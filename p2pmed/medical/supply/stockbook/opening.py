@@ -18,6 +18,7 @@ from p2pmed.functions.columns import verdict_lines
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import built, day_text, own_place
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import STOCK
 from p2pmed.functions.sheet_tables import Sheet
 from p2pmed.functions.table_files import LeftOut, left_out_lines
 from p2pmed.medical.supply.drugs import typed_code, typed_expiry
@@ -194,7 +195,7 @@ class OpeningStock:
     def __init__(self, desk: Desk) -> None:
         self._desk = desk
 
-    @act(example="stock.xlsx", words=opened)
+    @act(STOCK, example="stock.xlsx", words=opened)
     async def opening(
         self,
         table: Annotated[

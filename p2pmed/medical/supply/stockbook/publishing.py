@@ -11,6 +11,7 @@ from p2pmed.functions.columns import columns, verdict_lines
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import built
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
 from p2pmed.functions.sheet_tables import Lines, Sheet, read_sheet
 from p2pmed.functions.table_files import LeftOut, left_out_lines
 from p2pmed.medical.supply.stockbook.norms import StockNorms as NormsBody
@@ -93,7 +94,7 @@ class StockNorms:
     def __init__(self, desk: Desk) -> None:
         self._desk = desk
 
-    @act(words=listed)
+    @act(ANYBODY, words=listed)
     def norms(self) -> Norms:
         """The numbers that count here: tolerances, intervals, classes of waste.
 
@@ -109,7 +110,7 @@ class StockNorms:
         """
         return (await self.publish_file(table)).receipt
 
-    @act(name="publish", example="norms.xlsx", words=published)
+    @act(ADMINISTRATOR, name="publish", example="norms.xlsx", words=published)
     async def publish_file(
         self,
         table: Annotated[Mapping[str, Any], Says(form="json", sheet=SHEET, help="a file of norms")],

@@ -15,6 +15,7 @@ from p2pmed.functions.asked import Day, Patient
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import built, find_one, own_place
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ANYBODY, STOCK
 from p2pmed.identity.credentials import covers
 from p2pmed.identity.persons import Signer
 from p2pmed.medical.parts import delegate
@@ -107,7 +108,7 @@ class Stockbook:
     publish_file = delegate("_norms", StockNorms.publish_file)
     opening = delegate("_opening", OpeningStock.opening)
 
-    @act(example='gloves-m "Gloves, medium" --unit glove --pack box=100')
+    @act(STOCK, example='gloves-m "Gloves, medium" --unit glove --pack box=100')
     async def item(
         self,
         code: Annotated[str, Says(help="short, without spaces: the national code", limit=64)],
@@ -140,7 +141,7 @@ class Stockbook:
         receipt = await write(self._desk, body)
         return Named(receipt=receipt, item=code, name=name, units=units_text(units))
 
-    @act(example="gloves-m 200")
+    @act(STOCK, example="gloves-m 200")
     async def least(self, item: Item, quantity: Amount) -> Receipt:
         """Set the minimum stock of an item here."""
         goods = await self._goods(item)
@@ -148,7 +149,7 @@ class Stockbook:
             self._desk, StockLevel(item=goods.code, least=read_quantity(quantity, goods.item))
         )
 
-    @act(example="gloves-m 300 --lot L1 --expiry 2028-06", words=words.moved)
+    @act(STOCK, example="gloves-m 300 --lot L1 --expiry 2028-06", words=words.moved)
     async def receive(
         self,
         item: Item,
@@ -178,7 +179,7 @@ class Stockbook:
         )
         return await record(self._desk, asked)
 
-    @act(example='gloves-m "1 box" "ward 2"', words=words.moved)
+    @act(STOCK, example='gloves-m "1 box" "ward 2"', words=words.moved)
     async def move(
         self,
         item: Item,
@@ -284,7 +285,7 @@ class Stockbook:
             await write(self._desk, as_item(row))
         return find_goods(self._desk, row.code, lot, expiry)
 
-    @act(example="gloves-m 280", words=words.counted)
+    @act(STOCK, example="gloves-m 280", words=words.counted)
     async def count(
         self,
         item: Item,
@@ -332,7 +333,7 @@ class Stockbook:
             behind=there < book and self._is_behind([goods.code]),
         )
 
-    @act(example="3f2a91c7")
+    @act(STOCK, example="3f2a91c7")
     async def undo(
         self,
         entry: Annotated[bytes, Says(help="first digits of its number: `stock book`", find=_step)],
@@ -345,7 +346,7 @@ class Stockbook:
             raise ConfigError("entry: it was taken back before" if known else "entry: unknown here")
         return await write(self._desk, StockUndo(moved=entry, reason="mistake"))
 
-    @act(words=words.stocked)
+    @act(ANYBODY, words=words.stocked)
     def show(
         self,
         place: Annotated[str, Says(help="another place, or a county with all below it")] = "",
@@ -368,7 +369,7 @@ class Stockbook:
         codes = (each.code for each in found.lying)
         return replace(found, behind=self._is_behind(codes, at if place else ""))
 
-    @act(words=words.booked)
+    @act(ANYBODY, words=words.booked)
     def book(
         self,
         item: Item = "",

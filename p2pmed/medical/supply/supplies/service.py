@@ -14,6 +14,7 @@ from p2pmed.functions.asked import Day
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import built, find_one
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ANYBODY, STOCK
 from p2pmed.medical.supply.drugs import typed_expiry
 from p2pmed.medical.supply.stockbook import (
     Asked,
@@ -73,12 +74,12 @@ class Supplies:
     def __init__(self, desk: Desk) -> None:
         self._desk = desk
 
-    @act(words=words.listed)
+    @act(ANYBODY, words=words.listed)
     def gifts(self) -> Gifts:
         """List donations to this facility, their status and requests."""
         return Gifts(tuple(gifts_here(self._desk)))
 
-    @act(example='"Rotary Kengtung" net=200 --fact asked-for', words=words.pledged)
+    @act(STOCK, example='"Rotary Kengtung" net=200 --fact asked-for', words=words.pledged)
     async def pledge(
         self,
         giver: Annotated[str, Says(help="the organisation that gives", limit=160)],
@@ -126,7 +127,7 @@ class Supplies:
         quantity = read_quantity(found["quantity"], goods.item)
         return Pledged(item=goods.code, quantity=quantity, expiry=last)
 
-    @act(example="3f2a91c7", words=words.decided)
+    @act(STOCK, example="3f2a91c7", words=words.decided)
     async def accept(
         self,
         gift: GiftId,
@@ -143,7 +144,7 @@ class Supplies:
             )
         return await self._decide(gift, row, accepted=True, reason=reason, found=found)
 
-    @act(example='3f2a91c7 "nobody can repair it here"', words=words.decided)
+    @act(STOCK, example='3f2a91c7 "nobody can repair it here"', words=words.decided)
     async def decline(
         self, gift: GiftId, reason: Annotated[str, Says(help="the giver is told", limit=160)]
     ) -> Decided:
@@ -159,7 +160,7 @@ class Supplies:
         receipt = await write(self._desk, body)
         return Decided(receipt=receipt, giver=row.pledge.giver, accepted=accepted, findings=found)
 
-    @act(example="3f2a91c7 net 200", words=moved_lines)
+    @act(STOCK, example="3f2a91c7 net 200", words=moved_lines)
     async def receive(
         self,
         gift: GiftId,
@@ -191,7 +192,7 @@ class Supplies:
         )
         return await record(self._desk, asked)
 
-    @act(example='3f2a91c7 net 20 "ward 2"')
+    @act(STOCK, example='3f2a91c7 net 20 "ward 2"')
     async def request(self, gift: GiftId, item: Item, quantity: Amount, to: EndTyped) -> Receipt:
         """Request part of a donation; another person approves it."""
         goods, end = find_goods(self._desk, item), self._end(to)
@@ -200,7 +201,7 @@ class Supplies:
         body = built(lambda: GiftRequest(pledge=gift, item=goods.code, quantity=wanted, to=end))
         return await write(self._desk, body)
 
-    @act(example="77c0", words=words.allocated)
+    @act(STOCK, example="77c0", words=words.allocated)
     async def approve(
         self,
         request: Annotated[bytes, Says(help="first digits of its number", find=_request)],
@@ -223,7 +224,7 @@ class Supplies:
             )
         return await self._allocate(said.pledge, said.item, wanted, said.to, request, second)
 
-    @act(example="3f2a91c7 net 50 shan/north", words=words.allocated)
+    @act(STOCK, example="3f2a91c7 net 50 shan/north", words=words.allocated)
     async def quota(self, gift: GiftId, item: Item, quantity: Amount, place: EndTyped) -> Allocated:
         """Give another facility a quota of a donation, which it can use offline."""
         goods, end = find_goods(self._desk, item), self._end(place)
@@ -261,7 +262,7 @@ class Supplies:
             to=end_text(to, own_place(self._desk)),
         )
 
-    @act(example='3f2a91c7 net 20 "ward 2"', words=moved_lines)
+    @act(STOCK, example='3f2a91c7 net 20 "ward 2"', words=moved_lines)
     async def hand_out(self, gift: GiftId, item: Item, quantity: Amount, to: EndTyped) -> Moved:
         """Hand out what was allocated, or what the quota of this place allows."""
         desk, place = self._desk, own_place(self._desk)
@@ -278,7 +279,7 @@ class Supplies:
         asked = Asked(goods=goods, quantity=wanted, source=store, target=end, gift=gift)
         return await record(desk, asked)
 
-    @act(example="3f2a91c7 net", words=words.followed)
+    @act(ANYBODY, example="3f2a91c7 net", words=words.followed)
     def follow(self, gift: GiftId, item: Item) -> Followed:
         """Show a donor in which wards and weeks a donation was used, without patients."""
         return followed(self._desk, gift, find_goods(self._desk, item).code)

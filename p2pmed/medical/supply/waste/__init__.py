@@ -22,7 +22,6 @@ FUNCTION: Final = Function(
     attribute="waste",
     public=True,
     places=GOODS,
-    staff=("nurse", "prescriber", "pharmacist", "storekeeper", "administrator"),
     kinds=("p2pmed.medical.supply.waste.rules",),
     pages=("p2pmed.medical.supply.waste.pages:add_waste",),
     unfinished="p2pmed.medical.supply.waste.service:unfinished",

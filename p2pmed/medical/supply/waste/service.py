@@ -10,6 +10,7 @@ from p2pmed.functions.asked import When
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import built, find_one, moment_text
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ANYBODY, STOCK
 from p2pmed.medical.supply.drugs import typed_code
 from p2pmed.medical.supply.stockbook import Second, own_place, second_signed, write
 from p2pmed.medical.supply.waste import words
@@ -49,7 +50,7 @@ class Waste:
     def __init__(self, desk: Desk) -> None:
         self._desk = desk
 
-    @act(name="list", words=words.listed)
+    @act(ANYBODY, name="list", words=words.listed)
     def bags(
         self, place: Annotated[str, Says(help="another place (default: this one)")] = ""
     ) -> Bags:
@@ -60,7 +61,7 @@ class Waste:
         desk = self._desk
         return bags_at(desk, desk.facility(place) if place else own_place(desk))
 
-    @act(example='0012 sharps 2.1 --room "ward 2"', words=words.sealed)
+    @act(STOCK, example='0012 sharps 2.1 --room "ward 2"', words=words.sealed)
     async def seal(
         self,
         number: Annotated[str, Says(help="on its seal or label", limit=40)],
@@ -104,7 +105,7 @@ class Waste:
             twice=any(row.seal.number == typed and bag != replaced for bag, row, _ in here),
         )
 
-    @act(example='"Truck 7" 0012 0013', words=words.handed_over)
+    @act(STOCK, example='"Truck 7" 0012 0013', words=words.handed_over)
     async def give(
         self,
         to: Annotated[str, Says(help="the plant, or the carrier's name or number plate")],
@@ -132,7 +133,7 @@ class Waste:
             missing=(Missing.TAKER.value,),
         )
 
-    @act(example="77c0 --weight 60.9 --missing 0013", words=words.handed_over)
+    @act(STOCK, example="77c0 --weight 60.9 --missing 0013", words=words.handed_over)
     async def take(
         self,
         hand_over: Annotated[bytes, Says(help="first digits of its number", find=_given)],
@@ -183,7 +184,7 @@ class Waste:
             missing=tuple(open_still),
         )
 
-    @act(example="burnt 0012 0013")
+    @act(STOCK, example="burnt 0012 0013")
     async def treat(
         self,
         how: Annotated[str, Says(help="burnt, steam, buried", limit=64)],
@@ -204,7 +205,7 @@ class Waste:
         )
         return Treated(receipt=await write(desk, body), bags=len(body.bags))
 
-    @act(example='0011 "the ward scale was wrong by 0.7 kg"')
+    @act(STOCK, example='0011 "the ward scale was wrong by 0.7 kg"')
     async def settle(
         self,
         bag: Annotated[str, Says(help="its number", limit=40)],

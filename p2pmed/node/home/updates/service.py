@@ -15,6 +15,7 @@ from p2pmed.aio.threads import in_thread
 from p2pmed.errors import ConfigError, CredentialError, DecodeError, LocalProtocolError
 from p2pmed.functions.answers import Written
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
 from p2pmed.identity.keys import short_id
 from p2pmed.identity.release import Release, ReleaseSigned, check_release, version_order
 from p2pmed.medical.record.attachments import Link, read_link
@@ -91,7 +92,7 @@ class Updates:
 
     # --- offering ---------------------------------------------------------------------------
 
-    @act(example="/media/stick/p2pmed", progress="report")
+    @act(ADMINISTRATOR, example="/media/stick/p2pmed", progress="report")
     async def offer(
         self,
         folder: Annotated[
@@ -169,7 +170,7 @@ class Updates:
 
     # --- looking ----------------------------------------------------------------------------
 
-    @act(words=words.versions)
+    @act(ANYBODY, words=words.versions)
     def see(self) -> Versions:
         """Which version runs here, which are offered, and what the others run."""
         node, here = self._node, self._node.inner.replica.links
