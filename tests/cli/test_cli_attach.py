@@ -11,6 +11,7 @@ import pytest
 
 from p2pmed.cli import main
 from p2pmed.node.home.setup import create_network, init_home, self_enrol
+from p2pmed.storage.shelf import Shelf
 
 PASSPHRASE = "for these tests only"
 Typed = Callable[..., str]
@@ -51,8 +52,7 @@ def test_fragments_are_asked_for_by_two_numbers(typed: Typed, tmp_path: Path) ->
     assert (tmp_path / "again.dcm").read_bytes() == (tmp_path / "scan.dcm").read_bytes()
     assert "0" in typed(f"attach mend {patient} {told['attachment'][:8]}")
     typed(f"attach drop {patient} {told['attachment'][:8]}")
-    left = (json.loads(typed("attach status --json"))["held"] for _ in range(100))
-    assert 0 in left  # deleted by the node's next steps, not by the command
+    assert json.loads(typed("attach status --json"))["held"] == 0
 
 
 def test_a_picture_goes_in_and_comes_out(typed: Typed, tmp_path: Path) -> None:
@@ -73,8 +73,19 @@ def test_a_picture_goes_in_and_comes_out(typed: Typed, tmp_path: Path) -> None:
 
     assert json.loads(typed("attach status --json"))["held"] == 1
     typed(f"attach drop {patient} {name[:8]}")
-    left = (json.loads(typed("attach status --json"))["held"] for _ in range(100))
-    assert 0 in left  # deleted by the node's next steps, not by the command
+    assert json.loads(typed("attach status --json"))["held"] == 0
     assert "(not on this disk)  (deleted)" in typed(f"attach list {patient}")
     gone = typed(f"attach get {patient} {name[:8]}", tmp_path / "late.jpg", status=1)
     assert "deleted everywhere" in gone
+
+
+def test_a_deletion_that_a_stop_interrupted_is_finished_at_the_next_start(typed, tmp_path):
+    """A command's node stops so soon that the file may still be there."""
+    (tmp_path / "wound.jpg").write_bytes(bytes(range(256)) * 100)
+    patient = typed("patient register --family Wang --given Mei").split()[1][:8]
+    name = json.loads(typed(f"attach add {patient} --json", tmp_path / "wound.jpg"))["attachment"]
+    with pytest.MonkeyPatch.context() as stopped:
+        stopped.setattr(Shelf, "drop", lambda shelf, file: None)
+        typed(f"attach drop {patient} {name[:8]}")
+    assert list(tmp_path.rglob(f"*{name[2:]}"))
+    assert json.loads(typed("attach status --json"))["held"] == 0

@@ -32,6 +32,8 @@ WANTED: Final = b"files.want"
 """Before a file's name: an entry told of it."""
 AUTHOR: Final = b"files.author"
 """Before a file's name: the device that added it. Homes of version 0.1 lack it."""
+DROPPED: Final = b"files.dropped"
+"""Before a file's name: an entry drops it, and no start has found it gone yet."""
 ADD, DROP = "attachment.add", "attachment.drop"
 WALK_MS: Final = 1_000
 WALK_PAUSE_MS: Final = 3_600_000
@@ -155,12 +157,25 @@ class Attaching:
         turn.when_durable(lambda later: self.run(later, event))
 
     def _drop_later(self, turn: Turn, file: bytes) -> None:
-        def then(later: Turn) -> None:
-            rows = [row for _, row in FILES.scan(self._provisional(), file)]
-            if rows and all(row.dropped for row in rows):  # nobody deletes what another added
-                self._unwant(later, file)
+        self._disk.stage(Space.LOCAL, DROPPED + file, b"")
+        turn.when_durable(lambda later: self._delete_if_dropped(later, file))
 
-        turn.when_durable(then)
+    def start(self, turn: Turn) -> None:
+        """Finish the deletions that a stop or a power cut interrupted."""
+        if self.engine is None:
+            return
+        for file, _ in list(rows_under(self._disk, Space.LOCAL, DROPPED)):
+            is_here = file in self.engine.held or file in self.engine.wanted
+            if not (is_here and self._delete_if_dropped(turn, file)):
+                self._disk.stage(Space.LOCAL, DROPPED + file, None)
+                turn.staged = True
+
+    def _delete_if_dropped(self, turn: Turn, file: bytes) -> bool:
+        rows = [row for _, row in FILES.scan(self._provisional(), file)]
+        is_dropped = bool(rows) and all(row.dropped for row in rows)  # by all who added it
+        if is_dropped:
+            self._unwant(turn, file)
+        return is_dropped
 
     def _unwant(self, turn: Turn, file: bytes) -> None:
         self._disk.stage(Space.LOCAL, WANTED + file, None)

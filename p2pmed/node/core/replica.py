@@ -359,6 +359,7 @@ class Replica:
         if opening is not None:
             self.admission.write(turn, (opening,))
         self.shredding.resume(turn)
+        self.attaching.start(turn)
         if self.home is not None and self.home.proven.is_over:
             self.ledgers.succeed(turn)
         if self.home is not None:
