@@ -34,6 +34,11 @@ def editions_of(kinds: Sequence[Kind[Any]]) -> Iterator[tuple[Kind[Any], ...]]:
         yield tuple(kind for kind in kinds if _stands(kind, edition[_maker(kind)]))
 
 
+def is_applications(kind: Kind[Any]) -> bool:
+    """Whether an application defines the kind, and not p2pmed."""
+    return _maker(kind) != _OURS
+
+
 def _maker(kind: Kind[Any]) -> str:
     """The top-level package that defines the kind."""
     return kind.body.__module__.partition(".")[0]

@@ -268,6 +268,11 @@ class Chains:
         """Whether nine tenths of the room for villages are taken."""
         return 10 * self.villages >= 9 * self.villages_max
 
+    @property
+    def awaits_foundings(self) -> bool:
+        """Whether a peer has told of a ledger whose founding has not arrived yet."""
+        return bool(self._unknown)
+
     def latest(self, count: int) -> list[bytes]:
         """The ``count`` ledgers that grew last."""
         return list(islice(reversed(self._moved), count))

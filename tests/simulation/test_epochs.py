@@ -524,20 +524,22 @@ def test_a_successor_forgets_neither_stock_nor_verdicts_nor_members(engine: Engi
 def test_what_a_successor_spends_is_provisional_until_a_county_anchors_it(engine: Engine) -> None:
     """Facts count at once; a spending counts with the anchor; the old ledger is executed first."""
     mesh = Bereft(engine)
-    mesh.succeed()
-    first = mesh.left[0]
-    kept = mesh.entry(first, spend("KEPT"))
-    mesh.until(lambda: mesh.verdict(first, kept) == "applied")
-    simulation = mesh.simulation
+    simulation, first = mesh.simulation, mesh.left[0]
     assert first.replica is not None
-    cosigned = first.replica.anchoring.is_cosigned
-    assert cosigned(mesh.spent)
-    assert not cosigned(kept)
     hospital = simulation.add_node(
         "hospital", roles=("county", "hospital"), policy=MeshPolicy(follow=False), place="county"
     )
     simulation.run_for(2_000)
     simulation.found(hospital, [], engine="raft", name="county")
+    mesh.until(lambda: bool(first.replica and first.replica.watches))
+    simulation.crash(hospital)
+    mesh.succeed()
+    kept = mesh.entry(first, spend("KEPT"))
+    mesh.until(lambda: mesh.verdict(first, kept) == "applied")
+    cosigned = first.replica.anchoring.is_cosigned
+    assert cosigned(mesh.spent)
+    assert not cosigned(kept)
+    simulation.start(hospital)
     mesh.until(lambda: cosigned(kept))
     assert first.replica.is_anchored(kept)
     assert first.replica.is_anchored(mesh.spent)
@@ -561,27 +563,52 @@ def test_a_device_that_comes_new_lives_in_the_old_ledger_first_and_then_in_its_s
     assert not late.home.halted
 
 
-def test_nobody_follows_a_successor_while_the_old_quorum_is_in_sight() -> None:
-    """Two of four found one; the learner and the other two stay where the quorum is."""
-    mesh = Mesh(4, "bft", learners=1)
+def test_without_a_county_what_a_successor_spends_counts_and_stays_so() -> None:
+    """A county that appears later, and has not anchored it yet, takes nothing back."""
+    mesh = Bereft("raft")
+    mesh.succeed()
+    simulation, first = mesh.simulation, mesh.left[0]
+    kept = mesh.entry(first, spend("KEPT"))
+    mesh.until(lambda: mesh.verdict(first, kept) == "applied")
+    hospital = simulation.add_node("hospital", roles=("county",), place="county")
+    simulation.run_for(2_000)
+    simulation.found(hospital, [], engine="raft", name="county")
+    mesh.until(lambda: bool(first.replica and first.replica.watches))
+    simulation.crash(hospital)
+    simulation.run_for(1_000)
+    simulation.crash(first)
+    simulation.start(first)
+    assert first.replica is not None
+    assert not first.replica.is_anchored(kept)
+    assert first.replica.anchoring.is_cosigned(kept)
+
+
+@pytest.mark.parametrize(
+    ("engine", "founder", "lost", "followers"),
+    [
+        ("raft", "seat", 0, 0),  # the three others are a quorum
+        ("raft", "seat", 2, 2),
+        ("bft", "seat", 2, 1),  # it may be the faulty one: only the learner follows
+        ("raft", "learner", 3, 0),  # no seat follows a device that had none
+    ],
+)
+def test_who_follows_a_successor_unasked(
+    engine: Engine, founder: str, lost: int, followers: int
+) -> None:
+    """One device of a mesh with four seats and a learner founds a successor alone."""
+    mesh = Mesh(4, engine, learners=1)
     mesh.settle()
-    left, rest = mesh.seated[:2], mesh.seated[2:]
-    assert left[0].home is not None
-    old = left[0].home.ledger
-    word = Propose(
-        members=(left[1].key,),
-        engine="bft",
-        liars=None,
-        name="coup",
-        patience_ms=30_000,
-        successor=True,
-    )
-    mesh.simulation.command(left[0], lambda request: events.FoundMesh(request, word))
-    mesh.simulation.run_for(2_000)
-    mesh.simulation.command(left[1], lambda request: events.AcceptOffer(request, left[0].key))
-    mesh.until(lambda: all(node.home and node.home.ledger != old for node in left))
+    first = mesh.seated[0] if founder == "seat" else mesh.learners[0]
+    assert first.home is not None
+    old, gone = first.home.ledger, mesh.seated[4 - lost :]
+    for node in gone:
+        mesh.simulation.crash(node)
+    mesh.simulation.run_for(20_000)
+    word = Propose(members=(), engine=engine, liars=None, name="again", successor=True)
+    mesh.simulation.command(first, lambda request: events.FoundMesh(request, word))
     mesh.simulation.run_for(5_000)
-    assert [n.home.ledger for n in (*rest, *mesh.learners) if n.home] == [old] * 3
+    left = [node for node in (*mesh.seated, *mesh.learners) if node not in gone]
+    assert sum(node.home.ledger != old for node in left) == 1 + followers
 
 
 def test_two_elections_among_fifteen_through_a_partition() -> None:

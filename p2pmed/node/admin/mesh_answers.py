@@ -17,6 +17,7 @@ __all__ = [
     "Moved",
     "Offer",
     "Offers",
+    "Recovered",
     "Resumed",
     "Villages",
 ]
@@ -43,6 +44,16 @@ class HomeLedgerNow(Value):
     """The ledger in which this node lives now."""
 
     ledger: bytes
+
+
+class Recovered(Value, kw_only=True):
+    """The ledger that replaces one whose quorum was lost."""
+
+    ledger: bytes
+    founded: bool
+    """Whether this device founded it; otherwise another one had."""
+    others: tuple[str, ...]
+    """Names of the connected devices that do not follow unasked: recover there, too."""
 
 
 class Offer(Value, kw_only=True):

@@ -95,6 +95,14 @@ def moved(answer: Mapping[str, Any]) -> list[str]:
     return lines
 
 
+def recovered(answer: Mapping[str, Any]) -> list[str]:
+    """The successor, and where the same command is still needed."""
+    lines = [say("the mesh goes on in the ledger {0}", answer["ledger"][:12])]
+    if answer["others"]:
+        lines.append(say("give the same command on: {0}", ", ".join(answer["others"])))
+    return lines
+
+
 def offers(answer: Mapping[str, Any]) -> list[str]:
     """A line for each offer."""
     rows = [

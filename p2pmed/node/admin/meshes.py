@@ -26,6 +26,7 @@ from p2pmed.mesh.seat_changes import MeshChange, MeshJoin, MeshLeave
 from p2pmed.mesh.seats import supervises
 from p2pmed.node.admin import merges
 from p2pmed.node.admin import mesh_words as words
+from p2pmed.node.admin.lost_quorum import recover
 from p2pmed.node.admin.mesh_answers import (
     Founded,
     HomeLedgerNow,
@@ -34,6 +35,7 @@ from p2pmed.node.admin.mesh_answers import (
     Moved,
     Offer,
     Offers,
+    Recovered,
     Resumed,
     Villages,
 )
@@ -130,6 +132,17 @@ class Meshes:
         finally:
             telling.cancel()
         return Founded(ledger=ledger, members=len(devices) + 1, engine=engine)
+
+    @act(ADMINISTRATOR, words=words.recovered, does="Start")
+    async def recover(
+        self, *, patience_s: Annotated[Patience, Says(help="wait so long to catch up")] = 60
+    ) -> Recovered:
+        """Go on after too many validators were lost for good.
+
+        Continues the ledger, with all its state, in a successor whose only validator is this
+        device. If another device has done so already, this one follows it.
+        """
+        return await recover(self._node, self._home(), patience_s)
 
     async def _tell_signed(self, report: Report) -> None:
         """Say how many have accepted: nothing happens until somebody does at each of the others."""

@@ -23,10 +23,11 @@ from typing import Any, Final
 
 from p2pmed.engine import Instant
 from p2pmed.gossip.messages import LaneRange
+from p2pmed.kinds.editions import is_applications
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Registry
 from p2pmed.ledger.drafts import Draft
-from p2pmed.ledger.genesis import Founding
+from p2pmed.ledger.genesis import Founding, ledger_id
 from p2pmed.ledger.logs import Logs
 from p2pmed.ledger.state import Layer
 from p2pmed.ledger.transaction import Entry, LaneKey
@@ -74,6 +75,9 @@ NO_CURE: Final = frozenset(
 """Verdicts on an anchor that the next one would get as well: each would call for another block."""
 ALARM: Final = b"alarm"
 """Row of ``Space.LOCAL``, before two ids: a contradiction that a county told of."""
+HAS_COUNTY: Final = b"has county"
+"""Row of ``Space.LOCAL``, before a successor's id. It is written once, so that no receipt falls
+back from final when a county appears."""
 UNREADY_MAX: Final = 64
 ALARMS_MAX: Final = 1_024
 """Of them that are shown."""
@@ -137,6 +141,8 @@ class Anchoring:
         """When a county looks at its villages next; ``None`` if nothing has come, or elsewhere."""
         self._writes = False
         """Whether the home ledger is a county's."""
+        self._has_county = True
+        """Whether a county was known when this node entered the successor that it lives in."""
         self._written: list[Entry] = []
         """The anchors last written here, until they have their verdicts."""
         self._mismatches = 0
@@ -151,6 +157,11 @@ class Anchoring:
     def begin(self, founding: Founding) -> LateMachine:
         """Return the state machine of a new home ledger; a county's looks for blocks to anchor."""
         self._writes = self.is_county(founding)
+        if founding.genesis.predecessor:
+            row = HAS_COUNTY + ledger_id(founding.genesis)
+            if self._disk.get(Space.LOCAL, row) is None:
+                self._disk.stage(Space.LOCAL, row, bytes([bool(self.watches)]))
+            self._has_county = self._disk.get(Space.LOCAL, row) != b"\0"
         self._due = dict.fromkeys(self._chains.ledgers if self._writes else ())
         self.deadline = self._clock.now() if self._writes else None
         self.home_machine = LateMachine(self._medical, self.villages, county=self._writes)
@@ -466,10 +477,11 @@ class Anchoring:
     def is_cosigned(self, entry: Entry) -> bool:
         """Whether ``entry`` of a successor ledger counts: what spends waits for a county's anchor.
 
-        Survivors of a lost quorum know what they hold, not what the others spent meanwhile.
+        Survivors of a lost quorum know what they hold, not what the others spent meanwhile. Without
+        a county nobody knows more, and a county need not know an application's types.
         """
         kind = self.registry.find(entry.envelope.kind, entry.envelope.kind_version)
-        if kind is None or not kind.ordered or kind.everywhere or kind.local:
+        if kind is None or not is_spend(kind) or is_applications(kind) or not self._has_county:
             return True
         home = self._home()
         if home is not None and home.chain.height_of(entry) == 0:

@@ -1,9 +1,9 @@
 """When a node lives in a ledger without its operator's word: the first one, and a successor.
 
 Rule: a home is for life, so a stranger's founding is followed by policy only, and a successor of
-the home only by its founders and by who has no seat to defend. Who follows holds the very state
-with which the successor begins (``ledger/inheriting.py``). Who lacks some of it, as a device that
-comes new, lives in the old ledger and catches up, or begins with a snapshot of a later one.
+the home only if the old quorum is out of sight and its founders are believed. A follower holds the
+state with which the successor begins (``ledger/inheriting.py``). One that lacks some of it, such as
+a newcomer, lives in the old ledger and catches up, or begins with a snapshot of a later one.
 """
 
 from __future__ import annotations
@@ -14,8 +14,10 @@ from typing import Final
 from p2pmed.consensus.interface import header_digest
 from p2pmed.engine import Instant
 from p2pmed.errors import LocalProtocolError
+from p2pmed.kinds.roles import SUPERVISORS
 from p2pmed.ledger.genesis import Founding, Genesis, ledger_id
 from p2pmed.ledger.inheriting import holds_estate
+from p2pmed.mesh.seats import nodes_of
 from p2pmed.node.core.county import COUNTY_ROLES
 from p2pmed.node.core.home_ledger import PLACING, HomeLedger
 from p2pmed.node.core.identity import Identity
@@ -65,6 +67,7 @@ class Succession:
         self._chains = chains
         self._links = links
         self._is_revoked, self._opener = trust.is_revoked, trust.opener
+        self._roles_of = trust.roles_of
         self._is_county = not COUNTY_ROLES.isdisjoint(trust.roles_of(identity.chain))
         """Whether this device speaks for a county or hospital."""
         self._is_insurer = "insurer" in trust.roles_of(identity.chain)
@@ -183,8 +186,7 @@ class Succession:
     def _followed(self, elder: bytes) -> Iterator[Founding]:
         """The successors of ``elder`` in which this node is to live.
 
-        A founder has given its word, or its operator. Who has no seat follows those who had one, if
-        they are all that founded it and no quorum of the old ledger is in sight.
+        It founded one, its operator chose one, or the old ledger has been replaced by one.
         """
         if not self._chains.successors(elder):
             return  # asked after every block
@@ -194,11 +196,26 @@ class Succession:
             if epoch is None:
                 continue
             founders = {validator.node for validator in founding.genesis.validators}
-            old = {validator.node for validator in epoch.validators}
-            lost = len(old & self._links.keys()) < epoch.quorum
-            follows = self._me not in old and self._policy.follow and founders <= old and lost
-            if self._me in founders or follows or ledger in chosen:
+            if self._me in founders or ledger in chosen or self._replaces(founding, epoch):
                 yield founding
+
+    def _replaces(self, founding: Founding, last: Epoch) -> bool:
+        """Whether to follow a successor unasked; ``last`` is the old ledger's last epoch.
+
+        The old quorum must be out of sight. Then the founders are believed like any change of
+        seats: one seat more than may be faulty, or a supervisor. A node without a seat also
+        believes fewer seats, and any member if no seat is left and none was taken to be faulty.
+        """
+        founders, old = set(nodes_of(founding.genesis.epoch())), set(nodes_of(last))
+        now = self._chains.epoch(ledger_id(founding.genesis))
+        moved = founders.union(nodes_of(now) if now else ())
+        left = (old - moved) & {self._me, *self._links}
+        if len(left) >= last.quorum or any(map(self._is_revoked, sorted(founders))):
+            return False
+        roles = {role for chain in founding.chains for role in self._roles_of(chain)}
+        if len(founders & old) > last.liars or not SUPERVISORS.isdisjoint(roles):
+            return True
+        return self._me not in old and (founders <= old or not (left or last.liars))
 
     def _last_epoch(self, genesis: Genesis) -> Epoch | None:
         """Who would decide next in the ledger that ``genesis`` follows.
