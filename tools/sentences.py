@@ -14,7 +14,7 @@ from itertools import count
 from pathlib import Path
 from typing import Any, TypeGuard
 
-from p2pmed.cli import DESCRIPTION, OTHERS, START
+from p2pmed.cli import overview
 from p2pmed.cli.table import read_names
 from p2pmed.extras import Extra
 from p2pmed.functions.columns import field_lines
@@ -280,5 +280,5 @@ def explanations() -> Iterator[str]:
             yield act.help
             for parameter in act.parameters:
                 yield parameter.says.help
-    yield from (DESCRIPTION, START, OTHERS.format("{0}"))
+    yield from overview.SENTENCES
     yield from (row["help"] for row in read_names().values())

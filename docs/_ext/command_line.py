@@ -23,7 +23,7 @@ It is also 1 if the ledger refuses what was written; the answer then names the v
 
 | variable | meaning |
 |---|---|
-| `P2PMED_HOME` | the home, where `--home` is not given; `p2pmed --help` then tells first what its place needs |
+| `P2PMED_HOME` | the home, where `--home` is not given; `p2pmed help GROUP` then tells first what its place needs |
 | `P2PMED_PASSPHRASE` | the passphrase; otherwise `--passphrase-file`, or it is asked for |
 | `P2PMED_PIN` | the PIN of a card, or the passphrase of a person's key file; otherwise it is asked for |
 | `P2PMED_DEBUG` | show a traceback where p2pmed fails by its own fault |

@@ -18,7 +18,6 @@ import sys
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from importlib import import_module
-from pathlib import Path
 from typing import Any, Final
 
 from p2pmed.cli.output import harmless, take_every_character
@@ -66,13 +65,8 @@ FAMILIES: Final = {
     "bench": ("bench",),
 }
 """Modules of this package, and the commands that each declares. All other commands are derived from
-what the acts of functions declare (``table.py``), and stand after these in the help text.
+what the acts of functions declare (``table.py``). ``overview.py`` sorts them for the help.
 """
-
-DESCRIPTION: Final = "Village clinics form mesh ledgers on a LAN without internet."
-START: Final = "Start with: p2pmed demo"
-OTHERS: Final = "Mostly for other places: {}"
-NOT_HERE: Final = "Not offered at this place: {}"
 
 OBJECTS_NEW: Final = 20_000
 """Made before Python looks for garbage among them. A start makes hundreds of thousands that stay,
@@ -83,64 +77,44 @@ STATUS_FAILED: Final = 1
 STATUS_INTERRUPTED: Final = 130
 
 
+class _Top(Parser):
+    """The parser of the command's name. Its help is a short page, not a list of all."""
+
+    commands: Any
+
+    def format_help(self) -> str:
+        from p2pmed.cli.overview import first_page
+        from p2pmed.cli.table import read_names
+
+        own = {word for name, row in read_names().items() for word in (name, *row.get("also", ()))}
+        return first_page(name for name in self.commands.choices if name not in own)
+
+    def spelled_like(self, word: str, known: list[str]) -> list[str]:
+        from p2pmed.cli.overview import GROUPS
+
+        close = super().spelled_like(word, [*known, *GROUPS])
+        return [f"help {each}" if each in GROUPS else each for each in close]
+
+
 def build_parser(asked: str = "") -> argparse.ArgumentParser:
     """The whole command line, or as much of it as the command ``asked`` needs."""
-    parser = Parser(
-        prog="p2pmed",
-        description=DESCRIPTION,
-        epilog=START,
-    )
     from p2pmed import __version__
 
+    parser = _Top(prog="p2pmed")
     parser.add_argument("--version", action="version", version=f"p2pmed {__version__}")
-    commands = parser.add_subparsers(title="commands", metavar="COMMAND", required=True)
+    commands = parser.commands = parser.add_subparsers(
+        title="commands", metavar="COMMAND", required=True, parser_class=Parser
+    )
     if not asked or not _add_asked(commands, asked):
         if asked:  # a request for help, or a word that is no command: names are enough
-            _add_names(parser, commands)
+            from p2pmed.cli.table import read_names
+
+            for name, row in read_names().items():
+                commands.add_parser(name, aliases=row.get("also", ()), add_help=False)
         else:
             add_all(commands)
         _add_installed(commands)
     return parser
-
-
-def _add_names(parser: argparse.ArgumentParser, commands: Any) -> None:
-    """Declare what each command is called, and tell what those do that this home's place needs."""
-    from p2pmed.cli.table import read_names
-
-    home, others = os.environ.get("P2PMED_HOME"), []
-    roles = _roles(home) if home else frozenset()
-    chosen = _chosen(home) if home and roles else frozenset()
-    for name, row in read_names().items():
-        needed = not roles or not row["places"] or not roles.isdisjoint(row["places"])
-        if not needed and name not in chosen:
-            others.append(name)
-            commands.add_parser(name, add_help=False)
-        else:
-            plurals = (f"{name}s", f"{name[:-1]}ies")  # they work too, and need no mention
-            also = [each for each in row.get("also", ()) if each not in plurals]
-            commands.add_parser(name, help=row["help"], aliases=also, add_help=False)
-    if others:
-        parser.epilog = (OTHERS if "all" in chosen else NOT_HERE).format(", ".join(others))
-
-
-def _roles(home: str) -> frozenset[str]:
-    """What the device of a home is, as its credential says; empty if it has none."""
-    from p2pmed.identity.credentials import roles_of
-    from p2pmed.storage.files import read_file
-
-    with suppress(P2pmedError, OSError):
-        return roles_of(read_file(Path(home) / "chain") or b"")
-    return frozenset()
-
-
-def _chosen(home: str) -> frozenset[str]:
-    """The functions that a home's settings name beside those that its place needs."""
-    import tomllib
-
-    with suppress(OSError, ValueError, TypeError):
-        settings = tomllib.loads((Path(home) / "p2pmed.toml").read_text(encoding="utf-8"))
-        return frozenset(settings.get("functions", ["all"]))
-    return frozenset(["all"])
 
 
 def _add_asked(commands: Any, asked: str) -> bool:
@@ -216,6 +190,12 @@ def main(arguments: Sequence[str] | None = None) -> int:
     take_every_character()
     gc.set_threshold(OBJECTS_NEW, *gc.get_threshold()[1:])
     words = list(sys.argv[1:] if arguments is None else arguments)
+    if len(words) == 2 and words[0] == "help":
+        from p2pmed.cli import overview
+
+        if words[1] in (*overview.GROUPS, overview.ALL):
+            print(overview.group_page(words[1]), end="")
+            return 0
     if not words or words[:1] == ["help"]:
         words = [*words[1:], "--help"]
     words[0] = _command_of(words[0])

@@ -76,14 +76,18 @@ class Parser(argparse.ArgumentParser):
                     one.help = told(one.help) if one.help else one.help
         return super().format_help()
 
+    def spelled_like(self, word: str, known: list[str]) -> list[str]:
+        """What to suggest in the place of ``word``, the likeliest first."""
+        from difflib import get_close_matches
+
+        return get_close_matches(word, known)
+
     def error(self, message: str) -> NoReturn:
         """Say what is wrong, and end with status 2."""
         found = CHOICES.search(message)
         known = re.findall(r"[\w-]+", found[2]) if found else []
         if found and len(known) > CHOICES_MAX:
-            from difflib import get_close_matches
-
-            close = " or ".join(get_close_matches(found[1], known))
+            close = " or ".join(self.spelled_like(found[1], known))
             meant = f", did you mean {close}?" if close else ""
             message = f"there is no {found[1]!r}{meant}; see {self.prog} --help"
         from p2pmed.cli.output import harmless

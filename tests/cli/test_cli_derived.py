@@ -8,6 +8,7 @@ import pytest
 
 from p2pmed.cli import build_parser
 from p2pmed.cli.derived import values_of
+from p2pmed.cli.overview import group_page
 from p2pmed.cli.table import TYPES, names, read_names, read_table, service_types, table
 from p2pmed.node.home.setup import create_network, init_home, self_enrol
 
@@ -29,10 +30,10 @@ def test_help_tells_first_what_a_home_s_place_needs(
     home = tmp_path / "insurer"
     init_home(home, name="a", roles=["insurer"], place="a", passphrase=PASSPHRASE, cheap=True)
     monkeypatch.setenv("P2PMED_HOME", str(home))
-    everything = build_parser("--help").format_help()
+    everything = group_page("all")
     assert "record an operation" in everything  # of a home that is not enrolled nobody knows
     self_enrol(tmp_path / "authority", PASSPHRASE, home, PASSPHRASE)
-    told = build_parser("--help").format_help()
+    told = group_page("all")
     assert "record an operation" not in told
     assert "insurance: products" in told
     assert "surgery," in told.partition("Mostly for other places:")[2].split()

@@ -8,7 +8,8 @@ from pathlib import Path
 import aiohttp
 import pytest
 
-from p2pmed.cli import build_parser, main
+from p2pmed.cli import main
+from p2pmed.cli.overview import group_page
 from p2pmed.errors import ConfigError
 from p2pmed.node.home.config import Config, read_config, write_config
 from p2pmed.node.home.setup import create_network, self_enrol
@@ -77,7 +78,7 @@ async def test_the_same_over_http_and_on_pages(pharmacy: Path) -> None:
 
 def test_help_names_what_is_not_offered(pharmacy: Path) -> None:
     """What was named beside is listed with the rest."""
-    told = build_parser("--help").format_help()
+    told = group_page("all")
     assert "send patients to another facility" in told
     assert "surgery," in told.partition("Not offered at this place:")[2].split()
 

@@ -158,7 +158,7 @@ def read_config(text: str | bytes) -> Config:
     if read.functions != EVERY_FUNCTION and (unknown := _no_function(read.functions)):
         raise ConfigError(
             say("p2pmed.toml: functions: {0} is no command of a function", repr(unknown[0])),
-            hint="`p2pmed --help` lists them; `all` means every one",
+            hint="`p2pmed help all` lists them; `all` means every one",
         )
     if read.mesh.own_part and not read.mesh.hold:
         raise ConfigError("p2pmed.toml: mesh.own_part needs the village's place in mesh.hold")
@@ -262,7 +262,7 @@ def with_setting(file: bytes, name: str, value: str) -> bytes:
 
 def _functions(names: Iterable[str]) -> list[str]:
     return [
-        "# beside what this place needs: names of `p2pmed --help`, or all",
+        "# beside what this place needs: names of `p2pmed help all`, or all",
         f"functions = [{', '.join(map(_text, names))}]",
     ]
 
