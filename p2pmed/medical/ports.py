@@ -50,6 +50,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.public_health.reactions.service import Reactions
     from p2pmed.medical.record.access.opening import Opener
     from p2pmed.medical.record.access.people import People
+    from p2pmed.medical.record.access.reader import Reader
     from p2pmed.medical.runtime.arrivals import Arrivals
     from p2pmed.medical.runtime.views.service import Views
     from p2pmed.medical.supply.drugs.service import Drugs
@@ -71,6 +72,7 @@ class Records(Writing, Protocol):
 
     sessions: Sessions
     opener: Opener
+    reader: Reader
     reads: Audit
     consent: Consent
     patients: Registration

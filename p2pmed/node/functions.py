@@ -21,10 +21,11 @@ log = logging.getLogger(__name__)
 GROUP: Final = "p2pmed.functions"
 
 SHARED: Final = tuple(
-    Function(name=name, help="", service=service, attribute=name, context="records")
-    for name, service in (
-        ("opener", "p2pmed.medical.record.access.opening:Opener"),
-        ("people", "p2pmed.medical.record.access.people:People"),
+    Function(name=name, help="", service=service, attribute=name, context="records", needs=needs)
+    for name, service, needs in (
+        ("opener", "p2pmed.medical.record.access.opening:Opener", ()),
+        ("reader", "p2pmed.medical.record.access.reader:Reader", ("tokens",)),
+        ("people", "p2pmed.medical.record.access.people:People", ()),
     )
 )
 """Services without operations, which every context of ``Records`` offers."""

@@ -96,6 +96,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.exchange.resources.index import Index
     from p2pmed.medical.record.access.opening import Opener
     from p2pmed.medical.record.access.people import People
+    from p2pmed.medical.record.access.reader import Reader
     from p2pmed.medical.record.typed import Clinical
     from p2pmed.mesh.own_machine import Machine
     from p2pmed.node.access.pages import Pages
@@ -157,6 +158,7 @@ class Node(MedicalServices):
     clock: Clocks
     opener: Opener
     pages: Pages
+    reader: Reader
     people: People
     tokens: Tokens
     updates: Updates
@@ -250,7 +252,7 @@ class Node(MedicalServices):
             needed = next((each for each in own if attribute in each.attributes), needed)
         if needed is not None:
             return self._service_of(needed)
-        if attribute in PARTS and function not in self.functions:
+        if attribute in (*PARTS, "reader") and function not in self.functions:
             return getattr(self, attribute)
         raise ConfigError(
             say("no function has a service called {0}", repr(attribute)), hint=function.service

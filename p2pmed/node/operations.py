@@ -69,12 +69,12 @@ async def carry_out(
         from p2pmed.medical.patient.search.naming import telling_whom
 
         telling = telling_whom()
-    with telling as found, node.reads.unnamed() if node.has_medicine else nullcontext():
+    with telling as found, node.reader.nameless() if node.has_medicine else nullcontext():
         about = node.visits.as_closed if node.has_medicine and judges_words(act) else None
         async with ending_tokens(node):
             answer = await act.call(service, node.desk, arguments, report, about)
     if node.has_medicine:
-        await node.reads.settled()
+        await node.reader.settled()
     if isinstance(answer, Written) and (seconds := arguments.number("wait_s", 0, high=86_400)):
         with suppress(TimeoutError):  # not final yet, which the answer says
             await answer.receipt.final(timeout=seconds)

@@ -117,7 +117,7 @@ async def ways(clinic, name, visits):  # noqa: F811
 
 async def test_a_long_history_does_not_hold_the_loop(clinic, monkeypatch):  # noqa: F811
     """A short history goes first, and loads the code."""
-    monkeypatch.setattr(clinic.node.reads, "_own_since", 2**60)  # audited, as after a restart
+    monkeypatch.setattr(clinic.node.reader, "_own_since", 2**60)  # audited, as after a restart
     await clinic.node.medicines.adopt()
     async for _, work in ways(clinic, "Aung", 2):
         await work

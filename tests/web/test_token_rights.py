@@ -205,7 +205,7 @@ async def test_upkeep_names_neither_the_person_nor_the_program_that_set_it_off(s
     node, _ = served
     patient = await register(node)
     token = node.tokens.create("lab", staff="Dr Aye").token
-    node.reads._own_since += 1_000  # as after a restart
+    node.reader._own_since += 1_000  # as after a restart
     with node.tokens.using(token):
         await node.timelines.of(patient, purpose=Purpose.UPKEEP)
         named = len(list(node.desk.logs.about(patient)))

@@ -162,7 +162,7 @@ def add_own(site: Site) -> None:
             elif hand is not None:
                 with (
                     site.node.opener.lent(hand.patient, hand.secrets),
-                    site.node.reads.by_patient(),
+                    site.node.reader.by_patient(),
                 ):
                     await _do(site, hand, form)
         except P2pmedError as error:
@@ -234,7 +234,7 @@ async def _record(
     scanned: str = "",
 ) -> web.StreamResponse:
     node, insured = site.node, Covered(policies=(), claims=())
-    with node.opener.lent(hand.patient, hand.secrets), node.reads.by_patient():
+    with node.opener.lent(hand.patient, hand.secrets), node.reader.by_patient():
         person = await person_of(node, hand.patient, "")
         items = [
             item

@@ -129,16 +129,16 @@ async def person_of(
 
 async def _opened(node: Node, patient: bytes, strip: bool, known_ms: int | None) -> Opened:
     """The audit names all of the record only for a page, and a role, that shows it."""
-    is_whole = not strip and (node.reads.is_by_patient() or has_role(node.sessions, COUNTER))
-    with nullcontext() if is_whole else node.reads.unseen():
+    is_whole = not strip and (node.reader.is_by_patient() or has_role(node.sessions, COUNTER))
+    with nullcontext() if is_whole else node.reader.deciding():
         items = await node.timelines.of(patient, known_ms=known_ms, person=True, bundles=True)
     if strip:
         items = [item for item in items if not item.kind or item.kind == ALLERGY]
     if not is_whole:
         shown = [node.find(item.id) for item in items if item.kind in (ALLERGY, "Patient")]
         shown += [entry for _, entry in node.people.versions(patient)]
-        async with node.reads.announced({each.id: each for each in shown if each}.values()):
-            await node.reads.listed([] if strip else [(patient, Category.GENERAL)])
+        async with node.reader.to_show({each.id: each for each in shown if each}.values()):
+            await node.reader.listed([] if strip else [(patient, Category.GENERAL)])
     return await node.charts.open(patient, items)
 
 

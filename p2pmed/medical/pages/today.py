@@ -298,14 +298,14 @@ async def _from_home(site: Site) -> dict[str, Any]:
     node, offered = site.node, {each.name for each in site.node.offered()}
     if "messages" in offered:
         await node.messages.receive()
-    with node.reads.unseen():
+    with node.reader.deciding():
         watched = await node.monitoring.alarms() if "monitoring" in offered else None
     shown = watched.alarms[:ALARMS_SHOWN] if watched else ()
     await node.visits.people(each.patient for each in shown)
     if node.desk.reads_records():
         await node.visits.announce(each.reading.record for each in shown)
     else:
-        await node.reads.listed((each.patient, Category.GENERAL) for each in shown)
+        await node.reader.listed((each.patient, Category.GENERAL) for each in shown)
     return {
         "modem": node.messages.status() if "messages" in offered else None,
         "watched": watched,
@@ -327,7 +327,7 @@ async def _of_trials(site: Site) -> dict[str, Any]:
     is_offered = any(each.name == "trials" for each in site.node.offered())
     if not (is_offered and has_role(site.node.sessions, CARE)):
         return {"unreported": (), "closed_links": ()}
-    with site.node.reads.unseen():
+    with site.node.reader.deciding():
         found = await site.node.trials.flagged()
     await site.node.visits.people(each.patient for each in found if each.patient)
     return {

@@ -65,8 +65,8 @@ class OwedAudits:
         finally:
             self._is_running = False
             await self.settled()
-            if "reads" in vars(self._node):  # the service is made on first use
-                await self._node.reads.settled()
+            if "reader" in vars(self._node):  # a node without medicine has none
+                await self._node.reader.settled()
 
     def keep(
         self, searches: Sequence[AuditSearch], service: str, shown: Sequence[bytes]
@@ -140,7 +140,7 @@ class OwedAudits:
             if not node.sessions.unlocked:
                 return False
             session = node.sessions.number
-            bodies += node.reads.searches_of(
+            bodies += node.reader.searches_of(
                 await getattr(node, note.service).audit_lines(note.shown)
             )
             if not node.sessions.unlocked or node.sessions.number != session:

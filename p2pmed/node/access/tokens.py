@@ -289,7 +289,9 @@ class Tokens:
         before = _asking.set(token)
         try:
             node = self._node
-            unnamed = node.reads.unnamed() if hasattr(node, "reads") else contextlib.nullcontext()
+            unnamed = (
+                node.reader.nameless() if hasattr(node, "reader") else contextlib.nullcontext()
+            )
             with node.sessions.acting(token.person), unnamed:
                 yield
         finally:

@@ -288,7 +288,7 @@ async def prove(node: Records, entry: Entry, *, reveal: bool = False) -> bytes:
     prover = Prover(node)
     opened = None
     if reveal:
-        async with node.reads.announced([entry]):
+        async with node.reader.to_show([entry]):
             body = node.patients.read(entry)
         if body is None:
             raise LocalProtocolError(

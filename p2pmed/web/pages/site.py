@@ -371,7 +371,7 @@ class Site:
         self, request: web.Request, page: Page, ends: Sequence[bytes] = ()
     ) -> web.StreamResponse:
         try:
-            with choosing(), self.node.reads.once():
+            with choosing(), self.node.reader.once():
                 await take_choices(request)
                 with await self._as_closed(request):
                     return await self._once.serve(request, page, ends)
@@ -408,7 +408,7 @@ class Site:
                 if of and of not in self._offered():
                     raise not_offered(of)
                 # a booking or a prescription may follow any page: a pseudonym would tell whose
-                with self.node.sessions.hurrying(), self.node.reads.unnamed():
+                with self.node.sessions.hurrying(), self.node.reader.nameless():
                     if act:
                         require(self.node.sessions, act_for(request.path, request.query) or act)
                     if request.method != "POST":

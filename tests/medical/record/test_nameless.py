@@ -138,7 +138,7 @@ async def test_a_commands_reading_tells_only_the_patient_whose_and_how_much(
     patient = await register(mu)
     for name in "ABC":
         await mu.patients.add(AllergyIntolerance(patient=patient, substance=name))
-    mu.reads._own_since = before = len(log_of(mu))  # as after a restart
+    mu.reader._own_since = before = len(log_of(mu))  # as after a restart
     await ask(mu, "patient.timeline", patient=patient.hex())
     written = log_of(mu)[before:]
     assert {each.envelope.subject for each in written} == {SEARCHES}

@@ -86,14 +86,14 @@ async def test_nothing_but_a_guardian_s_key_stands_with_two_patients(
         await clinic.emergency.close(event.opening)
     await clinic.search.index()
     await meet(clinic, county)
-    own = clinic.reads._own_since
-    clinic.reads._own_since = 2**40  # as after a restart: all that is read is told
+    own = clinic.reader._own_since
+    clinic.reader._own_since = 2**40  # as after a restart: all that is read is told
     assert len((await clinic.search.patients(name="Wang")).patients) == 3
     for patient in everybody:
         await clinic.patients.timeline(patient)
         told = [event.records for event in clinic.reads.of(patient)]
         assert ((Category.DEMOGRAPHICS, b""),) in told
-    clinic.reads._own_since = own
+    clinic.reader._own_since = own
     for patient in everybody:
         await clinic.erasure.shred(patient, reason=ShredReason.COURT_ORDER, staff=staff)
 

@@ -47,7 +47,7 @@ async def test_no_form_writes_a_pseudonym_beside_a_nameless_entry(clinic: Any) -
     await node.appointments.offer(node.key, "Eyes", desk.days.this_day() + 2, at=(540,), weeks=1)
 
     async def sent(path: str, *picked: str, **form: str) -> tuple[bool, list[str]]:
-        node.reads._own_since = before = desk.logs.next_seq(desk.own_log)
+        node.reader._own_since = before = desk.logs.next_seq(desk.own_log)
         page = await clinic.get(path)
         status, _, page = await clinic.post(path, **form, **{e: value(page, e) for e in picked})
         assert status == 200, page

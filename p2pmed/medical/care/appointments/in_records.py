@@ -14,7 +14,6 @@ from p2pmed.medical.care.appointments.rules import SlotBook
 from p2pmed.medical.fhir.instants import instant_of
 from p2pmed.medical.fhir.labels import meta_of
 from p2pmed.medical.fhir.secrecy import hints_at
-from p2pmed.medical.record.access.case_texts import Islands
 from p2pmed.medical.record.access.medicine_names import closed_keys, named, open_keys
 from p2pmed.medical.record.access.refiled import opening_key
 from p2pmed.medical.record.category_keys import Category, CategoryKey
@@ -43,8 +42,7 @@ def booked_entries(node: Records, patient: bytes) -> list[Entry]:
 
 async def booked_notes(node: Records, patient: bytes, entries: Sequence[Entry]) -> list[Result]:
     """What the record says of ``entries``, told to the patient before it is read."""
-    island = Islands(node, BOOKED)
-    await island.announce(patient, entries, under=node.opener.leave(patient)[0])
+    await node.reader.to_show_case(patient, entries)
     keys = {entry.id: key for key, entry in _entries(node, patient)}
     notes = (_note(node, patient, entry, keys.get(entry.id)) for entry in entries)
     return [note async for note in node.desk.paced(notes, 25) if note is not None]

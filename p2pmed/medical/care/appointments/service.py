@@ -316,12 +316,12 @@ class Appointments:
         return await self._audited(self._booked())
 
     async def _audited(self, found: Visits) -> Visits:
-        await self._node.reads.listed(_told_by(found))
+        await self._node.reader.listed(_told_by(found))
         return self._for_role(found)
 
     def _audited_soon(self, found: Visits) -> Visits:
-        self._node.reads.listed_soon(_told_by(found))
-        return self._for_role(found) if self._node.reads.reader() else found
+        self._node.reader.listed_soon(_told_by(found))
+        return self._for_role(found) if self._node.reader.viewer() else found
 
     def _for_role(self, found: Visits) -> Visits:
         if self._desk.reads_records():
@@ -465,7 +465,7 @@ class Appointments:
         assert found.row is not None  # ``_refuse`` has seen it
         if found.row.start <= self._desk.now_ms():
             raise ConfigError("this time is over", hint="see `p2pmed appointment free`")
-        with self._node.reads.unnamed():
+        with self._node.reader.nameless():
             visitor = await self._visitor(patient, why)
         key = next(open_keys(self._node, patient, Category.GENERAL), None)
         if key is None:

@@ -519,7 +519,7 @@ class Consultations:
         entry, body = self._asked(consult)
         patient = entry.envelope.subject
         case = self._keys(consult)
-        await self._island.announce(patient, [entry], under=(consult,))
+        await self._node.reader.to_show_case(patient, [entry], under=consult)
         self._refuse_stranger(patient, consult)
         question = await self._island.decoded(entry, body.sealed, case.key, Question)
         if self._island.is_colleagues(entry) and not self.one(consult).mine:
@@ -565,7 +565,7 @@ class Consultations:
             if not own:
                 raise
             here = own  # who was asked reads what this place answered
-        await self._island.announce(patient, here, under=(consult,))
+        await self._node.reader.to_show_case(patient, here, under=consult)
         opened = [await self._opened(at, case, entry.author) for at in here]
         if here is not own:
             self._refuse_stranger(patient, consult)  # it may have been closed meanwhile

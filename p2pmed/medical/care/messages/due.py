@@ -278,7 +278,7 @@ class Occasions:
                 is_timely = day > today or self._was_planned_overnight(patient, today)
                 if is_timely and (due := self.planned(patient)) and due.day == day_text(day):
                     yield due
-        with node.reads.unseen():
+        with node.reader.deciding():
             booked = node.appointments.booked().visits
         for visit in booked:
             start = local_time(visit.time.start)[:16].replace("T", " ")

@@ -330,7 +330,7 @@ class Messages:
         """Reminders of which the patient has not been told."""
         node = self._node
         await node.views.refresh(TEXTED, patience_s=PATIENCE_S)
-        with node.reads.unseen():
+        with node.reader.deciding():
             every = await self._occasions.all()
         done = (Fate.SENT, Fate.CALLED)
         return [e for e in every if e.fate not in ((Fate.CALLED,) if e.occasion in stays else done)]
@@ -342,7 +342,7 @@ class Messages:
         unread = await node.views.refresh(TEXTED, patience_s=PATIENCE_S)
         unread = max(unread, await node.visits.agenda.refresh())
         pending = await self._pending(stays=MUST_SPEAK)
-        with node.reads.unseen():
+        with node.reader.deciding():
             people = await node.visits.people(each.patient for each in pending)
         found = [
             Reminder(
@@ -359,7 +359,9 @@ class Messages:
             if (person := people.get(each.patient)) and not person.died
         ]
         await node.visits.people(each.patient for each in found)
-        await node.reads.listed((e.patient, TELLS.get(e.occasion, Category.GENERAL)) for e in found)
+        await node.reader.listed(
+            (e.patient, TELLS.get(e.occasion, Category.GENERAL)) for e in found
+        )
         return Reminders(people=tuple(found), unread=unread)
 
     def _why(self, due: Due) -> WhyCall:
@@ -444,7 +446,7 @@ class Messages:
     async def show(self, patient: Patient) -> MessageConsent:
         """Show whether a patient gets text messages, and in which language."""
         await self.numbers(patient)  # audits the name
-        await self._node.reads.listed([(patient, Category.GENERAL)])
+        await self._node.reader.listed([(patient, Category.GENERAL)])
         await self._node.views.refresh(TEXTED, patients=self._occasions.names(patient))
         await self._node.visits.agenda.of(patient)
         agreed, holds = self._occasions.agreed(patient), self._occasions.allowed(patient)

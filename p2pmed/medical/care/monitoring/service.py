@@ -330,7 +330,7 @@ class Monitoring:
         unread = await node.views.refresh(HOME, patience_s=PATIENCE_S)
         await node.visits.agenda.refresh()
         listed = node.views.query(HOME, _LISTED, [node.desk.days.this_day()])
-        with node.reads.unseen():
+        with node.reader.deciding():
             people = await node.visits.people(patient for (patient,) in listed)
         alarms, late = list[HomeAlarm](), list[DueReading]()
         for number, person in enumerate(people.values(), 1):
@@ -342,7 +342,7 @@ class Monitoring:
                 await give_way()
         await node.visits.people([each.patient for each in alarms] + [e.patient for e in late])
         await node.visits.announce(each.reading.record for each in alarms)
-        await node.reads.listed((each.patient, Category.GENERAL) for each in late)
+        await node.reader.listed((each.patient, Category.GENERAL) for each in late)
         alarms.sort(key=lambda each: (*order(each), each.reading.day))
         late.sort(key=lambda each: -each.late)
         return Watchlist(alarms=tuple(alarms), late=tuple(late), unread=unread)

@@ -193,7 +193,7 @@ class Pathways:
 
     async def _care_plans(self, patient: bytes, plan: Plan) -> list[bytes]:
         """The records that put a person on a pathway."""
-        with self._node.reads.unseen():
+        with self._node.reader.deciding():
             items = await self._node.timelines.of(patient, person=True)
         return [
             each.id
@@ -221,10 +221,10 @@ class Pathways:
             names = person_of(self._node.state(), patient)
             if names[0] not in seen:
                 seen.add(names[0])
-                with self._node.reads.unseen():
+                with self._node.reader.deciding():
                     found += await self._deviating(patient, missing)
         for patient in dict.fromkeys(each.patient for each in found):
-            async with self._node.reads.searched(self._entries(patient)):
+            async with self._node.reader.to_list(self._entries(patient)):
                 pass  # only those who are listed were seen
         lacking = self._node.resources.table.lacking()
         found.sort(key=lambda each: (each.title, each.name, each.patient))
@@ -247,7 +247,7 @@ class Pathways:
     async def _deviating(self, patient: bytes, missing: set[str]) -> list[Deviating]:
         """Adds to ``missing`` the patient's pathways that are not loaded."""
         timelines, people = self._node.timelines, self._node.people
-        async with self._node.reads.searched(self._entries(patient)):
+        async with self._node.reader.to_list(self._entries(patient)):
             raw = await people.brief(people.versions(patient))
             followed = await self.followed(await timelines.of(patient, person=True, purpose=None))
         missing.update(each.title for each in followed if not each.loaded)

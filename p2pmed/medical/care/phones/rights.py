@@ -53,7 +53,7 @@ def rights_for(
         lender=node.sessions.person,
         token=node.tokens.asking,
         carrier=carrier,
-        readings=tuple(map(codec.encode, node.reads.searches_of(lines))),
+        readings=tuple(map(codec.encode, node.reader.searches_of(lines))),
         name=wrap(node.keys.box_public, padded, domain=CARRIER_DOMAIN, context=(node.network,)),
     )
 

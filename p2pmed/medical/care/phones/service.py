@@ -138,13 +138,13 @@ class Phones:
         why.
         """
         node = self._node
-        with node.reads.unseen():
+        with node.reader.deciding():
             day = await node.visits.today(limit=PEOPLE_MAX)
         late = {each.patient: each.text for each in day.missed}
         expected = node.visits.agenda.expected(node.desk.days.this_day())
         people = await node.visits.people(expected)
         await node.visits.people(late)
-        await node.reads.listed((who, Category.GENERAL) for who in (*people, *late))
+        await node.reader.listed((who, Category.GENERAL) for who in (*people, *late))
         return [*({who: expected[who] for who in people} | late).items()][:PEOPLE_MAX]
 
     async def _carried(self, patient: bytes) -> CarriedPerson:

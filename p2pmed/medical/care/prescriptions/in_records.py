@@ -20,7 +20,7 @@ from p2pmed.medical.care.prescriptions.finding import Found, is_ours, opened
 from p2pmed.medical.care.prescriptions.privacy import secret_in
 from p2pmed.medical.care.prescriptions.rows import GIVEN
 from p2pmed.medical.care.prescriptions.showing import handed_of
-from p2pmed.medical.record.access.case_texts import Islands, is_of_this_place
+from p2pmed.medical.record.access.case_texts import is_of_this_place
 from p2pmed.medical.record.access.ended import revoking
 from p2pmed.medical.record.access.medicine_names import closed_keys, medicine_keys, named
 from p2pmed.medical.record.access.noting import own_key_of_note, read_note
@@ -79,8 +79,8 @@ async def patient_of(node: Records, found: Found) -> bytes | None:
 
 async def audit(node: Records, shown: Iterable[Found]) -> None:
     """Audit that these prescriptions are shown, for the patients whose keys are here."""
-    if node.reads.reader() is not None and (lines := await audit_lines(node, shown)):
-        await node.reads.listed(lines)
+    if node.reader.viewer() is not None and (lines := await audit_lines(node, shown)):
+        await node.reader.listed(lines)
 
 
 async def audit_lines(
@@ -163,8 +163,7 @@ def prescribed_entries(node: Records, patient: bytes) -> list[Entry]:
 
 async def prescribed_notes(node: Records, patient: bytes, entries: Sequence[Entry]) -> list[Result]:
     """What the record says of ``entries``, told to the patient before it is read."""
-    island = Islands(node, PRESCRIBED)
-    await island.announce(patient, entries, under=node.opener.leave(patient)[0])
+    await node.reader.to_show_case(patient, entries)
     keys = {entry.id: key for key, entry in _entries(node, patient)}
     notes = (_note(node, patient, entry, keys.get(entry.id, b"")) for entry in entries)
     return [note async for note in node.desk.paced(notes, 25) if note is not None]

@@ -175,7 +175,7 @@ async def _form(
 
 async def open_despite(node: Node, patient: bytes) -> tuple[str, ...]:
     """The patient's prescriptions that can still be filled, with each allergy against them."""
-    with node.reads.unseen():  # each medicine is audited as it is screened
+    with node.reader.deciding():  # each medicine is audited as it is screened
         lines = node.prescriptions.unfinished(patient=patient).prescriptions
     told = []
     for medicine in dict.fromkeys(each.medicine for each in lines if each.state not in OVER):

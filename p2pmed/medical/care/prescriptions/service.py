@@ -162,7 +162,7 @@ class Prescriptions:
 
     def _audit_soon(self, found: Iterable[Found], ids: Sequence[bytes]) -> None:
         work = partial(audit, self._node, found)
-        self._node.reads.soon(work, service="prescriptions", shown=ids)
+        self._node.reader.soon(work, service="prescriptions", shown=ids)
 
     async def audit_lines(self, shown: Sequence[bytes]) -> list[tuple[bytes, Category]]:
         """Internal: what to audit for prescriptions that were shown before the node stopped."""
@@ -499,7 +499,7 @@ class Prescriptions:
         )
         units = dose_of(wanted)
         terms = terms_of(wanted, units, self._desk.days.this_day())
-        with with_card(self._node, card), self._node.reads.unnamed():
+        with with_card(self._node, card), self._node.reader.nameless():
             prescribed, unchecked = await self._checked(patient, wanted, units, because, second)
             return replace(await self._issue(patient, terms, prescribed), unchecked=unchecked)
 
@@ -713,7 +713,7 @@ class Prescriptions:
         Lists those that are still open; with ``patient``, all of that patient's.
         """
         found = self.unfinished(patient=patient, card=card)
-        await self._node.reads.settled()
+        await self._node.reader.settled()
         return found
 
     def unfinished(self, *, patient: bytes | None = None, card: Card | None = None) -> Waiting:
@@ -726,7 +726,7 @@ class Prescriptions:
         with with_card(self._node, card):
             found = prescriptions_of(self._node, patient)
             if any(each.prescribed for each in found):
-                self._node.reads.listed_soon((patient, each) for each in TOLD)
+                self._node.reader.listed_soon((patient, each) for each in TOLD)
         return Waiting(prescriptions=tuple(line(self._desk, each) for each in found))
 
     @act(COUNTER, name="facts", example="medicines.json", words=words.published)

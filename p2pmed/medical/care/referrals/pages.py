@@ -30,7 +30,6 @@ from p2pmed.medical.pages.story import Happening, is_shown, moment_of, story, to
 from p2pmed.medical.patient.chart import GONE, chart_of
 from p2pmed.medical.patient.chart.allergies import reacted_to
 from p2pmed.medical.patient.timelines.wording import describe_together
-from p2pmed.medical.record.access.people import entries_in
 from p2pmed.medical.record.referrals import Urgency
 from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.node.node import Node
@@ -114,9 +113,7 @@ async def referred_here(site: Site) -> list[Listed]:
 
 async def _listed(site: Site, some: Iterable[Referral], *, came: bool) -> list[Listed]:
     node, some = site.node, list(some)
-    lives = node.people.lives(each.patient for each in some)
-    async with node.reads.searched(entries_in(lives)):
-        known = {patient: await node.people.brief(life) for patient, life in lives.items()}
+    known = await node.people.listed(each.patient for each in some)
     found = []
     for each in some:
         (who,) = await rows_of(site, [(each.patient, known[each.patient])])

@@ -253,7 +253,7 @@ class Referrals:
         self, patient: bytes, referral: bytes, entries: Sequence[Entry]
     ) -> None:
         """Tell of it, then ask again: leave may have ended while the disk was written."""
-        await self._island.announce(patient, entries, under=(referral,))
+        await self._node.reader.to_show_case(patient, entries, under=referral)
         self._refuse_ended(patient, referral)
 
     def _refuse_ended(self, patient: bytes, referral: bytes) -> None:
@@ -300,7 +300,7 @@ class Referrals:
             here = [at for name in each.results if (at := self._node.find(name)) is not None]
             if self._has_ended(each):
                 here = [at for at in here if is_of_this_place(self._node.desk, at.author)]
-            await self._island.announce(patient, here, under=(each.id,))
+            await self._node.reader.to_show_case(patient, here, under=each.id)
             opened = [await self._returned(at, case, each.row.author) for at in here]
             # A long result takes seconds, in which the leave may end.
             has_ended = any(map(self._has_ended, self._keyed([patient + each.id])))
@@ -633,7 +633,7 @@ class Referrals:
         """Referrals, each with who comes as far as this device may read it."""
         node = self._node
         lives = node.people.lives(each.patient for each in several)
-        told = node.reads.searched if len(lives) > 1 else node.reads.announced
+        told = node.reader.to_list if len(lives) > 1 else node.reader.to_show
         async with told(entries_in(lives)):
             known = {
                 patient: await node.people.brief(life) or b"{}" for patient, life in lives.items()

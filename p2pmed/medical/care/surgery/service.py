@@ -81,7 +81,7 @@ from p2pmed.medical.fhir.display.stored import describe_resource
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.resources import read_resource, reread_resource
 from p2pmed.medical.fhir.secrecy import hints_at
-from p2pmed.medical.record.access.case_texts import Islands, sealed_drafts
+from p2pmed.medical.record.access.case_texts import sealed_drafts
 from p2pmed.medical.record.access.medicine_names import sealing_key
 from p2pmed.medical.record.access.pieces import must_be_whole
 from p2pmed.medical.record.keyring import Category
@@ -144,7 +144,6 @@ class Surgery:
 
     def __init__(self, node: Records) -> None:
         self._node = node
-        self._island = Islands(node, "surgery")
         self._writing = asyncio.Lock()
 
     def all(self, patient: bytes | None = None) -> list[bytes]:
@@ -274,7 +273,7 @@ class Surgery:
                 ring.find(body.sealed.key_id)  # what cannot be opened is not announced
                 sealed[entry.id] = (entry, body.sealed)
         here = [entry for entry, _ in sealed.values()]
-        await self._island.announce(patient, here, under=opener.leave(patient)[0])
+        await self._node.reader.to_show_case(patient, here)
         ring = opener.ring(patient)  # leave may have ended while the disk was written
         opened = {
             name: await opener.open_by(each, entry, body_key(each, ring.find(each.key_id)))

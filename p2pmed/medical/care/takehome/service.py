@@ -130,7 +130,7 @@ class TakeHome:
             if plan.day >= days.this_day() and not any(e.day == plan.day for e in came):
                 when = calendar_day(day_text(plan.day), days.calendar)
                 yield when if plan.mine else say("{0}: {1}", say("At another place"), when)
-        with node.reads.unseen():
+        with node.reader.deciding():
             booked = node.appointments.booked().visits
         for visit in booked:
             if visit.patient in names and not visit.tell:

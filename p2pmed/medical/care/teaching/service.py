@@ -375,7 +375,7 @@ class Teaching:
     async def lesson(self, case: bytes) -> tuple[str, Lesson]:
         """Write the audit entry, then decrypt a case's title and content. Raises ``Denied``."""
         entry = self._opened(case)[0]
-        await self._island.announce(entry.envelope.subject, [entry], under=(case,))
+        await self._node.reader.to_show_case(entry.envelope.subject, [entry], under=case)
         entry, body, keys = self._opened(case)  # it may have ended meanwhile
         lesson = await self._island.decoded(entry, body.sealed, keys.key, Lesson)
         return self._title(case), lesson  # the title checks the permission again

@@ -132,7 +132,7 @@ class VaccineBook:
         for name in person_of(node.state(), patient):
             await node.desk.find_parts(name)
         doses, life = await self._doses_of(patient), node.people.versions(patient)
-        async with node.reads.announced([*(entry for _, entry in life), *doses]):
+        async with node.reader.to_show([*(entry for _, entry in life), *doses]):
             raw = await node.people.brief(life)
             if raw is None or is_directory(raw):
                 return None

@@ -62,11 +62,11 @@ class EventReaders:
             return True
 
         async def audit() -> None:
-            await node.reads.listed(await self.audit_lines(shown))
+            await node.reader.listed(await self.audit_lines(shown))
 
         found = self._events.listed(shows)
         if shown:
-            node.reads.soon(audit, service="vaccines", shown=shown)
+            node.reader.soon(audit, service="vaccines", shown=shown)
         return found
 
     def _dose(self, entry: Entry) -> bytes:

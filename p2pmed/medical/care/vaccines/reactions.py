@@ -20,7 +20,6 @@ from p2pmed.medical.care.vaccines.event_service import open_reaction
 from p2pmed.medical.care.vaccines.events import Reaction, VaccineEvent, events_in, voided_by
 from p2pmed.medical.care.vaccines.publishing import VaccineStore, usual_vaccines
 from p2pmed.medical.fhir.labels import meta_of
-from p2pmed.medical.record.access.case_texts import Islands
 from p2pmed.medical.record.access.ended import revoking
 from p2pmed.medical.record.access.medicine_names import closed_keys, open_keys, sealing_key
 from p2pmed.medical.record.access.refiled import filing_of, is_shut, opening_key
@@ -177,7 +176,7 @@ def _entries(node: Records, patient: bytes) -> list[Entry]:
 
 
 async def _notes(node: Records, patient: bytes, entries: Sequence[Entry]) -> list[Result]:
-    await Islands(node, EVENT).announce(patient, entries, under=node.opener.leave(patient)[0])
+    await node.reader.to_show_case(patient, entries)
     wanted, notes = {entry.id for entry in entries}, []
     for _, entry, body in reported(node, [patient]):
         if entry.id in wanted and ((report := _opened(node, patient, entry)) or body.serious):

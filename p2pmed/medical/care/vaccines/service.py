@@ -247,7 +247,7 @@ class Vaccines:
     async def _audit(self, patients: Sequence[bytes]) -> None:
         """A list shows these people's names, and what their doses say."""
         await self._node.visits.people(patients)
-        await self._node.reads.listed((each, Category.IMMUNIZATION) for each in patients)
+        await self._node.reader.listed((each, Category.IMMUNIZATION) for each in patients)
 
     async def _due(self, day: date, village: str, late: bool, years: int, limit: int) -> DueList:
         return due_list(
@@ -387,7 +387,7 @@ class Vaccines:
 
     async def given(self, patient: bytes) -> list[tuple[Dose, tuple[str, ...]]]:
         """A person's doses, each with the names that it goes by; its product's is the first."""
-        with self._node.reads.unnamed():
+        with self._node.reader.nameless():
             child = await self.book.child(patient)
         lines = (
             (e, line_for(self.schedule, e.products)) for e in given_in(child.doses if child else ())
@@ -398,7 +398,7 @@ class Vaccines:
         self, dose: bytes, symptoms: str, began: str, diluent: str
     ) -> tuple[bytes, Reaction, dict[str, Any]]:
         """The patient, what is sealed, and further arguments of ``report``."""
-        with self._node.reads.unnamed():
+        with self._node.reader.nameless():
             child, given = await self._dose(dose)
             number = await self.number_of(child.patient, dose, given.series) or given.number
         vaccine, day = self._vaccine_of(given), given.day or today(self._node)

@@ -96,7 +96,7 @@ class DayLists:
         if self._node.desk.reads_records():
             await self.announce(line.record for line in lines)
         else:
-            await self._node.reads.listed((line.patient, Category.GENERAL) for line in lines)
+            await self._node.reader.listed((line.patient, Category.GENERAL) for line in lines)
             for name in [each for each in told if each not in ("came", "sent")]:
                 told[name] = tuple(replace(each, text=IN_THE_RECORD) for each in told[name])
         return ClinicDay(
@@ -136,23 +136,23 @@ class DayLists:
         lives = self._node.people.lives(each for each in leaves if each not in found)
         if lives:
             today = self._today().isoformat()
-            async with self._node.reads.searched(entries_in(lives)):
+            async with self._node.reader.to_list(entries_in(lives)):
                 for patient, life in lives.items():
                     raw = await self._node.people.brief(life)
                     found[patient] = _person(patient, raw, today) if raw else None
                     self._people[patient] = leaves[patient], found[patient]
-            reader = self._node.reads.reader()
+            reader = self._node.reader.viewer()
             self._shown |= {(reader, entry.id): None for entry in entries_in(lives)}
         return {patient: person for patient in leaves if (person := found.get(patient))}
 
     async def announce(self, records: Iterable[bytes]) -> None:
         """Audit that a list shows what these records say; once a day for each reader."""
-        node, reader = self._node, self._node.reads.reader()
+        node, reader = self._node, self._node.reader.viewer()
         if len(self._shown) > SHOWN_KEPT:
             self._shown.clear()
         new = {(reader, each): None for each in records if (reader, each) not in self._shown}
         if new and reader is not None:
-            async with node.reads.searched(filter(None, (node.find(each) for _, each in new))):
+            async with node.reader.to_list(filter(None, (node.find(each) for _, each in new))):
                 self._shown.update(new)
 
     def _leave(self, patient: bytes) -> object:

@@ -10,7 +10,7 @@ from typing import Final
 
 from aiohttp import web
 
-from p2pmed.medical.patient.audit.service import Audited
+from p2pmed.medical.record.access.request import Audited
 from p2pmed.web.pages.site import Page, Site
 
 OPEN_MS: Final = 30 * 60_000
@@ -21,7 +21,7 @@ class OpenForms:
     """What the forms of visits have audited, by the handle, which names patient and sign-in."""
 
     def __init__(self, site: Site) -> None:
-        self._reads = site.node.reads
+        self._reader = site.node.reader
         self._forms: dict[str, tuple[int, frozenset[Audited]]] = {}
         self._clock = site.node.desk.clock
 
@@ -30,7 +30,7 @@ class OpenForms:
 
         async def served(request: web.Request) -> web.StreamResponse:
             handle, now = request.match_info["handle"], self._clock.wall_ms()
-            with self._reads.once() as audited:
+            with self._reader.once() as audited:
                 answer = await page(request)
             self._forms.pop(handle, None)
             self._forms[handle] = now, frozenset(audited)
@@ -46,7 +46,7 @@ class OpenForms:
         async def served(request: web.Request) -> web.StreamResponse:
             at, audited = self._forms.get(request.match_info["handle"], (0, frozenset()))
             is_open = 0 <= self._clock.wall_ms() - at < OPEN_MS
-            with self._reads.once(audited if is_open else ()):
+            with self._reader.once(audited if is_open else ()):
                 return await page(request)
 
         return served

@@ -457,7 +457,7 @@ class Visits:
         must_be_few(reasons, signs)
         now = await self._standing(patient, self._undoubted(at))
         reasons = reasons or now.came_for or now.planned_for
-        with self._node.reads.unseen():
+        with self._node.reader.deciding():
             pregnancy = (
                 await self._pregnancy(now, _findings(now, _Said(reasons))) if signs else Pregnancy()
             )
@@ -511,7 +511,7 @@ class Visits:
         """Schedule a follow-up without recording a visit."""
         now = await self._standing(patient, None)
         written = Together(self._node, patient)
-        with self._node.reads.unseen():
+        with self._node.reader.deciding():
             before = await self.before(patient)
         with await self.as_closed(patient):
             written.add(self._planned(now, day, before.planned_for, pregnant=before.pregnant))
@@ -563,7 +563,7 @@ class Visits:
         holds the medicine back too. ``more`` makes further FHIR resources of this visit.
         """
         must_be_few(reasons, diagnoses, signs, tests, closed, takes, gives=gives)
-        with self._node.reads.once(), await self.as_closed(patient):
+        with self._node.reader.once(), await self.as_closed(patient):
             now = await self._standing(patient, self._undoubted(at))
             if isinstance(next_visit, After):
                 next_visit += now.day - self._node.desk.days.this_day()

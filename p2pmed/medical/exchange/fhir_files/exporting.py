@@ -208,7 +208,7 @@ class Exporter:
             await self._collect_referred(subject)
             return None
         entries = self._node.patients.about(subject)
-        async with self._node.reads.announced(entries):
+        async with self._node.reader.to_show(entries):
             await self._open_life(life, entries)
         return life
 
@@ -218,8 +218,7 @@ class Exporter:
         for entry in entries:
             await self._give_way()
             try:
-                async with self._node.opener.ahead([entry]):
-                    opened = self._node.patients.read(entry)
+                opened = await self._node.reader.must_open(entry)
                 file = _file_of(opened)
             except (Denied, DecodeError, LocalProtocolError):
                 self.unreadable["records"] += 1

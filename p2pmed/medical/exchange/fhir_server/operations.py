@@ -93,7 +93,7 @@ class Operations:
             raise InvalidTransaction("count: not a whole number")
         sure = called.values.get("onlyCertainMatches") == "true"
         entries = []
-        with self._node.reads.unseen():  # those who are given are audited as they are read
+        with self._node.reader.deciding():  # those who are given are audited as they are read
             alike = await namesakes(self._node, sent.raw)
         for found in alike[: int(count[:4])]:
             grade = next(word for least, word in GRADES if found.score >= least)

@@ -263,7 +263,7 @@ class _Server:
         if asked.method not in READS and not only_reads(path):
             _must_heed_conditions(asked)
         is_bare = asked.method == "HEAD" and asked.request is not None  # a Bundle has the body
-        with self._node.reads.unseen() if is_bare else nullcontext():
+        with self._node.reader.deciding() if is_bare else nullcontext():
             return await handler(asked)
 
     def _must_be_allowed(self, asked: Asked, method: str, path: tuple[str, ...]) -> None:
@@ -316,7 +316,7 @@ class _Server:
         _must_know(asked, *PARTS, *PAGING)
         known = asked.headers.get("If-None-Match")
         if known and version_of(known) == (await self._store.row(*asked.path)).version:
-            with self._node.reads.unseen():
+            with self._node.reader.deciding():
                 found = await self._store.read(*asked.path)
             if version_of(known) == found.version:
                 return web.Response(status=304, headers=headers_of(found, asked.base))
@@ -325,7 +325,7 @@ class _Server:
     async def _vread(self, asked: Asked) -> Answer:
         _must_know(asked, *PARTS, *PAGING)
         kind, name, _, version = asked.path
-        with self._node.reads.unseen():
+        with self._node.reader.deciding():
             versions = await self._store.history(kind, name)
         for each in versions:
             if each.version == version:
@@ -340,7 +340,7 @@ class _Server:
         as_given = ("_sort",) if sorts <= {"-_lastUpdated", "none"} else ()
         _must_know(asked, "_since", "_count", OFFSET, *PARTS, *as_given)
         (kind, name), values = asked.path[:2], {key: value for key, value in asked.pairs if value}
-        with self._node.reads.unseen():
+        with self._node.reader.deciding():
             found = versions = await self._store.history(kind, name)
         if "_since" in values:  # a plus that was not escaped arrives as a space
             since = moment(values["_since"].replace(" ", "+"), self._store.index.begins)
@@ -404,7 +404,7 @@ class _Server:
 
     async def _written(self, asked: Asked, change: Awaitable[tuple[Given, bool]]) -> Answer:
         """The answer to a change. It is a reading only if it shows what was stored before."""
-        with self._node.reads.unseen(), self._node.closing.collecting() as stay:
+        with self._node.reader.deciding(), self._node.closing.collecting() as stay:
             found, new = await change
         if not new and wants_resource(asked):
             # For the audit only: another request may have written a newer version by now.
@@ -421,7 +421,7 @@ class _Server:
 
     async def _delete(self, asked: Asked) -> Answer:
         kind, name = asked.path[0], "".join(asked.path[1:])
-        with self._node.reads.unseen():
+        with self._node.reader.deciding():
             await self._writing.delete(kind, name, asked.match, asked.query, asked.base)
         return web.Response(status=204)
 
@@ -433,7 +433,7 @@ class _Server:
         if kind == "transaction":
             for method, name in dict.fromkeys((each.method, each.type) for each in changes):
                 self._must_be_allowed(asked, method, (name,))
-            with self._node.reads.unseen():  # its answer shows no resource
+            with self._node.reader.deciding():  # its answer shows no resource
                 written = await self._transactions.carry_out(changes, asked.base)
             responses = {number: {"response": told} for number, told in written.items()}
         room = ANSWER_MIB_MAX * 2**20

@@ -127,8 +127,8 @@ class Store:
         patients = list(dict.fromkeys(row.patient for row in rows if row.patient))
         lives = self._node.people.lives(row.patient for row in rows if row.type == PATIENT)
         entries = [entry for row in rows if (entry := self._node.find(row.record))]
-        reads = self._node.reads
-        announced = reads.searched if found and len(patients) > 1 else reads.announced
+        reader = self._node.reader
+        announced = reader.to_list if found and len(patients) > 1 else reader.to_show
         apart = {
             entry.id: entry for entry in entries if entry.kind in self._node.timelines.apart.kinds
         }
@@ -154,11 +154,8 @@ class Store:
         return opened
 
     async def _opened(self, record: bytes) -> bytes | None:
-        if (entry := self._node.find(record)) is None:
-            return None
-        async with self._node.opener.ahead([entry]):
-            opened = self._node.patients.open(entry)
-        return opened[1] if opened else None
+        opened = await self._node.reader.open(self._node.find(record))
+        return opened.resource if opened else None
 
     async def _given(self, row: Row, raw: bytes) -> Given:
         by_size, led = self._node.desk.by_size, self.index.table.led(row.type, row.id)
@@ -246,14 +243,14 @@ class Store:
         if not entries or any(each.kind in node.timelines.apart.kinds for each in entries):
             await self.history(kind, name)  # what has a key of its own is audited as it opens
             return
-        async with node.reads.announced(entries):
+        async with node.reader.to_show(entries):
             return
 
     async def _persons(self, patient: bytes) -> list[Given]:
         """A Patient after its registration and after each correction, the newest first."""
         life = self._node.people.versions(patient)
         name, found = patient.hex(), []
-        async with self._node.reads.announced(entry for _, entry in life):
+        async with self._node.reader.to_show(entry for _, entry in life):
             for end, (each, entry) in enumerate(life, 1):
                 raw, updated = await self._node.people.whole(life[:end]), entry.envelope.hlc >> 16
                 if raw is not None:

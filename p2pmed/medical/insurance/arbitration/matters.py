@@ -99,9 +99,9 @@ async def record_copies(
         if not has_card and node.patients.category_of(entry) in SENSITIVE:
             raise ConfigError("only the patient can hand in a closed entry, with the card")
         entries.append(entry)
-    with node.reads.unnamed():
-        async with node.reads.announced(entries):
-            opened = {each.id: node.opener.read(each) for each in entries}
+    with node.reader.nameless():
+        async with node.reader.to_show(entries):
+            opened = {each.id: await node.reader.must_open(each) for each in entries}
     return [Copy(name, each.salt, each.resource) for name, each in opened.items() if each]
 
 
@@ -154,7 +154,7 @@ def at_provider(node: Records, file: DisputeFile, copy: Copy, shown: CopiedRecor
     category = node.patients.category_of(newest)
     if category is None and (refilings(node, [copy.record]) or not _gave_care(node, file)):
         return replace(shown, words=say("closed"))
-    node.reads.listed_soon([(newest.envelope.subject, category)] if category else [])
+    node.reader.listed_soon([(newest.envelope.subject, category)] if category else [])
     return shown
 
 
@@ -200,7 +200,7 @@ async def operation_facts(node: Records, file: DisputeFile, asked: Complaint) ->
         return [say("CHECK: the operation is not on this device")]
     if node.desk.describe(row.author).place != file.matter.provider:
         return [say("CAREFUL: this operation was not planned at {0}", file.matter.provider)]
-    with node.reads.unnamed():
+    with node.reader.nameless():
         record = plain(await node.surgery.show(operation))
     for each in record["entries"]:  # the words stand among the evidence
         each |= {"sealed": False, "words": ""}

@@ -146,7 +146,7 @@ class _Pages:
         patient = matters.patient_of(node, file.matter.claim, operation, card)
         if not patient or not (card or node.desk.reads_records()):
             return []
-        with at_hand(node, patient, card), node.reads.unnamed():
+        with at_hand(node, patient, card):
             return [
                 (
                     each.id.hex(),

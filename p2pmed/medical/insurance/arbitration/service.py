@@ -180,7 +180,7 @@ class Arbitration:
         async with self._writing:
             await node.catch_up()
             patient = matters.patient_of(node, *about, card)
-            with self._lent(patient, card), node.reads.unnamed():
+            with self._lent(patient, card), node.reader.nameless():
                 name = matters.new_name(node, patient)
                 speaker = speaker_of(card, name) if card else None
                 given = {"office": office, "speaker": speaker.person if speaker else b""}

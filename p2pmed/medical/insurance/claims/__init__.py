@@ -18,7 +18,7 @@ FUNCTION: Final = Function(
     help="insurance contracts of earlier versions; new ones are a `scheme`",
     service="p2pmed.medical.insurance.claims.service:Claims",
     attribute="claims",
-    needs=("audit",),
+    needs=("reader",),
     kinds=(
         "p2pmed.medical.insurance.claims.insurance",
         "p2pmed.medical.insurance.claims.late_claims",

@@ -122,8 +122,7 @@ async def _page(
     made: Claim | None = None,
     fault: P2pmedError | None = None,
 ) -> web.StreamResponse:
-    with site.node.reads.unnamed():  # a claim under a name of its own stands beside this reading
-        person = await site.person(request)
+    person = await site.person(request)
     cover = site.node.claims.cover(person.patient)
     names = {each.product: each.name for each in cover.products}
     blank = {

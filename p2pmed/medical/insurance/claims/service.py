@@ -82,7 +82,7 @@ from p2pmed.values import Value
 from p2pmed.wire.codec import Wire
 
 if TYPE_CHECKING:
-    from p2pmed.medical.patient.audit.service import Audit
+    from p2pmed.medical.record.access.reader import Reader
 
 NAME: Final = re.compile(r"[0-9a-f]{32}")
 PRODUCT_FIELDS: Final = (
@@ -210,8 +210,8 @@ Member: TypeAlias = Annotated[
 class Claims:
     """``node.claims``: insurance products, policies and claims."""
 
-    def __init__(self, desk: Desk, *, audit: Audit) -> None:
-        self._desk, self._audit = desk, audit
+    def __init__(self, desk: Desk, *, reader: Reader) -> None:
+        self._desk, self._reader = desk, reader
 
     @act(ADMINISTRATOR, example="basic.json", words=words.written)
     async def product(self, terms: Terms) -> Published:
@@ -349,7 +349,7 @@ class Claims:
             )
             members = (each for policy in found.policies for each in policy.members)
             lines = [(each, Category.INSURANCE) for each in (*members, *self._whose(found.claims))]
-            self._audit.soon(lambda: self._audit.listed(lines))
+            self._reader.soon(lambda: self._reader.listed(lines))
             return found
         row = claim_row(state, claim)
         if row is None:
@@ -357,7 +357,7 @@ class Claims:
         calculated = adjudicate(state, claim)
         results = row.results if row.adjudicated else calculated.lines if calculated else ()
         overview = self._overview(claim, row)
-        self._audit.listed_soon((each, Category.INSURANCE) for each in self._whose([overview]))
+        self._reader.listed_soon((each, Category.INSURANCE) for each in self._whose([overview]))
         fields = {name: getattr(overview, name) for name in ClaimOverview.__struct_fields__}
         return Claim(**fields, lines=_results(row, results))
 
@@ -365,7 +365,7 @@ class Claims:
     def cover(self, patient: Patient) -> AllClaims:
         """A patient's policies, what is left of each, and the claims."""
         policies, claims = cover_of(self._desk, patient)
-        self._audit.listed_soon([(patient, Category.INSURANCE)] if policies else [])
+        self._reader.listed_soon([(patient, Category.INSURANCE)] if policies else [])
         products = {row.product for _, row in policies}
         rows = ((key, product_row(self._desk.state(), key)) for key in sorted(products))
         return AllClaims(

@@ -35,7 +35,6 @@ from p2pmed.medical.insurance.fraud.table_file import (
 from p2pmed.medical.insurance.scheme.book import by_family
 from p2pmed.medical.insurance.scheme.judged import Judged, Status
 from p2pmed.medical.insurance.scheme.rules import HEADS
-from p2pmed.medical.record.access.people import entries_in
 from p2pmed.medical.record.terms import person_of_resource
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import say
@@ -113,10 +112,9 @@ class Fraud:
         facts, phones, patients = [], {}, list(names)
         for at in range(0, len(patients), PEOPLE_AT_ONCE):
             lives = node.people.lives(patients[at : at + PEOPLE_AT_ONCE])
-            with node.reads.unseen():
+            with node.reader.deciding():
                 deaths = await node.charts.deaths(lives)
-                async with node.reads.searched(entries_in(lives)):
-                    people = {e: await node.people.brief(life) for e, life in lives.items()}
+                people = await node.people.listed(lives)
             read = {names[e]: raw for e, raw in people.items() if raw}
             for patient, died in deaths.items():
                 if (day := day_of(died)) is not None:
@@ -224,7 +222,7 @@ class Fraud:
 
     def _charged(self, claim: bytes) -> int | None:
         """What the patient paid for a claim's visit; ``None`` without a receipt."""
-        with self._node.reads.unseen():
+        with self._node.reader.deciding():
             receipts = [each for each in self._node.cashier.receipts(claim) if not each.cancelled]
         return receipts[-1].before + receipts[-1].total if receipts else None
 

@@ -73,13 +73,13 @@ class Claiming:
 
     async def open(self, patient: bytes) -> Opened:
         """A patient's record; the reading is audited without the pseudonym."""
-        reads = self._node.reads
-        with reads.unnamed():  # a claim stands beside this reading in the log
+        reader = self._node.reader
+        with reader.nameless():  # a claim stands beside this reading in the log
             if self._desk.reads_records():
                 return await self._node.charts.open(patient)
-            with reads.unseen():  # a clerk is shown the items to claim, and no entry
+            with reader.deciding():  # a clerk is shown the items to claim, and no entry
                 opened = await self._node.charts.open(patient)
-        await reads.listed((patient, each) for each in (Category.GENERAL, Category.INSURANCE))
+        await reader.listed((patient, each) for each in (Category.GENERAL, Category.INSURANCE))
         return opened
 
     async def open_insured(self, patient: bytes) -> Opened:

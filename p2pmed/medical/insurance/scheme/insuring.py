@@ -127,9 +127,9 @@ class Insuring:
 
     async def entry(self, product: Product, key: bytes, patient: bytes, day: int) -> Insured:
         """Somebody's entry in a policy that covers from ``day``."""
-        with self._node.reads.unnamed(), self._node.reads.unseen():
+        with self._node.reader.nameless(), self._node.reader.deciding():
             chart = await self._node.charts.read(patient, day=EPOCH + timedelta(days=day))
-        await self._node.reads.listed([(patient, Category.DEMOGRAPHICS)])  # age and death
+        await self._node.reader.listed([(patient, Category.DEMOGRAPHICS)])  # age and death
         number, dues = patient.hex()[:8], product.terms.dues
         if chart.died:
             raise ConfigError(say("patient {0} has died", number))
@@ -171,7 +171,7 @@ class Insuring:
             for one in person:
                 with suppress(Denied):
                     own.add(member_keys(self._desk.ring(one), family.insurer).name)
-            with self._node.reads.unseen():
+            with self._node.reader.deciding():
                 has_died = own & names and await self._node.charts.died(patient, unnamed=True)
             if has_died:
                 gone |= own

@@ -149,8 +149,7 @@ async def _for_patient(site: Site, request: web.Request, typed: Form) -> Told:
 
 async def _patient(site: Site, request: web.Request, typed: Form) -> dict[str, Any]:
     node, place = site.node, own_place(site.node.desk)
-    with node.reads.unnamed():  # a claim or a policy stands beside this reading in the log
-        person = await site.person(request)
+    person = await site.person(request)
     known: dict[str, Any] = {
         "person": person,
         "has_contract": bool(node.claims.cover(person.patient).policies),

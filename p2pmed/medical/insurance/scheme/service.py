@@ -311,7 +311,7 @@ class Scheme:
                 found.append(insurance(family, policy, product, keys.name, place, day, by))
         people = dict.fromkeys((patient, *self._node.linking.person(patient)))
         claims = [self.veiled(e, one) for one in people for e in self.book.of_patient(one)]
-        self._node.reads.listed_soon([(patient, Category.INSURANCE)] if found or claims else [])
+        self._node.reader.listed_soon([(patient, Category.INSURANCE)] if found or claims else [])
         return Covered(policies=tuple(found), claims=tuple(claims))
 
     def veiled(self, claim: Judged, patient: bytes | None = None) -> Judged:
@@ -635,19 +635,19 @@ class Scheme:
         """Audit that these claims, or their bills, are shown; the entry names no patient.
 
         Only the facility that made a claim knows whose it is. The entry is durable after
-        ``node.reads.settled()``.
+        ``node.reader.settled()``.
         """
-        reads, shown = self._node.reads, list(dict.fromkeys(claims))
-        if reads.reader() is None or not self._node.sessions.unlocked:
+        reader, shown = self._node.reader, list(dict.fromkeys(claims))
+        if reader.viewer() is None or not self._node.sessions.unlocked:
             return
 
         async def several() -> None:
-            await reads.listed(await self.audit_lines(shown))
+            await reader.listed(await self.audit_lines(shown))
 
         if len(shown) > 1:
-            reads.soon(several, service="scheme", shown=shown)
+            reader.soon(several, service="scheme", shown=shown)
         elif shown and (patient := self.book.patient_of(shown[0])):
-            reads.listed_soon([(patient, Category.INSURANCE)])
+            reader.listed_soon([(patient, Category.INSURANCE)])
 
     async def audit_lines(self, shown: Sequence[bytes]) -> list[tuple[bytes, Category]]:
         """Internal: patient and category that showing these claims tells of."""

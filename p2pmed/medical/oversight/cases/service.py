@@ -292,8 +292,8 @@ class Cases:
     async def _read(self, entry: Entry) -> OpenedBody | None:
         if isinstance(self._node.body(entry), SURGERY_BODIES):
             return await self._node.surgery.read(entry)
-        async with self._node.reads.announced([entry]):
-            return self._node.opener.read(entry)
+        async with self._node.reader.to_show([entry]):
+            return await self._node.reader.must_open(entry)
 
 
 class _Packing:

@@ -276,9 +276,9 @@ class Reports:
         for at in range(0, len(found), AUDITED_AT_ONCE):
             some = found[at : at + AUDITED_AT_ONCE]
             records = dict.fromkeys(fact.record for _, _, facts in some for fact in facts)
-            async with node.reads.searched(list(filter(None, map(node.find, records)))):
+            async with node.reader.to_list(list(filter(None, map(node.find, records)))):
                 await give_way()
-        await node.reads.listed((line.patient, Category.DEMOGRAPHICS) for _, line, _ in found)
+        await node.reader.listed((line.patient, Category.DEMOGRAPHICS) for _, line, _ in found)
         lines = (replace(each[1], number=number) for number, each in enumerate(found, 1))
         return Register(period=span.name, cell=cell, lines=tuple(lines), not_counted=gaps)
 

@@ -115,7 +115,7 @@ class Charts:
         ``items``: their timeline with bundles, if the caller has opened it already.
         """
         node = self._node
-        with node.reads.once():
+        with node.reader.once():
             if items is None:
                 items = await node.timelines.of(patient, person=True, bundles=True)
             references, day = await read_together(node, items), today(node).isoformat()
@@ -171,7 +171,7 @@ class Charts:
         lives = node.people.lives(one for some in linked.values() for one in some)
         told = {}
         for some in [lives] if unnamed else ({one: life} for one, life in lives.items()):
-            async with (node.reads.searched if unnamed else node.reads.announced)(entries_in(some)):
+            async with (node.reader.to_list if unnamed else node.reader.to_show)(entries_in(some)):
                 for one, life in some.items():
                     told[one] = describe_person(await node.people.brief(life) or b"{}")["died"]
         found = ((each, max((told[e] for e in some), key=len)) for each, some in linked.items())
@@ -186,7 +186,7 @@ class Charts:
         if day is not None and day > now:
             raise ConfigError("day: that is in the future")
         life = self._node.people.versions(patient)
-        async with self._node.reads.searched(entry for _, entry in life):
+        async with self._node.reader.to_list(entry for _, entry in life):
             born = describe_person(await self._node.people.brief(life) or b"{}")["birth_date"]
         if day is not None and day_text(day) < born:
             raise ConfigError("day: that is before the patient's birth")

@@ -22,7 +22,7 @@ async def letters_with(
     node: Records, patient: bytes, source: Source, records: set[bytes]
 ) -> list[StillRead]:
     """The cases that this device reads, and that have the words of ``source`` or a record."""
-    with node.reads.unseen():
+    with node.reader.deciding():
         return [
             StillRead(
                 record=case,

@@ -116,7 +116,7 @@ class Closing:
         if node.desk.reads_records() and (closed := node.visits.agenda.closed_words(patient)):
             by_words, judged = judged, _judged(texts, medicines, closed)
             if judged != by_words:
-                node.reads.listed_soon([(patient, NARROWEST)])
+                node.reader.listed_soon([(patient, NARROWEST)])
         needed = sorted(
             {Category.GENERAL, NARROWEST, *(secret or usual for _, secret, usual in judged)}
         )
@@ -226,7 +226,7 @@ class Closing:
         records = (each.record for each in found if not self._nameless.entry(each.record))
         shown = filter(None, map(self._node.find, records))
         reasons = await exposed_reasons(self._node, patient)
-        async with self._node.reads.searched(shown):
+        async with self._node.reader.to_list(shown):
             return Exposed((*found, *reasons))
 
     async def _exposed_pregnancy(
@@ -271,7 +271,7 @@ class Closing:
 
     async def _exposed_details(self, patient: bytes) -> list[ExposedEntry]:
         """The patient's current details, if they name a secret; only a correction removes it."""
-        with self._node.reads.unseen():
+        with self._node.reader.deciding():
             raw = await self._node.people.known(patient)
         return [
             ExposedEntry(
@@ -357,7 +357,7 @@ class Closing:
         sources |= {record: secret for record, (_, secret) in named.items()}
         if not sources:
             return {}
-        with node.reads.unseen():
+        with node.reader.deciding():
             every = await node.timelines.of(
                 patient, only=records, bundles=True, purpose=Purpose.UPKEEP
             )
@@ -380,7 +380,7 @@ class Closing:
         sources = await self._closed_among(records)
         if not (sources or brings_source):
             return resources
-        with node.reads.unseen():
+        with node.reader.deciding():
             items = await node.timelines.of(
                 patient, only=records, bundles=True, purpose=Purpose.UPKEEP
             )
@@ -433,7 +433,7 @@ class Closing:
     ) -> Refiled:
         """Refile an entry, and then those that repeat it."""
         node, copies, told = self._node, 0, list[StillRead]()
-        with node.reads.unseen():
+        with node.reader.deciding():
             every = await node.timelines.of(patient, person=True, bundles=True)
         items = [each for each in every if "/" not in each.kind]
         others = await self._repeating(items, record, raw, to)
@@ -521,7 +521,7 @@ class Closing:
         for end in (e for e in written if e.category in SENSITIVE and e.type in TOLD_IN):
             if not await self._is_end(end.raw, only_recent=only_recent):
                 continue
-            with node.reads.unseen():
+            with node.reader.deciding():
                 items = await node.timelines.of(patient, person=True)
             for item, steps in await self._of_pregnancy(items, end.raw, end.category):
                 if remedy := await self._refile_copy(patient, item, steps):

@@ -22,7 +22,7 @@ from p2pmed.functions.upkeep import PAUSE_S, Upkeep
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.record.access.pieces import must_be_whole
-from p2pmed.medical.record.consent import EPOCH_KEYS, Purpose
+from p2pmed.medical.record.consent import EPOCH_KEYS
 from p2pmed.medical.record.records import RecordAdd, RecordAmend, RecordReseal, reseals
 from p2pmed.medical.record.sealed import seal_body
 
@@ -84,7 +84,7 @@ class Resealing:
         await self._node.desk.find_parts(patient)
         for entry in self.due(patient):
             try:
-                async with self._node.reads.announced([entry], purpose=Purpose.UPKEEP):
+                async with self._node.reader.to_decide([entry]):
                     drafts = await self._drafts(entry)
             except (Denied, DecodeError, LocalProtocolError):
                 continue  # a lock is closed, or a part has not come yet: another time
@@ -131,9 +131,8 @@ class Resealing:
     async def _drafts(self, entry: Entry) -> list[Draft]:
         patient = entry.envelope.subject
         body = self._node.body(entry)
-        async with self._node.opener.ahead([entry]):
-            ring = self._node.opener.ring(patient)
-            opened = self._node.opener.read(entry, ring=ring)
+        opened = await self._node.reader.must_open(entry)
+        ring = self._node.opener.ring(patient)
         assert opened is not None  # ``due`` names records only
         assert isinstance(body, RecordAdd | RecordAmend)
         category = ring.find(body.sealed.key_id).category

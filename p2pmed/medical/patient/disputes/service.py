@@ -7,12 +7,13 @@ under the category of the record they are about, or of the secret that they name
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import TYPE_CHECKING, Annotated, Any, TypeAlias
 
 import msgspec
 
 from p2pmed.aio.receipts import Receipt
-from p2pmed.errors import ConfigError, DecodeError, Denied, LocalProtocolError
+from p2pmed.errors import ConfigError, LocalProtocolError
 from p2pmed.functions.asked import Card, Patient
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import find_one
@@ -217,11 +218,14 @@ class Disputes:
     async def _oldest_first(self, rows: list[tuple[bytes, bytes, DisputeRow]]) -> list[Dispute]:
         names = [name for _, dispute, row in rows for name in (dispute, row.answer) if name]
         entries = [entry for name in names if (entry := self._node.find(name)) is not None]
-        async with self._node.reads.announced(entries):
-            found = [item for each in rows if (item := self._item(*each)) is not None]
+        opened = await self._node.reader.read(entries)
+        said = {name: read_words(e.resource) for name, e in opened.items() if e.type == WORDS_TYPE}
+        found = [item for each in rows if (item := self._item(*each, said)) is not None]
         return sorted(found, key=lambda item: (item.raised_ms, item.id))
 
-    def _item(self, patient: bytes, name: bytes, row: DisputeRow) -> Dispute | None:
+    def _item(
+        self, patient: bytes, name: bytes, row: DisputeRow, said: Mapping[bytes, str | None]
+    ) -> Dispute | None:
         entry = self._node.find(name)
         if entry is None:
             return None  # ordered in a branch that is not here
@@ -232,11 +236,11 @@ class Disputes:
             id=name,
             patient=patient,
             record=row.record,
-            words=None if is_closed else self._words(entry),
+            words=None if is_closed else said.get(entry.id),
             raised_ms=entry.envelope.hlc >> 16,
             by_guardian=bool(row.under),
             answer=row.answer,
-            answer_words=self._words(answer) if answer and not is_closed else None,
+            answer_words=said.get(answer.id) if answer and not is_closed else None,
             answered_ms=answer.envelope.hlc >> 16 if answer else None,
         )
 
@@ -268,11 +272,3 @@ class Disputes:
     def _was_closed(self, record: Entry) -> bool:
         """Whether the record was closed to this device since: what was said of it is, too."""
         return not record.is_blank and self._node.patients.category_of(record) is None
-
-    def _words(self, entry: Entry) -> str | None:
-        try:
-            opened = self._node.opener.read(entry)
-        except (Denied, DecodeError, LocalProtocolError):
-            return None
-        said_so = opened is not None and opened.type == WORDS_TYPE
-        return read_words(opened.resource) if opened is not None and said_so else None

@@ -37,7 +37,6 @@ from p2pmed.medical.patient.importing.documents import ENTRY_BYTES
 from p2pmed.medical.patient.importing.journal import Imported, Journal
 from p2pmed.medical.patient.summaries.summary_parts import entry_url
 from p2pmed.medical.record.access.refiled import as_refiled
-from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.records import RecordAmend, record_row
 from p2pmed.medical.record.subject import led_to
 from p2pmed.mesh.membership import member
@@ -147,7 +146,7 @@ class Known:
             for entry in self._node.patients.about(patient)
             if entry.kind in KINDS and entry.id not in held and self._is_imported(entry)
         ]
-        async with self._node.reads.announced(entries, purpose=Purpose.UPKEEP):
+        async with self._node.reader.to_decide(entries):
             opened = {e.id: found for e in entries if (found := await self._opened(e.id))}
         places = self._places(opened)
         for record, (kind, raw, _) in opened.items():
@@ -250,7 +249,7 @@ class Known:
                 steps[index] = replace(step, copy_of=versions.standing.record)
         read = [one.record for _, one in (*waiting, *moved)]
         entries = [entry async for record in desk.paced(read) if (entry := self._node.find(record))]
-        async with self._node.reads.announced(entries, purpose=Purpose.UPKEEP):
+        async with self._node.reader.to_decide(entries):
             async for index, one in desk.paced(waiting, 32):
                 steps[index] = await self._compared(items[index], steps[index], one)
             async for index, one in desk.paced(moved, 32):
@@ -328,10 +327,8 @@ class Known:
         return replace(step, supersedes=as_refiled(self._node, known.record))
 
     async def _opened(self, record: bytes) -> tuple[str, bytes, int | None] | None:
-        if (entry := self._node.find(record)) is None:
-            return None
-        async with self._node.opener.ahead([entry]):
-            return self._node.patients.open(entry)
+        body = await self._node.reader.open(self._node.find(record))
+        return (body.type, body.resource, body.occurred_ms) if body else None
 
     def _elsewhere(self, item: Item, step: Step) -> Imported | None:
         """The last version of a resource that another patient's record has."""

@@ -30,7 +30,6 @@ from p2pmed.medical.patient.importing.merging import (
     two_were_merged,
 )
 from p2pmed.medical.record.access.people import entries_in
-from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.links import person_of
 from p2pmed.medical.record.patients import PATIENTS
 from p2pmed.medical.record.person import Version
@@ -201,7 +200,7 @@ class Persons:
         """Who ``patient`` is, as members; ``None`` if that is closed here."""
         life = self._node.people.versions(patient)
         entries = [entry for _, entry in life]
-        async with self._node.reads.announced(entries, purpose=Purpose.UPKEEP):
+        async with self._node.reader.to_decide(entries):
             raw = await self._node.people.whole(life)
         return await by_size(len(raw), json_of, raw) if raw else None
 
@@ -363,7 +362,7 @@ class Persons:
 
     async def _see(self, patients: list[bytes]) -> None:
         lives = self._node.people.lives(patients)
-        async with self._node.reads.announced(entries_in(lives), purpose=Purpose.UPKEEP):
+        async with self._node.reader.to_decide(entries_in(lives)):
             for patient, life in lives.items():
                 versions = [await self._node.people.brief([(Version(id=e.id), e)]) for _, e in life]
                 raw = await self._node.people.brief(life)

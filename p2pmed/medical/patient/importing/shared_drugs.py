@@ -36,9 +36,8 @@ async def with_shared_drugs(
         if thing and (newest := _newest(node, thing)):
             wanted[record] = newest
     things = {entry.id: entry for entry in wanted.values()}
-    async with node.reads.announced(things.values()), node.opener.ahead(things.values()):
-        opened = {id_: node.patients.open(entry) for id_, entry in things.items()}
-    names = {id_: describe(await parsed(found[1])).what for id_, found in opened.items() if found}
+    opened = await node.reader.read(things.values())
+    names = {id_: describe(await parsed(body.resource)).what for id_, body in opened.items()}
     made = dict(records)
     for record, entry in wanted.items():
         if name := names.get(entry.id):

@@ -179,14 +179,14 @@ class Linking:
         place, key = await self._key()
         scope = scope_id(IndexUse.LINKAGE, place)
         drafts: list[Draft] = []
-        reads, waiting = self._node.reads, list(self._unencoded(place, key))
+        reader, waiting = self._node.reader, list(self._unencoded(place, key))
         for at, patient in enumerate(waiting):
             if len(drafts) >= count_max:
                 break
             if at % SLICE == SLICE - 1:
                 await give_way()
             life = self._node.people.versions(patient)
-            async with reads.announced((entry for _, entry in life), purpose=Purpose.UPKEEP):
+            async with reader.to_decide((entry for _, entry in life)):
                 raw = await self._node.people.brief(life)
             if raw is None:
                 continue

@@ -541,14 +541,13 @@ class Registration:
             results = await self._node.referrals.results(entry.envelope.subject)
             found = (each for each in results if each.id == entry.id)
             return next(((each.kind, each.resource, each.occurred_ms) for each in found), None)
-        reads, opener = self._node.reads, self._node.opener
-        async with reads.announced([entry], purpose=purpose), opener.ahead([entry]):
-            return self.open(entry)
+        body = (await self._node.reader.read([entry], purpose=purpose)).get(entry.id)
+        return (body.type, body.resource, body.occurred_ms) if body else None
 
     def open(self, entry: Entry) -> tuple[str, bytes, int | None] | None:
         """Decrypt a record to its type, bytes and time; ``None`` if this device cannot read it.
 
-        Call it inside ``node.reads.announced``, which audits the read; ``opened`` does both.
+        Call it inside ``node.reader.to_show``, which audits the read; ``opened`` does both.
         """
         try:
             opened = self._node.opener.read(entry)
@@ -694,7 +693,7 @@ class Registration:
         known = self._known_after(after or b"")
         while some := list(islice(known, min(AT_ONCE, limit - len(rows)) if limit else AT_ONCE)):
             lives = node.people.lives(some)
-            async with node.reads.searched(entries_in(lives)):
+            async with node.reader.to_list(entries_in(lives)):
                 for at in range(0, len(some), SLICE):
                     part = {each: lives[each] for each in some[at : at + SLICE]}
                     rows += [row async for row in self._rows(part)]
@@ -724,7 +723,7 @@ class Registration:
         Returns identifying details of the given patients, so that a user can pick the right one.
         """
         lives = self._node.people.lives(patients)
-        async with self._node.reads.searched(entries_in(lives)):
+        async with self._node.reader.to_list(entries_in(lives)):
             return Found(tuple([row async for row in self._rows(lives)]))
 
     async def _rows(self, lives: Mapping[bytes, Life]) -> AsyncIterator[PatientRow]:
@@ -846,7 +845,7 @@ class Registration:
                     others.update(all_versions(node.state(), record))
             if not others:
                 return
-            with node.reads.unseen():
+            with node.reader.deciding():
                 items = await node.timelines.of(patient, person=True, only=others)
             if any(item.kind == "MedicationRequest" or item.resource is None for item in items):
                 raise

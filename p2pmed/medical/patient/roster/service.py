@@ -188,7 +188,7 @@ class Roster:
     async def _audit(self, patients: list[bytes]) -> None:
         for at in range(0, len(patients), AT_ONCE):
             lives = self._node.people.lives(patients[at : at + AT_ONCE])
-            async with self._node.reads.searched(entries_in(lives)):
+            async with self._node.reader.to_list(entries_in(lives)):
                 await give_way()
 
     async def _judged(
@@ -204,7 +204,7 @@ class Roster:
             return line
         others = [(each.name, each.birth_date) for each in await earlier.alike(known)]
         if not others:
-            with self._node.reads.unseen():
+            with self._node.reader.deciding():
                 alike = (await self._node.search.alike(raw))[:SHOWN]
             earlier.told += [each.patient for each in alike]
             others = [(each.name, each.birth_date) for each in alike]
@@ -220,9 +220,7 @@ class Roster:
         node.sessions.must_be_open()
         known, calendar = node.patients.known(), node.desk.days.calendar
         for at in range(0, len(known), AT_ONCE):
-            lives = node.people.lives(known[at : at + AT_ONCE])
-            async with node.reads.searched(entries_in(lives)):
-                raws = [await node.people.brief(life) for life in lives.values()]
+            raws = (await node.people.listed(known[at : at + AT_ONCE])).values()
             closed += len(known[at : at + AT_ONCE]) - sum(map(bool, raws))
             for cells in (lines.cells_of(raw) for raw in raws if raw and not is_directory(raw)):
                 cells |= {e: calendar_day(cells[e], calendar) for e in ("birth_date", "died")}

@@ -30,7 +30,6 @@ from p2pmed.medical.record.blind_index import (
     scope_id,
     scope_row,
 )
-from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.keyring import Category, KeyRing
 from p2pmed.medical.record.patients import PATIENTS, patient_row
 from p2pmed.medical.record.terms import Term, person_terms, record_terms
@@ -153,7 +152,7 @@ class Indexing:
         opened |= {entry.id: entry for entry in entries_in(lives)}
         drafts: list[Draft] = []
         done: dict[bytes, None] = {}
-        async with self._node.reads.announced(opened.values(), purpose=Purpose.UPKEEP):
+        async with self._node.reader.to_decide(opened.values()):
             for number, ((place, patient), group) in enumerate(groups.items()):
                 if number % SLICE == SLICE - 1:
                     await give_way()

@@ -13,7 +13,7 @@ from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.fhir.resources import without_files
 from p2pmed.medical.patient.search.names import NAMES, sharing_most
 from p2pmed.medical.record.access.people import entries_in
-from p2pmed.medical.record.consent import Purpose
+from p2pmed.medical.record.access.request import request
 from p2pmed.medical.record.matching import (
     CANDIDATE_SCORE_MIN,
     likeness_of,
@@ -49,12 +49,12 @@ async def namesakes(node: Records, raw: bytes) -> list[FoundPatient]:
     raw = await node.desk.by_size(len(raw), without_files, raw)
     person = person_of_resource(raw)
     nearest = [*sharing_most(node.views, person)[:OPENED_MAX], *node.opener.beyond_views()]
-    with node.reads.unseen():
+    with node.reader.deciding():
         nearest += await _by_tokens(node, raw) if unread else []
     lives = node.people.lives(nearest)
     found = []
-    with node.reads.unseen():
-        async with node.reads.searched(entries_in(lives)):
+    with node.reader.deciding():
+        async with node.reader.to_list(entries_in(lives)):
             for patient, life in lives.items():
                 if not (known := await node.people.whole(life)):
                     continue
@@ -69,10 +69,9 @@ async def namesakes(node: Records, raw: bytes) -> list[FoundPatient]:
 
 async def shown(node: Records, found: list[FoundPatient]) -> list[FoundPatient]:
     """Audit ``found`` as seen; those who were only compared are audited as upkeep."""
-    is_upkeep = node.reads.purpose_now(Purpose.TREATMENT) is Purpose.UPKEEP
-    if is_upkeep and node.reads.reader() is None:  # the caller shows nobody
+    if request().decides:  # the caller shows nobody
         return found
-    async with node.reads.searched(entries_in(node.people.lives([e.patient for e in found]))):
+    async with node.reader.to_list(entries_in(node.people.lives([e.patient for e in found]))):
         return found
 
 

@@ -147,7 +147,7 @@ async def _by_name(node: Records, text: str) -> dict[bytes, _Named]:
 async def _fitting(node: Records, patients: Iterable[bytes], text: str) -> dict[bytes, _Named]:
     lives = node.people.lives(patients)
     found: dict[bytes, _Named] = {}
-    async with node.reads.searched(entries_in(lives)):
+    async with node.reader.to_list(entries_in(lives)):
         for patient, life in lives.items():
             await give_way()  # votes must not wait for a name
             raw = await node.people.whole(life)

@@ -161,7 +161,7 @@ class Search:
                 room = min(room, strong + limit)
         opened = ranked[:room]
         begun = [patient for patient in begun if patient not in opened]
-        with self._node.reads.unseen():
+        with self._node.reader.deciding():
             found, closed = await self._fitting(asked, opened + begun[:limit])
         more = len(ranked) > room or len(begun) > limit or len(found) > limit
         return FoundPatients(
@@ -190,7 +190,7 @@ class Search:
         """Those of ``patients`` who fit, the surest first, and those who are closed here."""
         found, closed = list[FoundPatient](), set[bytes]()
         lives = self._node.people.lives(patients)
-        async with self._node.reads.searched(entries_in(lives)):
+        async with self._node.reader.to_list(entries_in(lives)):
             for number, (patient, life) in enumerate(lives.items()):
                 if number % SLICE == SLICE - 1:
                     await give_way()
@@ -242,7 +242,7 @@ class Search:
                 break
             some = wanted[at : at + SUBMIT_AT_ONCE]
             entries = [entry for _, record in some if (entry := self._node.find(record))]
-            async with self._node.reads.searched(entries):
+            async with self._node.reader.to_list(entries):
                 for patient, record in some:
                     if len(records) < limit and await self._says(record, terms):
                         records.append(FoundRecord(patient=patient, record=record))
@@ -299,11 +299,8 @@ class Search:
                             yield from self.table.named_by(token)
 
     async def _says(self, record: bytes, terms: Sequence[Term]) -> bool:
-        if (entry := self._node.find(record)) is None:
-            return False
-        async with self._node.opener.ahead([entry]):
-            opened = self._node.patients.open(entry)
-        raw = opened[1] if opened else b""
+        opened = await self._node.reader.open(self._node.find(record))
+        raw = opened.resource if opened else b""
         said = await self._node.desk.by_size(len(raw), record_terms, raw) if raw else []
         return any(term in said for term in terms)
 

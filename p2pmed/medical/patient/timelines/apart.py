@@ -90,9 +90,9 @@ class Apart:
         closed = [
             labelled_category(labels_in(await parsed(each.resource)))
             async for each in node.desk.paced(labelled, 50)
-            if (entry := node.find(each.id)) and not node.reads.is_own(entry)
+            if (entry := node.find(each.id)) and not node.reader.is_own(entry)
         ]
-        await node.reads.listed((patient, each) for each in closed if each)
+        await node.reader.listed((patient, each) for each in closed if each)
 
     async def _as_filed(self, patient: bytes, entry: Entry | None, result: Result) -> Result:
         """With the label of what was closed since: what is made of it is then as closed."""

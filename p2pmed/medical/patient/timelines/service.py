@@ -160,8 +160,8 @@ class Timelines:
                 results = await self.apart.open(name, own)
             story.returned.update((result.id, result) for result in results)
         own_keys = (entry for entry in entries if entry.kind not in self.apart.kinds)
-        reads = self._node.reads
-        async with reads.announced(own_keys, purpose=purpose) if purpose else nullcontext():
+        reader = self._node.reader
+        async with reader.to_show(own_keys, purpose=purpose) if purpose else nullcontext():
             items = await self._items(entries, names, story)
         if known_ms is not None:
             items = list(map(Then(self._node, names, known_ms).item, items))

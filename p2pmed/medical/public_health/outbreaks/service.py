@@ -436,8 +436,8 @@ class Outbreaks:
             for each in cases
             for person in (self._person(each.person.patient),)
         )
-        await node.reads.listed((each.patient, Category.DEMOGRAPHICS) for each in lines)
-        async with node.reads.searched(filter(None, (node.find(e.fact.record) for e in cases))):
+        await node.reader.listed((each.patient, Category.DEMOGRAPHICS) for each in lines)
+        async with node.reader.to_list(filter(None, (node.find(e.fact.record) for e in cases))):
             secret = len(every) - len(cases)
             return LineList(
                 illness=illness, label=row.label, lines=lines, secret=secret, not_counted=gaps
@@ -530,7 +530,7 @@ class Outbreaks:
             )
             found.append(contact)
         read = filter(None, map(node.find, dict.fromkeys(records)))
-        async with node.reads.announced(read, purpose=Purpose.EMERGENCY):
+        async with node.reader.to_show(read, purpose=Purpose.EMERGENCY):
             return Contacts(contacts=tuple(found))
 
 

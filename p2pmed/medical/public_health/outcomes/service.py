@@ -156,7 +156,7 @@ class Outcomes:
 
     async def _listed(self, courses: list[Course]) -> list[OutcomeCourse]:
         node = self._node
-        async with node.reads.searched(filter(None, (node.find(each.record) for each in courses))):
+        async with node.reader.to_list(filter(None, (node.find(each.record) for each in courses))):
             people = await node.visits.people([each.patient for each in courses])
         return [
             OutcomeCourse(

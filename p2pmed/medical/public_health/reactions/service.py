@@ -91,7 +91,7 @@ class Reactions:
         node = self._node
         if not what.strip():
             raise ConfigError("nothing was answered")
-        with node.reads.unnamed():  # it may go on as a report about a dose, which names nobody
+        with node.reader.nameless():  # it may go on as a report about a dose, which names nobody
             began = await node.charts.lived_day(patient, day, or_last=True)
             names, opened = await node.people.sure_names(patient), await node.charts.open(patient)
         what, known = what.strip(), [members for _, members in opened.records]

@@ -22,7 +22,6 @@ from p2pmed.medical.public_health.trials import packets
 from p2pmed.medical.public_health.trials.outline import outline
 from p2pmed.medical.public_health.trials.rules import STEPS, TRIALS, TrialEntry, TrialRow, What
 from p2pmed.medical.public_health.trials.tally import Board
-from p2pmed.medical.record.access.case_texts import Islands
 from p2pmed.medical.record.access.medicine_names import closed_keys, named, open_keys
 from p2pmed.medical.record.access.refiled import filing_of, opening_key
 from p2pmed.medical.record.category_keys import Category, CategoryKey
@@ -66,7 +65,7 @@ async def grades(
     entries = [each for each in map(node.find, reports) if each and not each.is_blank]
     if not entries:
         return []
-    with node.reads.unnamed():
+    with node.reader.nameless():
         notes = await _notes(node, patient, entries)
     said = (parse(each.resource, "record") for each in notes)
     return [(e.get("detected", ""), e["recordedDate"], e["seriousness"]["text"]) for e in said]
@@ -80,7 +79,7 @@ def _board_of(node: Records, row: TrialRow, name: bytes) -> Board:
 
 
 async def _notes(node: Records, patient: bytes, entries: Sequence[Entry]) -> list[Result]:
-    await Islands(node, "trial").announce(patient, entries, under=node.opener.leave(patient)[0])
+    await node.reader.to_show_case(patient, entries)
     keys, notes, boards = _keys(node, patient), [], dict[bytes, Board]()
     for entry in entries:
         body = node.body(entry)

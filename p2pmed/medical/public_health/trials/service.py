@@ -348,7 +348,7 @@ class Trials:
         site = await self.site(trial)
         version = site.version_for(site.may_fill(patient, visit)[1], visit) if visit else None
         form = _form(self._version((version or site.in_force()).id).form)
-        with self._node.reads.unnamed():
+        with self._node.reader.nameless():
             return await self._node.forms.filled(form, answers, patient, seen=seen)
 
     async def commit(

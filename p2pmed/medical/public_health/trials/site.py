@@ -426,7 +426,7 @@ class TrialSite:
     async def _must_be_able(self, patient: bytes, how: ConsentBy, day: int | None) -> None:
         charts = self._node.charts
         on = EPOCH + timedelta(days=await charts.lived_day(patient, day))
-        with self._node.reads.unnamed():
+        with self._node.reader.nameless():
             age = (await charts.read(patient, day=on)).age
         if how != ConsentBy.GUARDIAN and (not age.is_known or age.youngest < ADULT_MONTHS):
             raise ConfigError(
@@ -450,7 +450,7 @@ class TrialSite:
         return one.first.day + self._board.terms.visits[visit - 1]
 
     async def _names(self, seat: Seat) -> Names:
-        with self._node.reads.unnamed():
+        with self._node.reader.nameless():
             return await self._node.people.sure_names(seat.patient)
 
     def _new_seat(self, patient: bytes, number: int) -> Seat:

@@ -22,12 +22,10 @@ from p2pmed.medical.fhir.secrecy import hints_at
 from p2pmed.medical.record.access.medicine_names import open_keys
 from p2pmed.medical.record.access.pieces import must_be_whole
 from p2pmed.medical.record.case_keys import CaseKeys, open_case
-from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.facilities import current_facility_key
 from p2pmed.medical.record.keyring import Category, CategoryKey, Wrapped
 from p2pmed.medical.record.patients import patient_keys
 from p2pmed.medical.record.policy import SENSITIVE
-from p2pmed.medical.record.reads import READS_MAX, make_read
 from p2pmed.medical.record.sealed import (
     OpenedBody,
     Sealed,
@@ -188,57 +186,6 @@ class Islands:
         text = await self._node.desk.by_size(len(raw), decode)
         must_be_whole(self._node.find(entry.id) or entry)
         return text
-
-    async def announce(
-        self,
-        patient: bytes,
-        entries: Sequence[Entry],
-        *,
-        under: tuple[bytes, ...],
-        actor: bytes = b"",
-    ) -> None:
-        """Tell, durably, that ``entries`` are about to be read ``under`` a case, or grants.
-
-        Cancelled: what was announced stays announced. Raises what a submission raises.
-        """
-        rows = [
-            (Category.GENERAL, entry.id) for entry in entries if not self._node.reads.is_own(entry)
-        ]
-        if not rows:
-            return
-        reads, make = self._node.reads, partial(self._reading, patient, rows, under, actor)
-        reads.if_refused(make)
-        with reads.attributed(drafts := make()):
-            await self._node.submit_drafts(drafts)
-
-    def _reading(
-        self,
-        patient: bytes,
-        rows: Sequence[tuple[Category, bytes]],
-        under: tuple[bytes, ...],
-        actor: bytes,
-    ) -> list[Draft]:
-        state = self._node.state()
-        purpose = Purpose.TREATMENT if self._node.sessions.is_attended else Purpose.UPKEEP
-        purpose = self._node.reads.purpose_now(purpose)
-        names = [name for _, name in rows]
-        return self._node.reads.unnamed_drafts(patient, names, purpose) or [
-            Draft(
-                body=make_read(
-                    rows[at : at + READS_MAX],
-                    purpose=purpose.value,
-                    grants=under,
-                    patient=patient,
-                    patient_key=patient_keys(state, patient)[-1].patient_key,
-                    network=self._node.network,
-                    entropy=self._node.desk.entropy,
-                ),
-                subject=patient,
-                refs=self._node.patients.refs(patient),
-                actor=actor,
-            )
-            for at in range(0, len(rows), READS_MAX)
-        ]
 
     def entry(self, name: bytes, kind: type[Wire]) -> tuple[Entry, Wire]:
         """A transaction of ``kind`` by its id. Raises ``LocalProtocolError`` if it is not here.

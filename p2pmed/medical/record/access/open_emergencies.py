@@ -10,13 +10,12 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Callable, Iterable, Mapping
-from contextvars import ContextVar
-from typing import Final
 
 from p2pmed.errors import Locked
 from p2pmed.functions.desk import Desk
 from p2pmed.identity.sealing import box_id
 from p2pmed.ledger.state import Readable
+from p2pmed.medical.record.access.request import request
 from p2pmed.medical.record.category_keys import Category
 from p2pmed.medical.record.consent import Grant, Purpose, readers
 from p2pmed.medical.record.emergency import EMERGENCIES, EmergencyRow, emergency_row
@@ -25,9 +24,6 @@ from p2pmed.medical.record.vault.face import KeptTogether, Vault
 from p2pmed.mesh.membership import member
 
 _Broken = tuple[bytes, dict[bytes, KeptTogether], tuple[bytes, ...]]
-
-LASTING: Final = ContextVar("lasting", default=False)
-"""Set by ``Opener.lasting``: this task does not use cards, emergencies and passphrases."""
 
 
 def is_loan(state: Readable, patient: bytes, grant: Grant, device: bytes) -> bool:
@@ -110,7 +106,7 @@ class Glass:
 
     def row(self, patient: bytes) -> EmergencyRow | None:
         """The emergency that is open for ``patient`` here now, by what is stored here."""
-        opening = b"" if LASTING.get() else self.opening(patient)
+        opening = b"" if request().lasting else self.opening(patient)
         row = emergency_row(self._desk.state(), patient, opening) if opening else None
         return row if row is not None and row.is_open(self._desk.now_ms()) else None
 

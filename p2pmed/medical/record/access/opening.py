@@ -1,9 +1,9 @@
-"""The one gateway to what is sealed: every key is unwrapped, every body opened, here.
+"""``node.opener``: the patients' keys that this device may use, for the reader (``reader.py``).
 
 Rule of this file: leave is asked before a key is used, each time. A key counts only through a
 grant in force *now*, by what is stored here: a revocation takes effect the moment it is stored,
 an expiry the moment it comes, and keys that were open are dropped with them. No body is opened
-but what ``node.reads.announced`` told of, durably, before (``gate``). ``watchers`` hear of each
+but what ``node.reader.to_show`` told of, durably, before (``gate``). ``watchers`` hear of each
 unwrapping and each opening, and refuse by raising. Implements
 ``spec/records.md``, clauses 24.1 and 24.2, and ``spec/reads.md``.
 
@@ -17,7 +17,6 @@ import asyncio
 import contextlib
 from collections import OrderedDict, defaultdict
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Sequence
-from contextvars import ContextVar
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Literal
 
@@ -30,10 +29,11 @@ from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.record.access.bodies import RECORDS, Bodies
 from p2pmed.medical.record.access.lent_records import LentRecords
-from p2pmed.medical.record.access.open_emergencies import LASTING, Glass
+from p2pmed.medical.record.access.open_emergencies import Glass
 from p2pmed.medical.record.access.opened import Opening
 from p2pmed.medical.record.access.pieces import is_erased as is_blanked
 from p2pmed.medical.record.access.pieces import must_be_whole, parts_of
+from p2pmed.medical.record.access.request import amend, request, requesting, running_task
 from p2pmed.medical.record.consent import EPOCH_KEYS, Grant, Purpose, readers
 from p2pmed.medical.record.consent import grants as all_grants
 from p2pmed.medical.record.drafts import wraps_in
@@ -71,7 +71,6 @@ PARTS_AT_ONCE: Final = 16
 REFILED: Final = "refiled"
 """The reason of an amendment that closes or opens a record."""
 Stamp = tuple[object, ...]
-_cards: ContextVar[tuple[PatientSecrets, ...]] = ContextVar("cards")
 
 
 async def parsed(raw: bytes, path: str = "record") -> Any:
@@ -82,14 +81,6 @@ async def parsed(raw: bytes, path: str = "record") -> Any:
 def _is_long(sealed: Sealed) -> bool:
     """Whether it may take long to open: some kilobytes can inflate to megabytes."""
     return bool(sealed.parts) or len(sealed.data) >= LONG_BYTES
-
-
-def _task() -> object:
-    """The running task; ``None`` outside an event loop."""
-    try:
-        return asyncio.current_task()
-    except RuntimeError:
-        return None
 
 
 class _NeededError(Exception):
@@ -152,30 +143,26 @@ class Opener:
         names = secrets.box_secrets()
         vault.lend(names.values())
         self._lent[patient].append(secrets)
-        _cards.set((secrets, *_cards.get(())))
+        amend(cards=(secrets, *request().cards))
         try:
             yield
         finally:
-            at, here = _cards.get(()).index(secrets), _cards.get(())
-            _cards.set(here[:at] + here[at + 1 :])
+            here = list(request().cards)
+            here.remove(secrets)
+            amend(cards=tuple(here))
             self._held.pop(patient, None)
             if not vault.ended:  # with the session all was forgotten
                 self._lent[patient].remove(secrets)  # once: others may lend the same card
                 with contextlib.suppress(Locked):
                     vault.take_back(names)
 
-    @contextlib.contextmanager
-    def lasting(self) -> Iterator[None]:
+    def lasting(self) -> contextlib.AbstractContextManager[None]:
         """Within the block, decrypt only with this device's own grants and referrals.
 
         Temporary access by a card, an emergency or a passphrase is ignored. Use it when the
         decrypted data will be stored.
         """
-        token = LASTING.set(True)
-        try:
-            yield
-        finally:
-            LASTING.reset(token)
+        return requesting(lasting=True)
 
     def opens_more(self, patient: bytes) -> bool:
         """Whether a card, an emergency or a passphrase opens a patient's record for this task."""
@@ -193,7 +180,7 @@ class Opener:
         return dict.fromkeys((*lent, *self.glass.patients(), *(name[0] for name in self._unlocked)))
 
     def _passphrases(self, patient: bytes) -> list[tuple[Category, bytes]]:
-        said = () if LASTING.get() else self._unlocked.items()
+        said = () if request().lasting else self._unlocked.items()
         return [
             (category, secret)
             for (who, category, person), secret in said
@@ -221,9 +208,9 @@ class Opener:
         """The patient's own keys while their card is presented; only the task that presented it
         gets them.
         """
-        if LASTING.get():
+        if request().lasting:
             return None
-        return next((card for card in _cards.get(()) if card in self._lent.get(patient, ())), None)
+        return next((card for card in request().cards if card in self._lent.get(patient, ())), None)
 
     def secrets(self, patient: bytes = b"") -> dict[bytes, KeptBox]:
         """The usable X25519 secret keys by key id: the device's, its facility's, and a presented
@@ -296,7 +283,7 @@ class Opener:
         grants = self.grants(patient)
         epochs = [name for name, _ in EPOCH_KEYS.scan(state, patient)]
         lent = self.hand(patient), [category for category, _ in self._passphrases(patient)]
-        if not LASTING.get():
+        if not request().lasting:
             self._unshared.discard(patient)
         elif patient not in self._held:
             self._unshared.add(patient)
@@ -461,7 +448,7 @@ class Opener:
         """Decrypt a record; ``None`` if the transaction is no record.
 
         ``ring`` and ``key`` (``bodies.py``) are for callers that have them already. Raises
-        ``Denied`` (no permission, no key, or outside ``node.reads.announced``),
+        ``Denied`` (no permission, no key, or outside ``node.reader.to_show``),
         ``LocalProtocolError`` (a part is not here yet) or ``DecodeError`` (its author wrote what
         does not open).
         """
@@ -567,11 +554,11 @@ class Opener:
         held = self._held.get(patient)
         if ring is None or held is None or held.ring is not ring or held.seen != self._seen():
             ring = self.ring(patient)  # something was stored since it was asked for
-        told = self._node.reads.is_own(entry) or self.gate.may(entry.id)
+        told = self._node.reader.is_own(entry) or self.gate.may(entry.id)
         if not told and self.category_of(entry, ring) is not None:
             raise Denied(
                 "nothing on the disk tells of this reading yet",
-                hint="read within `async with node.reads.announced(entries)`",
+                hint="read within `async with node.reader.to_show(entries)`",
             )
         return ring
 
@@ -595,7 +582,7 @@ class Opener:
         category: Category | None = None,
     ) -> OpenedBody:
         """Tell the watchers and decrypt, unless ``ahead`` has done both for this task."""
-        opened = self._ahead.get((_task(), entry.id, key)) if self._ahead else None
+        opened = self._ahead.get((running_task(), entry.id, key)) if self._ahead else None
         if opened and not is_blanked(self._node.desk, entry):  # else its parts refuse below
             return opened
         self._tell("body", entry.envelope.subject, record, category)

@@ -119,7 +119,7 @@ class People:
         """A patient's current details as a FHIR Patient; ``None`` if this device cannot decrypt
         them.
 
-        Within ``node.reads.announced`` of its entries only.
+        Within ``node.reader.to_show`` of its entries only.
         """
         return put_together((each, self._opened(entry)) for each, entry in life)
 
@@ -144,14 +144,20 @@ class People:
     async def known(self, patient: bytes) -> bytes | None:
         """Write the audit entry, then return the patient's details as ``read`` does."""
         life = self.versions(patient)
-        async with self._node.reads.announced(entry for _, entry in life):
+        async with self._node.reader.to_show(entry for _, entry in life):
             return await self.whole(life)
 
     async def details(self, patient: bytes) -> bytes | None:
         """Write the audit entry, then return the patient's details as ``brief`` does."""
         life = self.versions(patient)
-        async with self._node.reads.announced(entry for _, entry in life):
+        async with self._node.reader.to_show(entry for _, entry in life):
             return await self.brief(life)
+
+    async def listed(self, patients: Iterable[bytes]) -> dict[bytes, bytes | None]:
+        """As ``details``, for the lines of a list: the audit entry names none of them."""
+        lives = self.lives(patients)
+        async with self._node.reader.to_list(entries_in(lives)):
+            return {patient: await self.brief(life) for patient, life in lives.items()}
 
     async def ever(self, patient: bytes) -> list[dict[str, Any]]:
         """Write the audit entry, then return every version of the details, under all linked
@@ -159,7 +165,7 @@ class People:
         """
         linked = person_of(self._node.state(), patient)
         entries = [entry for each in linked for _, entry in self.versions(each)]
-        async with self._node.reads.announced(entries), self._node.opener.ahead(entries):
+        async with self._node.reader.to_show(entries), self._node.opener.ahead(entries):
             return [await parsed(raw, "Patient") for raw in map(self._opened, entries) if raw]
 
     async def with_guardians(self, patient: bytes) -> list[dict[str, Any]]:
@@ -219,7 +225,7 @@ def _briefly(versions: Opened) -> bytes | None:
 
 
 def entries_in(lives: Mapping[bytes, Life]) -> list[Entry]:
-    """All that is opened to read ``lives``: for ``node.reads.announced``."""
+    """All that is opened to read ``lives``: for ``node.reader.to_show``."""
     return [entry for life in lives.values() for _, entry in life]
 
 

@@ -135,7 +135,7 @@ class Batch:
                         await self._pause()
                         await stage(plan)
                 readable = [(plan.ring, plan.readable) for plan in plans if plan.ring is not None]
-                async with node.reads.indexed(readable, self._pause):
+                async with node.reader.to_index(readable, self._pause):
                     for at in range(0, len(plans), COMMITTED_AT_ONCE):
                         await self._feed(plans[at : at + COMMITTED_AT_ONCE])
                         if size > MUCH:

@@ -18,7 +18,7 @@ from p2pmed.functions.hooks import Result, TimelineSource
 from p2pmed.kinds.fields import check_body
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.fhir.instants import instant_of
-from p2pmed.medical.record.access.case_texts import Islands, facility_parties
+from p2pmed.medical.record.access.case_texts import facility_parties
 from p2pmed.medical.record.access.medicine_names import free_name, medicine_keys, named
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.record.category_keys import CategoryKey
@@ -231,8 +231,7 @@ def refuse_repeated(node: Records, patient: bytes, handing: Handing) -> None:
 async def notes_of(node: Records, patient: bytes, entries: Sequence[Entry]) -> list[Result]:
     """What the record says of packs, told to the patient before it is read."""
     sealed = [entry for entry in entries if entry.envelope.subject != patient]
-    island = Islands(node, DISPENSED)
-    await island.announce(patient, sealed, under=node.opener.leave(patient)[0])
+    await node.reader.to_show_case(patient, sealed)
     keys = list(medicine_keys(node, patient))
     notes = (_note(node, patient, entry, keys) for entry in entries)
     return [note async for note in node.desk.paced(notes, 25) if note is not None]

@@ -177,7 +177,7 @@ class PackChecks:
         yours = bool(who) and (told == who or any(each.id == entry.id for each in own))
         wall = entry.envelope.wall
         shown = who if yours else told and shown_patient(self._desk, entry)
-        self._node.reads.listed_soon([(shown, Category.MEDICATION)] if shown else [])
+        self._node.reader.listed_soon([(shown, Category.MEDICATION)] if shown else [])
         return HandedPack(wall=wall, here=here, yours=yours, patient=shown)
 
 

@@ -17,7 +17,6 @@ from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import STOCK
 from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.record.access.closed_places import closed_places, is_at, taken_over
-from p2pmed.medical.record.access.people import entries_in
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.supply.drugs import dispensed, words
 from p2pmed.medical.supply.drugs.alerts import (
@@ -78,13 +77,11 @@ class RecallCalls:
             rows.append((serial, by, entry.envelope.wall if entry else None, patient))
         left = await self._given_by_closed(code.gtin, code.lot)
         rows = list({row[1]: row for row in (*rows, *left)}.values())
-        lives = node.people.lives(who for _, _, _, who in rows if who)
-        async with node.reads.searched(entries_in(lives)):
-            known = {each: await node.people.brief(life) or b"{}" for each, life in lives.items()}
-        await node.reads.listed((who, Category.MEDICATION) for who in known)
+        known = await node.people.listed(who for _, _, _, who in rows if who)
+        await node.reader.listed((who, Category.MEDICATION) for who in known)
         found = []
         for serial, by, wall, who in rows:
-            person = known[who] if who else b"{}"
+            person = (known[who] if who else None) or b"{}"
             told = {**describe_person(person), "phone": _phones(person)}
             told |= node.prescriptions.patient_named(who) if who and not told["name"] else {}
             outcome = self._outcome(by)

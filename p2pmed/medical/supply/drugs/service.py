@@ -361,7 +361,7 @@ class Drugs:
         life = pedigree(state, code.gtin, code.serial)
         steps = [traced(self._desk, step, self._desk.held_back.find(step)) for step in life]
         got = (each.patient for each in steps if isinstance(each, PatientStep))
-        self._node.reads.listed_soon((who, Category.MEDICATION) for who in got if who)
+        self._node.reader.listed_soon((who, Category.MEDICATION) for who in got if who)
         return PackTrace(
             gtin=code.gtin,
             serial=code.serial,

@@ -564,7 +564,7 @@ class Medicines:
         Beside a pack or a prescription, a reading that named the patient would tell whose it is.
         """
         node = self._node
-        with node.reads.unnamed():
+        with node.reader.nameless():
             opened = opened or await node.charts.open(patient)
         closed, records = opened.closed or opened.registration == b"{}", opened.records
         chart = await node.charts.build(opened, day=day, unwritten=extra)
@@ -665,7 +665,7 @@ class Medicines:
             return
         written, at = Together(node, patient), local_time(node.desk.now_ms())
         # The program asked for no reading, and is not refused what is stored already.
-        with suppress(Denied), node.sessions.unattended(), node.reads.unnamed():
+        with suppress(Denied), node.sessions.unattended(), node.reader.nameless():
             opened = await node.charts.open(patient)
             for item in (each for each in opened.items if each.id in records):
                 if item.resource and await is_recent(item.kind, item.resource):

@@ -197,7 +197,7 @@ async def test_a_form_and_its_saving_are_one_reading(served: Any, monkeypatch: A
     """Saving writes only the visit, unless the record has grown or the form is old."""
     node, client, _ = served
     logs, own = node.desk.logs, node.desk.own_log
-    node.reads._own_since = 2**40  # as after a restart: all that is read is audited
+    node.reader._own_since = 2**40  # as after a restart: all that is read is audited
     form = re.search(r'class="name" href="(/p/[\w-]+)"', (await page(client, "/today"))[1])[1]
 
     async def audits(**typed: Any) -> int:

@@ -181,7 +181,7 @@ async def test_contacts_are_followed_audited_and_erased(opened_at, ask):
     assert (line.name, line.days, line.state) == ("Quetzal", ("absent", "", ""), "due")
     assert line.until == date_of(today + 18).isoformat()
     await ask(node, "outbreaks.follow", patient=contact.hex(), seen="well")
-    node.reads._own_since = 2**40  # as after a restart: what one has just written is not audited
+    node.reader._own_since = 2**40  # as after a restart: what one has just written is not audited
     assert (await ask(node, "outbreaks.contacts", illness="measles"))["contacts"][0][
         "state"
     ] == "seen"

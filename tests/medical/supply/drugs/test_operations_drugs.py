@@ -308,7 +308,7 @@ async def test_nobody_else_learns_who_got_a_pack(opened: Any, ask: Any, carry: A
     wang = {"family": "Wang", "given": ["Mei"], "phones": ["+95 1 555"]}
     patient = (await ask(clinic, "patient.register", **wang))["patient"]
     about = len(clinic.patients.entries(bytes.fromhex(patient)))
-    clinic.reads._own_since = 2**40  # as after a restart: all that is read is told
+    clinic.reader._own_since = 2**40  # as after a restart: all that is read is told
     for serial in ("A0001", "A0002"):
         pack = {"gtin": GTIN, "serial": serial, "patient": patient}
         given = await ask(clinic, "drugs.dispense", **pack, drug="Amoxicillin 250 mg")

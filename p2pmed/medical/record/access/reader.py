@@ -1,0 +1,595 @@
+"""``node.reader``: the one way from a sealed record to its plaintext.
+
+A caller says what it needs records for: to show one patient's, to list several patients, or to
+decide something that shows nothing of them. From that and the request (``request.py``) the reader
+chooses the audit entry, waits until it is on the disk, and only then decrypts, leaving out what
+this device may not read. One entry covers all records of a call.
+
+Two things are not audited again: what the same person wrote here since the node was opened, and a
+record that one request opens several times (``once``). Implements ``spec/reads.md``.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import logging
+from collections import Counter
+from collections.abc import (
+    AsyncIterator,
+    Awaitable,
+    Callable,
+    Iterable,
+    Iterator,
+    Sequence,
+)
+from functools import partial
+from typing import TYPE_CHECKING, Final
+
+from p2pmed.aio.threads import MANY
+from p2pmed.aio.turns import give_way
+from p2pmed.errors import DecodeError, Denied, LocalProtocolError, P2pmedError
+from p2pmed.functions.deciding import DECISION, Decision, decision
+from p2pmed.ledger.drafts import Draft
+from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.record.access.request import Audited, request, requesting
+from p2pmed.medical.record.consent import Purpose
+from p2pmed.medical.record.keyring import Category, CategoryKey, KeyRing
+from p2pmed.medical.record.patients import patient_keys
+from p2pmed.medical.record.reads import (
+    READS_MAX,
+    AuditRead,
+    make_read,
+)
+from p2pmed.medical.record.sealed import OpenedBody
+from p2pmed.medical.record.searches import (
+    DAY_MS,
+    SEARCHED_MAX,
+    SEARCHES,
+    AuditSearch,
+    day_key,
+    make_search,
+    search_of,
+)
+
+if TYPE_CHECKING:
+    from p2pmed.medical.ports import Records
+
+AT_ONCE: Final = 256
+"""Audit entries in one submission: one flush."""
+RINGS_AT_ONCE: Final = 16
+"""Patients whose keys are unwrapped before other tasks get their turn."""
+LISTED_KEPT: Final = 16_384
+"""Lines of lists that are remembered as audited; beyond that they are audited again."""
+
+log = logging.getLogger("p2pmed.medical")
+Decision.current_task = asyncio.current_task
+
+Batch = dict[bytes, list[tuple[Category, bytes]]]
+"""Category and id of records by their patient."""
+
+
+class Reader:
+    """``node.reader``: audits, decrypts and filters patients' records."""
+
+    def __init__(self, node: Records) -> None:
+        self._node = node
+        self._own_since = node.desk.logs.next_seq(node.desk.own_log)
+        self._listed: dict[tuple[object, bytes, Category], None] = {}
+        """Viewer, patient and category of what ``listed`` has audited."""
+        self._pending: set[asyncio.Task[None]] = set()
+
+    # --- plaintext --------------------------------------------------------------------------
+
+    async def read(
+        self, entries: Iterable[Entry], *, purpose: Purpose = Purpose.TREATMENT
+    ) -> dict[bytes, OpenedBody]:
+        """Audit and decrypt records, by id. Those that do not open here are left out."""
+        async with self.to_show(entries := list(entries), purpose=purpose):
+            return {each.id: body for each in entries if (body := await self.open(each))}
+
+    async def open(self, entry: Entry | None) -> OpenedBody | None:
+        """Decrypt one record of a ``to_show``, ``to_list`` or ``to_decide`` block.
+
+        ``None`` if it is closed, erased, incomplete or damaged, or is no record.
+        """
+        with contextlib.suppress(DecodeError, LocalProtocolError, Denied):
+            return await self.must_open(entry) if entry else None
+        return None
+
+    async def must_open(self, entry: Entry) -> OpenedBody | None:
+        """As ``open``, but raises what ``Opener.read`` raises for a record that does not open."""
+        async with self._node.opener.ahead([entry]):
+            return self._node.opener.read(entry)
+
+    # --- the request ------------------------------------------------------------------------
+
+    def nameless(self) -> contextlib.AbstractContextManager[None]:
+        """The block may write a transaction that names no patient, such as a booking or a claim.
+
+        An audit entry with the pseudonym beside it would show every member whose it is, so none
+        is written. Every page, command and route runs in such a block.
+        """
+        return requesting(nameless=True, direct=False)
+
+    def by_patient(self) -> contextlib.AbstractContextManager[None]:
+        """The block shows patients their own record, which is no treatment."""
+        return requesting(by_patient=True)
+
+    def is_by_patient(self) -> bool:
+        """Whether this task runs within ``by_patient``."""
+        return request().by_patient
+
+    @contextlib.contextmanager
+    def deciding(self) -> Iterator[None]:
+        """The block opens records only to choose or count: that is upkeep, and names no person.
+
+        What is shown afterwards goes through ``to_show``, ``to_list`` or ``listed``.
+        """
+        with requesting(decides=True), _outside_decision():  # no refusal shows this either
+            yield
+
+    @contextlib.contextmanager
+    def once(self, earlier: Iterable[Audited] = ()) -> Iterator[set[Audited]]:
+        """The block is one piece of work, such as a page: each record is audited once.
+
+        It yields what has been audited so far. ``earlier`` is such a set of the work's first part,
+        such as the form that is now saved. Another person, another purpose and every reading in an
+        emergency are audited regardless.
+        """
+        done = request().audited
+        done = set() if done is None else done
+        done.update(earlier)
+        with requesting(audited=done):
+            yield done
+
+    # --- the audit --------------------------------------------------------------------------
+
+    def is_own(self, entry: Entry) -> bool:
+        """Whether ``entry`` was written by the current user since the node started.
+
+        Reading such a record needs no audit entry. A program in that user's name holds only what
+        it wrote itself.
+        """
+        sessions = self._node.sessions
+        if sessions.is_attended and self._node.tokens.is_news(entry.id):
+            return False
+        theirs = entry.envelope.actor == sessions.actor or not sessions.is_attended
+        return theirs and self._is_recent(entry)
+
+    def _is_recent(self, entry: Entry | None) -> bool:
+        """Whether this device wrote it since the node was opened."""
+        own = self._node.desk.own_log
+        return entry is not None and entry.lane == own and entry.seq >= self._own_since
+
+    @contextlib.asynccontextmanager
+    async def to_show(
+        self, entries: Iterable[Entry], *, purpose: Purpose = Purpose.TREATMENT, actor: bytes = b""
+    ) -> AsyncIterator[None]:
+        """Audit that a patient's ``entries`` are shown; ``open`` decrypts them inside the block.
+
+        Those that this device has no key or no permission for are skipped. If the audit entries
+        cannot be written, that error is raised and nothing may be decrypted. Cancelling closes the
+        batch; audit entries already written stay.
+        """
+        if is_hidden := purpose is Purpose.TREATMENT and _decides():
+            purpose = Purpose.UPKEEP
+        if purpose is Purpose.TREATMENT and not actor and request().nameless:
+            async with self.to_list(entries):
+                yield
+            return
+        async with self._batch(entries) as batch:
+            if is_hidden:
+                self._if_refused(lambda: self._as_shown(batch, actor))
+            told = self._not_recent(batch) if purpose is Purpose.UPKEEP else batch
+            apart = told
+            # No pseudonym beside what names nobody; only a program's own call names the patient.
+            if purpose is Purpose.UPKEEP or not (actor or self._is_own_call()):
+                apart = {who: rows for who, rows in told.items() if self._is_apart(who, rows)}
+            async with self._audited(batch, told, apart, purpose, actor):
+                yield
+
+    def to_decide(self, entries: Iterable[Entry]) -> contextlib.AbstractAsyncContextManager[None]:
+        """As ``to_show``, for work that shows nothing of ``entries``, such as an import."""
+        return self.to_show(entries, purpose=Purpose.UPKEEP)
+
+    async def to_show_case(
+        self,
+        patient: bytes,
+        entries: Sequence[Entry],
+        *,
+        under: bytes = b"",
+    ) -> None:
+        """Audit ``entries`` that have keys of their own, read ``under`` a case or by grants."""
+        names = [entry.id for entry in entries if not self.is_own(entry)]
+        grants = (under,) if under else self._node.opener.leave(patient)[0]
+
+        def make() -> list[Draft]:
+            is_seen = self._node.sessions.is_attended
+            purpose = self._purpose_now(Purpose.TREATMENT if is_seen else Purpose.UPKEEP)
+            rows = [(Category.GENERAL, name) for name in names]
+            nameless = self._nameless_drafts(patient, names, purpose)
+            return nameless or list(self._named(patient, rows, purpose, grants, b""))
+
+        if names:
+            self._if_refused(make)
+            await self._write(make())
+
+    def _if_refused(self, drafts: Callable[[], Sequence[Draft]]) -> None:
+        """In an act that only decides, keep the audit entries that its refusal would need.
+
+        They are made at once, as for a reading that is shown: a card may be gone by then.
+        """
+        if (deciding := decision()) is not None:
+            with _outside_decision():
+                made = drafts()
+            deciding.audits.append(lambda: self._write(made))
+
+    def _as_shown(self, batch: Batch, actor: bytes = b"") -> list[Draft]:
+        """The audit entries of ``batch``; they name the patient only where they must."""
+        apart = {who: rows for who, rows in batch.items() if self._is_apart(who, rows)}
+        purpose = Purpose.TREATMENT
+        return [*self._search_drafts(batch, apart, purpose), *self._drafts(apart, purpose, actor)]
+
+    async def _write(self, drafts: Sequence[Draft]) -> None:
+        async with self._open({}, drafts):
+            pass
+
+    @contextlib.asynccontextmanager
+    async def _audited(
+        self, batch: Batch, told: Batch, apart: Batch, purpose: Purpose, actor: bytes
+    ) -> AsyncIterator[None]:
+        """Open ``batch`` once the part ``told`` is audited; those ``apart`` by their pseudonyms."""
+        done, new = request().audited, list[Audited]()
+        if done is not None:
+            how = actor or self._node.sessions.actor, self._purpose_now(purpose)
+            asked, told = told, {}
+            for who, rows in asked.items():
+                is_emergency = self._node.opener.glass.row(who) is not None
+                for row in rows:
+                    if (each := Audited(row[1], *how, who in apart)) not in done or is_emergency:
+                        told.setdefault(who, []).append(row)
+                        new.append(each)
+        named = {who: rows for who, rows in told.items() if who in apart}
+        drafts = [*self._search_drafts(told, named, purpose), *self._drafts(named, purpose, actor)]
+        async with self._open(batch, drafts):
+            if done is not None:
+                done.update(new)
+            yield
+
+    def viewer(self) -> object:
+        """Who sees what this task reads today: a person, through one program or none.
+
+        ``None`` for background work and within ``deciding``. Each call of an act that only decides
+        is a reader of its own, so that what it opens is not remembered as shown.
+        """
+        node = self._node
+        if request().decides or not node.sessions.is_attended:
+            return None
+        if (deciding := decision()) is not None:
+            return deciding.mark
+        return node.sessions.actor, node.tokens.asking, node.desk.days.this_day()
+
+    async def listed(self, lines: Iterable[tuple[bytes, Category]]) -> None:
+        """Audit that a list shows something of these patients, each from a category.
+
+        It is written once a day for each reader, and names no patient. So it is left out where
+        this device has no key of that category.
+        """
+        if (reader := self.viewer()) is None:
+            return
+        if decision() is not None:
+            self.listed_soon(lines)
+            return
+        if len(self._listed) > LISTED_KEPT:
+            self._listed.clear()
+        new, batch = {(reader, *line): None for line in lines}, Batch()
+        async for line in self._node.desk.paced(list(new), RINGS_AT_ONCE):
+            _, patient, category = line
+            if line not in self._listed and self._key(patient, category):
+                batch.setdefault(patient, []).append((category, b""))
+        if batch:
+            async with self._open({}, list(self._search_drafts(batch, {}, Purpose.TREATMENT))):
+                self._listed |= {(reader, who, e): None for who in batch for e, _ in batch[who]}
+
+    def soon(
+        self,
+        audit: Callable[[], Awaitable[None]],
+        *,
+        searches: Sequence[AuditSearch] = (),
+        service: str = "",
+        shown: Sequence[bytes] = (),
+    ) -> None:
+        """Run ``audit`` for the current reader on the loop's next turn: for synchronous methods.
+
+        Commands, routes, ``all_of`` and the closing of the node wait for it (``settled``). If it
+        never ends, the next start or sign-in writes ``searches``, and the lines that the method
+        ``audit_lines`` of ``service`` finds for the nameless transactions ``shown``.
+        """
+        sessions = self._node.sessions
+        if self.viewer() is None or not sessions.unlocked:
+            return
+        if (deciding := decision()) is not None:
+            deciding.audits.append(partial(self._nameless, audit))
+            return
+        loop, session = asyncio.get_running_loop(), sessions.number
+        note = sessions.owed.keep(searches, service, shown) if searches or shown else None
+
+        async def run() -> None:
+            is_audited = False
+            try:
+                await self._nameless(audit)
+                # A locked node finds no patient, and may not raise.
+                is_audited = not shown or (sessions.unlocked and sessions.number == session)
+            except P2pmedError as error:
+                log.warning("a reading could not be audited: %s", type(error).__name__)
+            finally:
+                sessions.owed.release(note, is_audited=is_audited)
+
+        task = loop.create_task(run())
+        self._pending.add(task)
+        task.add_done_callback(self._pending.discard)
+
+    async def _nameless(self, audit: Callable[[], Awaitable[None]]) -> None:
+        with self.nameless():
+            await audit()
+
+    def listed_soon(self, lines: Iterable[tuple[bytes, Category]]) -> None:
+        """As ``listed``, for synchronous methods: the entry is durable after ``settled``.
+
+        It is made at once, so it needs no card or sign-in that has ended by then.
+        """
+        if (reader := self.viewer()) is None or not self._node.sessions.unlocked:
+            return
+        new = [
+            e for e in dict.fromkeys(lines) if (reader, *e) not in self._listed and self._key(*e)
+        ]
+        searches, actor = self.searches_of(new), self._node.sessions.actor
+        drafts = [Draft(body=each, subject=SEARCHES, actor=actor) for each in searches]
+
+        async def write() -> None:
+            async with self._open({}, drafts):
+                self._listed |= {(reader, *line): None for line in new}
+
+        if drafts:
+            self.soon(write, searches=searches)
+
+    def searches_of(self, lines: Iterable[tuple[bytes, Category]]) -> list[AuditSearch]:
+        """The audit entries for a list's ``lines``, as far as this device has their keys."""
+        batch = Batch()
+        for patient, category in dict.fromkeys(lines):
+            batch.setdefault(patient, []).append((category, b""))
+        with _outside_decision():
+            drafts = list(self._search_drafts(batch, {}, Purpose.TREATMENT))
+        return [each.body for each in drafts if isinstance(each.body, AuditSearch)]
+
+    async def settled(self) -> None:
+        """Wait until the audit entries of synchronous methods are durable."""
+        await self._node.sessions.owed.settled()
+        if self._pending:
+            await asyncio.wait(self._pending)
+
+    def _purpose_now(self, purpose: Purpose) -> Purpose:
+        """The purpose to write: no treatment within ``by_patient`` or ``deciding``."""
+        if purpose is Purpose.TREATMENT and _decides():
+            return Purpose.UPKEEP
+        return Purpose.PATIENT if purpose is Purpose.TREATMENT and request().by_patient else purpose
+
+    def _attributed(self, drafts: Sequence[Draft]) -> contextlib.AbstractContextManager[None]:
+        """The block in which to submit audit entries: it names no staff member who sees nothing.
+
+        Upkeep shows nothing to the person whose request set it off, nor a patient's own page to
+        the person who handed the screen over.
+        """
+        unseen = (Purpose.UPKEEP, Purpose.PATIENT) if request().by_patient else (Purpose.UPKEEP,)
+        if drafts and all(_is_for(draft, unseen) for draft in drafts):
+            return self._node.sessions.unattended()
+        return contextlib.nullcontext()
+
+    def _nameless_drafts(
+        self, patient: bytes, records: Sequence[bytes], purpose: Purpose = Purpose.TREATMENT
+    ) -> list[Draft]:
+        """Build the audit entries, without the patient's pseudonym, for reading ``records``.
+
+        For use inside a ``nameless`` block, with records that have their own keys. Empty if the
+        audit entry must name the patient, or no key of the patient is available for it.
+        """
+        if self._is_own_call() and not _decides():
+            return []
+        for category in (Category.GENERAL, Category.MEDICATION):
+            batch = {patient: [(category, record) for record in records]}
+            if not self._is_apart(patient, batch[patient]):
+                return list(self._search_drafts(batch, {}, purpose))
+        return []
+
+    def _is_own_call(self) -> bool:
+        """Whether a program calls the library itself, outside ``nameless``."""
+        return request().direct and self._node.sessions.is_attended
+
+    def _not_recent(self, batch: Batch) -> Batch:
+        """What upkeep tells of: nobody looks, so the entry that this device wrote says enough."""
+        kept = {
+            patient: [row for row in rows if not self._is_recent(self._node.find(row[1]))]
+            for patient, rows in batch.items()
+        }
+        return {patient: rows for patient, rows in kept.items() if rows}
+
+    @contextlib.asynccontextmanager
+    async def to_list(self, entries: Iterable[Entry]) -> AsyncIterator[None]:
+        """Audit that ``entries`` are behind a list or a search; ``open`` decrypts them inside.
+
+        Each patient can see them, but other members cannot tell which patients matched. Reads by
+        the node itself, such as for an index, are marked as maintenance.
+        """
+        entries = list(entries)
+        patients = dict.fromkeys(entry.envelope.subject for entry in entries)
+        for number, patient in enumerate(patients if len(patients) > RINGS_AT_ONCE else (), 1):
+            with contextlib.suppress(Denied):
+                self._node.opener.ring(patient)  # unwrapped here, a few at a time
+            if number % RINGS_AT_ONCE == 0:
+                await give_way()
+        async with self._batch(entries) as batch:
+            apart = {who: rows for who, rows in batch.items() if self._is_apart(who, rows)}
+            is_seen = self._node.sessions.is_attended or request().nameless
+            purpose = Purpose.TREATMENT if is_seen else Purpose.UPKEEP
+            if is_seen:
+                self._if_refused(lambda: self._as_shown(batch))
+            async with self._audited(batch, batch, apart, purpose, b""):
+                yield
+
+    @contextlib.asynccontextmanager
+    async def to_index(
+        self,
+        records: Iterable[tuple[KeyRing, Sequence[tuple[Category, Entry]]]],
+        pause: Callable[[], Awaitable[None]],
+    ) -> AsyncIterator[None]:
+        """Write audit entries for records that are decrypted to build the views: one per patient
+        and category, marked as maintenance. ``pause`` is awaited in between.
+        """
+        desk, purpose = self._node.desk, Purpose.UPKEEP
+        day, keys = max(0, desk.clock.wall_ms()) // DAY_MS, list[bytes]()
+        batch, drafts = Batch(), list[Draft]()
+        for ring, entries in records:
+            await pause()
+            patient = ring.patient
+            told = [(kind, entry.id) for kind, entry in entries if not self._is_recent(entry)]
+            newest = {key.category: key for key in ring if key.key}
+            own = [newest.get(each) or self._key(patient, each) for each in dict(told)]
+            with contextlib.suppress(Denied):  # closed meanwhile
+                if told and (None in own or self._node.opener.glass.row(patient)):
+                    drafts += self._drafts({patient: told}, purpose, b"")
+                else:
+                    keys += [day_key(key, day) for key in own if key]
+                batch[patient] = [(category, entry.id) for category, entry in entries]
+        for at in range(0, len(keys), SEARCHED_MAX):
+            some = keys[at : at + SEARCHED_MAX]
+            body = search_of(some, purpose=purpose.value, day=day, entropy=desk.entropy)
+            drafts.append(Draft(body=body, subject=SEARCHES))
+        async with self._open(batch, drafts):
+            await pause()
+            yield
+
+    def _is_apart(self, patient: bytes, rows: Sequence[tuple[Category, bytes]]) -> bool:
+        """Whether a reading must name the patient: in an emergency, or without a key to tag it."""
+        if self._node.opener.glass.row(patient) is not None:
+            return True
+        return any(self._key(patient, category) is None for category in dict(rows))
+
+    def _search_drafts(self, batch: Batch, apart: Batch, purpose: Purpose) -> Iterator[Draft]:
+        searches, tags = list[list[CategoryKey]](), SEARCHED_MAX
+        for patient, rows in batch.items():
+            for category, count in Counter(each for each, _ in rows).items():
+                if patient not in apart and (key := self._key(patient, category)):
+                    tags += min(count, 2)
+                    if tags > SEARCHED_MAX:
+                        searches, tags = [*searches, []], min(count, 2)
+                    searches[-1] += [key] * count
+        for keys in searches:
+            body = make_search(
+                keys,
+                purpose=self._purpose_now(purpose).value,
+                now_ms=self._node.desk.clock.wall_ms(),
+                entropy=self._node.desk.entropy,
+            )
+            yield Draft(body=body, subject=SEARCHES)
+
+    def _key(self, patient: bytes, category: Category) -> CategoryKey | None:
+        """The newest key of a category that is open here, else that of the patient's referral to
+        this place; the patient holds both.
+        """
+        opener = self._node.opener
+        with contextlib.suppress(Denied):
+            if own := [key for key in opener.ring(patient) if key.category is category and key.key]:
+                return own[-1]
+        answering = opener.lent_records.answering(patient)
+        return answering[1] if answering else None
+
+    @contextlib.asynccontextmanager
+    async def _open(self, batch: Batch, drafts: Sequence[Draft]) -> AsyncIterator[None]:
+        gate = self._node.opener.gate
+        token = gate.announce(name for rows in batch.values() for _, name in rows)
+        try:
+            with self._attributed(drafts):
+                for at in range(0, len(drafts), AT_ONCE):
+                    await self._node.submit_drafts(drafts[at : at + AT_ONCE])
+            gate.stored(token)  # durable: a submission returns when it is
+            yield
+        finally:
+            gate.done(token)
+
+    @contextlib.asynccontextmanager
+    async def _batch(self, entries: Iterable[Entry]) -> AsyncIterator[Batch]:
+        """What this device can open; while the block runs it is decoded no second time."""
+        batch: Batch = {}
+        held = [e async for e in self._node.desk.paced([*entries]) if not self.is_own(e)]
+        try:
+            for start in range(0, len(held), MANY):
+                if start:
+                    await give_way()
+                self._fill(batch, held[start : start + MANY])
+            yield batch
+        finally:
+            self._node.opener.bodies.drop(entry.id for entry in held)
+
+    def _fill(self, batch: Batch, entries: Iterable[Entry]) -> None:
+        opener = self._node.opener
+        rings: dict[bytes, KeyRing | None] = {}
+        for entry in entries:
+            patient = entry.envelope.subject
+            if patient not in rings:
+                try:
+                    rings[patient] = opener.ring(patient)
+                except Denied:
+                    rings[patient] = None
+            ring = rings[patient]
+            opener.bodies.keep(entry)
+            category = opener.category_of(entry, ring) if ring is not None else None
+            if category is None and opener.lent_records.key(entry):
+                category = Category.GENERAL  # who is sent one record is not told its category
+            if category is not None:
+                batch.setdefault(patient, []).append((category, entry.id))
+
+    def _drafts(self, batch: Batch, purpose: Purpose, actor: bytes) -> Iterator[Draft]:
+        opener = self._node.opener
+        for patient, rows in batch.items():
+            grants, why = opener.leave(patient)
+            grants += opener.lent_records.under(patient, (name for _, name in rows))
+            yield from self._named(patient, rows, why or self._purpose_now(purpose), grants, actor)
+
+    def _named(
+        self,
+        patient: bytes,
+        rows: Sequence[tuple[Category, bytes]],
+        purpose: Purpose,
+        grants: tuple[bytes, ...],
+        actor: bytes,
+    ) -> Iterator[Draft]:
+        for at in range(0, len(rows), READS_MAX):
+            body = make_read(
+                rows[at : at + READS_MAX],
+                purpose=purpose.value,
+                grants=grants,
+                patient=patient,
+                patient_key=patient_keys(self._node.state(), patient)[-1].patient_key,
+                network=self._node.network,
+                entropy=self._node.desk.entropy,
+            )
+            refs = self._node.patients.refs(patient)
+            yield Draft(body=body, subject=patient, refs=refs, actor=actor)
+
+
+def _is_for(draft: Draft, purposes: Sequence[Purpose]) -> bool:
+    return isinstance(draft.body, AuditRead | AuditSearch) and draft.body.purpose in purposes
+
+
+def _decides() -> bool:
+    return request().decides or decision() is not None
+
+
+@contextlib.contextmanager
+def _outside_decision() -> Iterator[None]:
+    token = DECISION.set(None)
+    try:
+        yield
+    finally:
+        DECISION.reset(token)

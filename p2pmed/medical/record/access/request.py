@@ -1,0 +1,82 @@
+"""The request that a task is working on: why it reads records, and with which extra keys.
+
+The dispatcher, the pages and the FHIR server begin a request; the reader (``reader.py``) and the
+opener are the only ones that look at it. Who asks is known to ``node.sessions``.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Iterator
+from contextvars import ContextVar
+from typing import Any, Final, NamedTuple
+
+from p2pmed.medical.record.consent import Purpose
+from p2pmed.medical.record.holding import PatientSecrets
+from p2pmed.values import Discreet, replace
+
+
+class Audited(NamedTuple):
+    """A record for which an audit entry is durable, and what that entry says of the reading."""
+
+    record: bytes
+    person: bytes
+    purpose: Purpose
+    names_patient: bool
+
+
+class Request(Discreet, kw_only=True):
+    """One piece of work that reads records. A task that it starts inherits only the last three."""
+
+    task: object = None
+    nameless: bool = False
+    """It may write a transaction that names no patient, so its audit entries must name none."""
+    by_patient: bool = False
+    """It shows patients their own record."""
+    decides: bool = False
+    """It opens records only to work something out, and shows nothing of them."""
+    audited: set[Audited] | None = None
+    """What it has audited so far, if it audits each record once."""
+    direct: bool = True
+    """A program called the library itself, outside any nameless request."""
+    cards: tuple[PatientSecrets, ...] = ()
+    """The keys of the patients' cards that were presented, the newest first."""
+    lasting: bool = False
+    """What it reads will be stored, so cards, emergencies and passphrases open nothing."""
+
+
+_BLANK: Final = Request()
+_CURRENT: Final = ContextVar("request", default=_BLANK)
+
+
+def running_task() -> object:
+    """The running task; ``None`` outside an event loop."""
+    try:
+        return asyncio.current_task()
+    except RuntimeError:
+        return None
+
+
+def request() -> Request:
+    """The request of the running task."""
+    found = _CURRENT.get()
+    if found is _BLANK or found.task is running_task():
+        return found
+    return Request(direct=found.direct, cards=found.cards, lasting=found.lasting)
+
+
+def amend(**changes: Any) -> None:
+    """Change fields of the running task's request."""
+    _CURRENT.set(replace(request(), task=running_task(), **changes))
+
+
+@contextlib.contextmanager
+def requesting(**changes: Any) -> Iterator[None]:
+    """Within the block, the request has these fields. Blocks need not be nested."""
+    before = {name: getattr(request(), name) for name in changes}
+    amend(**changes)
+    try:
+        yield
+    finally:
+        amend(**before)
