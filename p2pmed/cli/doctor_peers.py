@@ -25,7 +25,6 @@ FAIL: Final = "fail"
 LISTEN_S: Final = 3.0
 """A node answers a first question, or a beacon, within a second or two."""
 PROBES_MAX: Final = 8
-CLOCKS_APART_MS: Final = 5 * 60_000
 MISSED_MAX: Final = 4
 """Addresses without an answer that are told while somebody is connected."""
 
@@ -37,6 +36,8 @@ class Line(Value):
     level: str
     says: str
     do: str = ""
+    code: str = ""
+    """Of a finding of the node itself."""
 
 
 class Patient(Mutable):
@@ -50,6 +51,8 @@ class Patient(Mutable):
         default_factory=lambda: {"peers": [], "trying": [], "alarms": [], "wall_ms": None}
     )
     """What the running node says of its neighbours."""
+    sound: dict[str, str] = field(default_factory=dict)
+    """By topic, what to say if the node has no finding about it."""
     config: Any = None
     network: bytes = b""
     roles: tuple[str, ...] = ()
@@ -151,14 +154,6 @@ def _credentials(told: Mapping[str, Any], now_ms: int) -> Iterator[Line]:
         if row["expires_ms"] < now:
             says = f"the credential of {name} ended {utc_text(row['expires_ms'])}"
             yield Line("peers", WARN, says, "it must ask the authority for a new one")
-
-
-def clocks_apart(told: Mapping[str, Any], now_ms: int) -> Iterator[Line]:
-    """Whose clock is wrong, this one or the others'?"""
-    common = common_ms(told, now_ms)
-    if abs(now_ms - common) > CLOCKS_APART_MS:
-        says = f"this machine says {utc_text(now_ms)}, its neighbours {utc_text(common)}"
-        yield Line("clock", WARN, says, "set the date and time of whichever is wrong")
 
 
 def _filtered(heard: list[Any]) -> Iterator[Line]:

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import argparse
+from collections.abc import Mapping
 from typing import Any
 
 from p2pmed.cli.derived import add_function
-from p2pmed.cli.recovery import NOT_TOLD
 from p2pmed.cli.session import ask_node, ask_status, home_of, show
 from p2pmed.cli.table import read_table
 from p2pmed.errors import ConfigError
+from p2pmed.functions.columns import field_lines, finding_lines
 from p2pmed.sentences import say
 
 
@@ -37,7 +38,14 @@ def _status(parsed: argparse.Namespace) -> int:
         # A node within a program, one that starts, or another command: the lock does not say which.
         unknown = say("perhaps: a program has this home open, and answers no commands")
         status["running"] = None if parsed.json else unknown
-    return show(parsed, status, then="" if status.get("recoverable", True) else NOT_TOLD)
+    return show(parsed, status, lines=_status_lines)
+
+
+def _status_lines(status: Mapping[str, Any]) -> list[str]:
+    """Field by field, then the findings as ``doctor`` prints them."""
+    fields = field_lines({name: value for name, value in status.items() if name != "findings"})
+    found = finding_lines(status.get("findings", ()))
+    return [*fields, "", *found] if found else fields
 
 
 def _is_held(parsed: argparse.Namespace) -> bool:

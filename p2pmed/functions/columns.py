@@ -107,6 +107,16 @@ def field_lines(answer: Mapping[str, Any]) -> list[str]:
     return fields([(_called(name), _plain(value, name)) for name, value in _told(answer)])
 
 
+def finding_lines(findings: Iterable[Mapping[str, Any]]) -> list[str]:
+    """Each finding's level, topic and sentence, and below it what to do."""
+    lines = []
+    for row in findings:
+        lines.append(f"{row['level']:<4}  {row['check']:<10}  {row['says']}")
+        if row["do"]:
+            lines.append(f"{'':<18}{row['do']}")
+    return lines
+
+
 def _told(answer: Mapping[str, Any]) -> list[tuple[str, Any]]:
     """Fields that say something; if there is none, all of them."""
     full = [each for each in answer.items() if each[1] not in EMPTY]

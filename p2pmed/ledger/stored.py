@@ -14,7 +14,7 @@ from typing import Annotated, Final
 import msgspec
 
 from p2pmed.consensus.interface import Block, Header, header_digest
-from p2pmed.errors import CredentialError, InvariantError
+from p2pmed.errors import CredentialError, InvariantError, RottenRow
 from p2pmed.ledger.block import decode_body
 from p2pmed.ledger.parts import HeldState
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX
@@ -25,7 +25,7 @@ from p2pmed.quorum.certificate import (
     VoteKind,
     check_certificate,
 )
-from p2pmed.wire import cose
+from p2pmed.wire import codec, cose
 from p2pmed.wire.codec import Wire
 from p2pmed.world import Disk, Space
 
@@ -130,6 +130,19 @@ def carried_height(disk: Disk, ledger: bytes) -> int:
     """Height of the last stored block: a ledger may be carried long before it is lived in."""
     rows = disk.scan(Space.BLOCK, ledger, ledger + b"\xff" * 9, limit=1, reverse=True)
     return int.from_bytes(rows[0][0][32:], "big") if rows else 0
+
+
+def newest_time_ms(disk: Disk, ledger: bytes, height: int = 2**64 - 1) -> int:
+    """The time of the last stored block up to ``height``; 0 if there is none, or it is damaged."""
+    end = ledger + height.to_bytes(8, "big") + b"\x00"
+    try:
+        rows = disk.scan(Space.BLOCK, ledger, end, limit=1, reverse=True)
+    except RottenRow:
+        return 0
+    if not rows:
+        return 0
+    block = codec.decode(rows[0][1], StoredBlock, limit=STORED_BYTES_MAX).block
+    return decode_body(block.content, limit=BLOCK_CONTENT_BYTES_MAX).summary.time
 
 
 class DurableState:

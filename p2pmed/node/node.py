@@ -51,6 +51,7 @@ from p2pmed.mesh.discrepancies import discrepancy_id, is_decided, open_discrepan
 from p2pmed.mesh.membership import member
 from p2pmed.node.access.sessions import Sessions
 from p2pmed.node.access.tokens import naming_program
+from p2pmed.node.admin.findings import Findings
 from p2pmed.node.admin.known_roots import keep_retirements
 from p2pmed.node.admin.neighbours import Neighbours
 from p2pmed.node.applications import check_timeline_types, checked, contained, log_failure
@@ -188,6 +189,7 @@ class Node(MedicalServices):
         self._machines: dict[type, object] = {}
         self.sessions = sessions_of(self)
         self.neighbours = Neighbours(self)
+        self.findings = Findings(self)
         if medicine:
             from p2pmed.medical.runtime.arrivals import Arrivals
             from p2pmed.medical.runtime.views.service import Views
@@ -797,6 +799,7 @@ class Node(MedicalServices):
             "recoverable": self.sessions.recoverable,
             "backed_up": self.sessions.backed_up,
             "session": self.sessions.status(),
+            "findings": [each.as_dict() for each in self.findings.now()],
         }
 
     def _urgent_row(self, entry: Entry) -> dict[str, Any]:

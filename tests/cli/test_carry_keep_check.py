@@ -319,10 +319,9 @@ def test_doctor_is_content(type_in: Type, homes: Path) -> None:
     assert answer.status == 0
     found = levels(answer)
     assert {"home", "keystore", "credential", "clock", "disk", "sqlite", "port"} <= found.keys()
-    assert set(found.values()) <= {"ok"}
+    left = [row["code"] for row in answer.json["checks"] if row["level"] != "ok"]
+    assert left == ["not_voting"], "these homes are copies"
     assert all(row["says"] for row in answer.json["checks"])
-    text = type_in("doctor", "--home", homes / "county").out
-    assert "after the ledger's" in text
 
 
 def test_doctor_of_a_running_node(type_in: Type, homes: Path) -> None:
@@ -374,16 +373,16 @@ def test_doctor_finds_an_old_credential(
     type_in: Type, homes: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Soon over: a warning. Over: fails. A clock before the ledger's time: fails."""
-    from p2pmed.cli import doctor
+    from p2pmed.aio.clock import SystemClock
 
-    now = doctor._now_ms()
+    now = SystemClock().wall_ms()
     day = 86_400_000
     for days, check, level in (
         (80, "credential", "warn"),
         (101, "credential", "fail"),
         (-1, "clock", "fail"),
     ):
-        monkeypatch.setattr(doctor, "_now_ms", lambda days=days: now + days * day)
+        monkeypatch.setattr(SystemClock, "wall_ms", lambda _, days=days: now + days * day)
         answer = type_in("doctor", "--home", homes / "county", "--json")
         rows = [row["level"] for row in answer.json["checks"] if row["check"] == check]
         assert level in rows, (days, rows)

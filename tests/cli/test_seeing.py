@@ -8,7 +8,6 @@ import time
 from pathlib import Path
 
 from p2pmed.aio.probe import Heard
-from p2pmed.cli import doctor
 from p2pmed.cli import doctor_peers as seeing
 from p2pmed.cli.doctor_peers import Patient
 from p2pmed.node.admin.near_words import names_of
@@ -22,17 +21,6 @@ def now_ms() -> int:
 
 
 PEER = {"name": "clinic-b", "short": "ABCD", "expires_ms": now_ms() + DAY_MS}
-
-
-def test_a_clock_that_differs_from_the_neighbours_is_told() -> None:
-    """Years off or ten minutes: somebody must set one of the two."""
-    for apart in (DAY_MS * 9_000, -600_000):
-        told = {"peers": [PEER], "wall_ms": now_ms() + apart}
-        (line,) = seeing.clocks_apart(told, now_ms())
-        assert (line.check, line.level) == ("clock", "warn")
-        assert "its neighbours" in line.says
-    assert not list(seeing.clocks_apart({"peers": [PEER], "wall_ms": now_ms() + 1_000}, now_ms()))
-    assert not list(seeing.clocks_apart({"peers": [], "wall_ms": now_ms() + DAY_MS}, now_ms()))
 
 
 def test_a_neighbour_s_credential_that_ended_is_told() -> None:
@@ -73,17 +61,3 @@ def test_another_node_of_this_machine_is_not_this_one() -> None:
             )
             (line,) = seeing._probe(patient, [f"127.0.0.1:{port}"], frozenset())
             assert ("own address" in line.says) is bool(check), line
-
-
-def test_a_node_that_carries_ledgers_and_lives_in_none_is_told_so() -> None:
-    """Its records reach the others and never become final here; a county founds its own ledger."""
-    clinic = Patient(
-        argparse.Namespace(), Path(), status={"ledger": None, "ledgers": {"5512f2": 9}}
-    )
-    (line,) = doctor._mesh(clinic)
-    assert (line.level, line.do) == ("warn", "p2pmed mesh follow 5512f2")
-    clinic.roles = ("hospital",)
-    (line,) = doctor._mesh(clinic)
-    assert "county's ledger" in line.do
-    clinic.status = {"ledger": None, "ledgers": {}}
-    assert not list(doctor._mesh(clinic))

@@ -15,7 +15,8 @@ from p2pmed.county.export import export
 from p2pmed.errors import ConfigError
 from p2pmed.ledger.transaction import sign_entry
 from p2pmed.mesh.discrepancies import Ruling
-from p2pmed.node.home.at_rest import villages_at_rest
+from p2pmed.storage.home import look_into
+from p2pmed.sync.chains import Chains
 from p2pmed.testing import until
 
 
@@ -231,4 +232,5 @@ async def test_a_ledger_that_ended_names_the_next_and_takes_no_room(county):
     await eventually(is_told, "both ends")
     assert seat.mesh.status()["villages"] == 2
     await county.close(seat)
-    assert villages_at_rest(county.homes[seat]) == 2
+    with look_into(county.homes[seat]) as (disk, _, _):
+        assert Chains(disk=disk, network=seat.network, open_chain=bytes, me=seat.key).villages == 2

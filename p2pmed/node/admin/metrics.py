@@ -7,6 +7,7 @@ name, and no figure tells anything of a patient.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Final
 
@@ -67,6 +68,12 @@ class _Figures(Collector):
             yield _gauge(name, text, status[name])
         yield _gauge("halted", "1 if the home ledger is halted", bool(status["halted"]))
         yield _gauge("locked", "1 if no staff member has unlocked it", status["session"]["locked"])
+        text = "Findings that need a person; `p2pmed doctor` says what to do"
+        found = GaugeMetricFamily("p2pmed_findings", text, labels=["check", "code", "level"])
+        names = Counter((row["check"], row["code"], row["level"]) for row in status["findings"])
+        for labels, count in sorted(names.items()):
+            found.add_metric(labels, count)
+        yield found
 
     def _peers(self) -> Iterator[Metric]:
         label = ["peer"]

@@ -23,10 +23,7 @@ from p2pmed.identity.credentials import check_chain
 from p2pmed.identity.keystore import open_keystore
 from p2pmed.identity.manifest import Manifest, open_manifest
 from p2pmed.kinds.registry import Kind, Registry
-from p2pmed.ledger.block import decode_body
-from p2pmed.ledger.stored import STORED_BYTES_MAX, StoredBlock
 from p2pmed.ledger.transaction import Entry
-from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX
 from p2pmed.mesh.membership import CredentialOpener, LogOpen
 from p2pmed.node.audit.findings import DO_HOME, Findings
 from p2pmed.node.audit.ledgers import Ledger, audit_ledgers
@@ -42,7 +39,7 @@ from p2pmed.storage.files import read_file
 from p2pmed.storage.home import DATABASE, HomeFile, lock_home
 from p2pmed.sync.chains import Chains
 from p2pmed.sync.placing import is_placing
-from p2pmed.wire import cbor, codec
+from p2pmed.wire import cbor
 from p2pmed.world import Space
 
 BOOT_FIELDS: Final = 5
@@ -100,29 +97,6 @@ def _locked(home: Path) -> Any:
             "folder, and verify that",
         ) from None
     return stack
-
-
-def newest_block_time(home: Path) -> int | None:
-    """Block time (ms) of the home ledger's newest block in a stopped home; ``None`` if none.
-
-    A look, no check: what cannot be read is ``None`` as well.
-    """
-    if not (home / DATABASE).exists():
-        return None
-    source = _open(home, Findings(), writable=os.access(home, os.W_OK))
-    if source is None:
-        return None
-    try:
-        ledger = source.get(Space.META, b"home")
-        if ledger is None:
-            return None
-        newest = source.scan(Space.BLOCK, ledger, ledger + b"\xff" * 9, limit=1, reverse=True)
-        block = codec.decode(newest[0][1], StoredBlock, limit=STORED_BYTES_MAX).block
-        return decode_body(block.content, limit=BLOCK_CONTENT_BYTES_MAX).summary.time
-    except (DecodeError, IndexError):
-        return None
-    finally:
-        source.close()
 
 
 # --- the small files ------------------------------------------------------------------------

@@ -17,10 +17,11 @@ blocks order, so there the anchor alone decides.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from typing import Final
 
 from p2pmed.consensus.interface import header_digest
-from p2pmed.errors import DecodeError
+from p2pmed.errors import DecodeError, RottenRow
 from p2pmed.gossip.messages import LaneRange
 from p2pmed.kinds.registry import Registry
 from p2pmed.ledger.block import Body, decode_body
@@ -29,7 +30,7 @@ from p2pmed.ledger.genesis import Founding
 from p2pmed.ledger.lane import rows_of
 from p2pmed.ledger.logs import Logs
 from p2pmed.ledger.ordering import bodies_of, first_seq
-from p2pmed.ledger.stored import StoredBlock
+from p2pmed.ledger.stored import StoredBlock, newest_time_ms
 from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX
 from p2pmed.mesh.county import ANCHOR, BLOCKS_PER_ANCHOR_MAX, Anchor
@@ -42,7 +43,7 @@ from p2pmed.sync.chains import Chains
 from p2pmed.values import Value
 from p2pmed.wire import cbor, codec
 from p2pmed.wire.codec import Bytes32, Count, Wire
-from p2pmed.world import Disk, Space
+from p2pmed.world import Disk, Space, rows_under
 
 _HEIGHT: Final = b"watch height"
 _LANE: Final = b"watch lane"
@@ -293,6 +294,22 @@ class _Proven(Wire):
     head: Bytes32
     waiting: tuple[str, ...] | None
     """Types that the county could not execute yet; ``None``: any."""
+
+
+def county_heard_ms(disk: Disk, village: bytes) -> int | None:
+    """How recent the news from any county is; ``None`` if nothing has come from one.
+
+    That is the time of its newest block here or, for a village that gets no county blocks, of the
+    village's own block that a county is proven to have anchored.
+    """
+    times = []
+    with suppress(RottenRow):
+        for key, _ in rows_under(disk, Space.LOCAL, _HEIGHT):
+            times.append(newest_time_ms(disk, key))
+        for key, raw in rows_under(disk, Space.LOCAL, _PROVEN):
+            if key.endswith(village):
+                times.append(newest_time_ms(disk, village, codec.decode(raw, _Proven).height))
+    return max(times, default=0) or None
 
 
 class AnchorWatch:

@@ -7,10 +7,14 @@ connected, and what is provisional, nobody can say of a node that rests.
 
 from __future__ import annotations
 
+import shutil
 from collections.abc import Iterator
+from contextlib import suppress
+from datetime import datetime
 from pathlib import Path
 from typing import Any
 
+from p2pmed.aio.clock import SystemClock
 from p2pmed.identity.credentials import open_credential
 from p2pmed.identity.manifest import open_manifest
 from p2pmed.ledger import lthash
@@ -25,26 +29,22 @@ from p2pmed.mesh.membership import member
 from p2pmed.node.access.recovery import were_told
 from p2pmed.node.core.accusing import kept_evidence
 from p2pmed.node.core.anchoring import county_alarms
+from p2pmed.node.core.county import COUNTY_ROLES
+from p2pmed.node.core.findings import Facts, Finding, facts_on_disk, judge, village_limit
 from p2pmed.node.core.home_ledger import FORKED, LEDGER_FORKED, PLACING
 from p2pmed.node.core.identity import MUTED
 from p2pmed.node.core.ledgers import HOME
 from p2pmed.node.home.backup import backed_up
 from p2pmed.node.home.config import read_config
 from p2pmed.node.home.earlier_logs import former_logs
+from p2pmed.node.home.kinds import has_medicine
 from p2pmed.node.home.setup import read_chain
 from p2pmed.storage.home import HomeFile, look_into, read_home
 from p2pmed.sync.chains import Chains
 from p2pmed.sync.placing import is_placing
+from p2pmed.values import replace
 from p2pmed.wire import codec
 from p2pmed.world import Disk, Space, rows_under
-
-
-def villages_at_rest(folder: Path) -> int:
-    """How many ledgers count against ``mesh.villages_max``. Blocks and raises as the next."""
-    _, network = open_manifest(read_home(folder, HomeFile.MANIFEST))
-    device = open_credential(read_chain(folder)[-1], network_id=network).subject
-    with look_into(folder) as (disk, _, _):
-        return Chains(disk=disk, network=network, open_chain=lambda _: b"", me=device).villages
 
 
 def status_at_rest(folder: Path) -> dict[str, Any]:
@@ -53,9 +53,11 @@ def status_at_rest(folder: Path) -> dict[str, Any]:
     Blocking. Raises ``ConfigError`` (no home, not enrolled, a wrong setting: with it the node would
     not start), ``StorageError``.
     """
-    read_config(read_home(folder, HomeFile.CONFIG))
+    config = read_config(read_home(folder, HomeFile.CONFIG))
     manifest, network = open_manifest(read_home(folder, HomeFile.MANIFEST))
-    device = open_credential(read_chain(folder)[-1], network_id=network).subject
+    chain = read_chain(folder)
+    credential = open_credential(chain[-1], network_id=network)
+    device = credential.subject
     with look_into(folder) as (disk, incarnation, restored):
         lanes = dict(_lanes(disk))
         ledger = disk.get(Space.META, HOME)
@@ -69,7 +71,7 @@ def status_at_rest(folder: Path) -> dict[str, Any]:
             if not is_decided(state, discrepancy_id(first, second))
         }
         own = LaneKey(device, incarnation)
-        return {
+        status: dict[str, Any] = {
             "running": False,
             "device": device.hex(),
             "network": network.hex(),
@@ -105,6 +107,36 @@ def status_at_rest(folder: Path) -> dict[str, Any]:
                 "why": "the node is not running",
             },
         }
+        limit: tuple[Finding, ...] = ()
+        if not COUNTY_ROLES.isdisjoint(credential.roles):
+            chains = Chains(disk=disk, network=network, open_chain=lambda _: b"", me=device)
+            limit = tuple(village_limit(chains.villages, config.mesh.villages_max, []))
+        now_ms = SystemClock().wall_ms()
+        facts = replace(
+            facts_on_disk(disk, now_ms=now_ms, network=network, chain=chain, home=ledger),
+            network_ms=manifest.created_ms,
+            recoverable=status["recoverable"] or not has_medicine(folder),
+            reported=limit,
+            **{name: status[name] for name in ("revoked", "halted", "muted", "discrepancies")},
+        )
+    found = judge(with_machine(facts, folder, practice=manifest.is_practice))
+    return status | {"findings": [each.as_dict() for each in found]}
+
+
+def with_machine(facts: Facts, home: Path, *, practice: bool) -> Facts:
+    """Add the free room and the last backup of ``home``. A practice network needs no backups."""
+    free = made = None
+    with suppress(OSError):
+        free = shutil.disk_usage(home).free
+    with suppress(ValueError):
+        made = int(datetime.fromisoformat(backed_up(home) or "").timestamp() * 1_000)
+    return replace(
+        facts,
+        free_bytes=free,
+        backed_up_ms=made,
+        needs_backup=not practice,
+        recoverable=facts.recoverable or practice,
+    )
 
 
 def _home(disk: Disk, ledger: bytes | None, device: bytes) -> dict[str, Any]:

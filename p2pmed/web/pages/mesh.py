@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-import shutil
-from collections.abc import Iterator
-from typing import Any, Final
+from typing import Final
 
 from aiohttp import web
 
@@ -17,7 +15,6 @@ from p2pmed.mesh.discrepancies import Ruling
 from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.mesh.programs import version_of
 from p2pmed.node.admin.merges import describe_merges, is_admitted, name_of
-from p2pmed.node.admin.mesh_status import describe_seats
 from p2pmed.node.node import Node
 from p2pmed.sentences import say
 from p2pmed.values import Value
@@ -27,8 +24,6 @@ from p2pmed.web.pages.site import Site
 PLACES_MAX: Final = 60
 FINAL_S: Final = 5
 MOVE_S: Final = 30
-ROOM_BYTES: Final = 512 * 1024 * 1024
-CLOCK_APART_MS: Final = 5 * 60_000
 REASONS: Final = ("scanned-wrong", "typed-wrong", "two-packs", "looked-into")
 
 
@@ -47,15 +42,6 @@ class Place(Value, kw_only=True):
     """Entries that it does not have yet, of a connected one."""
     version: str
     """Of p2pmed, if it is another than here and was told."""
-
-
-class Trouble(Value, kw_only=True):
-    """What keeps this computer from its work; the template has the words."""
-
-    what: str
-    text: str = ""
-    at_ms: int = 0
-    count: int = 0
 
 
 def add_mesh(site: Site) -> None:
@@ -134,7 +120,6 @@ def _page(
         "mesh.html",
         places=_places(node),
         standing=status,
-        troubles=list(_troubles(node, status)),
         contradictions=node.contradictions.unresolved().discrepancies,
         sentences=sentences,
         decided=node.contradictions.decided().discrepancies,
@@ -188,35 +173,3 @@ def _county(node: Node) -> int | None:
     rows = node.inner.replica.anchoring.village_progress()
     own = [row["executed"] for row in rows if node.ledger and row["ledger"] == node.ledger.hex()]
     return own[0] if own and own[0] else None
-
-
-def _troubles(node: Node, status: dict[str, Any]) -> Iterator[Trouble]:
-    """The gravest first."""
-    if status["revoked"]:
-        yield Trouble(what="revoked")
-    if status["halted"]:
-        yield Trouble(what="halted", text=status["halted"])
-    if status["muted"]:
-        yield Trouble(what="muted")
-    if not status["recoverable"]:
-        yield Trouble(what="recovery")
-    with contextlib.suppress(ConfigError):  # a node in an application's memory has no home
-        free = shutil.disk_usage(node.sessions.folder).free
-        if free < ROOM_BYTES:
-            yield Trouble(what="disk", count=free // 1_000_000)
-    now, common = node.desk.clock.wall_ms(), node.inner.replica.spreading.common_wall()
-    if status["peers"] and common and abs(now - common) > CLOCK_APART_MS:
-        yield Trouble(what="clock", at_ms=common)
-    home = node.inner.replica.home
-    if home is None:
-        yield Trouble(what="ledger")
-        return
-    if (chains := node.inner.replica.chains).is_nearly_full:
-        yield Trouble(what="villages", count=max(0, chains.villages_max - chains.villages))
-    merges = describe_merges(node.inner.replica, home)
-    if merges["moves_to"]:
-        yield Trouble(what="moves", text=merges["moves_to"]["name"])
-    if waiting := node.inner.replica.ledgers.resuming.count().total():
-        yield Trouble(what="rules", count=waiting)
-    for row in describe_seats(node, home)["waits"]:
-        yield Trouble(what=row["what"], text=row["name"] or "", count=row["count"])

@@ -8,7 +8,6 @@ from typing import Any
 
 import pytest
 
-from p2pmed.cli.doctor import _way_back
 from p2pmed.errors import ConfigError
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.columns import death
@@ -87,13 +86,6 @@ async def test_most_neighbours_stop_a_visit_and_a_dose_until_the_day_is_typed(
     typed = clinic.desk.now_ms() if doubted else None
     await clinic.visits.record(child, pulse="120", at=typed)
     await clinic.vaccines.give(child, "penta", lot="P1", because="the day is right" * doubted)
-
-
-def test_doctor_names_the_way_out_of_a_ledger_that_is_ahead() -> None:
-    """It does not tell anybody to set a clock that is right; an hour is waited for."""
-    assert "if it is right, leave it" in _way_back(AHEAD_MS)
-    assert "clock confirm" in _way_back(AHEAD_MS)
-    assert "clock confirm" not in _way_back(3_600_000)
 
 
 def set_clock(monkeypatch: pytest.MonkeyPatch, node: Any, days: int) -> None:

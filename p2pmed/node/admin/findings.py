@@ -1,0 +1,86 @@
+"""A running node's findings: what its core knows, and what its machine and its tasks add."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Iterator
+from typing import TYPE_CHECKING
+
+from p2pmed.node.admin.mesh_status import mesh_status
+from p2pmed.node.admin.mesh_words import waits_told
+from p2pmed.node.core.county import COUNTY_ROLES
+from p2pmed.node.core.findings import Facts, Finding, Level, facts_of, judge, village_limit
+from p2pmed.node.home.at_rest import with_machine
+from p2pmed.node.laptops.villages import own_village
+from p2pmed.sentences import say
+from p2pmed.storage.sqlite import SqliteDisk
+from p2pmed.values import replace
+
+if TYPE_CHECKING:
+    from p2pmed.node.node import Node
+
+log = logging.getLogger("p2pmed.node")
+
+
+class Findings:
+    """``node.findings``: what needs a person's attention, as ``p2pmed doctor`` shows it."""
+
+    def __init__(self, node: Node) -> None:
+        self._node = node
+        self._reported: dict[str, Finding] = {}
+
+    def now(self) -> list[Finding]:
+        """The present findings, failures first."""
+        return judge(self.facts())
+
+    def report(self, source: str, finding: Finding | None) -> None:
+        """Show ``finding`` until ``source`` reports another, or ``None``: for background tasks."""
+        if finding is None:
+            self._reported.pop(source, None)
+        elif finding != self._reported.get(source):
+            self._reported[source] = finding
+            log.warning("%s: %s", finding.says, finding.do)
+
+    def facts(self) -> Facts:
+        """Internal: what the findings are made from."""
+        node = self._node
+        disk = node.inner.world.disk
+        facts = replace(
+            facts_of(node.inner.replica, node.inner.world),
+            discrepancies=len(node.discrepancies()),
+            recoverable=node.sessions.recoverable or not node.has_medicine,
+            reported=(*self._reported.values(), *self._mesh()),
+        )
+        if not isinstance(disk, SqliteDisk):
+            return facts
+        facts = replace(facts, refuses_records=disk.low)
+        return with_machine(facts, disk.path.parent, practice=node.is_practice)
+
+    def _mesh(self) -> Iterator[Finding]:
+        """What keeps this node and the others from deciding together."""
+        node, chains = self._node, self._node.inner.replica.chains
+        own = node.inner.replica.trust.opener(node.inner.replica.identity.chain, node.key)
+        is_county = own is not None and not COUNTY_ROLES.isdisjoint(own.roles)
+        if is_county:
+            away = [each for each in chains.refused if each not in chains.ledgers]
+            yield from village_limit(chains.villages, chains.villages_max, away)
+        if node.ledger is not None:
+            for says, do in waits_told(mesh_status(node)):
+                yield Finding("mesh", "mesh_waits", "warn", says, do)
+        elif heads := dict(chains.heads()):
+            says = say("this node lives in no ledger: nothing that it writes becomes final here")
+            longest = max(heads, key=heads.__getitem__).hex()[:12]
+            do = say("follow the ledger of its neighbours: `p2pmed mesh follow {0}`", longest)
+            if is_county:
+                do = say("found the county's ledger, or follow it: `p2pmed mesh found`")
+            elif own_village(node.sessions.folder):  # the known ledgers are of other places
+                do = say(
+                    "let it meet its village's first laptop; if that is lost: `p2pmed mesh found`"
+                )
+            yield Finding("mesh", "no_ledger", "warn", says, do)
+
+
+def failure(check: str, code: str, what: str, error: Exception, level: Level = "fail") -> Finding:
+    """The finding for a task that ``error`` has stopped; ``what`` says what is left undone."""
+    hint = getattr(error, "hint", "") or say("it is tried again by itself")
+    return Finding(check, code, level, say("{0}: {1}", what, error), hint)
