@@ -86,6 +86,15 @@ def _backups_on(stick: Path, begins: str) -> list[Path]:
     return sorted(found, key=lambda file: (_number(file), file.name))
 
 
+def backups_in(folder: Path) -> list[Path]:
+    """The backups of any device in a folder, the best to restore first: whole, then newest."""
+    return sorted(
+        folder.glob(f"*{SUFFIX}"),
+        key=lambda file: (not file.stem.endswith(DAMAGED), _number(file), file.name),
+        reverse=True,
+    )
+
+
 def is_looked_for(file: Path) -> bool:
     """Whether ``renew`` finds the stick of this daily file where it is mounted now."""
     return file.parent in sticks()

@@ -11,15 +11,16 @@ from collections.abc import Sequence
 from datetime import date
 from enum import StrEnum
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import ConfigError
 from p2pmed.identity.credentials import Role
 from p2pmed.identity.enrolment import Request, request_from_text
+from p2pmed.node.access.endings import carry_over
 from p2pmed.node.access.recovery import tell_words
 from p2pmed.node.home import setup, staff_files
-from p2pmed.node.home.backup import back_up_stopped
+from p2pmed.node.home.backup import back_up_stopped, restore_home
 from p2pmed.node.home.config import Config
 from p2pmed.node.home.daily_backup import daily_file
 from p2pmed.node.home.envelope import first_envelope
@@ -128,6 +129,15 @@ class FirstRun:
             )
             replace_file(new / FILE, codec.encode(_Progress()))
         self.passphrase = passphrase
+
+    def restore(self, backup: Path, passphrase: str) -> dict[str, Any]:
+        """Make the home from a backup, if ``passphrase`` opens it; answers as ``restore_home``."""
+        with building(self.home) as new:
+            answer = restore_home(backup, new)
+            setup.load_keys(new, passphrase)
+        carry_over(self.home)
+        self.passphrase = passphrase
+        return answer
 
     def unlock(self, passphrase: str) -> None:
         """Open a home that an earlier process made."""

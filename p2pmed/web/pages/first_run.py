@@ -12,6 +12,7 @@ import os
 import secrets
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, suppress
+from datetime import datetime
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
@@ -23,7 +24,7 @@ from p2pmed.aio.threads import in_thread
 from p2pmed.errors import ConfigError, Locked, P2pmedError, from_system
 from p2pmed.functions.calendars import Calendar
 from p2pmed.node.access.guesses import Guesses
-from p2pmed.node.home.daily_backup import is_looked_for
+from p2pmed.node.home.daily_backup import DAMAGED, PLUG, backups_in, is_looked_for
 from p2pmed.node.home.staff_files import DEFAULT_NAME
 from p2pmed.node.laptops.first_run import FirstRun, Step
 from p2pmed.node.laptops.pairing import Pairing, ended, pair
@@ -60,6 +61,9 @@ class FirstRunPage:
         self._guesses = Guesses()
         self._fault: P2pmedError | None = None
         self._typed: dict[str, str] = {}
+        self._restores = False
+        """Whether the first step shows backups to restore, in place of a new computer's form."""
+        self._restored: dict[str, Any] | None = None
         self._asking: asyncio.Task[None] | None = None
         self._pairing: Pairing | None = None
         loop = asyncio.get_running_loop()
@@ -144,9 +148,15 @@ class FirstRunPage:
             elif step is Step.STARTER:
                 words["backup"] = run.backup
                 words["is_daily"] = run.backup and is_looked_for(run.backup)
+            shown: str = step
+            if step is Step.ABOUT and self._restores:
+                named = self._typed.get("folder", "")
+                shown, words["backups"] = "restore", await in_thread(_backups, run.home, named)
+            elif step is Step.DONE and self._restored is not None:
+                shown, words["restored"] = "restored", self._restored
             is_looking = self._asking is not None and not self._asking.done() and not self._pairing
             words |= {"fault": self._fault, "typed": self._typed, "pairing": self._pairing}
-            page = self._page(request, "looking" if is_looking else step, **words)
+            page = self._page(request, "looking" if is_looking else shown, **words)
         if is_looking:
             page.headers["Refresh"] = "1"
         return page
@@ -180,7 +190,7 @@ class FirstRunPage:
                 except (P2pmedError, OSError) as error:
                     self._fault = error if isinstance(error, P2pmedError) else from_system(error)
                     self._typed = {name: str(form[name]) for name in KEPT if name in form}
-            if self._run.step is Step.DONE:
+            if self._run.step is Step.DONE and form.get("act") != "restore":
                 return await self._handed_over(request)
         return _onward("/")
 
@@ -189,6 +199,12 @@ class FirstRunPage:
         match step, form["act"]:
             case _, "look":
                 self._typed = {name: form[name] for name in KEPT}
+            case Step.ABOUT, "backups" | "new" as act:
+                self._restores = act == "backups"
+            case Step.ABOUT, "restore":
+                backup = await in_thread(_chosen, run.home, form["backup"], form["folder"])
+                async with self._guesses.passphrase(run.home):
+                    self._restored = await in_thread(run.restore, backup, form["passphrase"])
             case Step.ABOUT, _:
                 about = {name: form[name] for name in ("name", "kind", "today")}
                 await in_thread(partial(run.begin, **about, passphrase=form.new_passphrase()))
@@ -278,6 +294,34 @@ def _sticks(home: Path) -> list[str]:
     found = [each for each in sticks() if os.access(each, os.W_OK) and each.is_dir()]
     found = [each for each in found if str(each) not in HOLDERS]
     return [str(each) for each in dict.fromkeys(found) if not share_a_disk(each, home)]
+
+
+def _backups(home: Path, named: str) -> list[dict[str, Any]]:
+    """The backups at the ``named`` folder or file, else on the sticks; the best first."""
+    place = Path(named.strip().replace("\0", "")).absolute()
+    drives = [each for each in sticks() if not share_a_disk(each, home)]
+    groups = []
+    for folder in [place] if named.strip() else dict.fromkeys(drives):
+        with suppress(OSError):  # a stick was pulled meanwhile
+            files = [folder] if folder.is_file() else backups_in(folder)
+            groups.append([_described(file) for file in files])
+    groups.sort(key=lambda group: group[0]["made"] if group else "", reverse=True)
+    return sorted((each for group in groups for each in group), key=lambda each: each["damaged"])
+
+
+def _described(file: Path) -> dict[str, Any]:
+    made = datetime.fromtimestamp(file.stat().st_mtime).astimezone()
+    return {"file": file, "made": f"{made:%Y-%m-%d %H:%M}", "damaged": file.stem.endswith(DAMAGED)}
+
+
+def _chosen(home: Path, picked: str, named: str) -> Path:
+    """The backup that was picked, or else the best one at the place that was typed."""
+    found: list[Path] = [each["file"] for each in _backups(home, named)]
+    if not found:
+        raise ConfigError("no backup was found", hint=PLUG)
+    if Path(picked) not in found and not named.strip():
+        raise ConfigError("choose a backup")
+    return Path(picked) if Path(picked) in found else found[0]
 
 
 def _is_same(shown: str, secret: str) -> bool:
