@@ -142,8 +142,8 @@ class Kind(Value, Generic[BodyT], kw_only=True):
     rules: str = ""
     """One sentence for the reference: what is refused, and when."""
     in_turn: bool = False
-    """It is a step in the life of a thing that is also spent: a county executes it only after the
-    steps that its ``refs`` name (``mesh/outcomes.py``)."""
+    """Edition 6 only: a county executes it after the steps that its ``refs`` name. From edition 7
+    on that holds for every type (``mesh/postponing.py``)."""
     changes: Callable[[BodyT, Readable], int] | None = None
     """How many things it changes, where that can be hundreds. A node executes fewer such
     transactions at once, so that its event loop is not held; no verdict depends on it."""

@@ -29,7 +29,15 @@ from p2pmed.ledger.block import (
 from p2pmed.ledger.epochs import begin, next_epoch_of, note_block, rules_of
 from p2pmed.ledger.genesis import Genesis, ledger_id
 from p2pmed.ledger.merkle import merkle_root
-from p2pmed.ledger.state import BlockContext, Layer, Readable, StateMachine, Verdict, View
+from p2pmed.ledger.state import (
+    BlockContext,
+    Layer,
+    Readable,
+    StateMachine,
+    Verdict,
+    View,
+    WaitingMachine,
+)
 from p2pmed.ledger.transaction import GENESIS_PREV, Entry, LaneKey
 from p2pmed.limits import HLC_AHEAD_MS_MAX
 from p2pmed.quorum.certificate import Epoch, epoch_digest
@@ -139,10 +147,12 @@ class Executor:
     def _apply(
         self, machine: StateMachine, entry: Entry, layer: Layer, context: BlockContext
     ) -> Verdict:
-        for ref in entry.envelope.refs:
-            if not self._is_ordered(ref, layer):
-                return Verdict(code=REFERENCE_MISSING, other=b"")
-        return machine.apply(entry, layer, context)
+        absent = [ref for ref in entry.envelope.refs if not self._is_ordered(ref, layer)]
+        if not absent:
+            return machine.apply(entry, layer, context)
+        if isinstance(machine, WaitingMachine):
+            machine.note_absent(entry, absent, layer, context)
+        return Verdict(code=REFERENCE_MISSING, other=b"")
 
     # --- time -----------------------------------------------------------------------------
 

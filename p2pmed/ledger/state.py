@@ -11,9 +11,9 @@ for what is provisional. A layer reads through to the one below.
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from itertools import islice
-from typing import Final, Protocol, TypeAlias
+from typing import Final, Protocol, TypeAlias, runtime_checkable
 
 from p2pmed.ledger.transaction import Entry
 from p2pmed.values import Value
@@ -93,6 +93,16 @@ class StateMachine(Protocol):
 
     def apply(self, entry: Entry, view: View, context: BlockContext) -> Verdict:
         """Apply one entry. Refused: nothing was written. Never raises on an entry's account."""
+
+
+@runtime_checkable
+class WaitingMachine(Protocol):
+    """A ``StateMachine`` that can execute an entry later, once what it refers to has come."""
+
+    def note_absent(
+        self, entry: Entry, absent: Sequence[bytes], view: View, context: BlockContext
+    ) -> None:
+        """Called instead of ``apply`` if the ``refs`` in ``absent`` are not ordered."""
 
 
 Weight: TypeAlias = Callable[[Entry, Readable], int]

@@ -13,8 +13,7 @@ and refuses it if the result differs, so its certificate certifies the verdicts.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
-from functools import partial
+from collections.abc import Iterator
 from typing import TYPE_CHECKING, Annotated, Final, Protocol
 
 import msgspec
@@ -26,6 +25,7 @@ from p2pmed.ledger.epochs import epoch_of
 from p2pmed.ledger.state import BlockContext, Layer, Readable, Verdict, View
 from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.limits import PROPOSED_ENTRIES_MAX
+from p2pmed.mesh import postponing
 from p2pmed.mesh.membership import is_revoked, revocations_of
 from p2pmed.mesh.outcomes import (
     awaited_by,
@@ -33,6 +33,7 @@ from p2pmed.mesh.outcomes import (
     execute_spend,
     is_spend,
     keeps_outcomes,
+    take_witness,
     waits_for_witness,
 )
 from p2pmed.quorum.certificate import Epoch, Validator
@@ -224,6 +225,7 @@ class CountyMachine:
         self._registry = inner.registry
         self._villages = villages
         self._keeps_outcomes = keeps_outcomes(inner.registry)
+        self._postpones = postponing.postpones(inner.registry)
 
     @property
     def rules_hash(self) -> bytes:
@@ -271,14 +273,12 @@ class CountyMachine:
         height: int,
         *,
         needed: int = 0,
-        is_anchorable: Callable[[bytes], bool] = lambda ledger: False,
     ) -> Anchor | None:
         """The next anchor of ``ledger`` on ``state``, up to ``height``; ``None`` if nothing.
 
         Blocks that order nothing but anchors wait for one that does, or until they fill an
         anchor: a village orders the county's anchors, too, and each would call for the next.
         Those up to ``needed``, which a successor begins with, do not wait.
-        It ends before a block that follows a step of another ledger which ``is_anchorable``.
         The anchor is executed on ``state``, so that the next one can be planned on top of it.
         """
         start = anchored_height(state, ledger)
@@ -287,10 +287,9 @@ class CountyMachine:
         may_wait = needed <= start and end - start < BLOCKS_PER_ANCHOR_MAX
         if may_wait and all(entry.kind == ANCHOR for entry in news):
             return None
-        end = self._light_end(state, ledger, start, end)
-        blocks = self._villages.blocks(ledger, start, end)
-        early = (b.height for b in blocks if self._is_early(state, ledger, b, is_anchorable))
-        return self.execute(state, network, ledger, start, next(early, end + 1) - 1)
+        return self.execute(
+            state, network, ledger, start, self._light_end(state, ledger, start, end)
+        )
 
     def _light_end(self, state: Readable, ledger: bytes, start: int, end: int) -> int:
         """Where an anchor ends so that its heavy entries take as long as one block at most."""
@@ -300,35 +299,6 @@ class CountyMachine:
             if extra > PROPOSED_ENTRIES_MAX:
                 return max(start + 1, block.height - 1)
         return end
-
-    def _is_early(
-        self,
-        state: Readable,
-        ledger: bytes,
-        block: VillageBlock,
-        is_anchorable: Callable[[bytes], bool],
-    ) -> bool:
-        """Whether a step in ``block`` follows one that another ledger's next anchors execute.
-
-        It waits only for an older block that can be executed, so no ledger waits for ever.
-        """
-        for entry in block.entries:
-            kind = self._registry.find(entry.kind, entry.envelope.kind_version)
-            if not (kind and kind.in_turn) or entry.envelope.ledger != ledger:
-                continue
-            for step in map(self._villages.find, awaited_by(state, entry)):
-                if step is None or (other := step.envelope.ledger) == ledger:
-                    continue
-                height, start = self._villages.height_of(other, step), anchored_height(state, other)
-                if height is None or not start < height <= start + BLOCKS_PER_ANCHOR_MAX:
-                    continue
-                blocks = list(self._villages.blocks(other, start, height))
-                if len(blocks) < height - start or blocks[-1].time_ms >= block.time_ms:
-                    continue
-                tips = (tip for each in blocks for tip in each.tips)
-                if is_anchorable(other) and all(is_ordered_here(state, *tip) for tip in tips):
-                    return True
-        return False
 
     def is_due(self, state: Readable, ledger: bytes, height: int) -> bool:
         """Whether blocks of ``ledger`` up to ``height`` hold what a county should anchor."""
@@ -387,7 +357,12 @@ class CountyMachine:
         """Execute an entry that counts only by its village's order or word; else ``None``.
 
         One whose type the county did not know when it ordered it is left to ``entry.resume``.
+        One that follows an awaited step is postponed; one that was, and has its turn, is executed.
         """
+        if self._postpones and postponing.is_postponed(layer, entry.id):
+            if not postponing.has_turn(layer, entry.id):
+                return None
+            return postponing.release(self._inner, entry, layer, context, by=by)
         kind = self._registry.find(entry.envelope.kind, entry.envelope.kind_version)
         if entry.envelope.ledger != context.ledger:
             return None
@@ -400,13 +375,17 @@ class CountyMachine:
             first = self._villages.first_verdict(epoch.ledger if epoch else b"", entry.id)
             if first == Rejection.UNKNOWN_TYPE:
                 return None
-            execute = execute_spend
-        elif waits_for_witness(layer, entry.id):
-            execute = partial(execute_cut_off, by=by)
-        else:
+        elif not waits_for_witness(layer, entry.id):
             return None
         witnessed = is_witnessed(entry, context.height, layer, self._villages)
-        return execute(self._inner, entry, layer, context, witnessed=witnessed)
+        if self._postpones and (after := awaited_by(layer, entry)):
+            if not is_spend(kind):
+                witnessed = take_witness(layer, entry, by=by, witnessed=witnessed)
+            postponing.postpone(layer, entry, after, context, witnessed=witnessed)
+            return None
+        if is_spend(kind):
+            return execute_spend(self._inner, entry, layer, context, witnessed=witnessed)
+        return execute_cut_off(self._inner, entry, layer, context, by=by, witnessed=witnessed)
 
 
 def is_ordered_here(view: Readable, lane: LaneKey, seq: int) -> bool:

@@ -3,7 +3,8 @@
 ``entry.resume`` executes entries that this ledger ordered and could not execute then:
 
 - their type was unknown, and the rules have learnt it since;
-- they were written for a ledger that closed before it ordered them.
+- they were written for a ledger that closed before it ordered them;
+- they reached a county before their predecessors (``postponing.py``).
 
 ``mesh.import`` executes the spends of another mesh (``merging.py``).
 
@@ -21,9 +22,9 @@ from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Kind
 from p2pmed.ledger.block import verdict_leaf
 from p2pmed.ledger.merkle import merkle_root
-from p2pmed.ledger.state import APPLIED, BlockContext, Readable, Verdict, View
+from p2pmed.ledger.state import APPLIED, BlockContext, Layer, Readable, Verdict, View
 from p2pmed.ledger.transaction import Entry, LaneKey
-from p2pmed.mesh import outcomes
+from p2pmed.mesh import outcomes, postponing
 from p2pmed.mesh.county import (
     ANCHOR,
     CountyMachine,
@@ -52,17 +53,16 @@ class EntryResume(Wire):
     """``entry.resume``: the entries in ``refs`` are executed now, as far as they are due."""
 
 
-KINDS: Final[tuple[Kind[Any], ...]] = (
-    Kind(
-        name=RESUME,
-        body=EntryResume,
-        check=lambda act, view: None,
-        apply=lambda act, view: None,
-        local=True,
-        since=6,
-        rules="Written by a seat for entries that wait. One that does not wait is left alone.",
-    ),
+_RESUME: Final = Kind(
+    name=RESUME,
+    body=EntryResume,
+    check=lambda act, view: None,
+    apply=lambda act, view: None,
+    local=True,
+    since=postponing.SINCE,
+    rules="Written by a seat for entries that wait. One that does not wait is left alone.",
 )
+KINDS: Final[tuple[Kind[Any], ...]] = (_RESUME, replace(_RESUME, since=6, until=postponing.SINCE))
 
 
 class History(Villages, Protocol):
@@ -85,6 +85,7 @@ class LateMachine:
         self._county = county
         self._inner = CountyMachine(medical, history) if county else medical
         self._is_late = outcomes.keeps_outcomes(medical.registry)
+        self._postpones = county and postponing.postpones(medical.registry)
 
     @property
     def rules_hash(self) -> bytes:
@@ -107,16 +108,12 @@ class LateMachine:
         """Execute ``entry``, and the earlier entries that it names."""
         if not self._is_late:
             return self._inner.apply(entry, view, context)
+        if self._postpones:
+            outcomes.forget_awaited(view, entry)  # it was absent
         if entry.kind == _REVOKE:
             return self._revoke(entry, view, context)
-        kind = self._turn_taker(entry, context)
-        if kind and kind.everywhere and outcomes.awaited_by(view, entry):
-            outcomes.put_off(view, entry)
-            verdict = Verdict(code=Rejection.CARRIED.value)
-        else:
-            verdict = self._inner.apply(entry, view, context)
-            if kind and verdict.code == Rejection.CARRIED:
-                outcomes.note_awaited(view, entry)
+        in_turn = self._apply_in_turn if self._postpones else self._apply_in_turn_6
+        verdict = in_turn(entry, view, context)
         if not verdict.applied:
             self._note_refused(entry, verdict, view, context)
         elif entry.kind == RESUME:
@@ -125,12 +122,65 @@ class LateMachine:
             return self._import(entry, view, context)
         return verdict
 
-    def _turn_taker(self, entry: Entry, context: BlockContext) -> Kind[Any] | None:
-        """The type of another ledger's step, at a county: no other ledger has anchors to await."""
-        if not self._county or entry.envelope.ledger in (b"", context.ledger):
+    # --- steps that come before their predecessors ------------------------------------------
+
+    def note_absent(
+        self, entry: Entry, absent: Sequence[bytes], view: View, context: BlockContext
+    ) -> None:
+        """Let an entry wait, at a county, for those of its ``refs`` that are not ordered yet."""
+        if not self._postpones:
+            return
+        outcomes.forget_awaited(view, entry)
+        if (kind := self._foreign_step(entry, context)) is None:
+            return
+        for ref in absent:
+            outcomes.note_awaited(view, ref)
+        if outcomes.is_spend(kind) and entry.envelope.ledger:
+            outcomes.note_awaited(view, entry.id)
+        elif not is_revoked(view, entry.author):
+            postponing.postpone(view, entry, outcomes.awaited_by(view, entry), context)
+
+    def _apply_in_turn(self, entry: Entry, view: View, context: BlockContext) -> Verdict:
+        """Execute an entry at a county, unless it has to wait for a step that it names."""
+        kind = self._foreign_step(entry, context)
+        if kind and outcomes.is_spend(kind) and entry.envelope.ledger:
+            outcomes.note_awaited(view, entry.id)
+        elif (
+            kind
+            and (after := outcomes.awaited_by(view, entry))
+            and not is_revoked(view, entry.author)
+            and self._needs_turn(kind, entry, view, context)
+        ):
+            postponing.postpone(view, entry, after, context)
+            return Verdict(code=Rejection.CARRIED.value)
+        return self._inner.apply(entry, view, context)
+
+    def _needs_turn(self, kind: Kind[Any], entry: Entry, view: View, context: BlockContext) -> bool:
+        """Records of care and urgent entries wait only if they would be refused now."""
+        if kind.ordered and not self._registry.is_urgent(entry):
+            return True
+        return not self._medical.apply(entry, Layer(view), context).applied
+
+    def _foreign_step(self, entry: Entry, context: BlockContext) -> Kind[Any] | None:
+        """The type of an entry that can wait: one not written on this ledger's own state."""
+        if entry.envelope.ledger == context.ledger or entry.kind in (ANCHOR, IMPORT, _REVOKE):
             return None
         kind = self._kind(entry)
-        return kind if kind and kind.in_turn else None
+        return None if kind is None or kind.local else kind
+
+    def _apply_in_turn_6(self, entry: Entry, view: View, context: BlockContext) -> Verdict:
+        """Edition 6: only the steps of packs wait, and only until their own block is anchored."""
+        is_foreign = self._county and entry.envelope.ledger not in (b"", context.ledger)
+        kind = self._kind(entry) if is_foreign else None
+        if kind is None or not kind.in_turn:
+            return self._inner.apply(entry, view, context)
+        if kind.everywhere and outcomes.awaited_by(view, entry):
+            outcomes.put_off(view, entry)
+            return Verdict(code=Rejection.CARRIED.value)
+        verdict = self._inner.apply(entry, view, context)
+        if verdict.code == Rejection.CARRIED:
+            outcomes.note_awaited(view, entry.id)
+        return verdict
 
     # --- the ends of revoked logs -----------------------------------------------------------
 
@@ -148,6 +198,8 @@ class LateMachine:
     ) -> None:
         if outcomes.is_before_end(view, entry.lane, entry.seq) and is_revoked(view, entry.author):
             outcomes.end_before(view, entry)
+        if self._postpones and postponing.is_postponed(view, entry.id):
+            return
         kind = self._kind(entry)
         foreign = entry.envelope.ledger not in (b"", context.ledger)
         if foreign and kind and kind.ordered and kind.everywhere and entry.kind != IMPORT:
@@ -162,6 +214,8 @@ class LateMachine:
             return False
         if outcomes.outcome_of(state, entry.id) is not None:
             return False
+        if postponing.is_postponed(state, entry.id):
+            return postponing.has_turn(state, entry.id)
         first = self._history.first_verdict(home, entry.id)
         unknown = first == Rejection.UNKNOWN_TYPE
         was_put_off = kind.in_turn and first == Rejection.CARRIED
@@ -175,10 +229,14 @@ class LateMachine:
     def _resume(self, ids: Sequence[bytes], view: View, context: BlockContext) -> None:
         entries = [entry for entry in map(self._history.find, ids) if entry is not None]
         for entry in sorted(entries, key=lambda each: (each.envelope.hlc, each.id)):
-            if self.is_due(entry, view, context.ledger):
-                outcomes.keep_outcome(view, entry, self._execute_waiting(entry, view, context))
+            if not self.is_due(entry, view, context.ledger):
+                continue
+            if postponing.is_postponed(view, entry.id):
+                postponing.release(self._medical, entry, view, context)
+            elif (verdict := self._execute_waiting(entry, view, context)) is not None:
+                outcomes.keep_outcome(view, entry, verdict)
 
-    def _execute_waiting(self, entry: Entry, view: View, context: BlockContext) -> Verdict:
+    def _execute_waiting(self, entry: Entry, view: View, context: BlockContext) -> Verdict | None:
         """Execute it as of its own time: a pack may have expired while the entry waited."""
         ledger, written = entry.envelope.ledger, min(entry.envelope.wall, context.time_ms)
         if not outcomes.is_spend(self._kind(entry)) or ledger in (b"", context.ledger):
@@ -188,6 +246,9 @@ class LateMachine:
         # Only a ledger that ordered it has confirmed its time.
         then = replace(context, ledger=ledger, time_ms=written if height else context.time_ms)
         witnessed = bool(height) and is_witnessed(entry, height or 0, view, self._history)
+        if self._postpones and (after := outcomes.awaited_by(view, entry)):
+            postponing.postpone(view, entry, after, then, witnessed=witnessed)
+            return None
         verdict = outcomes.execute_spend(self._medical, entry, view, then, witnessed=witnessed)
         if verdict.other == entry.id:  # an anchor under an earlier edition has executed it
             return Verdict(code=APPLIED)

@@ -57,7 +57,7 @@ _LOG_ENDS: Final = Table("log_end", _LogEnd, b"le")
 _CUT_OFF: Final = Table("cut_off", _CutOff, b"cu")
 """Key: transaction id (32)."""
 _AWAITED: Final = Table("awaited_spend", _Awaited, b"aw")
-"""Key: transaction id (32) of a step that a county carries and has not executed yet."""
+"""Key: transaction id (32) of a step that a county has not executed yet, and others wait for."""
 _TOO_EARLY: Final = (Rejection.AUTHOR_REVOKED, "unit_not_dispensed")
 """Refusals that the entry's own ledger may prove wrong."""
 _WITHOUT_POWER: Final = roles(Role.CLINIC, Role.PHARMACY, Role.PRACTITIONER, Role.DEVICE)
@@ -131,26 +131,37 @@ def witnessed_by(state: Readable, ids: Collection[bytes]) -> list[bytes]:
 # --- steps that wait for their turn ---------------------------------------------------------
 
 
-def note_awaited(view: View, entry: Entry) -> None:
-    """Remember a carried spend, so that the steps which follow it wait for its anchor."""
-    _AWAITED.put(view, _Awaited(), entry.id)
+def note_awaited(view: View, entry_id: bytes) -> None:
+    """Remember a step that is still to be executed, so that those which follow it wait."""
+    _AWAITED.put(view, _Awaited(), entry_id)
 
 
 def forget_awaited(view: View, entry: Entry) -> None:
-    """A carried spend has its verdict."""
+    """An awaited step has its verdict."""
     if _AWAITED.get(view, entry.id) is not None:
         _AWAITED.delete(view, entry.id)
 
 
+def is_awaited(state: Readable, entry_id: bytes) -> bool:
+    """Whether a step is still to be executed here."""
+    return _AWAITED.get(state, entry_id) is not None or waits_for_witness(state, entry_id)
+
+
 def awaited_by(state: Readable, entry: Entry) -> list[bytes]:
-    """Those of an entry's ``refs`` that are ordered here and still to be executed."""
-    refs = entry.envelope.refs
-    return [r for r in refs if _AWAITED.get(state, r) is not None or waits_for_witness(state, r)]
+    """Those of an entry's ``refs`` that are still to be executed here."""
+    return [ref for ref in entry.envelope.refs if is_awaited(state, ref)]
 
 
 def put_off(view: View, entry: Entry) -> None:
-    """Leave an ``everywhere`` entry to the anchor or import of its own ledger's block."""
+    """Edition 6: leave an ``everywhere`` entry to the anchor or import of its own block."""
     _CUT_OFF.put(view, _CutOff(by=b""), entry.id)
+
+
+def take_witness(view: View, entry: Entry, *, by: bytes, witnessed: bool) -> bool:
+    """End an entry's wait for a witness; return whether its author's revocation is ignored."""
+    _CUT_OFF.put(view, _CutOff(by), entry.id)
+    author = member(view, entry.author)
+    return witnessed and author is not None and _WITHOUT_POWER.issuperset(author.roles)
 
 
 # --- executing ------------------------------------------------------------------------------
@@ -193,9 +204,7 @@ def execute_cut_off(
     witnessed: bool,
 ) -> Verdict:
     """Execute an entry that waited for a witness, such as a closed clinic's last shipment."""
-    author = member(view, entry.author)
-    trusted = witnessed and author is not None and _WITHOUT_POWER.issuperset(author.roles)
+    trusted = take_witness(view, entry, by=by, witnessed=witnessed)
     verdict = execute_spend(machine, entry, view, context, witnessed=trusted)
-    _CUT_OFF.put(view, _CutOff(by), entry.id)
     keep_outcome(view, entry, verdict)
     return verdict

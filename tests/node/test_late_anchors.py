@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from p2pmed.medical import Demographics, PatientName
 from p2pmed.medical.care.prescriptions.rules import GIVEN
-from p2pmed.medical.supply.drugs.custody import Receive
 from p2pmed.medical.supply.drugs.packs import Dispense
 from p2pmed.medical.supply.drugs.rows import OPENED, UNITS
 from p2pmed.mesh.county import anchored_height
@@ -102,33 +101,6 @@ async def test_what_follows_a_dispensing_on_the_same_stick(tmp_path) -> None:
         await _stick_is_anchored(village, county, tmp_path / "stick")
         assert _packs(county) == _packs(village)
         assert {county.receipt(each.receipt.id).verdict.code for each in steps} == {"applied"}
-        assert not open_discrepancies(county.final_state())
-
-
-async def test_an_opened_pack_goes_to_another_village_before_the_county_hears(tmp_path) -> None:
-    """One stick brings both ledgers, and the sender's is anchored first."""
-    async with local_network() as network:
-        county, one = await _county_and_village(network)
-        two = await network.open(network.home("pharmacy", place="shan/li"), connect=False)
-        await two.found_mesh()
-        await (await two.drugs.commission(GTIN, "M", "2040-03-31", ["B"])).receipt.final()
-        await _carry(two, one, tmp_path / "hello")
-        await _carry(one, two, tmp_path / "hello too")
-        for sender, receiver, serial in ((one, two, "A"), (two, one, "B")):
-            give = {"quantity": 10, "full": 30, "because": "asked"}
-            await sender.drugs.dispense(GTIN, serial, await _patient(sender), **give)
-            shipped = (await sender.drugs.ship(receiver.key, GTIN, [serial])).receipt
-            await shipped.final()
-            await _carry(sender, receiver, tmp_path / serial)
-            await receiver.receipt(shipped.id).final()
-            await receiver.submit(Receive(shipment=shipped.id))
-            given = await receiver.drugs.dispense(GTIN, serial, await _patient(receiver), **give)
-            await given.receipt.final()
-        await _stick_is_anchored(one, county, tmp_path / "stick")
-        await _stick_is_anchored(two, county, tmp_path / "rest")
-        units, opened = _packs(county)
-        assert [row.holder for row in units.values()] == [two.key, one.key]
-        assert [row.left for row in opened.values()] == [10, 10]
         assert not open_discrepancies(county.final_state())
 
 

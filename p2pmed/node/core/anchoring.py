@@ -46,6 +46,7 @@ from p2pmed.mesh.late_machine import LateMachine
 from p2pmed.mesh.machine import MedicalMachine
 from p2pmed.mesh.merging import IMPORT
 from p2pmed.mesh.outcomes import RESUME, is_spend, outcome_of, waits_for_witness
+from p2pmed.mesh.postponing import is_postponed
 from p2pmed.node.core import events
 from p2pmed.node.core.claimed_logs import Owed
 from p2pmed.node.core.county import COUNTY_ROLES, AnchorWatch, VillageBlocks, is_county
@@ -233,9 +234,6 @@ class Anchoring:
         machine = self.machine.under(home.chain.rules) or self.machine
         layer, anchors, room = Layer(home.chain.state), list[Anchor](), ENTRIES_PER_ANCHOR_MAX
 
-        def is_anchorable(other: bytes) -> bool:
-            return other in self._due and not self._awaits_elder(other, home)
-
         # A mesh that has merged comes before the blocks of the one that took it in.
         for ledger in sorted(self._due, key=lambda at: not closed_into(self._chains.epoch(at))):
             if room <= 0 or len(anchors) == ROUND_VILLAGES_MAX:
@@ -246,9 +244,7 @@ class Anchoring:
             height = self._chains.height(ledger)
             later = self._chains.successors(ledger).values()
             needed = max((each.genesis.predecessor_height for each in later), default=0)
-            anchor = machine.plan(
-                layer, self._network, ledger, height, needed=needed, is_anchorable=is_anchorable
-            )
+            anchor = machine.plan(layer, self._network, ledger, height, needed=needed)
             del self._due[ledger]
             if anchor is not None or machine.is_due(layer, ledger, height):
                 self._due[ledger] = None  # behind all others
@@ -405,6 +401,8 @@ class Anchoring:
             state = home.chain.state
             if outcome_of(state, entry.id) is not None:
                 return True
+            if is_postponed(state, entry.id):
+                return False
             first = self.villages.first_verdict(home.ledger, entry.id)
             if first == Rejection.CARRIED and waits_for_witness(state, entry.id):
                 return False

@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Collection, Iterator
 from contextlib import suppress
+from itertools import islice
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.engine import Instant, earliest
@@ -32,6 +33,7 @@ from p2pmed.mesh.outcomes import (
     waits_for_witness,
     witnessed_by,
 )
+from p2pmed.mesh.postponing import all_postponed, has_turn, released_by
 from p2pmed.mesh.seats import nodes_of
 from p2pmed.node.core import events
 from p2pmed.node.core.home_ledger import HomeLedger
@@ -68,6 +70,7 @@ def resumed_by(
     state = home.chain.state
     ids = [ref for each in entries if each.kind == RESUME for ref in each.envelope.refs]
     ids += witnessed_by(state, {each.id for each in entries if each.kind in (ANCHOR, IMPORT)})
+    ids += (ref for each in entries if each.kind == ANCHOR for ref in released_by(state, each.id))
     pairs = ((logs.find(ref), outcome_of(state, ref)) for ref in dict.fromkeys(ids))
     return tuple((entry, verdict) for entry, verdict in pairs if entry and verdict)
 
@@ -98,6 +101,8 @@ class Resuming:
         self._sought: tuple[bytes, bytes, int] | None = None
         """The ledger, its rules and the number of closed ledgers when the disk was searched."""
         self._is_full = False
+        self._named: set[bytes] = set()
+        """Postponed entries that this seat's last ``entry.resume`` names, until the seat is heard."""
 
     def count(self) -> Counter[str]:
         """How many entries wait for newer rules, by type."""
@@ -119,19 +124,26 @@ class Resuming:
         self._seek(home)
         rows = self._waiting.values()
         kinds = {r.kind for r in rows if r.ledger == village or not rules.find(r.kind, r.version)}
+        kinds |= {r.kind for _, r in all_postponed(home.chain.state) if r.written_for == village}
         return None if self._is_full else sorted(kinds)
 
     def hear(self, turn: Turn, home: HomeLedger, final: events.Final) -> None:
         """Note what a durable block leaves waiting."""
         self._seek(home)
         for entry, verdict in zip(final.entries, final.verdicts, strict=True):
+            if entry.kind in (RESUME, ANCHOR) and entry.author == self._me and verdict.applied:
+                self._named.clear()
             if verdict.code == Rejection.UNKNOWN_TYPE or (
                 verdict.code == Rejection.CARRIED and self._is_late(home, entry)
             ):
                 self._note(home, entry)
         for entry, _ in final.resumed:
             self._waiting.pop(entry.id, None)
-        if self._waiting or any(each.kind in (IMPORT, ANCHOR) for each in final.entries):
+        if (
+            self._waiting
+            or any(each.kind in (IMPORT, ANCHOR) for each in final.entries)
+            or any(all_postponed(home.chain.state))
+        ):
             self.soon(turn)
 
     def soon(self, turn: Turn) -> None:
@@ -152,7 +164,7 @@ class Resuming:
         self._seek(home)
         known = [n for n, row in self._waiting.items() if rules.find(row.kind, row.version)]
         known.sort(key=lambda name: (self._waiting[name].hlc, name))
-        due = list(self._due(home, known))
+        due = [*self._due(home, known), *islice(self._in_turn(home), NAMED_MAX)]
         runs = [tuple(due[at : at + REFS_MAX]) for at in range(0, len(due), REFS_MAX)]
         if runs:
             turn.staged = True
@@ -175,6 +187,16 @@ class Resuming:
                     return
             elif not self._may_come(home, entry):
                 self._waiting.pop(entry.id, None)
+
+    def _in_turn(self, home: HomeLedger) -> Iterator[bytes]:
+        """Postponed entries whose predecessors are executed, or are named before them."""
+        state = home.chain.state
+        if self._named:
+            return
+        for _, name in sorted((row.hlc, name) for name, row in all_postponed(state)):
+            if has_turn(state, name, self._named):
+                self._named.add(name)
+                yield name
 
     def _may_come(self, home: HomeLedger, entry: Entry) -> bool:
         """Whether this ledger may yet execute the entry, once it knows the type."""
@@ -216,6 +238,7 @@ class Resuming:
         if self._sought == now and (self._waiting or not self._is_full):
             return
         self._sought, self._waiting, self._is_full = now, {}, False
+        self._named.clear()
         # The scrub tells of a rotten row, and the search is made anew after its repair.
         with suppress(RottenRow):
             for name, verdict in rows_under(self._disk, Space.VERDICT, home.ledger):

@@ -1,0 +1,141 @@
+"""A county ends in the same state, whichever village's bundle reaches it first."""
+
+from __future__ import annotations
+
+import asyncio
+from itertools import permutations
+
+from p2pmed.ledger import deferring
+from p2pmed.medical import Demographics, PatientName
+from p2pmed.medical.supply.drugs.alerts import CALLS, CallOutcome
+from p2pmed.medical.supply.drugs.custody import Receive
+from p2pmed.medical.supply.drugs.rows import OPENED, UNITS
+from p2pmed.mesh.county import anchored_height
+from p2pmed.mesh.discrepancies import open_discrepancies
+from p2pmed.mesh.postponing import all_postponed, has_turn
+from p2pmed.node.stick.reading import import_bundle
+from p2pmed.node.stick.writing import export_bundle
+from p2pmed.sync.bundle import BlockFrame, LaneFrame
+from p2pmed.testing.homes import local_network, until
+
+GTIN = "09506000134352"
+
+
+async def _village(network, name):
+    village = await network.open(network.home("pharmacy", place=f"shan/{name}"), connect=False)
+    await village.found_mesh()
+    return village
+
+
+async def _carry(source, target, folder):
+    await export_bundle(source, stick := folder / f"{len(list(folder.iterdir()))}")
+    await import_bundle(target, stick)
+
+
+async def _pass_a_pack_along(villages, folder):
+    """Each gives ten of its tablets and ships the rest on. The last calls its patient."""
+    steps = []
+    await villages[0].drugs.commission(GTIN, "L", "2040-03-31", ["A"])
+    for here, onward in zip(villages, [*villages[1:], None], strict=True):
+        who = Demographics(patient=here.patients.new_pseudonym(), names=(PatientName(text="W"),))
+        patient = (await here.patients.register(who))[0]
+        given = await here.drugs.dispense(GTIN, "A", patient, quantity=10, full=50, because="asked")
+        steps.append(given.receipt)
+        if onward is not None:
+            await _carry(onward, here, folder)
+            steps.append((await here.drugs.ship(onward.key, GTIN, ["A"])).receipt)
+            await steps[-1].final()
+            await _carry(here, onward, folder)
+            await onward.receipt(steps[-1].id).final()
+            steps.append(await onward.submit(Receive(shipment=steps[-1].id)))
+    steps.append((await villages[-1].drugs.called(GTIN, "L", "A", CallOutcome.STOPPED)).receipt)
+    await steps[-1].final()
+    return steps
+
+
+def _is_settled(county):
+    state = county.final_state()
+    return not any(has_turn(state, name) for name, _ in all_postponed(state))
+
+
+async def _bundles(villages, folder, forge, *, own_logs_only=False):
+    """By village: its bundle without the other villages' blocks, and perhaps without their logs."""
+    bundles = {}
+    for number, village in enumerate(villages):
+
+        def is_kept(frame, village=village):
+            if isinstance(frame, LaneFrame):
+                return not own_logs_only or frame.lane.author == village.key
+            return not isinstance(frame, BlockFrame) or frame.ledger == village.ledger
+
+        await export_bundle(village, whole := folder / f"whole {number}")
+        own = folder / f"own {number}"
+        bundles[village] = forge(whole, own, lambda all_, keep=is_kept: list(filter(keep, all_)))
+    return bundles
+
+
+async def _county_after(network, bundles, order, *, is_in):
+    county = await network.open(network.home("county", place="shan"), connect=False)
+    await county.found_mesh()
+    for village in order:
+        await import_bundle(county, bundles[village])
+        await until(lambda v=village: is_in(county, v) and _is_settled(county), "the bundle")
+    await until(lambda: all(_is_anchored(county, each) for each in order), "the anchors")
+    await until(lambda: not any(all_postponed(county.final_state())), "the steps that waited")
+    return county
+
+
+def _is_anchored(county, village):
+    return anchored_height(county.final_state(), village.ledger) >= village.status()["height"]
+
+
+def _is_ordered(county, village):
+    log = village.desk.own_log
+    return county.inner.replica.home.chain.ordered_next(log) == village.desk.logs.next_seq(log)
+
+
+def _assert_alike(counties, steps):
+    """A spend keeps the verdict ``carried`` when its anchor executes it."""
+    first = counties[0].final_state()
+    assert len(list(CALLS.scan(first))) == 1
+    for county in counties:
+        assert {county.receipt(each.id).verdict.code for each in steps} <= {"applied", "carried"}
+        assert {county.receipt(each.id).level for each in steps} == {"anchored"}
+        assert not open_discrepancies(county.final_state())
+        for table in (UNITS, OPENED, CALLS):
+            assert dict(table.scan(county.final_state())) == dict(table.scan(first))
+
+
+async def test_an_opened_pack_passes_through_three_villages(tmp_path, forge):
+    """In all six orders. A bundle has the logs of earlier villages, and not their blocks."""
+    async with local_network() as network:
+        villages = [await _village(network, name) for name in ("mu", "tam", "li")]
+        steps = await _pass_a_pack_along(villages, tmp_path)
+        bundles = await _bundles(villages, tmp_path, forge)
+        counties = await asyncio.gather(
+            *(
+                _county_after(network, bundles, e, is_in=_is_anchored)
+                for e in permutations(villages)
+            )
+        )
+        units, opened = (dict(each.scan(counties[0].final_state())) for each in (UNITS, OPENED))
+        assert [row.holder for row in units.values()] == [villages[2].key]
+        assert [row.left for row in opened.values()] == [20]
+        _assert_alike(counties, steps)
+
+
+async def test_a_predecessor_comes_after_the_county_has_stopped_waiting(
+    tmp_path, forge, monkeypatch
+):
+    """The receipt is ordered without its shipment, and counts when that comes."""
+    for limit in ("LOOK_MS", "WAIT_MS", "AWAY_MS"):
+        monkeypatch.setattr(deferring, limit, 50)
+    async with local_network() as network:
+        villages = [await _village(network, name) for name in ("mu", "tam")]
+        steps = await _pass_a_pack_along(villages, tmp_path)
+        bundles = await _bundles(villages, tmp_path, forge, own_logs_only=True)
+        counties = await asyncio.gather(
+            *(_county_after(network, bundles, e, is_in=_is_ordered) for e in permutations(villages))
+        )
+        assert [row.left for _, row in OPENED.scan(counties[1].final_state())] == [30]
+        _assert_alike(counties, steps)
