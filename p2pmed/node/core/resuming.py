@@ -102,7 +102,7 @@ class Resuming:
         """The ledger, its rules and the number of closed ledgers when the disk was searched."""
         self._is_full = False
         self._named: set[bytes] = set()
-        """Postponed entries that this seat's last ``entry.resume`` names, until the seat is heard."""
+        """Postponed entries that this seat has named, until the ledger accepts its word."""
 
     def count(self) -> Counter[str]:
         """How many entries wait for newer rules, by type."""
