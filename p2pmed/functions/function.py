@@ -30,8 +30,9 @@ from __future__ import annotations
 import inspect
 import re
 import typing
-from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
-from contextlib import AbstractContextManager, nullcontext
+from collections.abc import Awaitable, Callable, Collection, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, contextmanager, nullcontext
+from contextvars import ContextVar
 from functools import cache, wraps
 from importlib import import_module
 from typing import TYPE_CHECKING, Any, Final, Literal, TypeAlias, TypeVar, cast
@@ -121,14 +122,14 @@ class act(_Said):  # noqa: N801 (a decorator)
     reading about a ``patient`` is for ``CARE``, and any other reading is for anybody."""
 
     def __call__(self, method: MethodT) -> MethodT:
-        """Mark the method, and make it run the ``check`` of each argument that has one.
+        """Mark the method, and make it check its arguments and, under ``admitting``, its caller.
 
         A built-in act that answers with a bare receipt shows nothing of a record (``deciding.py``).
         """
         checks = _checks(method)
         decides = inspect.iscoroutinefunction(method) and _only_writes(method)
         marked = cast("MethodT", deciding(method)) if decides else method
-        marked = cast("MethodT", _checking(marked, checks)) if checks else marked
+        marked = cast("MethodT", _checking(marked, self, checks))
         setattr(marked, _MARK, self)
         return marked
 
@@ -151,24 +152,61 @@ def _checks(method: Callable[..., Any]) -> list[tuple[str, Callable[[Any], objec
     ]
 
 
+_admit: Final = ContextVar[list[Callable[[StaffRoles], None]]]("admit")
+
+
+@contextmanager
+def admitting(*require: Callable[[StaffRoles], None]) -> Iterator[None]:
+    """Hold each changing operation that the block calls against its declared roles and limits.
+
+    Pages run in it, so that one that calls a service cannot allow what the command refuses.
+    ``require`` raises for whoever lacks the roles. What an operation calls in turn is its own
+    business, and tasks that outlive the block are free.
+    """
+    token = _admit.set(held := list(require))
+    try:
+        yield
+    finally:
+        held.clear()
+        _admit.reset(token)
+
+
 def _checking(
-    method: Callable[..., Any], checks: Sequence[tuple[str, Callable[[Any], object]]]
+    method: Callable[..., Any], marked: act, checks: Sequence[tuple[str, Callable[[Any], object]]]
 ) -> Callable[..., Any]:
-    signature = inspect.signature(method)
+    @cache
+    def declared() -> Act:
+        return _declared(Function(name="", help="", service="", attribute=""), "", method, marked)
+
+    def checked(by_place: Sequence[Any], named: Mapping[str, Any]) -> AbstractContextManager[None]:
+        admit = _admit.get(())
+        if admit and marked.roles is not None and declared().changes:
+            admit[0](marked.roles)
+            given = _given(method, by_place, named)
+            for each in declared().parameters:
+                each.check(given.get(each.argument))
+        for argument, check in checks:
+            if (value := _given(method, by_place, named).get(argument)) is not None:
+                check(value)
+        return admitting() if admit else nullcontext()
 
     @wraps(method)
-    def checked(*by_place: Any, **named: Any) -> Any:
-        given = signature.bind(*by_place, **named).arguments
-        for argument, check in checks:
-            if given.get(argument) is not None:
-                check(given[argument])
-        return method(*by_place, **named)
+    def called(*by_place: Any, **named: Any) -> Any:
+        with checked(by_place, named):
+            return method(*by_place, **named)
 
     @wraps(method)
     async def awaited(*by_place: Any, **named: Any) -> Any:
-        return await checked(*by_place, **named)
+        with checked(by_place, named):
+            return await method(*by_place, **named)
 
-    return awaited if inspect.iscoroutinefunction(method) else checked
+    return awaited if inspect.iscoroutinefunction(method) else called
+
+
+def _given(
+    method: Callable[..., Any], by_place: Sequence[Any], named: Mapping[str, Any]
+) -> dict[str, Any]:
+    return {**inspect.signature(method).bind_partial(*by_place).arguments, **named}
 
 
 class Act(_Said, kw_only=True):

@@ -26,7 +26,7 @@ class Link(Value):
     menu: str = "footer"
     """``footer`` is on every page, ``storeroom`` at the top of the storekeeper's pages."""
     act: str = ""
-    """For a built-in function: the operation whose staff roles may send that page's form."""
+    """Ignored: ``Site.add(does=...)`` names the operation of a page's form."""
 
 
 class Withdrawal(Discreet, kw_only=True):

@@ -157,6 +157,24 @@ class Parameter(Value, kw_only=True):
             )
         return await self._found(desk, arguments.text(self.name, limit=self.says.limit), *whose)
 
+    def check(self, value: Any) -> None:
+        """Hold a value that a page has made against the limits that ``take`` enforces."""
+        if (
+            value is None
+            or value == self.default
+            or self.says.find
+            or self.choices
+            or self.is_local
+        ):
+            return
+        if self.many:
+            if self.type in (str, int) and isinstance(value, tuple | list):
+                self._listed(Arguments({self.name: list(value)}))
+        elif self.type is str and isinstance(value, str):
+            Arguments({self.name: value}).text(self.name, limit=self.says.limit)
+        elif self.type is int:
+            Arguments({self.name: value}).number(self.name, high=self.says.limit)
+
     def _listed(self, arguments: Arguments) -> list[str] | list[int]:
         if self.type is int and self.says.find is None and self.choices is None:
             return arguments.numbers(self.name, count_max=self.says.items, high=self.says.limit)

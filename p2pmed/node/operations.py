@@ -60,7 +60,7 @@ def operations_of(function: Function) -> Iterator[tuple[str, Operation]]:
 async def carry_out(
     function: Function, act: Act, node: Node, arguments: Arguments, report: Report
 ) -> dict[str, Any]:
-    """Do one act of a function as it was asked."""
+    """Do one operation as it was asked; its answer as JSON values."""
     service = node.service(function.attribute)
     if node.has_medicine:  # else it has no staff
         require_role(node.sessions, act.roles)

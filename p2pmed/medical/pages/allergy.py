@@ -44,7 +44,7 @@ def add_allergy(site: Site) -> None:
         clash = prescribes and await open_despite(site.node, patient)
         raise web.HTTPSeeOther(f"/p/{handle}/prescribe" if clash else f"/p/{handle}")
 
-    site.add("/p/{handle}/allergy", asked, changes=answered)
+    site.add("/p/{handle}/allergy", asked, changes=answered, does="visits.record")
 
 
 async def _form(

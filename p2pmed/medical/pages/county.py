@@ -14,7 +14,7 @@ from aiohttp import web
 from p2pmed.errors import ConfigError, P2pmedError
 from p2pmed.functions.columns import money
 from p2pmed.functions.function import Act
-from p2pmed.functions.roles import ADMINISTRATOR
+from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.insurance.claims.adjudication import PRODUCTS
 from p2pmed.medical.insurance.claims.answers import Claim
@@ -97,6 +97,7 @@ def add_county(site: Site) -> None:
             return _page(site, request, refused=refusal)
         if "lot" in form:
             return await _recall(site, request, {name: str(each) for name, each in form.items()})
+        site.node.desk.require("claim.adjudicate")
         named = {site.handles.patient(str(each)) for each in form.getall("claim", [])}
         claims = [each for each in _to_settle(site.node) if _counts_here(site.node, each)]
         wanted = [each for each in claims if each.claim in named]
@@ -106,7 +107,7 @@ def add_county(site: Site) -> None:
         refused = [each.receipt.meaning for each in settled if not each.receipt.verdict.applied]
         return _page(site, request, settled=len(settled) - len(refused), refused=refused)
 
-    site.add("/county", shown, changes=pressed)
+    site.add("/county", shown, changes=pressed, does="drugs.recall", readers=ANYBODY)
 
 
 async def _recall(site: Site, request: web.Request, typed: Mapping[str, str]) -> web.StreamResponse:

@@ -14,6 +14,7 @@ from aiohttp import web
 
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import ConfigError
+from p2pmed.functions.roles import ANYBODY
 from p2pmed.medical.exchange.couriers.answers import TakenParcels
 from p2pmed.medical.exchange.couriers.service import (
     IN_A_FOLDER_MAX,
@@ -112,5 +113,12 @@ class _Pages:
 def add_couriers(site: Site) -> None:
     """The staff's page, and the one for a phone."""
     pages = _Pages(site)
-    site.add("/couriers", pages.shown, changes=pages.changed, of="courier")
+    site.add(
+        "/couriers",
+        pages.shown,
+        changes=pages.changed,
+        of="courier",
+        does="courier.pack",
+        readers=ANYBODY,
+    )
     site.add_unencrypted(HAND_IN + "{name}", pages.hand_in, takes_forms=True)

@@ -37,7 +37,7 @@ def add_finding(site: Site) -> None:
         typed = (await posted(request, "who")).get("who", "")[:TYPED_CHARS_MAX]
         return await _found(site, request, typed) if typed else await asked(request)
 
-    site.add("/find", asked, changes=found)
+    site.add("/find", asked, changes=found, does="")
 
 
 async def _found(site: Site, request: web.Request, typed: str) -> web.StreamResponse:

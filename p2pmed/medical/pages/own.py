@@ -176,7 +176,7 @@ def add_own(site: Site) -> None:
         hand = table.hand(site.visitors.name(request)) if is_theirs else None
         return hand.patient + OWN if hand else b""
 
-    site.add("/patients", lead, changes=begin)
+    site.add("/patients", lead, changes=begin, does="")
     site.add_for_patients("/mine", shown, changes=pressed, reader=reader)
 
 

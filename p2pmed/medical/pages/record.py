@@ -65,6 +65,9 @@ def add_record(site: Site) -> None:
                 "that is no card of this network", hint="scan the code on the card again"
             ) from None
 
+    async def front_desk(request: web.Request) -> web.StreamResponse:
+        return site.show(request, "front_desk.html", person=await site.person(request, strip=True))
+
     async def entry(request: web.Request) -> web.StreamResponse:
         return await _entry(site, request, await _found(site, request))
 
@@ -74,8 +77,8 @@ def add_record(site: Site) -> None:
     async def file(request: web.Request) -> web.StreamResponse:
         return await _file(site, request)
 
-    site.add("/p/{handle}", shown, changes=opened)
-    site.add("/p/{handle}/e/{entry}", entry, changes=mended)
+    site.add("/p/{handle}", shown, changes=opened, does="", otherwise=front_desk)
+    site.add("/p/{handle}/e/{entry}", entry, changes=mended, does="patient.retract")
     site.add("/p/{handle}/e/{entry}/{number:[0-9]+}", file)
 
 

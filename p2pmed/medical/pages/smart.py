@@ -43,7 +43,7 @@ def add_smart(site: Site, app: web.Application) -> None:
             return web.json_response({"error": "invalid_grant"}, status=400)
         return web.json_response(token)
 
-    site.add(AUTHORIZE, asked, changes=pressed)
+    site.add(AUTHORIZE, asked, changes=pressed, does="patient.timeline")
     app.router.add_post(EXCHANGE, exchanged)
 
 

@@ -2,21 +2,26 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import AsyncExitStack
 from typing import Any, TypeAlias
 
 from aiohttp import web
+from multidict import MultiDict
 
 from p2pmed.errors import P2pmedError
 from p2pmed.functions.answers import Written, plain
 from p2pmed.functions.columns import verdict_lines
+from p2pmed.functions.roles import StaffRoles
 from p2pmed.identity.persons import Signer
 from p2pmed.medical.pages.photos import posted
 from p2pmed.medical.supply.stockbook import UnfitLot
+from p2pmed.node.functions import act_named
 from p2pmed.node.node import Node
+from p2pmed.node.operations import Arguments, carry_out
 from p2pmed.sentences import say
 from p2pmed.values import Discreet
+from p2pmed.web.pages.acts import value_of
 from p2pmed.web.pages.site import Site
 
 Form: TypeAlias = Mapping[str, str]
@@ -49,8 +54,55 @@ Shows = Callable[[web.Request], Awaitable[dict[str, Any]]]
 """What the template is given beside ``told`` and ``typed``."""
 
 
+class Button:
+    """A button that does ``operation``; its value is the operation's last word, or ``value``.
+
+    Each argument comes from the field of its own name, or of the name that ``fields`` gives, or
+    from ``fixed``. A button whose form is not so simple has its own ``press``.
+    """
+
+    def __init__(
+        self,
+        operation: str,
+        press: Act | None = None,
+        *,
+        value: str = "",
+        fixed: Mapping[str, Any] | None = None,
+        **fields: str,
+    ) -> None:
+        self.operation, self.value = operation, value or operation.partition(".")[2]
+        self.press = press or self._dispatch
+        self._fixed, self._fields = fixed or {}, fields
+
+    async def _dispatch(self, site: Site, typed: Form) -> Told:
+        found = act_named(self.operation, site.functions)
+        assert found, self.operation
+        function, act = found
+        values = dict(self._fixed)
+        for each in act.parameters:
+            if text := typed[self._fields.get(each.name, each.name)]:
+                is_handle = each.says.find is not None and text in site.handles
+                text = site.handles.patient(text).hex() if is_handle else text
+                values.setdefault(each.name, value_of(each, text, MultiDict()))
+        arguments = Arguments(values, local=False)
+        answer = await carry_out(function, act, site.node, arguments, lambda progress: None)
+        if not act.writes:
+            return Told(done=True)
+        if not act.is_good(answer):
+            return Told(lines=(say(answer["meaning"]),))
+        return Told(
+            done=True, lines=tuple(e for e in act.lines(answer) if e not in verdict_lines(answer))
+        )
+
+
 def add_room(
-    site: Site, path: str, template: str, acts: Mapping[str, Act], shows: Shows, scan: str
+    site: Site,
+    path: str,
+    template: str,
+    buttons: Sequence[Button],
+    shows: Shows,
+    scan: str,
+    readers: StaffRoles | None = None,
 ) -> None:
     """A page and its forms; ``scan`` is the field for a code that was photographed."""
 
@@ -67,13 +119,14 @@ def add_room(
         typed: Form = {}
         try:
             typed = _Typed(await posted(request, scan))
-            act = acts.get(typed["act"])
-            told = await act(site, typed) if act else Told()
+            button = next((each for each in buttons if each.value == typed["act"]), None)
+            told = await button.press(site, typed) if button else Told()
         except P2pmedError as error:
             told = Told(fault=error)
         return await page(request, told, typed)
 
-    site.add(path, shown, changes=pressed)
+    does = {each.value: each.operation for each in buttons}
+    site.add(path, shown, changes=pressed, does=does, readers=readers)
 
 
 def told_of(answer: Any, words: Callable[[Mapping[str, Any]], list[str]] | None = None) -> Told:

@@ -16,7 +16,7 @@ from aiohttp import web
 from p2pmed.errors import ConfigError
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.finding import day_text
-from p2pmed.functions.roles import CARE
+from p2pmed.functions.roles import ANYBODY, CARE
 from p2pmed.ledger.lane import accounts_log_of
 from p2pmed.medical import Correction
 from p2pmed.medical.care.visits.answers import ClinicDay, Listed, Recorded
@@ -153,7 +153,7 @@ def add_today(site: Site, saved: Saved) -> None:
     async def awake(request: web.Request) -> web.StreamResponse:
         return web.Response(status=204)  # somebody types: the session goes on
 
-    site.add("/today", shown, changes=decided, of="visits")
+    site.add("/today", shown, changes=decided, of="visits", does="visits.call", readers=ANYBODY)
     site.add("/awake", awake)
 
 

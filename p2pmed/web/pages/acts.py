@@ -9,9 +9,11 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from itertools import islice
+from pathlib import Path
 from typing import Any, TypeAlias
 
 from aiohttp import web
+from multidict import MultiDict
 
 from p2pmed.aio.threads import in_thread
 from p2pmed.aio.workbooks import table_text
@@ -80,8 +82,8 @@ def add_acts(site: Site) -> None:
         async with sent(request) as form:
             return await _done(site, request, form)
 
-    site.add("/acts", listed, changes=listed)
-    site.add("/acts/{operation}", form, changes=done)
+    site.add("/acts", listed, changes=listed, does="")
+    site.add("/acts/{operation}", form, changes=done, does="")
 
 
 def _fits(words: str, *texts: str) -> bool:
@@ -192,7 +194,7 @@ async def _done(site: Site, request: web.Request, form: Sent) -> web.StreamRespo
                 given[each.name] = await in_thread(read, file.read_bytes(), file.name)
         if passed_over(act, given):
             raise ConfigError("choose one of the answers")
-        values = {each.name: _value(each, given[each.name], form) for each in shown}
+        values = {each.name: value_of(each, given[each.name], form.files) for each in shown}
         for name, field in picked.items():
             if given[field] and not values[name]:
                 values[name] = site.handles.patient(given[field]).hex()
@@ -230,7 +232,7 @@ async def _asked_first(
     ] or [say("nobody here can read who this is: {0}", patient.hex())]
 
 
-def _value(parameter: Parameter, text: Any, form: Sent) -> Any:
+def value_of(parameter: Parameter, text: Any, files: MultiDict[Path]) -> Any:
     """What was typed into a field, as the act asks for it."""
     match _kind(parameter):
         case "choices":
@@ -244,7 +246,7 @@ def _value(parameter: Parameter, text: Any, form: Sent) -> Any:
                 raise ConfigError(say("{0}: choose yes or no", parameter.name))
             return text == "yes"
         case "file":
-            paths = list(map(str, form.files.getall(parameter.name, [])))
+            paths = list(map(str, files.getall(parameter.name, [])))
             return paths if parameter.many else next(iter(paths), None)
         case "number" if text.strip():
             if (count := whole_number(text, parameter.name)) is None:

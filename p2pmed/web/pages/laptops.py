@@ -77,4 +77,4 @@ def _must_be_shown(asking: str, shown: object) -> None:
 def add_laptops(site: Site) -> None:
     """Add the page."""
     page = _Page(site)
-    site.add("/laptops", page.show, changes=page.change)
+    site.add("/laptops", page.show, changes=page.change, does="laptops.open")

@@ -9,6 +9,7 @@ from aiohttp import web
 
 import p2pmed
 from p2pmed.errors import ConfigError
+from p2pmed.functions.roles import ANYBODY
 from p2pmed.identity.roles import Role
 from p2pmed.medical.oversight.discrepancies.deciding import sentences
 from p2pmed.mesh.discrepancies import Ruling
@@ -83,8 +84,8 @@ def add_mesh(site: Site) -> None:
             site, request, done=not refused, refused=refused, missing=answer.voices_missing
         )
 
-    site.add("/mesh", shown, changes=decided)
-    site.add("/mesh/merge", merging, changes=agreed)
+    site.add("/mesh", shown, changes=decided, does="discrepancies.resolve", readers=ANYBODY)
+    site.add("/mesh/merge", merging, changes=agreed, does="mesh.merge", readers=ANYBODY)
 
 
 def _merge_page(

@@ -7,7 +7,7 @@ something is a POST from a page of ours. No patient stands in an address, a titl
 from __future__ import annotations
 
 import logging
-from collections.abc import Awaitable, Callable, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from functools import cache, partial
 from importlib import import_module
@@ -22,26 +22,27 @@ from p2pmed.errors import ConfigError, Locked, P2pmedError
 from p2pmed.extras import Extra
 from p2pmed.functions.calendars import Calendar
 from p2pmed.functions.columns import is_dated_ahead
-from p2pmed.functions.function import Function
+from p2pmed.functions.function import Function, admitting
 from p2pmed.functions.hooks import load
+from p2pmed.functions.roles import ANYBODY, CARE, StaffRoles
 from p2pmed.medical.care.visits.unfinished import NOBODY
 from p2pmed.medical.fhir.display.elements import spaced
 from p2pmed.medical.fhir.secrecy import choosing
 from p2pmed.medical.pages.person import Person, person_of
-from p2pmed.node.access.staff_roles import allowed, has_role, require, require_role
+from p2pmed.node.access.staff_roles import allowed, has_role, require_role
 from p2pmed.node.functions import functions, not_offered
 from p2pmed.node.home.envelope import as_printed
 from p2pmed.node.home.staff_files import ENVELOPE
 from p2pmed.node.node import Node
+from p2pmed.values import Value
 from p2pmed.web.guard import is_ours
 from p2pmed.web.pages.drafts import HEADER, Drafts, texts_sent
-from p2pmed.web.pages.duties import act_for, act_of, readers_of
 from p2pmed.web.pages.filling import Typed
 from p2pmed.web.pages.handles import Handles, UnknownHandle
 from p2pmed.web.pages.languages import LANGUAGES, Language, chosen
 from p2pmed.web.pages.once import FIELD, Once, SentBefore, with_tokens
 from p2pmed.web.pages.rights import desks_of, place_named
-from p2pmed.web.pages.uploads import CHOSEN, take_choices
+from p2pmed.web.pages.uploads import CHOSEN, check_button, take_choices
 from p2pmed.web.pages.visitors import Visitors
 
 log = logging.getLogger(__name__)
@@ -106,6 +107,15 @@ async def static_file(request: web.Request) -> web.StreamResponse:
     return web.Response(body=raw, content_type=STATIC[name], charset="utf-8", headers=headers)
 
 
+class Access(Value):
+    """Who may open a page, and which operations its buttons stand for."""
+
+    readers: StaffRoles | str
+    """Roles, or the operation whose roles they are."""
+    buttons: Mapping[str, StaffRoles | str]
+    """Operations by the value of the button ``act``; that of ``""`` holds for all others."""
+
+
 class Site:
     """The pages of one node."""
 
@@ -120,6 +130,8 @@ class Site:
         self.app = app
         self.unencrypted: dict[tuple[str, str], Page] = {}
         """What is served without TLS too, by method and path."""
+        self.access: dict[str, Access] = {}
+        """Of each page for staff, by its path."""
         self._shared: dict[Callable[[Site], Any], Any] = {}
         self._adding: Function | None = None
         self._own_folders: dict[str, tuple[Path, ...]] = {}
@@ -129,7 +141,7 @@ class Site:
         app.router.add_post("/signin", self._sign_in)
         app.router.add_post("/lock", self._lock)
         app.router.add_post("/language", self._language)
-        self.add("/drafts", self._unfinished, changes=self._discarded)
+        self.add("/drafts", self._unfinished, changes=self._discarded, does="")
 
     def shared(self, make: Callable[[Site], T]) -> T:
         """The one ``make(site)`` of this site, for state that several pages use."""
@@ -173,32 +185,62 @@ class Site:
         changes: Page | None = None,
         shared: Shared | None = None,
         of: str = "",
+        does: str | Mapping[str, str] | None = None,
+        readers: StaffRoles | None = None,
+        otherwise: Page | None = None,
     ) -> None:
         """Hang a page at ``path``, for those who are signed in; ``changes`` takes its form. A place
         that does not offer the function ``of`` has no such page.
+
+        ``does`` names the operation that the form stands for, or one for each value of its button
+        ``act``; it is ``""`` if the form only looks something up. Whoever lacks the operation's
+        roles is refused; without ``does`` the form is for those who treat patients.
+
+        ``readers`` may open the page; others are refused, or get the page ``otherwise``. By default
+        they are the roles of the one operation in ``does``; failing that ``CARE`` if the path has a
+        patient's ``{handle}``, and else anybody.
 
         Its forms keep their drafts by themselves. With ``shared`` all staff have one draft for a
         patient, under the name that it gives, and the page fills it in from ``visits.unfinished``.
         """
         if self._is_taken(path):
             return
-        self.app.router.add_get(path, self._for_staff(self._by_role(path, page), of=of))
+        buttons: Mapping[str, StaffRoles | str] = (
+            does if isinstance(does, Mapping) else {} if does == "" else {"": does or CARE}
+        )
+        usual = does if does and isinstance(does, str) else CARE if "{handle}" in path else ANYBODY
+        access = self.access[path] = Access(readers or usual, buttons if changes else {})
+        self.app.router.add_get(
+            path, self._for_staff(self._admitted(access, page, otherwise), of=of)
+        )
         if changes is not None:
-            changes = self._by_role(path, changes)
+            changes = self._admitted(access, changes, otherwise)
             self.app.router.add_post(
-                path, self._for_staff(changes, shared, of=of, act=act_of(path))
+                path, self._for_staff(changes, shared, of=of, keeps=bool(buttons))
             )
 
-    def _by_role(self, path: str, page: Page) -> Page:
-        """``page`` for the roles that may read it; others get a patient's name and their tasks."""
-        needed = readers_of(path)
+    def roles(self, of: StaffRoles | str) -> StaffRoles:
+        """The roles that an operation declares; roles stay as they are."""
+        return allowed(of, self.node.functions) if isinstance(of, str) else of
+
+    def _admitted(self, access: Access, page: Page, otherwise: Page | None) -> Page:
+        """``page`` for its readers, with each button and each change held against its operation."""
+        require = partial(require_role, self.node.sessions)
+
+        def admit(button: str) -> None:
+            if operation := access.buttons.get(button, access.buttons.get("")):
+                require(self.roles(operation))
 
         async def shown(request: web.Request) -> web.StreamResponse:
-            if path == "/p/{handle}" and not has_role(self.node.sessions, needed):
-                person = await self.person(request, strip=True)
-                return self.show(request, "front_desk.html", person=person)
-            require_role(self.node.sessions, needed)
-            return await page(request)
+            if otherwise and not has_role(self.node.sessions, self.roles(access.readers)):
+                return await otherwise(request)
+            require(self.roles(access.readers))
+            if request.method == "POST":
+                await check_button(request, admit)
+                if list(access.buttons) == [""]:  # before a large file is read
+                    admit("")
+            with admitting(require):
+                return await page(request)
 
         return shown
 
@@ -218,6 +260,10 @@ class Site:
             return
 
         def served(asked: Page) -> Page:
+            async def limited(request: web.Request) -> web.StreamResponse:
+                with admitting(lambda roles: None):  # a patient's card stands in for a role
+                    return await asked(request)
+
             async def answered(request: web.Request) -> web.StreamResponse:
                 is_plain = not request.content_type.startswith("multipart/")
                 is_form = request.method == "POST" and is_plain and is_ours(request)
@@ -234,7 +280,7 @@ class Site:
                 self.visitors.touch(request)
                 try:
                     with self._serving(request), self.node.sessions.hurrying():
-                        once = partial(self._served_once, request, asked)
+                        once = partial(self._served_once, request, limited)
                         if not author:
                             return await once()
                         return await self.drafts.serve(request, None, once, author)
@@ -299,7 +345,7 @@ class Site:
             "safety_reports": lambda: self.node.trials.reports(),  # noqa: PLW0108 (if offered)
             "disputes_due": lambda: self.node.arbitration.due(),  # noqa: PLW0108 (if offered)
             "menu": [link for each in self.functions if each.name in offered for link in each.menu],
-            "may": lambda act: has_role(self.node.sessions, allowed(act)),
+            "may": lambda act: has_role(self.node.sessions, self.roles(act)),
             "reads_records": self.node.desk.reads_records(),
             "is_public": self._is_public(request.path),
             "closing": self.node.closing,
@@ -359,7 +405,8 @@ class Site:
 
     def _is_public(self, path: str) -> bool:
         """Whether the page's form writes what every member reads."""
-        name = act_of(path).partition(".")[0]
+        buttons = self.access[path].buttons if path in self.access else {}
+        name = str(next(iter(buttons.values()), "")).partition(".")[0]
         return any(each.public and each.name == name for each in self.functions)
 
     def _clinic(self) -> str:
@@ -389,13 +436,13 @@ class Site:
         return await self.node.visits.as_closed(self.handles.patient(handle))
 
     def _for_staff(
-        self, page: Page, shared: Shared | None = None, *, of: str = "", act: str = ""
+        self, page: Page, shared: Shared | None = None, *, of: str = "", keeps: bool = False
     ) -> Page:
         async def served(request: web.Request) -> web.StreamResponse:
             name = shared(request) if shared else None
             is_form = request.method == "POST" and is_ours(request)
             with self._serving(request):
-                if is_form and (late := await self._late(request, name, act)) is not None:
+                if is_form and (late := await self._late(request, name, keeps)) is not None:
                     return late
                 return await in_time(request, name)
 
@@ -410,8 +457,6 @@ class Site:
                     raise not_offered(of)
                 # a booking or a prescription may follow any page: a pseudonym would tell whose
                 with self.node.sessions.hurrying(), self.node.reader.nameless():
-                    if act:
-                        require(self.node.sessions, act_for(request.path, request.query) or act)
                     if request.method != "POST":
                         return await self._served_once(request, page)
                     return await self.drafts.serve(
@@ -430,7 +475,7 @@ class Site:
     # --- drafts -----------------------------------------------------------------------------
 
     async def _late(
-        self, request: web.Request, shared: bytes | None, act: str
+        self, request: web.Request, shared: bytes | None, keeps: bool
     ) -> web.StreamResponse | None:
         """Keep a form that comes as a draft, or after its sign-in has ended; else ``None``."""
         is_draft, is_in = HEADER in request.headers, self.visitors.knows(request)
@@ -440,7 +485,7 @@ class Site:
             if not self.handles.has_ended(f"{request.path_qs} {texts}"):
                 return None
         person, page = self.visitors.last_person(request), "/"
-        if not person or not (act or request.path.startswith("/acts/")):
+        if not person or not (keeps or request.path.startswith("/acts/")):
             return web.Response(status=204) if is_draft else None
         typed = await texts_sent(request)
         is_booked = self._once.has_booked(next(iter(typed.get(FIELD, ())), ""))

@@ -54,7 +54,7 @@ def add_tables(site: Site) -> None:
         return web.Response(body=write(sheet), content_type=kind, headers=headers)
 
     site.add("/tables", listed)
-    site.add("/tables/{operation}", page, changes=partial(_preview, site))
+    site.add("/tables/{operation}", page, changes=partial(_preview, site), does="")
     site.add("/tables/{operation}/template.{ending}", template)
 
 

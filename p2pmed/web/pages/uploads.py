@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import hashlib
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from contextvars import ContextVar
 from pathlib import Path, PurePosixPath, PureWindowsPath
@@ -38,6 +38,7 @@ class Sent(Discreet, kw_only=True):
     files: MultiDict[Path]
 
 
+BUTTON: Final = "act"
 CLOSE: Final = "close_text"
 LEAVE_OPEN: Final = "open_text"
 """Fields of any form: texts that its writer closes or opens by hand."""
@@ -45,6 +46,17 @@ CHOSEN: Final = ContextVar[tuple[tuple[str, str], ...]]("chosen", default=())
 """Those of the current request, so that a form that is shown again keeps them."""
 CHOSEN_MAX: Final = 200
 CHOSEN_CHARS_MAX: Final = 65_536
+
+
+_admit: Final = ContextVar[Callable[[str], None]]("admit")
+
+
+async def check_button(request: web.Request, admit: Callable[[str], None]) -> None:
+    """Give ``admit`` the pressed button's value: now, or when ``parts`` has read the form."""
+    _admit.set(admit)
+    if not request.content_type.startswith("multipart/"):
+        for button in (await request.post()).getall(BUTTON, [""]):
+            admit(str(button).strip())
 
 
 async def take_choices(request: web.Request) -> None:
@@ -80,7 +92,7 @@ async def parts(
     Raises ``ConfigError`` as soon as a form is larger than ``bytes_max``, and after the last part
     ``SentBefore``: read them all before anything is done.
     """
-    total, count, contents, token = 0, 0, hashlib.sha256(), ""
+    total, count, contents, token, buttons = 0, 0, hashlib.sha256(), "", list[str]()
     async for part in await request.multipart():
         if (count := count + 1) > PARTS_MAX:
             raise ConfigError(say("more than {0} values", PARTS_MAX))
@@ -98,6 +110,8 @@ async def parts(
         contents.update(raw)
         if part.name == FIELD:
             token = raw.decode("utf-8", "replace")
+        if part.name == BUTTON:
+            buttons.append(raw.decode("utf-8", "replace").strip())
         if not claims:
             yield part.name or "", part.filename or "", bytes(raw)
         elif part.name == FIELD:
@@ -106,6 +120,8 @@ async def parts(
             _choose(part.name, raw.decode("utf-8", "replace"))
         else:
             yield part.name or "", part.filename or "", bytes(raw)
+    for button in buttons or [""]:
+        _admit.get(lambda _: None)(button)
     if token and claims:
         await claim(token, contents.digest())
 

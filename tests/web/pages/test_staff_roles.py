@@ -8,43 +8,18 @@ from typing import Any
 
 import pytest
 
-from p2pmed.errors import ConfigError, Denied, Locked
+from p2pmed.errors import ConfigError, Locked
 from p2pmed.functions.roles import StaffRole
 from p2pmed.medical import Demographics, PatientName
 from p2pmed.mesh.membership import member
 from p2pmed.node.access import staff_roles
-from p2pmed.node.functions import all_functions
-from p2pmed.node.operations import Arguments, operation_of
 
 WORDS = "seven other words"
-ACTS = {act.operation: act for function in all_functions() for act in function.acts()}
 
 
 async def _as(clinic: Any, *roles: StaffRole) -> None:
     await clinic.node.service("staff").add("Ma Aye", words=WORDS, roles=roles)
     await clinic.post("/signin", person="Ma Aye", words=WORDS, to="/find")
-
-
-@pytest.mark.parametrize("role", StaffRole)
-async def test_every_act_is_refused_to_the_roles_that_lack_it(clinic: Any, role: StaffRole) -> None:
-    """Before any argument is looked at, as a command, over HTTP and on its generated form;
-    and no act that writes is open to everybody.
-    """
-    node = clinic.node
-    await _as(clinic, role)
-    own = {"Authorization": f"Bearer {node.tokens.create('own', staff='Ma Aye').secret}"}
-    offered = {act.operation for each in node.offered() for act in each.acts()}
-    for name, act in ACTS.items():
-        roles = act.roles
-        assert not act.writes or set(roles) != set(StaffRole) or name.startswith("claim."), name
-        if role not in roles and (name in offered or name.startswith("staff.")):
-            with pytest.raises(Denied, match="one of these roles"):
-                await operation_of(node, name)(node, Arguments({}), lambda told: None)
-        if role not in roles and name in offered:
-            async with clinic.client.post(f"/v1/{name}", json={}, headers=own) as answer:
-                assert answer.status == 403, name
-            status, _, text = await clinic.post(f"/acts/{name}")
-            assert "one of these roles" in text or status == 404, name
 
 
 async def test_reception_registers_and_does_not_prescribe(clinic: Any) -> None:

@@ -15,6 +15,7 @@ from aiohttp import web
 from markupsafe import Markup
 
 from p2pmed.errors import ConfigError, P2pmedError
+from p2pmed.functions.roles import ANYBODY
 from p2pmed.medical.care.appointments.answers import Received
 from p2pmed.medical.pages.photos import posted
 from p2pmed.medical.pages.today import picked_day
@@ -50,8 +51,15 @@ def add_appointments(site: Site) -> None:
         except P2pmedError as error:
             return await _free(site, request, typed=form, fault=error)
 
-    site.add("/appointments", listed, changes=decided, of="appointment")
-    site.add("/p/{handle}/book", offered, changes=booked, of="appointment")
+    site.add(
+        "/appointments",
+        listed,
+        changes=decided,
+        of="appointment",
+        does="appointment.arrive",
+        readers=ANYBODY,
+    )
+    site.add("/p/{handle}/book", offered, changes=booked, of="appointment", does="appointment.book")
 
 
 async def _lists(

@@ -56,8 +56,8 @@ def add_certificates(site: Site) -> None:
         found = await site.node.certificates.check(code)
         return site.show(request, "check.html", found=found)
 
-    site.add("/p/{handle}/certificate", asked, changes=written)
-    site.add("/certificate", shown, changes=checked)
+    site.add("/p/{handle}/certificate", asked, changes=written, does="certificate.sick")
+    site.add("/certificate", shown, changes=checked, does="")
 
 
 async def show_paper(site: Site, request: web.Request, paper: Issued) -> web.StreamResponse:

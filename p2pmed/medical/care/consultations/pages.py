@@ -15,6 +15,7 @@ from aiohttp import web
 
 from p2pmed.aio.threads import by_size, in_thread
 from p2pmed.errors import ConfigError, Denied, P2pmedError
+from p2pmed.functions.roles import CARE
 from p2pmed.kinds.roles import CARERS
 from p2pmed.medical.care.consultations.rules import Question
 from p2pmed.medical.care.consultations.service import Answered, Consultation, attachments_of
@@ -102,9 +103,9 @@ def add_consulting(site: Site) -> None:
     async def file(request: web.Request) -> web.StreamResponse:
         return await _file(site, request)
 
-    site.add("/consult", shown, changes=sent, of="consult")
-    site.add("/consult/{consult}", one, changes=answered, of="consult")
-    site.add("/consult/{consult}/{number:[0-9]+}", file, of="consult")
+    site.add("/consult", shown, changes=sent, of="consult", does="consult.ask")
+    site.add("/consult/{consult}", one, changes=answered, of="consult", does="consult.reply")
+    site.add("/consult/{consult}/{number:[0-9]+}", file, of="consult", readers=CARE)
 
 
 async def open_questions(site: Site) -> AsyncIterator[Asked]:

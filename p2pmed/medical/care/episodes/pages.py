@@ -38,7 +38,7 @@ def add_episodes(site: Site) -> None:
             return await _page(site, request, {}, answer=answer)
         raise web.HTTPSeeOther(f"/p/{handle}")
 
-    site.add("/p/{handle}/end", shown, changes=ended, of="episodes")
+    site.add("/p/{handle}/end", shown, changes=ended, of="episodes", does="episodes.stop")
 
 
 async def _end(site: Site, patient: bytes, typed: Mapping[str, str]) -> EpisodeEnded | None:

@@ -16,6 +16,7 @@ from aiohttp import web
 from multidict import MultiDict, MultiMapping
 
 from p2pmed.errors import ConfigError
+from p2pmed.functions.roles import ANYBODY
 from p2pmed.medical.care.forms.filling import ASKED_MAX, Asked, Filled
 from p2pmed.medical.care.forms.reading import shown
 from p2pmed.sentences import say
@@ -68,9 +69,16 @@ def add_forms(site: Site) -> None:
     def draft(request: web.Request) -> bytes:
         return _mark(_url(request))
 
-    site.add("/forms", listed, changes=loaded, of="forms")
+    site.add("/forms", listed, changes=loaded, of="forms", does="forms.load", readers=ANYBODY)
     site.add("/p/{handle}/form", chosen, of="forms")
-    site.add("/p/{handle}/form/{form}", shown, changes=answered, shared=draft, of="forms")
+    site.add(
+        "/p/{handle}/form/{form}",
+        shown,
+        changes=answered,
+        shared=draft,
+        of="forms",
+        does="forms.fill",
+    )
 
 
 def _quoted(url: str) -> str:

@@ -25,5 +25,5 @@ FUNCTION: Final = Function(
     views=("p2pmed.medical.care.messages.resources:TEXTED",),
     erase="p2pmed.medical.care.messages.rows:erase",
     pages=("p2pmed.medical.care.messages.pages:add_messages",),
-    menu=(Link("/messages", "Reminders", act="messages.called"),),
+    menu=(Link("/messages", "Reminders"),),
 )

@@ -32,14 +32,13 @@ def add_messages(site: Site) -> None:
         typed = {name: str(value).strip() for name, value in (await request.post()).items()}
         patient = handles.patient(typed["patient"]) if typed.get("patient") else None
         if "message" in typed:
-            require(site.node.sessions, "messages.sort")
+            require(site.node.sessions, "messages.sort")  # before anybody is looked up
             if patient is None and "drop" not in typed:
                 patient = await site.node.desk.patient(typed.get("who", ""))
             await messages.sort(typed["message"], patient=patient, drop="drop" in typed)
         elif patient is not None:
             await messages.called(patient, choice(Occasion, typed.get("occasion", "")))
         else:
-            require(site.node.sessions, "messages.exchange")
             await messages.exchange()
         raise web.HTTPSeeOther("/messages")
 
@@ -68,5 +67,5 @@ def add_messages(site: Site) -> None:
             await messages.agree(patient, language, number=typed.get("number", ""))
         raise web.HTTPSeeOther(request.path)
 
-    site.add("/messages", listed, changes=decided, of="messages")
-    site.add("/p/{handle}/messages", shown, changes=changed, of="messages")
+    site.add("/messages", listed, changes=decided, of="messages", does="messages.called")
+    site.add("/p/{handle}/messages", shown, changes=changed, of="messages", does="messages.agree")

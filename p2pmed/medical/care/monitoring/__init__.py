@@ -22,5 +22,5 @@ FUNCTION: Final = Function(
     needs=("charts", "linking", "timelines", "visits"),
     views=("p2pmed.medical.care.monitoring.judging:HOME",),
     pages=("p2pmed.medical.care.monitoring.pages:add_monitoring",),
-    menu=(Link("/monitoring", "Readings from home", act="monitoring.close"),),
+    menu=(Link("/monitoring", "Readings from home"),),
 )

@@ -58,8 +58,10 @@ def add_monitoring(site: Site) -> None:
             raise web.HTTPSeeOther(request.path)
         return await _page(site, request, {}, saved=saved)
 
-    site.add("/monitoring", listed, changes=decided, of="monitoring")
-    site.add("/p/{handle}/readings", shown, changes=changed, of="monitoring")
+    site.add("/monitoring", listed, changes=decided, of="monitoring", does="monitoring.close")
+    site.add(
+        "/p/{handle}/readings", shown, changes=changed, of="monitoring", does="monitoring.record"
+    )
 
 
 async def _decide(site: Site, typed: Mapping[str, str]) -> None:

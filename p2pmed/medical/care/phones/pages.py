@@ -10,6 +10,7 @@ from aiohttp import web
 from markupsafe import Markup
 
 from p2pmed.errors import ConfigError
+from p2pmed.functions.roles import CARE
 from p2pmed.medical.care.phones.answers import LentList
 from p2pmed.medical.care.visits.answers import Recorded
 from p2pmed.medical.care.visits.pages import Typed, texts_of, typed_form
@@ -63,9 +64,14 @@ def add_phones(site: Site) -> None:
         await pages.share()
         raise web.HTTPSeeOther("/phones#trust")
 
-    site.add("/phones", asked, changes=lent, of="phone")
-    for path, act in (("came", came), ("settle", settled), ("end", ended), ("share", shared)):
-        site.add(f"/phones/{path}", asked, changes=act, of="phone")
+    site.add("/phones", asked, changes=lent, of="phone", does="phone.lend")
+    for path, press, does in (
+        ("came", came, "phone.save"),
+        ("settle", settled, "phone.settle"),
+        ("end", ended, "phone.end"),
+        ("share", shared, "pages.share"),
+    ):
+        site.add(f"/phones/{path}", asked, changes=press, of="phone", does=does, readers=CARE)
 
 
 async def _page(

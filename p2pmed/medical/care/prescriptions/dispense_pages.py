@@ -58,7 +58,7 @@ def add_dispensing(site: Site) -> None:
             done = Done(fault=error)
         return await _page(site, request, typed, done)
 
-    site.add("/dispense", shown, changes=pressed, of="prescription")
+    site.add("/dispense", shown, changes=pressed, of="prescription", does="prescription.give")
 
 
 async def _do(site: Site, act: str, typed: Mapping[str, str], *, box_empty: bool) -> Done:

@@ -72,7 +72,13 @@ def add_prescribing(site: Site) -> None:
         except P2pmedError as error:
             return await _form(site, request, typed | flags, error)
 
-    site.add("/p/{handle}/prescribe", shown, changes=pressed, of="prescription")
+    site.add(
+        "/p/{handle}/prescribe",
+        shown,
+        changes=pressed,
+        of="prescription",
+        does="prescription.issue",
+    )
 
 
 async def _unseen(site: Site, request: web.Request, typed: Mapping[str, str]) -> Judged | None:

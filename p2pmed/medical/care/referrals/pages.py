@@ -86,8 +86,8 @@ def add_referrals(site: Site) -> None:
     async def answered(request: web.Request) -> web.StreamResponse:
         return await _answer(site, request)
 
-    site.add("/refer", shown, changes=sent, of="refer")
-    site.add("/refer/{referral}", one, changes=answered, of="refer")
+    site.add("/refer", shown, changes=sent, of="refer", does="refer.send")
+    site.add("/refer/{referral}", one, changes=answered, of="refer", does="refer.result")
 
 
 # --- lists ------------------------------------------------------------------------------------

@@ -13,6 +13,7 @@ from typing import Any, Final
 from aiohttp import web
 
 from p2pmed.errors import ConfigError, Locked, P2pmedError
+from p2pmed.functions.roles import CARE
 from p2pmed.identity.persons import Signer
 from p2pmed.medical.care.surgery.checklist import ITEMS, QUESTIONS, ROLES, STEPS, Phase, TeamRole
 from p2pmed.medical.care.surgery.rules import SurgeryChecklist
@@ -68,9 +69,9 @@ def add_theatre(site: Site) -> None:
             return await _one(site, request, typed=form, fault=error)
         return await _one(site, request, lines=lines)
 
-    site.add("/theatre", listed, of="surgery")
-    site.add("/p/{handle}/operate", asked, changes=planned, of="surgery")
-    site.add("/theatre/{surgery}", one, changes=pressed, of="surgery")
+    site.add("/theatre", listed, of="surgery", readers=CARE)
+    site.add("/p/{handle}/operate", asked, changes=planned, of="surgery", does="surgery.plan")
+    site.add("/theatre/{surgery}", one, changes=pressed, of="surgery", does="surgery.event")
 
 
 def _phase(seen: Operation) -> Phase | None:

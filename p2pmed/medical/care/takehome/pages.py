@@ -46,4 +46,4 @@ def add_takehome(site: Site) -> None:
             square=square_for(site, at),
         )
 
-    site.add("/p/{handle}/takehome", asked, changes=sealed, of="takehome")
+    site.add("/p/{handle}/takehome", asked, changes=sealed, of="takehome", does="takehome.seal")

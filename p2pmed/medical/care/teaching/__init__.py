@@ -23,6 +23,6 @@ FUNCTION: Final = Function(
     needs=("attachments", "consultations", "erasure", "linking"),
     kinds=("p2pmed.medical.care.teaching.rules",),
     pages=("p2pmed.medical.care.teaching.pages:add_teaching",),
-    menu=(Link("/teaching", "Cases for teaching", act="teaching.publish"),),
+    menu=(Link("/teaching", "Cases for teaching"),),
     timeline="p2pmed.medical.care.teaching.in_records:TIMELINE",
 )

@@ -12,6 +12,7 @@ from typing import Any, Final
 from aiohttp import web
 
 from p2pmed.errors import ConfigError, Denied, P2pmedError
+from p2pmed.functions.roles import CARE
 from p2pmed.medical.care.referrals.pages import places_of
 from p2pmed.medical.care.teaching.service import JPEG
 from p2pmed.medical.pages.own import opened_card
@@ -77,11 +78,15 @@ def add_teaching(site: Site) -> None:
         picture = await site.node.teaching.picture(named(request), number, covers[:100])
         return web.Response(body=picture.jpeg, content_type=JPEG)
 
-    site.add("/teaching", listed, of="teaching")
-    site.add("/teaching/from/{name}", making, changes=pressed, of="teaching")
-    site.add("/teaching/from/{name}/{number:[0-9]{1,3}}", drafted, of="teaching")
-    site.add("/teaching/case/{name}", one, changes=withdrawn, of="teaching")
-    site.add("/teaching/case/{name}/{number:[0-9]{1,3}}", file, of="teaching")
+    site.add("/teaching", listed, of="teaching", readers=CARE)
+    site.add(
+        "/teaching/from/{name}", making, changes=pressed, of="teaching", does="teaching.consent"
+    )
+    site.add("/teaching/from/{name}/{number:[0-9]{1,3}}", drafted, of="teaching", readers=CARE)
+    site.add(
+        "/teaching/case/{name}", one, changes=withdrawn, of="teaching", does="teaching.withdraw"
+    )
+    site.add("/teaching/case/{name}/{number:[0-9]{1,3}}", file, of="teaching", readers=CARE)
 
 
 def _ticked(typed: dict[str, str], kind: str) -> list[str]:

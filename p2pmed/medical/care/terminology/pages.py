@@ -33,4 +33,4 @@ def add_codes(site: Site) -> None:
     async def acts(request: web.Request) -> web.StreamResponse:
         raise web.HTTPSeeOther("/acts#f-codes")
 
-    site.add("/codes", acts, changes=found)
+    site.add("/codes", acts, changes=found, does="")

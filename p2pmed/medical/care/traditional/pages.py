@@ -42,7 +42,13 @@ def add_traditional(site: Site) -> None:
             told["fault"] = error
         return await _page(site, request, typed, **told)
 
-    site.add("/p/{handle}/traditional", shown, changes=pressed, of="traditional")
+    site.add(
+        "/p/{handle}/traditional",
+        shown,
+        changes=pressed,
+        of="traditional",
+        does="traditional.record",
+    )
 
 
 async def _pressed(site: Site, patient: bytes, typed: dict[str, str], told: dict[str, Any]) -> None:

@@ -117,8 +117,10 @@ def add_vaccines(site: Site) -> None:
             return await show_paper(site, request, told.paper)
         return await _child(site, request, told, typed)
 
-    site.add("/vaccines", shown, changes=pressed, of="vaccines")
-    site.add("/p/{handle}/vaccines", child, changes=child_pressed, of="vaccines")
+    site.add("/vaccines", shown, changes=pressed, of="vaccines", does="vaccines.open")
+    site.add(
+        "/p/{handle}/vaccines", child, changes=child_pressed, of="vaccines", does="vaccines.give"
+    )
 
 
 async def _typed(request: web.Request) -> dict[str, str]:

@@ -34,7 +34,7 @@ def add_move(site: Site) -> None:
             return await _page(site, request, answer=answer, to=to)
         raise web.HTTPSeeOther(f"/p/{to}")
 
-    site.add("/p/{handle}/e/{entry}/move", asked, changes=moved, of="visits")
+    site.add("/p/{handle}/e/{entry}/move", asked, changes=moved, of="visits", does="visits.move")
 
 
 async def _found(site: Site, typed: str) -> list[Row]:

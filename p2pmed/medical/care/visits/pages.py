@@ -79,9 +79,16 @@ def add_visit(site: Site) -> None:
 
     forms = OpenForms(site)
     add = partial(site.add, page=forms.shown(asked), of="visits")
-    add("/p/{handle}/arrive", changes=forms.sent(arrived))
-    add("/p/{handle}/visit/check", changes=forms.sent(partial(_checked, site)))
-    add("/p/{handle}/visit", changes=forms.sent(recorded), shared=lambda request: b"")
+    add("/p/{handle}/arrive", changes=forms.sent(arrived), does="visits.arrive")
+    add(
+        "/p/{handle}/visit/check", changes=forms.sent(partial(_checked, site)), does="visits.record"
+    )
+    add(
+        "/p/{handle}/visit",
+        changes=forms.sent(recorded),
+        shared=lambda _: b"",
+        does="visits.record",
+    )
 
 
 async def _arrive(site: Site, patient: bytes, typed: Typed) -> None:

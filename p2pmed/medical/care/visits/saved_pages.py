@@ -13,6 +13,7 @@ from aiohttp import web
 
 from p2pmed.errors import ConfigError, P2pmedError
 from p2pmed.functions.finding import day_text
+from p2pmed.functions.roles import CARE
 from p2pmed.medical.care.visits.answers import Corrected, Recorded
 from p2pmed.medical.care.visits.pages import NUMBERS, Typed, before_visit, texts_of, typed_form
 from p2pmed.medical.care.visits.usual import usual
@@ -61,10 +62,19 @@ def add_saved_visit(site: Site) -> None:
     async def lead(request: web.Request) -> web.StreamResponse:
         raise web.HTTPSeeOther("/today")
 
-    site.add("/p/{handle}/visit/next", lead, changes=planned, of="visits")
-    site.add("/p/{handle}/visit/give", looked_at, changes=answered, of="visits")
+    site.add("/p/{handle}/visit/next", lead, changes=planned, of="visits", does="visits.plan")
+    site.add(
+        "/p/{handle}/visit/give",
+        looked_at,
+        changes=answered,
+        of="visits",
+        does="medicines.give",
+        readers=CARE,
+    )
     site.add("/p/{handle}/visit/slip", slip, of="visits")
-    site.add("/p/{handle}/visit/saved", looked_at, changes=corrected, of="visits")
+    site.add(
+        "/p/{handle}/visit/saved", looked_at, changes=corrected, of="visits", does="visits.correct"
+    )
 
 
 async def _page(

@@ -42,4 +42,6 @@ def add_withheld(site: Site) -> None:
             saved=saved,
         )
 
-    site.add("/p/{handle}/visit/complete", asked, changes=completed, of="visits")
+    site.add(
+        "/p/{handle}/visit/complete", asked, changes=completed, of="visits", does="visits.complete"
+    )

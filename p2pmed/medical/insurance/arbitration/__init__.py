@@ -23,5 +23,5 @@ FUNCTION: Final = Function(
     kinds=("p2pmed.medical.insurance.arbitration.rules",),
     pages=("p2pmed.medical.insurance.arbitration.pages:add_arbitration",),
     unfinished="p2pmed.medical.insurance.arbitration.service:unfinished",
-    menu=(Link("/arbitration", "Disputes", act="arbitration.offer"),),
+    menu=(Link("/arbitration", "Disputes"),),
 )

@@ -29,7 +29,6 @@ from p2pmed.medical.patient.attachments.photographs import opened_photo
 from p2pmed.medical.record.access.patient_keys import Hand, at_hand
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.records import record_row
-from p2pmed.node.access.staff_roles import require
 from p2pmed.sentences import say
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.uploads import BYTES_MAX, parts
@@ -46,7 +45,7 @@ def add_arbitration(site: Site) -> None:
     pages = _Pages(site)
     for path, shown in (("", pages.listed), ("/new", pages.new), ("/d/{dispute}", pages.one)):
         pressed = partial(pages.pressed, shown)
-        site.add(STAFF + path, shown, changes=pressed, of="arbitration")
+        site.add(STAFF + path, shown, changes=pressed, of="arbitration", does="arbitration.open")
         site.add_for_patients(OWN + path, shown, changes=pressed)
 
 
@@ -195,7 +194,6 @@ class _Pages:
         if act == "offer" and not card:
             return await service.offer(form.get("name", ""))
         if act in (CLAIM_SCOPE, OPERATION_SCOPE) and not card:
-            require(self.node.sessions, "qual.issue")
             person, place = self.named(form.get("person", "")), own_place(self.node.desk)
             issuing = self.node.qualifications.issue(
                 person, role="arbiter", scopes=(act,), place=place
@@ -213,10 +211,8 @@ class _Pages:
             case "accept" | "withdraw" | "paid":
                 return await getattr(service, act)(name, card=card)
             case "seat" if not card:
-                require(self.node.sessions, "arbitration.seat")
                 return await service.seat(name, arbiters=ticked)
             case "close" if not card:
-                require(self.node.sessions, "arbitration.close")
                 return await service.close(name)
             case "uphold" | "reject" if not card:
                 is_rejected, review = act == "reject", "review" in form

@@ -24,5 +24,5 @@ FUNCTION: Final = Function(
     kinds=("p2pmed.medical.insurance.cashier.rules",),
     views=("p2pmed.medical.insurance.cashier.views:ISSUED",),
     pages=("p2pmed.medical.insurance.cashier.pages:add_cashier",),
-    menu=(Link("/cashier", "Cashier", act="cashier.pay"),),
+    menu=(Link("/cashier", "Cashier"),),
 )

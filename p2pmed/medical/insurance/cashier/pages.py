@@ -9,10 +9,11 @@ from aiohttp import web
 from p2pmed.errors import ConfigError
 from p2pmed.functions.columns import money
 from p2pmed.functions.finding import calendar_day
+from p2pmed.functions.roles import BILLING
 from p2pmed.kinds.roles import CARERS
 from p2pmed.medical.insurance.cashier import words
 from p2pmed.medical.insurance.cashier.rules import Method
-from p2pmed.medical.pages.storeroom import Form, Told, add_room, told_of
+from p2pmed.medical.pages.storeroom import Button, Form, Told, add_room
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import say
 from p2pmed.web.pages.site import Site
@@ -48,8 +49,13 @@ def add_cashier(site: Site) -> None:
             "words": words,
         }
 
-    acts = {"pay": _pay, "sell": _sell, "verify": _verify, "cancel": _cancel}
-    add_room(site, "/cashier", "cashier.html", acts, shows, "code")
+    buttons = [
+        Button("cashier.pay", _pay),
+        Button("cashier.sell", _sell),
+        Button("cashier.verify", _verify),
+        Button("cashier.cancel", fixed={"reason": "typing-error"}),
+    ]
+    add_room(site, "/cashier", "cashier.html", buttons, shows, "code", readers=BILLING)
 
 
 def _how(typed: Form) -> dict[str, Any]:
@@ -74,8 +80,3 @@ async def _sell(site: Site, typed: Form) -> Told:
 
 async def _verify(site: Site, typed: Form) -> Told:
     return Told(found=site.node.cashier.verify(typed["code"]).issued)
-
-
-async def _cancel(site: Site, typed: Form) -> Told:
-    receipt, reason = site.handles.patient(typed["receipt"]), "typing-error"
-    return told_of(await site.node.cashier.cancel(receipt, reason))

@@ -13,6 +13,7 @@ from aiohttp import web
 
 from p2pmed.errors import ConfigError, P2pmedError
 from p2pmed.functions.columns import money
+from p2pmed.functions.roles import BILLING
 from p2pmed.functions.typed_numbers import minor_units, whole_number
 from p2pmed.identity.roles import Role
 from p2pmed.kinds.fields import DAY_MS
@@ -71,8 +72,8 @@ def add_claiming(site: Site) -> None:
         slips = [(insurers[key], digits[:8], drawn(digits)) for key, digits in named.items()]
         return site.show(request, "insure.html", person=person, slips=slips)
 
-    site.add("/p/{handle}/claim", shown, changes=pressed)
-    site.add("/p/{handle}/insure", insure)
+    site.add("/p/{handle}/claim", shown, changes=pressed, does="claim.submit")
+    site.add("/p/{handle}/insure", insure, readers=BILLING)
 
 
 async def _claim(site: Site, request: web.Request, form: Mapping[str, str]) -> Claim:

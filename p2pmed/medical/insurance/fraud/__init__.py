@@ -22,5 +22,5 @@ FUNCTION: Final = Function(
     needs=("scheme", "cashier", "charts"),
     kinds=("p2pmed.medical.insurance.fraud.rules",),
     pages=("p2pmed.medical.insurance.fraud.pages:add_fraud",),
-    menu=(Link("/fraud", "Fraud and waste", act="fraud.review"),),
+    menu=(Link("/fraud", "Fraud and waste"),),
 )

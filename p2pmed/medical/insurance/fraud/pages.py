@@ -9,11 +9,12 @@ from aiohttp import web
 from p2pmed.functions.answers import plain
 from p2pmed.functions.columns import money
 from p2pmed.functions.finding import calendar_day
+from p2pmed.functions.roles import ADMINISTRATOR
 from p2pmed.identity.roles import Role
 from p2pmed.kinds.roles import CARERS, OVERSEERS
 from p2pmed.medical.insurance.fraud import words
 from p2pmed.medical.insurance.fraud.signs import Rule
-from p2pmed.medical.pages.storeroom import Form, Told, add_room, told_of
+from p2pmed.medical.pages.storeroom import Button, Form, Told, add_room, told_of
 from p2pmed.mesh.membership import member
 from p2pmed.web.pages.rights import members_with
 from p2pmed.web.pages.site import Site
@@ -41,8 +42,14 @@ def add_fraud(site: Site) -> None:
             "money": money,
         }
 
-    acts = {"search": _search, "confirm": _review, "clear": _review, "send": _send, "tell": _tell}
-    add_room(site, "/fraud", "fraud.html", acts, shows, "words")
+    buttons = [
+        Button("fraud.search", _search),
+        Button("fraud.review", _review, value="confirm"),
+        Button("fraud.review", _review, value="clear"),
+        Button("fraud.send", auditor="to"),
+        Button("fraud.tell", insurer="to"),
+    ]
+    add_room(site, "/fraud", "fraud.html", buttons, shows, "words", readers=ADMINISTRATOR)
 
 
 def _days(site: Site, typed: Form) -> dict[str, Any]:
@@ -60,13 +67,3 @@ async def _search(site: Site, typed: Form) -> Told:
 async def _review(site: Site, typed: Form) -> Told:
     sign, is_confirmed = site.handles.patient(typed["sign"]).hex(), typed["act"] == "confirm"
     return told_of(await site.node.fraud.review(sign, confirmed=is_confirmed, words=typed["words"]))
-
-
-async def _send(site: Site, typed: Form) -> Told:
-    return told_of(
-        await site.node.fraud.send(site.node.desk.device(typed["to"]), **_days(site, typed))
-    )
-
-
-async def _tell(site: Site, typed: Form) -> Told:
-    return told_of(await site.node.fraud.tell(site.node.desk.device(typed["to"])))

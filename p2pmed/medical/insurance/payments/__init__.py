@@ -25,5 +25,5 @@ FUNCTION: Final = Function(
     needs=("scheme",),
     kinds=("p2pmed.medical.insurance.payments.rules",),
     pages=("p2pmed.medical.insurance.payments.pages:add_payments",),
-    menu=(Link("/payments", "Payments", act="payments.pay"),),
+    menu=(Link("/payments", "Payments"),),
 )

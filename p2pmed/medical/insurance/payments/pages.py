@@ -15,6 +15,7 @@ from p2pmed.errors import ConfigError
 from p2pmed.functions.asked import reason_code
 from p2pmed.functions.columns import money
 from p2pmed.functions.finding import own_place
+from p2pmed.functions.roles import ADMINISTRATOR
 from p2pmed.functions.sheet_files import TYPES, file_of
 from p2pmed.functions.typed_dates import DateOrder
 from p2pmed.kinds.roles import CARERS, OVERSEERS
@@ -22,7 +23,7 @@ from p2pmed.medical.insurance.payments import words
 from p2pmed.medical.insurance.payments.books import quarter_of, quarter_text
 from p2pmed.medical.insurance.payments.rules import PAY_TO, journal_row
 from p2pmed.medical.insurance.payments.service import KINDS_OF_LINE
-from p2pmed.medical.pages.storeroom import Form, Told, add_room, told_of
+from p2pmed.medical.pages.storeroom import Button, Form, Told, add_room, told_of
 from p2pmed.mesh.membership import member
 from p2pmed.values import asdict, replace
 from p2pmed.web.pages.rights import members_with
@@ -62,13 +63,43 @@ def add_payments(site: Site) -> None:
         body = file_of([head, *rows], "csv")
         return web.Response(body=body, content_type=TYPES["csv"], headers=saved_as)
 
-    paying = {"pay": _pay, "confirm": _confirm, "fail": _fail, "account": _account}
-    add_room(site, "/payments", "payments.html", paying, showing(_owed), "")
-    matching = {"load": _load, "match": _match, "unmatch": _unmatch}
-    add_room(site, "/payments/bank", "payments_bank.html", matching, showing(_books), "")
-    sealing = {"seal": _seal, "share": _share, "check": _check, "attest": _attest}
-    add_room(site, "/payments/quarters", "payments_quarters.html", sealing, showing(_seals), "")
-    site.add("/payments/orders.csv", orders)
+    paying = [
+        Button("payments.pay", _pay),
+        Button("payments.confirm"),
+        Button("payments.fail", _fail),
+        Button("payments.account", number="account"),
+    ]
+    add_room(site, "/payments", "payments.html", paying, showing(_owed), "", readers=ADMINISTRATOR)
+    matching = [
+        Button("payments.reconcile", _load, value="load"),
+        Button("payments.match", _match),
+        Button("payments.unmatch"),
+    ]
+    add_room(
+        site,
+        "/payments/bank",
+        "payments_bank.html",
+        matching,
+        showing(_books),
+        "",
+        readers=ADMINISTRATOR,
+    )
+    sealing = [
+        Button("payments.seal", _seal),
+        Button("payments.share"),
+        Button("payments.check", _check),
+        Button("payments.attest"),
+    ]
+    add_room(
+        site,
+        "/payments/quarters",
+        "payments_quarters.html",
+        sealing,
+        showing(_seals),
+        "",
+        readers=ADMINISTRATOR,
+    )
+    site.add("/payments/orders.csv", orders, readers=ADMINISTRATOR)
 
 
 def _plain(amount: int, currency: str) -> str:
@@ -103,17 +134,9 @@ async def _pay(site: Site, typed: Form) -> Told:
     return replace(told_of(answer), found=answer.payments)
 
 
-async def _confirm(site: Site, typed: Form) -> Told:
-    return told_of(await site.node.payments.confirm(typed["reference"]))
-
-
 async def _fail(site: Site, typed: Form) -> Told:
     reason = reason_code(typed["reason"] or "not-paid")
     return told_of(await site.node.payments.fail(typed["reference"], reason))
-
-
-async def _account(site: Site, typed: Form) -> Told:
-    return told_of(await site.node.payments.account(typed["account"]))
 
 
 def _file(typed: Form) -> dict[str, Any]:
@@ -150,10 +173,6 @@ async def _match(site: Site, typed: Form) -> Told:
     return told_of(answer)
 
 
-async def _unmatch(site: Site, typed: Form) -> Told:
-    return told_of(await site.node.payments.unmatch(typed["line"]))
-
-
 async def _seal(site: Site, typed: Form) -> Told:
     answer = await site.node.payments.seal(
         typed["quarter"],
@@ -164,19 +183,9 @@ async def _seal(site: Site, typed: Form) -> Told:
     return told_of(answer, words.seal_notes)
 
 
-async def _share(site: Site, typed: Form) -> Told:
-    auditor = site.handles.patient(typed["auditor"])
-    return told_of(await site.node.payments.share(typed["quarter"], auditor))
-
-
 async def _check(site: Site, typed: Form) -> Told:
     insurer = site.handles.patient(typed["insurer"])
     found = await site.node.payments.check(
         insurer, typed["quarter"], statement=typed["table"], **_file(typed)
     )
     return Told(found=(found, words.check_notes(asdict(found))))
-
-
-async def _attest(site: Site, typed: Form) -> Told:
-    insurer, disagree = site.handles.patient(typed["insurer"]), bool(typed["disagree"])
-    return told_of(await site.node.payments.attest(insurer, typed["quarter"], disagree=disagree))

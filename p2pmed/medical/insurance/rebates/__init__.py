@@ -23,5 +23,5 @@ FUNCTION: Final = Function(
     on_demand=True,
     kinds=("p2pmed.medical.insurance.rebates.rules",),
     pages=("p2pmed.medical.insurance.rebates.pages:add_rebates",),
-    menu=(Link("/rebates", "Rebates", act="rebates.offer"),),
+    menu=(Link("/rebates", "Rebates"),),
 )

@@ -17,6 +17,7 @@ from p2pmed.errors import ConfigError, Denied, P2pmedError
 from p2pmed.functions.answers import Written, plain
 from p2pmed.functions.columns import money
 from p2pmed.functions.finding import calendar_day, day_text, own_place
+from p2pmed.functions.roles import BILLING
 from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.medical.insurance.scheme import words
 from p2pmed.medical.insurance.scheme.asked import VISIT_KINDS
@@ -28,7 +29,6 @@ from p2pmed.medical.insurance.scheme.service import LISTED_MAX
 from p2pmed.medical.pages.find import by_card
 from p2pmed.medical.pages.person import Person
 from p2pmed.medical.pages.storeroom import Form, Told, told_of
-from p2pmed.node.access.staff_roles import allowed, require_role
 from p2pmed.sentences import say
 from p2pmed.web.pages.rights import may_write, place_named
 from p2pmed.web.pages.site import Site
@@ -38,6 +38,11 @@ AT_ONCE_MAX: Final = 500
 """The oldest open claims that the desk opens, and settles with one press."""
 Press = Callable[[Site, web.Request, Form], Awaitable[Told]]
 Shows = Callable[[Site, web.Request, Form], Awaitable[dict[str, Any]]]
+BUTTONS: Final = (
+    "claim enrol pay join renew leave settle sign report waive accept receive withdraw cut reverse "
+    "reopen"
+)
+"""Each is named after the operation that it does."""
 
 
 class _Typed(dict[str, str]):
@@ -55,7 +60,6 @@ def add_insurance(site: Site) -> None:
 
 def _add(site: Site, path: str, template: str, shows: Shows, press: Press) -> None:
     async def page(request: web.Request, told: Told, typed: Form) -> web.StreamResponse:
-        require_role(site.node.sessions, allowed("scheme.show"))
         typed = _Typed() if told.done else typed
         known = await shows(site, request, typed)
         if (fault := known.pop("fault", None)) and not told.fault and not told.done:
@@ -71,14 +75,14 @@ def _add(site: Site, path: str, template: str, shows: Shows, press: Press) -> No
     async def pressed(request: web.Request) -> web.StreamResponse:
         typed, told = _Typed((n, str(v).strip()) for n, v in (await request.post()).items()), Told()
         if typed["act"]:
-            require_role(site.node.sessions, allowed(f"scheme.{typed['act']}"))
             try:
                 told = await press(site, request, typed)
             except P2pmedError as error:
                 told = Told(fault=error)
         return await page(request, told, typed)
 
-    site.add(path, shown, changes=pressed, of="scheme")
+    does = {button: f"scheme.{button}" for button in BUTTONS.split()}
+    site.add(path, shown, changes=pressed, of="scheme", does=does, readers=BILLING)
 
 
 def helpers(site: Site) -> dict[str, Any]:

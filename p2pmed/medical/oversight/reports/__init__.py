@@ -26,5 +26,5 @@ FUNCTION: Final = Function(
     kinds=("p2pmed.medical.oversight.reports.rules",),
     views=("p2pmed.medical.oversight.reports.facts:FACTS",),
     pages=("p2pmed.medical.oversight.reports.pages:add_reports",),
-    menu=(Link("/reports", "Reports", act="reports.sign"),),
+    menu=(Link("/reports", "Reports"),),
 )

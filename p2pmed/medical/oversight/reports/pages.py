@@ -10,10 +10,11 @@ from aiohttp import web
 
 from p2pmed.errors import ConfigError
 from p2pmed.functions.answers import plain
+from p2pmed.functions.roles import ADMINISTRATOR, CARE
 from p2pmed.functions.sheet_files import TYPES, file_of
 from p2pmed.medical.oversight.reports import sheets, tally, words
 from p2pmed.medical.oversight.reports.answers import Register, Report, Totals
-from p2pmed.medical.pages.storeroom import Form, Told, add_room, told_of
+from p2pmed.medical.pages.storeroom import Button, Form, Told, add_room, told_of
 from p2pmed.web.pages.site import Site
 
 PATIENCE_S: Final = 5.0
@@ -64,10 +65,18 @@ def add_reports(site: Site) -> None:
         shown = {"totals": found, "notes": words.absent(plain(found)), "chart": chart}
         return site.show(request, "report-totals.html", 200, number=number, **shown, **choices())
 
-    add_room(site, "/reports", "report.html", {"sign": _sign}, report, "period")
-    site.add("/reports/register", register, of="reports")
-    site.add("/reports/file", saved, of="reports")
-    site.add("/totals", totals, of="reports")
+    add_room(
+        site,
+        "/reports",
+        "report.html",
+        [Button("reports.sign", _sign)],
+        report,
+        "period",
+        readers=CARE,
+    )
+    site.add("/reports/register", register, of="reports", readers=CARE)
+    site.add("/reports/file", saved, of="reports", readers=CARE)
+    site.add("/totals", totals, of="reports", readers=CARE | ADMINISTRATOR)
 
 
 async def _sign(site: Site, typed: Form) -> Told:

@@ -24,5 +24,5 @@ FUNCTION: Final = Function(
     kinds=("p2pmed.medical.oversight.supervision.rules",),
     views=("p2pmed.medical.oversight.supervision.readings:READINGS",),
     pages=("p2pmed.medical.oversight.supervision.pages:add_supervision",),
-    menu=(Link("/supervision", "Supervision", act="supervision.seal"),),
+    menu=(Link("/supervision", "Supervision"),),
 )

@@ -8,8 +8,9 @@ from typing import Any, Final
 from aiohttp import web
 
 from p2pmed.functions.answers import plain
+from p2pmed.functions.roles import ADMINISTRATOR
 from p2pmed.medical.oversight.supervision import words
-from p2pmed.medical.pages.storeroom import Form, Told, add_room, told_of
+from p2pmed.medical.pages.storeroom import Button, add_room
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.web.pages.site import Site
 
@@ -31,8 +32,12 @@ def add_supervision(site: Site) -> None:
             "periods": site.node.reports.periods(weekly=False),
         }
 
-    add_room(site, "/supervision", "supervision.html", {"seal": _seal}, shows, "period")
-
-
-async def _seal(site: Site, typed: Form) -> Told:
-    return told_of(await site.node.supervision.seal(typed["period"]))
+    add_room(
+        site,
+        "/supervision",
+        "supervision.html",
+        [Button("supervision.seal")],
+        shows,
+        "period",
+        readers=ADMINISTRATOR,
+    )

@@ -67,7 +67,7 @@ def add_files(site: Site) -> None:
             return await asked(request, error)
         raise web.HTTPSeeOther(f"/p/{handle}/e/{site.handles.handle(receipt.id)}")
 
-    site.add("/p/{handle}/file", asked, changes=added)
+    site.add("/p/{handle}/file", asked, changes=added, does="attach.add")
 
 
 async def xrays_of(node: Node, files: Iterable[Picture]) -> dict[int, xrays.XRay | P2pmedError]:

@@ -63,5 +63,5 @@ def add_closing(site: Site) -> None:
             back=back,
         )
 
-    site.add("/p/{handle}/audience", lead, changes=preview)
-    site.add("/p/{handle}/e/{entry}/readers", lead, changes=refile)
+    site.add("/p/{handle}/audience", lead, changes=preview, does="visits.arrive")
+    site.add("/p/{handle}/e/{entry}/readers", lead, changes=refile, does="patient.close")

@@ -11,6 +11,7 @@ from collections.abc import Mapping
 from aiohttp import web
 
 from p2pmed.errors import ConfigError, Denied, P2pmedError
+from p2pmed.functions.roles import ADMINISTRATOR, CARE
 from p2pmed.medical.pages.today import choice
 from p2pmed.medical.patient.emergencies.asks import Asked
 from p2pmed.medical.record.emergency import Finding, Reason
@@ -72,8 +73,8 @@ def add_emergencies(site: Site) -> None:
             return await listed(request, error)
         raise web.HTTPSeeOther("/emergencies")
 
-    site.add("/p/{handle}/emergency", of_patient, changes=opened)
-    site.add("/emergencies", listed, changes=decided)
+    site.add("/p/{handle}/emergency", of_patient, changes=opened, does="emergency.ask")
+    site.add("/emergencies", listed, changes=decided, does="", readers=CARE | ADMINISTRATOR)
 
 
 def _may_second(node: Node) -> list[str]:

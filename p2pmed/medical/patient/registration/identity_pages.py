@@ -70,8 +70,8 @@ def add_identity(site: Site) -> None:
     async def lead(request: web.Request) -> web.StreamResponse:
         raise web.HTTPSeeOther(f"/p/{request.match_info['handle']}/who")
 
-    site.add("/p/{handle}/who", asked, changes=changed)
-    site.add("/p/{handle}/card", lead, changes=card)
+    site.add("/p/{handle}/who", asked, changes=changed, does="patient.correct")
+    site.add("/p/{handle}/card", lead, changes=card, does="card.issue")
 
 
 def _fields(site: Site, person: Person) -> dict[str, str]:

@@ -10,6 +10,7 @@ from aiohttp import web
 
 from p2pmed.errors import ConfigError, InvalidTransaction
 from p2pmed.functions.calendars import age_date, lived_date
+from p2pmed.functions.roles import ANYBODY
 from p2pmed.medical import Demographics, PatientName
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.pages.people import rows_of
@@ -69,7 +70,7 @@ def add_registration(site: Site) -> None:
         patient, _ = await site.node.patients.register(who, close_secrets=closes)
         raise web.HTTPSeeOther(f"/p/{site.handles.handle(patient)}")
 
-    site.add("/register", asked, changes=done)
+    site.add("/register", asked, changes=done, does="patient.register", readers=ANYBODY)
 
 
 def _born(site: Site, fields: Fields) -> tuple[str, dict[str, str]]:

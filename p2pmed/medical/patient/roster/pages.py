@@ -13,6 +13,7 @@ from p2pmed.aio.workbooks import table_text
 from p2pmed.errors import ConfigError, P2pmedError
 from p2pmed.functions.answers import plain
 from p2pmed.functions.calendars import EPOCH, lived_date
+from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
 from p2pmed.functions.saved_tables import TABLE_BYTES_MAX
 from p2pmed.functions.sheet_files import TYPES, file_of
 from p2pmed.medical.clinic_time import today
@@ -20,7 +21,6 @@ from p2pmed.medical.patient.chart import days_of
 from p2pmed.medical.patient.roster import words
 from p2pmed.medical.patient.roster.answers import RosterRead
 from p2pmed.medical.patient.roster.lines import FIELDS
-from p2pmed.node.access.staff_roles import require
 from p2pmed.sentences import say
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.uploads import parts
@@ -87,7 +87,6 @@ def add_roster(site: Site) -> None:
         raise web.HTTPSeeOther("/roster")
 
     async def saved(request: web.Request) -> web.StreamResponse:
-        require(site.node.sessions, "roster.save")
         if (ending := request.match_info["ending"]) not in TYPES:
             raise web.HTTPNotFound
         table, lacking = await site.node.roster.table()
@@ -99,8 +98,8 @@ def add_roster(site: Site) -> None:
     site.node.sessions.at_lock.append(forget)
     site.node.erasure.at_erasure.append(forget)
     site.app.on_cleanup.append(closed)
-    site.add("/roster", shown, changes=pressed, of="roster")
-    site.add("/roster/patients.{ending}", saved, of="roster")
+    site.add("/roster", shown, changes=pressed, of="roster", does="roster.add", readers=ANYBODY)
+    site.add("/roster/patients.{ending}", saved, of="roster", readers=ADMINISTRATOR)
 
 
 async def _take(site: Site, work: _Work, sent: list[Any]) -> bool:

@@ -24,5 +24,5 @@ FUNCTION: Final = Function(
     tasks=("keep",),
     unfinished="p2pmed.medical.public_health.feedback.service:unfinished",
     pages=("p2pmed.medical.public_health.feedback.pages:add_feedback",),
-    menu=(Link("/feedback", "Feedback", act="feedback.answer"),),
+    menu=(Link("/feedback", "Feedback"),),
 )

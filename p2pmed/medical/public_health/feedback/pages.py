@@ -12,11 +12,10 @@ from p2pmed.functions.finding import own_place
 from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.identity.credentials import covers
 from p2pmed.kinds.roles import CARERS
-from p2pmed.medical.pages.storeroom import Form, Told, add_room, told_of
+from p2pmed.medical.pages.storeroom import Button, Form, Told, add_room, told_of
 from p2pmed.medical.public_health.feedback import words
 from p2pmed.medical.public_health.feedback.slips import QUESTIONS, Tick
 from p2pmed.mesh.membership import MEMBERS
-from p2pmed.node.access.staff_roles import require
 from p2pmed.sentences import say
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.square_codes import drawn
@@ -38,15 +37,15 @@ def add_feedback(site: Site) -> None:
             "drawn": drawn,
         }
 
-    acts = {
-        "print": _print,
-        "collect": _collect,
-        "answer": _answer,
-        "account": _account,
-        "publish": _publish,
-        "comments": _comments,
-    }
-    add_room(site, "/feedback", "feedback.html", acts, shows, "secret")
+    buttons = [
+        Button("feedback.print", _print),
+        Button("feedback.collect"),
+        Button("feedback.answer", _answer),
+        Button("feedback.account"),
+        Button("feedback.publish"),
+        Button("feedback.comments", _comments),
+    ]
+    add_room(site, "/feedback", "feedback.html", buttons, shows, "secret")
 
 
 def _number(typed: Form, name: str) -> int:
@@ -56,14 +55,8 @@ def _number(typed: Form, name: str) -> int:
 
 
 async def _print(site: Site, typed: Form) -> Told:
-    require(site.node.sessions, "feedback.print")
     box = await site.node.feedback.print(typed["place"], _number(typed, "count"))
     return Told(done=True, found={"slips": box}) if box.receipt.verdict.applied else told_of(box)
-
-
-async def _collect(site: Site, typed: Form) -> Told:
-    await site.node.feedback.collect(stop=bool(typed["stop"]))
-    return Told(done=True)
 
 
 async def _answer(site: Site, typed: Form) -> Told:
@@ -77,18 +70,6 @@ async def _answer(site: Site, typed: Form) -> Told:
     return Told(done=True)
 
 
-async def _account(site: Site, typed: Form) -> Told:
-    numbers = (_number(typed, name) for name in ("drawn", "void", "visits"))
-    return told_of(await site.node.feedback.account(site.handles.patient(typed["box"]), *numbers))
-
-
-async def _publish(site: Site, typed: Form) -> Told:
-    require(site.node.sessions, "feedback.publish")
-    box = site.handles.patient(typed["box"])
-    return told_of(await site.node.feedback.publish(box, _number(typed, "returned")))
-
-
 async def _comments(site: Site, typed: Form) -> Told:
-    require(site.node.sessions, "feedback.comments")
     read = await site.node.feedback.comments(site.handles.patient(typed["box"]))
     return Told(found={"comments": read})

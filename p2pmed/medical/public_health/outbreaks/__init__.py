@@ -27,5 +27,5 @@ FUNCTION: Final = Function(
     tasks=("keep",),
     views=("p2pmed.medical.public_health.outbreaks.contacts:CONTACTS",),
     pages=("p2pmed.medical.public_health.outbreaks.pages:add_outbreaks",),
-    menu=(Link("/outbreaks", "Outbreaks", act="outbreaks.alert"),),
+    menu=(Link("/outbreaks", "Outbreaks"),),
 )

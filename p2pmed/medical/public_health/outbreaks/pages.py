@@ -10,13 +10,12 @@ from typing import Any, Final
 from aiohttp import web
 
 from p2pmed.functions.answers import plain
-from p2pmed.functions.finding import calendar_day, own_place
+from p2pmed.functions.finding import own_place
+from p2pmed.functions.roles import CARE
 from p2pmed.identity.credentials import covers
-from p2pmed.medical.pages.storeroom import Form, Told, add_room, told_of
+from p2pmed.medical.pages.storeroom import Button, add_room
 from p2pmed.medical.public_health.outbreaks import words
-from p2pmed.medical.public_health.outbreaks.alerts import AlertStage
 from p2pmed.medical.public_health.outbreaks.answers import Course
-from p2pmed.medical.public_health.outbreaks.contacts import Exposure, FollowUp
 from p2pmed.medical.public_health.outbreaks.rules import Threshold
 from p2pmed.medical.public_health.outbreaks.thresholds import illnesses_of
 from p2pmed.web.pages.site import Site
@@ -61,10 +60,15 @@ def add_outbreaks(site: Site) -> None:
             "handle": site.handles.handle,
         }
 
-    acts = {"alert": _alert, "mark": _mark, "send": _send}
-    add_room(site, "/outbreaks", "outbreaks.html", acts, overview, "illness")
-    acts = {"contact": _contact, "follow": _follow}
-    add_room(site, "/outbreaks/people", "outbreak-people.html", acts, people, "who")
+    buttons = [Button("outbreaks.alert"), Button("outbreaks.mark"), Button("outbreaks.send")]
+    add_room(site, "/outbreaks", "outbreaks.html", buttons, overview, "illness")
+    buttons = [
+        Button("outbreaks.contact", patient="who"),
+        Button("outbreaks.follow", patient="contact"),
+    ]
+    add_room(
+        site, "/outbreaks/people", "outbreak-people.html", buttons, people, "who", readers=CARE
+    )
 
 
 def _chosen(site: Site, request: web.Request, usual: str) -> Threshold:
@@ -83,38 +87,3 @@ def _bars(course: Course) -> list[dict[str, Any]]:
         {"tally": each, "x": 12 + 11 * number, "y": 100 - round(84 * (each.cases or 0) / most)}
         for number, each in enumerate(course.curve)
     ]
-
-
-def _one_of(choices: Any, text: str) -> Any:
-    if text not in tuple(choices):
-        raise web.HTTPBadRequest
-    return choices(text)
-
-
-async def _alert(site: Site, typed: Form) -> Told:
-    illness, village, warn = typed["illness"], typed["village"], bool(typed["warn"])
-    return told_of(await site.node.outbreaks.alert(illness, village=village, warn=warn))
-
-
-async def _mark(site: Site, typed: Form) -> Told:
-    return told_of(
-        await site.node.outbreaks.mark(typed["alert"], _one_of(AlertStage, typed["stage"]))
-    )
-
-
-async def _send(site: Site, typed: Form) -> Told:
-    await site.node.outbreaks.send()
-    return Told(done=True)
-
-
-async def _contact(site: Site, typed: Form) -> Told:
-    desk, exposure = site.node.desk, _one_of(Exposure, typed["exposure"])
-    day = calendar_day(desk.days, typed["day"], "date") if typed["day"] else None
-    who = await desk.patient(typed["who"])
-    outbreaks = site.node.outbreaks
-    return told_of(await outbreaks.contact(who, typed["illness"], typed["case"], exposure, day=day))
-
-
-async def _follow(site: Site, typed: Form) -> Told:
-    who, seen = site.handles.patient(typed["contact"]), _one_of(FollowUp, typed["seen"])
-    return told_of(await site.node.outbreaks.follow(who, seen))

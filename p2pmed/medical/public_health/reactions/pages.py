@@ -8,7 +8,8 @@ from aiohttp import web
 
 from p2pmed.functions.answers import plain
 from p2pmed.functions.finding import calendar_day
-from p2pmed.medical.pages.storeroom import Form, Told, add_room, told_of
+from p2pmed.functions.roles import ADMINISTRATOR, CARE
+from p2pmed.medical.pages.storeroom import Button, Form, Told, add_room, told_of
 from p2pmed.medical.public_health.reactions import words
 from p2pmed.medical.public_health.reactions.records import Seriousness
 from p2pmed.web.pages.site import Site
@@ -29,13 +30,23 @@ def add_reactions(site: Site) -> None:
         given = (await site.node.reactions.suspects(person.patient)).given
         return {"person": person, "given": given, "reasons": list(_SERIOUS)}
 
-    add_room(site, "/reactions", "reactions.html", {"send": _send}, counts, "lot")
-    add_room(site, "/p/{handle}/reaction", "side-effect.html", {"report": _report}, asks, "lot")
-
-
-async def _send(site: Site, typed: Form) -> Told:
-    await site.node.reactions.send()
-    return Told(done=True)
+    add_room(
+        site,
+        "/reactions",
+        "reactions.html",
+        [Button("reactions.send")],
+        counts,
+        "lot",
+        readers=CARE | ADMINISTRATOR,
+    )
+    add_room(
+        site,
+        "/p/{handle}/reaction",
+        "side-effect.html",
+        [Button("reactions.report", _report)],
+        asks,
+        "lot",
+    )
 
 
 async def _report(site: Site, typed: Form) -> Told:

@@ -25,5 +25,5 @@ FUNCTION: Final = Function(
     needs=("medicines", "stockbook"),
     kinds=("p2pmed.medical.public_health.reserves.rules",),
     pages=("p2pmed.medical.public_health.reserves.pages:add_reserves",),
-    menu=(Link("/reserves", "Days left", "storeroom", act="reserves.send"),),
+    menu=(Link("/reserves", "Days left", "storeroom"),),
 )

@@ -26,5 +26,5 @@ FUNCTION: Final = Function(
     tasks=("keep",),
     hears=("upkeep.heard",),
     pages=("p2pmed.medical.public_health.sums.pages:add_sums",),
-    menu=(Link("/sums", "Sums without names", act="sums.work"),),
+    menu=(Link("/sums", "Sums without names"),),
 )

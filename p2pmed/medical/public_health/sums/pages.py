@@ -7,7 +7,7 @@ from typing import Any
 from aiohttp import web
 
 from p2pmed.functions.answers import plain
-from p2pmed.medical.pages.storeroom import Form, Told, add_room, told_of
+from p2pmed.medical.pages.storeroom import Button, add_room
 from p2pmed.medical.public_health.sums import words
 from p2pmed.web.pages.site import Site
 
@@ -31,17 +31,5 @@ def add_sums(site: Site) -> None:
             "handle": site.handles.handle,
         }
 
-    acts = {"join": _join, "give": _give, "close": _close}
-    add_room(site, "/sums", "sums.html", acts, shows, "question")
-
-
-async def _join(site: Site, typed: Form) -> Told:
-    return told_of(await site.node.sums.join(stop=bool(typed["stop"])))
-
-
-async def _give(site: Site, typed: Form) -> Told:
-    return told_of(await site.node.sums.give(site.handles.patient(typed["question"])), words.given)
-
-
-async def _close(site: Site, typed: Form) -> Told:
-    return told_of(await site.node.sums.close(site.handles.patient(typed["question"])))
+    buttons = [Button("sums.join"), Button("sums.give"), Button("sums.close")]
+    add_room(site, "/sums", "sums.html", buttons, shows, "question")

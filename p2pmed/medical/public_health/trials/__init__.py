@@ -26,5 +26,5 @@ FUNCTION: Final = Function(
     kinds=("p2pmed.medical.public_health.trials.rules",),
     timeline="p2pmed.medical.public_health.trials.in_records:TIMELINE",
     pages=("p2pmed.medical.public_health.trials.pages:add_trials",),
-    menu=(Link("/trials", "Trials", act="trials.approve"),),
+    menu=(Link("/trials", "Trials"),),
 )

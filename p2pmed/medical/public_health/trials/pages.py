@@ -10,21 +10,19 @@ from aiohttp import web
 from p2pmed.errors import ConfigError, P2pmedError
 from p2pmed.functions.answers import plain
 from p2pmed.functions.finding import calendar_day, own_place
-from p2pmed.functions.roles import CARE
+from p2pmed.functions.roles import ADMINISTRATOR, CARE
 from p2pmed.kinds.roles import CARERS, OVERSEERS
 from p2pmed.medical.care.forms.pages import add_time, answers_of, is_news
 from p2pmed.medical.care.forms.reading import shown as answer_shown
-from p2pmed.medical.pages.storeroom import Form, Told, add_room, told_of
+from p2pmed.medical.pages.storeroom import Button, Told, add_room, told_of
 from p2pmed.medical.public_health.trials import words
 from p2pmed.medical.public_health.trials.rules import What
-from p2pmed.medical.public_health.trials.site import ConsentBy, SafetyGrade, TrialSite
+from p2pmed.medical.public_health.trials.site import SafetyGrade, TrialSite
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.node.access.staff_roles import has_role
 from p2pmed.sentences import say
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.uploads import Sent, sent
-
-_CHOICES = {each.value: each for each in (*SafetyGrade, *ConsentBy)}
 
 
 def add_trials(site: Site) -> None:
@@ -50,11 +48,25 @@ def add_trials(site: Site) -> None:
     async def asked(request: web.Request) -> web.StreamResponse:
         return await _case_form(site, request)
 
-    site.add("/trials", listed, changes=pressed, of="trials")
-    acts = {"consent": _consent, "missing": _missing, "withdraw": _withdraw, "safety": _safety}
-    acts["retract"] = _retract
-    add_room(site, "/p/{handle}/trial", "trial.html", acts, of_patient, "trial")
-    site.add("/p/{handle}/trial/{trial}/{visit}", asked, changes=asked, of="trials")
+    site.add(
+        "/trials",
+        listed,
+        changes=pressed,
+        of="trials",
+        does={"": "trials.approve", "check": "trials.check"},
+        readers=CARE | ADMINISTRATOR,
+    )
+    buttons = [
+        Button("trials.consent", patient="for", day="signed"),
+        Button("trials.missing", patient="for"),
+        Button("trials.withdraw", patient="for", reason="why", day="left"),
+        Button("trials.safety", patient="for", day="began"),
+        Button("trials.retract", patient="for", reason="mistake"),
+    ]
+    add_room(site, "/p/{handle}/trial", "trial.html", buttons, of_patient, "trial")
+    site.add(
+        "/p/{handle}/trial/{trial}/{visit}", asked, changes=asked, of="trials", does="trials.fill"
+    )
 
 
 async def _listed(site: Site, request: web.Request, told: Told, typed: Any) -> web.StreamResponse:
@@ -145,47 +157,6 @@ async def _of_patient(site: Site, request: web.Request) -> dict[str, Any]:
     grades = [each.value for each in SafetyGrade]
     notes = {"twice": words.twice, "closed_link": words.CLOSED_LINK}
     return {"person": person, "trials": found, "grades": grades, **notes}
-
-
-def _whose(site: Site, typed: Form) -> tuple[bytes, bytes]:
-    return site.handles.patient(typed["for"]), site.handles.patient(typed["trial"])
-
-
-def _chosen(typed: Form, name: str, kind: type[Any]) -> Any:
-    if not isinstance(found := _CHOICES.get(typed[name]), kind):
-        raise ConfigError("nothing was answered")
-    return found
-
-
-def _day(site: Site, typed: Form, name: str) -> int | None:
-    return calendar_day(site.node.desk.days, typed[name], "day") if typed[name] else None
-
-
-async def _consent(site: Site, typed: Form) -> Told:
-    version, by = _number(typed["version"]), _chosen(typed, "by", ConsentBy)
-    day = _day(site, typed, "signed")
-    return told_of(await site.node.trials.consent(*_whose(site, typed), version, by, day=day))
-
-
-async def _missing(site: Site, typed: Form) -> Told:
-    visit = _number(typed["visit"])
-    return told_of(await site.node.trials.missing(*_whose(site, typed), visit, typed["reason"]))
-
-
-async def _withdraw(site: Site, typed: Form) -> Told:
-    day = _day(site, typed, "left")
-    return told_of(await site.node.trials.withdraw(*_whose(site, typed), typed["why"], day=day))
-
-
-async def _retract(site: Site, typed: Form) -> Told:
-    said = *_whose(site, typed), typed["entry"], typed["mistake"]
-    return told_of(await site.node.trials.retract(*said))
-
-
-async def _safety(site: Site, typed: Form) -> Told:
-    said = *_whose(site, typed), _chosen(typed, "grade", SafetyGrade), typed["text"]
-    expected, day = bool(typed["expected"]), _day(site, typed, "began")
-    return told_of(await site.node.trials.safety(*said, expected=expected, day=day))
 
 
 async def _case_form(site: Site, request: web.Request) -> web.StreamResponse:

@@ -87,7 +87,13 @@ def add_medicines(site: Site) -> None:
             told = Told(fault=error)
         return await _shown(site, request, told, typed)
 
-    site.add("/medicines", shown, changes=pressed, of="drugs")
+    site.add(
+        "/medicines",
+        shown,
+        changes=pressed,
+        of="drugs",
+        does={"": "drugs.commission", "check": "drugs.verify", "give": "drugs.dispense"},
+    )
 
 
 async def _person(site: Site, request: web.Request) -> Person | None:

@@ -11,13 +11,12 @@ from aiohttp import web
 
 from p2pmed.errors import ConfigError
 from p2pmed.functions.typed_numbers import whole_number
-from p2pmed.medical.pages.storeroom import Form, Told, add_room, told_of
+from p2pmed.medical.pages.storeroom import Button, Form, Told, add_room, told_of
 from p2pmed.medical.pages.today import choice
 from p2pmed.medical.supply.coldchain import words as cold_words
 from p2pmed.medical.supply.coldchain.answers import ReadOut
 from p2pmed.medical.supply.coldchain.service import SensorEnding
 from p2pmed.medical.supply.drugs import shelf_words
-from p2pmed.medical.supply.drugs.alerting import CopyFinding
 from p2pmed.values import replace
 from p2pmed.web.pages.site import Site
 
@@ -39,10 +38,21 @@ def add_shelf(site: Site) -> None:
     async def cold(request: web.Request) -> dict[str, Any]:
         return {"found": site.node.cold.overview(), "handle": site.handles.handle}
 
-    acts = {"count": _count, "left": _left, "settle": _settle, "back": _back}
-    add_room(site, "/shelf", "shelf.html", acts, shelf, "scan")
-    acts = {"read": _read, "load": _load, "release": _release, "discard": _discard, "close": _close}
-    add_room(site, "/cold", "cold.html", acts, cold, "scan")
+    buttons = [
+        Button("drugs.stocktake", _count, value="count"),
+        Button("drugs.left", _left),
+        Button("drugs.settle"),
+        Button("drugs.return", _back, value="back"),
+    ]
+    add_room(site, "/shelf", "shelf.html", buttons, shelf, "scan")
+    buttons = [
+        Button("cold.read", _read),
+        Button("cold.load", _load),
+        Button("cold.release", lots="lot"),
+        Button("cold.discard", lots="lot", fixed={"reason": "spoilt"}),
+        Button("cold.close", _close),
+    ]
+    add_room(site, "/cold", "cold.html", buttons, cold, "scan")
 
 
 # --- the shelf -----------------------------------------------------------------------------
@@ -68,11 +78,6 @@ async def _back(site: Site, typed: Form) -> Told:
     reason = "never-left" if on_counter else "given-back"
     answer = await site.node.drugs.take_back(typed["scan"], None, reason, on_counter=on_counter)
     return told_of(answer, shelf_words.moved_packs)
-
-
-async def _settle(site: Site, typed: Form) -> Told:
-    alert, finding = site.handles.patient(typed["alert"]), choice(CopyFinding, typed["finding"])
-    return told_of(await site.node.drugs.settle(alert, finding))
 
 
 def _number(text: str) -> int:
@@ -108,18 +113,6 @@ async def _load(site: Site, typed: Form) -> Told:
     sensor = cold.sensor(typed["sensor"])
     answer = await cold.load(sensor, typed["log"], shipment="shipment" in typed)
     return _read_out(answer)
-
-
-async def _release(site: Site, typed: Form) -> Told:
-    hold, lots = site.handles.patient(typed["hold"]), (typed["lot"],)
-    answer = await site.node.cold.release(hold, typed["evidence"], lots=lots)
-    return told_of(answer, cold_words.released)
-
-
-async def _discard(site: Site, typed: Form) -> Told:
-    hold, lots = site.handles.patient(typed["hold"]), (typed["lot"],)
-    answer = await site.node.cold.discard(hold, "spoilt", lots=lots)
-    return told_of(answer, cold_words.discarded)
 
 
 async def _close(site: Site, typed: Form) -> Told:

@@ -9,7 +9,7 @@ from aiohttp import web
 from p2pmed.errors import ConfigError, P2pmedError
 from p2pmed.functions.answers import plain
 from p2pmed.functions.function import GOODS
-from p2pmed.medical.pages.storeroom import Form, Told, add_room, told_of
+from p2pmed.medical.pages.storeroom import Button, Form, Told, add_room
 from p2pmed.medical.supply.drugs import read_code, words
 from p2pmed.medical.supply.drugs.boxes import packs_in
 from p2pmed.medical.supply.drugs.boxing import box_or_pack
@@ -38,8 +38,13 @@ def add_store(site: Site) -> None:
             "ticks_max": TICKS_MAX,
         }
 
-    acts = {"send": _send, "trace": _trace, "price": _price, "paid": _paid}
-    add_room(site, "/store", "storekeeper.html", acts, shows, "scan")
+    buttons = [
+        Button("drugs.ship", _send, value="send"),
+        Button("drugs.trace", _trace),
+        Button("price.check", _price, value="price"),
+        Button("price.paid", gtin="scan"),
+    ]
+    add_room(site, "/store", "storekeeper.html", buttons, shows, "scan")
 
 
 async def _send(site: Site, typed: Form) -> Told:
@@ -88,11 +93,3 @@ async def _trace(site: Site, typed: Form) -> Told:
 async def _price(site: Site, typed: Form) -> Told:
     compared = site.node.prices.check(typed["scan"], typed["amount"], currency=typed["currency"])
     return Told(found=compared_lines(plain(compared)))
-
-
-async def _paid(site: Site, typed: Form) -> Told:
-    return told_of(
-        await site.node.prices.paid(
-            typed["scan"], typed["serial"], typed["amount"], currency=typed["currency"]
-        )
-    )

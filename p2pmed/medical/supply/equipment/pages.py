@@ -11,7 +11,7 @@ from markupsafe import Markup
 
 from p2pmed.errors import ConfigError
 from p2pmed.functions.typed_numbers import whole_number
-from p2pmed.medical.pages.storeroom import Form, Told, add_room, told_of
+from p2pmed.medical.pages.storeroom import Button, Form, Told, add_room, told_of
 from p2pmed.medical.supply.equipment import words
 from p2pmed.medical.supply.equipment.bodies import Udi
 from p2pmed.medical.supply.equipment.service import find_device
@@ -30,14 +30,10 @@ def add_equipment(site: Site) -> None:
         types, _ = norms_under(site.node.state(), TYPES)
         return {"found": site.node.equipment.devices(), "types": list(types)}
 
-    acts = {
-        "show": _show,
-        "register": _register,
-        **{name: _step(name) for name in ("fault", "repair", "release", "check", "retire")},
-        "send": _send,
-        "take": _take,
-    }
-    add_room(site, "/equipment", "equipment.html", acts, shows, "scan")
+    steps = ("fault", "repair", "release", "check", "retire", "send", "take")
+    buttons = [Button("equipment.show", _show), Button("equipment.register", _register)]
+    buttons += [Button(f"equipment.{name}", _step(name)) for name in steps]
+    add_room(site, "/equipment", "equipment.html", buttons, shows, "scan")
 
 
 async def _show(site: Site, typed: Form) -> Told:
@@ -62,14 +58,6 @@ def _step(name: str) -> Callable[[Site, Form], Awaitable[Told]]:
         return told_of(answer, words.noted)
 
     return done
-
-
-async def _send(site: Site, typed: Form) -> Told:
-    return told_of(await site.node.equipment.send(_udi(typed), typed["note"]), words.noted)
-
-
-async def _take(site: Site, typed: Form) -> Told:
-    return told_of(await site.node.equipment.take(_udi(typed), typed["note"]), words.noted)
 
 
 async def _register(site: Site, typed: Form) -> Told:

@@ -14,15 +14,21 @@ from aiohttp import web
 from p2pmed.errors import ConfigError, P2pmedError
 from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.medical.pages.photos import posted
-from p2pmed.medical.pages.storeroom import Form, Told, add_room, second_person, staff_of, told_of
-from p2pmed.medical.pages.today import choice
+from p2pmed.medical.pages.storeroom import (
+    Button,
+    Form,
+    Told,
+    add_room,
+    second_person,
+    staff_of,
+    told_of,
+)
 from p2pmed.medical.supply.coldchain.limits import read_limits, who
 from p2pmed.medical.supply.medicines import starter, words
 from p2pmed.medical.supply.medicines.gate import Against, Judged
 from p2pmed.medical.supply.medicines.several import must_be_one
-from p2pmed.medical.supply.medicines.starter import StarterPart
 from p2pmed.medical.supply.medicines.wishes import Wish
-from p2pmed.medical.supply.stockbook import End, find_end, moved_lines, own_place
+from p2pmed.medical.supply.stockbook import End, find_end, own_place
 from p2pmed.sentences import say
 from p2pmed.web.pages.site import Site
 from p2pmed.wire.hashing import digest
@@ -64,36 +70,20 @@ def add_medicine_pages(site: Site) -> None:
         except P2pmedError as error:
             return await _giving(site, request, typed, fault=error)
 
-    acts = {"receive": _receive, "add": _add, "recall": _recall}
-    add_room(site, "/formulary", "formulary.html", acts, listed, "item")
-    add_room(site, "/starter", "starter.html", {"adopt": _adopt}, parts, "part")
-    add_room(site, "/starter/confirm", "starter.html", {"confirm": _confirm}, parts, "part")
-    site.add("/p/{handle}/give", shown, changes=pressed, of="medicines")
-
-
-async def _receive(site: Site, typed: Form) -> Told:
-    answer = await site.node.stock.receive(
-        typed["item"], typed["quantity"], lot=typed["lot"], expiry=typed["expiry"]
-    )
-    return told_of(answer, moved_lines)
+    buttons = [
+        Button("stock.receive"),
+        Button("medicines.add", _add),
+        Button("medicines.recall", medicine="item", fixed={"reason": "other"}),
+    ]
+    add_room(site, "/formulary", "formulary.html", buttons, listed, "item")
+    add_room(site, "/starter", "starter.html", [Button("medicines.adopt")], parts, "part")
+    add_room(site, "/starter/confirm", "starter.html", [Button("medicines.confirm")], parts, "part")
+    site.add("/p/{handle}/give", shown, changes=pressed, of="medicines", does="medicines.give")
 
 
 async def _add(site: Site, typed: Form) -> Told:
     inside = tuple(filter(None, map(str.strip, typed["ingredients"].split(","))))
     return told_of(await site.node.medicines.add(typed["name"], ingredients=inside), words.listed)
-
-
-async def _recall(site: Site, typed: Form) -> Told:
-    return told_of(await site.node.medicines.recall(typed["item"], typed["lot"], "other"))
-
-
-async def _adopt(site: Site, typed: Form) -> Told:
-    return told_of(await site.node.medicines.adopt())
-
-
-async def _confirm(site: Site, typed: Form) -> Told:
-    part = choice(StarterPart, typed["part"])
-    return told_of(await site.node.medicines.confirm(part, typed["by"]))
 
 
 async def _pressed(site: Site, request: web.Request, typed: Form) -> web.StreamResponse:

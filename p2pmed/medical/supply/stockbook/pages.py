@@ -12,7 +12,7 @@ from aiohttp import web
 
 from p2pmed.errors import ConfigError
 from p2pmed.medical.pages.person import person_of
-from p2pmed.medical.pages.storeroom import Form, Told, add_room, told_of
+from p2pmed.medical.pages.storeroom import Button, Form, Told, add_room, told_of
 from p2pmed.medical.supply.stockbook import Why, items
 from p2pmed.medical.supply.stockbook.words import counted, moved
 from p2pmed.web.pages.site import Site
@@ -46,36 +46,17 @@ def add_supplies(site: Site) -> None:
             ),
         }
 
-    acts = {
-        "receive": _receive,
-        "came": _came,
-        "move": _move,
-        "waste": _throw,
-        "count": _count,
-        "used": _count,
-        "undo": _undo,
-        "name": _name,
-    }
-    add_room(site, "/supplies", "supplies.html", acts, shows, "item")
-
-
-async def _receive(site: Site, typed: Form) -> Told:
-    answer = await site.node.stock.receive(
-        typed["item"],
-        typed["quantity"],
-        lot=typed["lot"],
-        expiry=typed["expiry"],
-        evidence=typed["evidence"],
-    )
-    return told_of(answer, moved)
-
-
-async def _came(site: Site, typed: Form) -> Told:
-    """What another place sent has come, or some of it."""
-    answer = await site.node.stock.receive(
-        typed["item"], typed["quantity"], lot=typed["lot"], sent=True
-    )
-    return told_of(answer, moved)
+    buttons = [
+        Button("stock.receive"),
+        Button("stock.receive", value="came", fixed={"sent": True}),
+        Button("stock.move", _move),
+        Button("stock.move", _throw, value="waste"),
+        Button("stock.count", _count),
+        Button("stock.count", _count, value="used"),
+        Button("stock.undo"),
+        Button("stock.item", _name, value="name"),
+    ]
+    add_room(site, "/supplies", "supplies.html", buttons, shows, "item")
 
 
 async def _move(site: Site, typed: Form) -> Told:
@@ -117,10 +98,6 @@ async def _count(site: Site, typed: Form) -> Told:
         reason=Why.USED if typed["act"] == "used" else Why.COUNT,
     )
     return told_of(answer, counted)
-
-
-async def _undo(site: Site, typed: Form) -> Told:
-    return told_of(await site.node.stock.undo(site.handles.patient(typed["entry"])))
 
 
 async def _name(site: Site, typed: Form) -> Told:

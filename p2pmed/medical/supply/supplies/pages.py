@@ -9,6 +9,7 @@ from aiohttp import web
 
 from p2pmed.errors import ConfigError
 from p2pmed.medical.pages.storeroom import (
+    Button,
     Form,
     Told,
     add_room,
@@ -17,7 +18,6 @@ from p2pmed.medical.pages.storeroom import (
     told_of,
 )
 from p2pmed.medical.supply.stockbook import items
-from p2pmed.medical.supply.stockbook.words import moved
 from p2pmed.medical.supply.supplies import words
 from p2pmed.medical.supply.supplies.answers import Followed
 from p2pmed.medical.supply.supplies.bodies import Fact, Goods
@@ -36,16 +36,16 @@ def add_gifts(site: Site) -> None:
             "report": _report(site, request),
         }
 
-    acts = {
-        "pledge": _pledge,
-        "accept": _accept,
-        "decline": _decline,
-        "receive": _receive,
-        "request": _request,
-        "approve": _approve,
-        "give": _give,
-    }
-    add_room(site, "/gifts", "gifts.html", acts, shows, "item")
+    buttons = [
+        Button("supplies.pledge", _pledge),
+        Button("supplies.accept"),
+        Button("supplies.decline", _decline),
+        Button("supplies.receive"),
+        Button("supplies.request"),
+        Button("supplies.approve", _approve),
+        Button("supplies.hand_out", value="give"),
+    ]
+    add_room(site, "/gifts", "gifts.html", buttons, shows, "item")
 
 
 def _report(site: Site, request: web.Request) -> Followed | None:
@@ -73,34 +73,11 @@ async def _pledge(site: Site, typed: Form) -> Told:
     return told_of(answer, words.pledged)
 
 
-async def _accept(site: Site, typed: Form) -> Told:
-    answer = await site.node.supplies.accept(_gift(site, typed), reason=typed["reason"])
-    return told_of(answer, words.decided)
-
-
 async def _decline(site: Site, typed: Form) -> Told:
     if not typed["reason"]:
         raise ConfigError("why is it declined?", hint="the giver is told")
     answer = await site.node.supplies.decline(_gift(site, typed), typed["reason"])
     return told_of(answer, words.decided)
-
-
-async def _receive(site: Site, typed: Form) -> Told:
-    answer = await site.node.supplies.receive(
-        _gift(site, typed),
-        typed["item"],
-        typed["quantity"],
-        lot=typed["lot"],
-        expiry=typed["expiry"],
-    )
-    return told_of(answer, moved)
-
-
-async def _request(site: Site, typed: Form) -> Told:
-    receipt = await site.node.supplies.request(
-        _gift(site, typed), typed["item"], typed["quantity"], typed["to"]
-    )
-    return told_of(receipt)
 
 
 async def _approve(site: Site, typed: Form) -> Told:
@@ -109,10 +86,3 @@ async def _approve(site: Site, typed: Form) -> Told:
         request = site.handles.patient(typed["request"])
         answer = await site.node.supplies.approve(request, typed["quantity"], second=second)
     return told_of(answer, words.allocated)
-
-
-async def _give(site: Site, typed: Form) -> Told:
-    answer = await site.node.supplies.hand_out(
-        _gift(site, typed), typed["item"], typed["quantity"], typed["to"]
-    )
-    return told_of(answer, moved)

@@ -25,5 +25,5 @@ FUNCTION: Final = Function(
     kinds=("p2pmed.medical.supply.waste.rules",),
     pages=("p2pmed.medical.supply.waste.pages:add_waste",),
     unfinished="p2pmed.medical.supply.waste.service:unfinished",
-    menu=(Link("/waste", "Waste", "storeroom", act="waste.seal"),),
+    menu=(Link("/waste", "Waste", "storeroom"),),
 )

@@ -8,6 +8,7 @@ from typing import Any
 from aiohttp import web
 
 from p2pmed.medical.pages.storeroom import (
+    Button,
     Form,
     Told,
     add_room,
@@ -29,19 +30,14 @@ def add_waste(site: Site) -> None:
             "handle": site.handles.handle,
         }
 
-    acts = {"seal": _seal, "give": _give, "take": _take, "treat": _treat, "settle": _settle}
-    add_room(site, "/waste", "waste.html", acts, shows, "number")
-
-
-async def _seal(site: Site, typed: Form) -> Told:
-    answer = await site.node.waste.seal(
-        typed["number"],
-        typed["kind"],
-        typed["weight"],
-        room=typed["room"],
-        instead_of=typed["old"],
-    )
-    return told_of(answer, words.sealed)
+    buttons = [
+        Button("waste.seal", instead_of="old"),
+        Button("waste.give", _give),
+        Button("waste.take", _take),
+        Button("waste.treat", _treat),
+        Button("waste.settle"),
+    ]
+    add_room(site, "/waste", "waste.html", buttons, shows, "number")
 
 
 async def _give(site: Site, typed: Form) -> Told:
@@ -64,7 +60,3 @@ async def _take(site: Site, typed: Form) -> Told:
 async def _treat(site: Site, typed: Form) -> Told:
     bags = tuple(typed["bags"].split())
     return told_of(await site.node.waste.treat(typed["how"], bags))
-
-
-async def _settle(site: Site, typed: Form) -> Told:
-    return told_of(await site.node.waste.settle(typed["bag"], typed["reason"]))

@@ -208,7 +208,7 @@ class Waste:
     @act(STOCK, example='0011 "the ward scale was wrong by 0.7 kg"')
     async def settle(
         self,
-        bag: Annotated[str, Says(help="its number", limit=40)],
+        bag: Annotated[str, Says(help="its number", limit=64)],
         reason: Annotated[str, Says(help="what it was; it names no patient", limit=160)],
     ) -> Receipt:
         """Resolve a bag whose weight or signature is missing, or which was lost."""
