@@ -39,6 +39,7 @@ if TYPE_CHECKING:
     from p2pmed.mesh.own_machine import Machine, command
     from p2pmed.node.admin.meshes import MeshEngine
     from p2pmed.node.admin.neighbours import Neighbour, PeerBehind, PeerDown, PeerEqual, PeerUp
+    from p2pmed.node.application import Application
     from p2pmed.node.connecting import connect
     from p2pmed.node.core.events import Alarm, Draft
     from p2pmed.node.home.config import Config
@@ -60,6 +61,7 @@ except ImportError:
 
 __all__ = [
     "Alarm",
+    "Application",
     "CommandFailed",
     "Config",
     "ConfigError",
@@ -110,6 +112,7 @@ __all__ = [
 
 _WHERE = {
     "Alarm": "p2pmed.node.core.events",
+    "Application": "p2pmed.node.application",
     "Config": "p2pmed.node.home.config",
     "Draft": "p2pmed.node.core.events",
     "FinalPlace": "p2pmed.aio.receipts",

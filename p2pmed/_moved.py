@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sys
 import warnings
+from contextlib import suppress
 from importlib import import_module
 from importlib.machinery import ModuleSpec
 from types import ModuleType
@@ -69,18 +70,20 @@ MOVED: Final = {
     "medical.typed_numbers": "functions.typed_numbers",
     "medical.record.calendars": "functions.calendars",
     "medical.record.files": "mesh.files",
+    "medical.record.ended_rights": "mesh.ended_rights",
     "medical.pack_codes": "medical.supply.drugs.codes",
     "medical.privacy": "medical.record",
     "node.fhir": "medical.exchange.fhir_files",
     "node.resources": "medical.exchange.resources",
     "node.arrivals": "medical.runtime.arrivals",
     "node.backup_files": "node.home.backup_files",
+    "node.home.backup_works": "medical.runtime.backup_works",
     "node.case_file": "medical.runtime.case_file",
     "node.clocks": "node.admin.clocks",
     "node.couriers": "medical.exchange.couriers",
     "node.endings": "node.access.endings",
     "node.evidence": "node.proofs.evidence",
-    "node.evidence_page": "node.proofs.evidence_page",
+    "node.evidence_page": "medical.runtime.proofs.evidence_page",
     "node.guesses": "node.access.guesses",
     "node.holdings": "node.admin.holdings",
     "node.itself": "node.admin.itself",
@@ -95,17 +98,17 @@ MOVED: Final = {
     "node.near_words": "node.admin.near_words",
     "node.nearby": "node.admin.nearby",
     "node.neighbours": "node.admin.neighbours",
-    "node.owed_audits": "node.access.owed_audits",
+    "node.owed_audits": "medical.runtime.owed_audits",
     "node.pages": "node.access.pages",
     "node.printing": "medical.runtime.printing",
-    "node.proof_words": "node.proofs.proof_words",
+    "node.proof_words": "medical.runtime.proofs.proof_words",
     "node.province": "medical.exchange.province",
     "node.proving": "node.proofs.proving",
     "node.recovery": "node.access.recovery",
     "node.restored": "node.admin.restored",
     "node.room": "node.admin.room",
     "node.roots": "node.admin.roots",
-    "node.safeguards": "node.access.safeguards",
+    "node.safeguards": "medical.runtime.safeguards",
     "node.sessions": "node.access.sessions",
     "node.shredding": "medical.runtime.shredding",
     "node.staff": "node.access.staff",
@@ -184,6 +187,12 @@ def new_name(name: str) -> str:
             merged = MERGED.get(inside.removeprefix("medical."))
             return f"p2pmed.medical.{merged}" if merged else f"p2pmed.{inside}"
     return ""
+
+
+def declare_earlier_tables() -> None:
+    """In 0.1.0 the medical tables could be named before their modules were imported."""
+    with suppress(ModuleNotFoundError, AttributeError):
+        import_module("p2pmed.medical").kinds()
 
 
 class Finder:

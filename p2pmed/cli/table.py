@@ -141,16 +141,52 @@ def _parameter(each: Parameter) -> dict[str, Any]:
 
 def service_types() -> str:
     """What ``node/service_types.py`` must hold: an annotation for each medical service."""
-    from p2pmed.medical.functions import functions
+    from p2pmed.medical.application import SHARED, Medicine
 
-    found = {name: each.service.split(":") for each in functions() for name in each.attributes}
-    classes = sorted(set(map(tuple, found.values())))
-    imports = (f"    from {module} import {name}\n" for module, name in classes)
-    fields = (f"    {attribute}: {name}\n" for attribute, (_, name) in sorted(found.items()))
-    return _TYPES.format("".join(imports), "".join(fields))
+    declared = (each for each in (*Medicine().functions(), *SHARED) if each.is_served)
+    found = {name: each.service for each in declared for name in each.attributes}
+    found |= {name: f"p2pmed.medical.{place}" for name, place in _PARTS.items()}
+    named = [f"p2pmed.medical.{place}" for place in _IN_SIGNATURES]
+    modules: dict[str, list[str]] = {}
+    for module, name in sorted({tuple(each.split(":")) for each in (*found.values(), *named)}):
+        modules.setdefault(module, []).append(name)
+    return _TYPES.format(
+        "".join(f"    from {module} import {', '.join(own)}\n" for module, own in modules.items()),
+        "".join(f'    "{name}",\n' for name in sorted(["MedicalServices", *map(_name, named)])),
+        "".join(f"    {name}: {_name(place)}\n" for name, place in sorted(found.items())),
+    )
 
 
-_TYPES: Final = '''"""Types of the services, written by ``python -m p2pmed.cli.table``."""
+def _name(place: str) -> str:
+    return place.partition(":")[2]
+
+
+_PARTS: Final = {
+    "arrivals": "runtime.arrivals:Arrivals",
+    "owed_audits": "runtime.owed_audits:OwedAudits",
+    "resources": "exchange.resources.index:Index",
+    "views": "runtime.views.service:Views",
+}
+"""Attributes that ``Medicine.attach`` gives a node."""
+_IN_SIGNATURES: Final = (
+    "patient.attachments.service:Attachments",
+    "record.access.patient_keys:Hand",
+    "record.attachments:Link",
+    "record.keyring:KeyRing",
+    "record.typed:Clinical",
+    "record.vault.face:KeptBox",
+    "record.vault.face:Vault",
+    "record.vault.messages:Begun",
+    "runtime.library:Library",
+    "runtime.views.service:Views",
+)
+"""Medical types that the library's signatures name."""
+
+_TYPES: Final = '''"""Static types of released names, such as ``node.patients``.
+
+Only type checkers follow these imports, and no other module below ``medical`` has any.
+Written by ``python -m p2pmed.cli.table``.
+"""
 
 from __future__ import annotations
 
@@ -158,11 +194,14 @@ from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
 {0}
+__all__ = [
+{1}]
+
 
 class MedicalServices:
-    """The attributes that ``Node`` has for the medical functions."""
+    """The attributes that the medical application gives ``Node``."""
 
-{1}'''
+{2}'''
 
 
 if __name__ == "__main__":

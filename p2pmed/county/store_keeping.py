@@ -27,8 +27,8 @@ from p2pmed.county.store import NoSuchObject, Unreadable
 from p2pmed.county.store_backups import SCRATCH, Backup, back_up, backups_of, probe, thin_out
 from p2pmed.county.store_shelf import StoreShelf
 from p2pmed.errors import P2pmedError
-from p2pmed.medical.runtime.shredding import erasure_mark
 from p2pmed.mesh.files import FILES
+from p2pmed.node.core.record_rules import erasure_mark
 from p2pmed.node.home.backup import MADE
 from p2pmed.node.home.daily_backup import DUE_S
 from p2pmed.storage.files import FILE_MODE, read_file, replace_file

@@ -1,4 +1,4 @@
-"""What a medical function may ask of a node: the whole of it, so that a test can stand in.
+"""What a function may ask of a node: the whole of it, so that a test can stand in.
 
 Rule: a function's ``service.py`` sees a ``Desk`` and never a node. It reads the state, finds what
 people name, and writes transactions; how these are kept, sent and ordered is not its business.
@@ -21,7 +21,7 @@ if TYPE_CHECKING:  # commands load this module, and need none of these
     from p2pmed.kinds.tables import Table
     from p2pmed.ledger.state import Readable, Verdict
     from p2pmed.ledger.transaction import Entry
-    from p2pmed.medical.record.keyring import KeyRing
+    from p2pmed.node.service_types import KeyRing
     from p2pmed.wire.codec import Wire
 
 __all__ = ["Days", "Desk", "Device", "Library", "Place", "Receipt", "Rows"]

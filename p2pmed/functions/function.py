@@ -349,6 +349,8 @@ class Function(Value, kw_only=True):
     keyword arguments; on ``Records`` they are attributes. No other service can be reached."""
     public: bool = False
     """All members read the arguments of its acts that name no patient: ``Says(seen_by=...)``."""
+    is_served: bool = True
+    """Whether a built-in function has routes and forms, beside its commands."""
     on_demand: bool = False
     """A built-in service is built when it is first used, as an application's always is."""
     staff: tuple[str, ...] = ()

@@ -12,8 +12,8 @@ if TYPE_CHECKING:
     from p2pmed.ledger.drafts import Draft, LocalRows
     from p2pmed.ledger.state import Readable
     from p2pmed.ledger.transaction import Entry
-    from p2pmed.medical.record.typed import Clinical
     from p2pmed.node.desk import NodeDesk
+    from p2pmed.node.service_types import Clinical
     from p2pmed.wire.codec import Wire
 
 

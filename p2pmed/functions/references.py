@@ -17,23 +17,23 @@ from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.limits import REFS_MAX
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Records
+    from p2pmed.functions.ports import Ledger
     from p2pmed.wire.codec import Wire
 
 
 async def references(
-    node: Records, body: Wire, patient: bytes, given: Iterable[bytes]
+    node: Ledger, body: Wire, patient: bytes, given: Iterable[bytes]
 ) -> tuple[bytes, ...]:
     """``given``, and what ``body`` follows in the state as this node sees it now, each once."""
     own = tuple(dict.fromkeys(given))
     follows = node.desk.follows(body)
-    registration = node.patients.refs_so_far(patient) if patient else ()
+    registration = node.desk.subject_refs(patient, so_far=True) if patient else ()
     if follows is nothing and registration == ():
         return own
     if follows is not nothing or registration is None:
         await node.catch_up()
-        registration = node.patients.refs(patient) if patient else ()
-    found = dict.fromkeys(registration)
+        registration = node.desk.subject_refs(patient) if patient else ()
+    found = dict.fromkeys(registration or ())
     if follows is not nothing:
         found |= dict.fromkeys(follows(body, node.state()))
     entries = [node.find(ref) for ref in found if ref and ref not in own]

@@ -15,8 +15,8 @@ from collections.abc import AsyncIterator, Iterable
 from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
+    from p2pmed.functions.ports import Writing
     from p2pmed.ledger.transaction import Entry
-    from p2pmed.medical.ports import Writing
 
 PAUSE_S: Final = 2.0
 """Without news: what comes in one breath is looked at once."""

@@ -11,11 +11,11 @@ stops (``StorageError``) rather than judge by it.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from importlib import import_module
 from typing import Annotated, Final, Generic, TypeVar
 
 import msgspec
 
+from p2pmed._moved import declare_earlier_tables
 from p2pmed.errors import ConfigError, DecodeError, StorageError
 from p2pmed.ledger.state import Readable, View
 from p2pmed.sentences import say
@@ -48,7 +48,7 @@ def _declare(name: str, prefix: bytes) -> bytes:
 
 def _declared(name: str) -> bytes:
     if name not in _PREFIXES:
-        import_module("p2pmed.medical").kinds()  # as 0.1.0 had it: all tables were here
+        declare_earlier_tables()
     if name not in _PREFIXES:
         raise ConfigError(
             say("no table is called {0}", repr(name)), hint="declare it with a prefix"

@@ -269,7 +269,7 @@ _KINDS_IN: Final = (
     "p2pmed.medical.record.emergency_asks",
     "p2pmed.medical.record.reads",
     "p2pmed.medical.record.searches",
-    "p2pmed.medical.record.ended_rights",
+    "p2pmed.mesh.ended_rights",
     "p2pmed.medical.record.refiling",
     "p2pmed.medical.record.nameless_notes",
     "p2pmed.medical.record.shredding",

@@ -52,6 +52,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.record.access.people import People
     from p2pmed.medical.record.access.reader import Reader
     from p2pmed.medical.runtime.arrivals import Arrivals
+    from p2pmed.medical.runtime.owed_audits import OwedAudits
     from p2pmed.medical.runtime.views.service import Views
     from p2pmed.medical.supply.drugs.service import Drugs
     from p2pmed.medical.supply.equipment.service import Equipment
@@ -61,6 +62,7 @@ if TYPE_CHECKING:
     from p2pmed.node.access.tokens import Tokens
     from p2pmed.node.admin.meshes import Meshes
     from p2pmed.node.news import Happening
+    from p2pmed.node.ports import Machine
     from p2pmed.sync.attachments.events import AttachmentEvent
 
 
@@ -72,6 +74,7 @@ class Records(Writing, Protocol):
 
     sessions: Sessions
     opener: Opener
+    owed_audits: OwedAudits
     reader: Reader
     reads: Audit
     consent: Consent
@@ -131,3 +134,9 @@ class Records(Writing, Protocol):
         async def ask_files(self, make: Callable[[int], AttachmentEvent]) -> None: ...
         def events(self, *, cursor: bytes | None = None) -> AsyncGenerator[Happening, None]: ...
         def context_of(self, function: Function) -> Any: ...
+
+
+if TYPE_CHECKING:
+
+    class Viewed(Machine, Records, Protocol):
+        """The node's own parts and its records: for the views, which are derived from both."""

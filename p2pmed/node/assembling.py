@@ -6,8 +6,7 @@ A home in which rows have rotted is repaired first: what rotted is made again fr
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Callable, Coroutine, Iterable
-from contextlib import asynccontextmanager
+from collections.abc import Callable, Iterable
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
@@ -15,20 +14,19 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from p2pmed.aio.clock import SystemClock, SystemEntropy, system_rng
 from p2pmed.errors import ConfigError, RottenRow, StorageError
 from p2pmed.exports import loading
-from p2pmed.extras import Extra
 from p2pmed.functions.function import Function
 from p2pmed.identity.keys import DeviceKeys
 from p2pmed.identity.manifest import open_manifest
 from p2pmed.kinds.registry import Kind, Registry
 from p2pmed.ledger.transaction import LaneKey
-from p2pmed.node.access.tokens import collecting_ended, is_for_gateways
 from p2pmed.node.admin.restored import RESTORED
+from p2pmed.node.application import Application, first
+from p2pmed.node.bundled import bundled, is_medicine_installed
 from p2pmed.node.core.attaching import is_told
 from p2pmed.node.core.own_log import shows
 from p2pmed.node.core.record_rules import RecordRules
 from p2pmed.node.core.replica import MUTED, Identity, Replica
 from p2pmed.node.core.vote_keys import forget_votes
-from p2pmed.node.functions import all_functions, forget
 from p2pmed.node.home.config import Config, read_config
 from p2pmed.node.home.kinds import built_in_kinds, discovered_kinds, each_once, has_medicine
 from p2pmed.node.home.repair import MARK, repair
@@ -56,8 +54,7 @@ class Parts(Value, kw_only=True):
     replica: Replica
     begin: Callable[[Replica | None], Replica]
     """Makes the next replica from the disk, where a step of one failed."""
-    views: list[Callable[[bytes], bool]]
-    """The node, which is made after its replica, adds what erases a patient from its views."""
+    applications: tuple[Application, ...]
 
     def shell(self, node: Node) -> Shell:
         """What drives the replica of ``node``."""
@@ -82,15 +79,16 @@ async def assembled(
     kinds: Iterable[Kind[Any]],
     functions: tuple[Function, ...],
     config: Config | None,
+    given: tuple[Application, ...],
 ) -> T:
     """What ``make`` makes of the home ``opened``, in which rows may have rotted."""
     if (folder / MARK).exists():
         await _repair(opened)
     try:
-        return make(await _parts(opened, folder, keys, kinds, functions, config))
+        return make(await _parts(opened, folder, keys, kinds, functions, config, given))
     except RottenRow:
         await _repair(opened)
-        return make(await _parts(opened, folder, keys, kinds, functions, config))
+        return make(await _parts(opened, folder, keys, kinds, functions, config, given))
 
 
 async def _repair(opened: Home) -> None:
@@ -108,9 +106,11 @@ async def _parts(
     kinds: Iterable[Kind[Any]],
     functions: tuple[Function, ...],
     config: Config | None,
+    given: tuple[Application, ...],
 ) -> Parts:
     medicine = has_medicine(folder)
     settings = config or read_config(opened.read(HomeFile.CONFIG))
+    applications = (*bundled(settings, has_medicine=medicine), *given)
     identity = await _identity(opened, folder, keys)
     world = World(
         clock=SystemClock(),
@@ -120,13 +120,13 @@ async def _parts(
         network=None,
     )
     declared = (kind for each in functions for kind in each.transaction_types())
+    kinds = (*kinds, *(kind for each in given for kind in each.kinds()))
     with loading():
         built_in = built_in_kinds(medicine=medicine)
     registry = Registry(each_once(*built_in, *discovered_kinds(), *declared, *kinds))
-    shelf = await asyncio.to_thread(_shelf, folder, settings)
+    shelves = (each.shelf(folder, settings) for each in applications)
+    shelf = await asyncio.to_thread(lambda: first(shelves) or Shelf(folder / FOLDER))
     shelf.settle(partial(is_told, opened.disk))
-
-    views: list[Callable[[bytes], bool]] = []
 
     def begin(former: Replica | None) -> Replica:
         made = Replica(
@@ -136,7 +136,7 @@ async def _parts(
             policy=settings.mesh,
             files=shelf,
             attachments=replace(settings.attachments, cached=bool(settings.store)),
-            records=_medical_rules(functions, views) if medicine else RecordRules(),
+            records=first(each.record_rules(functions) for each in applications) or RecordRules(),
         )
         made.snapshots.expiry.days = settings.retention.expiry_days
         return made
@@ -155,66 +155,8 @@ async def _parts(
         shelf=shelf,
         replica=replica,
         begin=begin,
-        views=views,
+        applications=applications,
     )
-
-
-def _shelf(folder: Path, settings: Config) -> Shelf:
-    if not settings.store:
-        return Shelf(folder / FOLDER)
-    if not Extra.S3.is_installed:
-        raise Extra.S3.missing()
-    from p2pmed.county.store import Store, read_access
-    from p2pmed.county.store_backups import seat_of
-    from p2pmed.county.store_shelf import StoreShelf
-
-    store = Store(read_access(folder / settings.store))
-    return StoreShelf(folder, store, seat_of(folder), settings.attachments.cap_bytes)
-
-
-def _medical_rules(
-    functions: tuple[Function, ...], views: list[Callable[[bytes], bool]]
-) -> RecordRules:
-    from p2pmed.medical.runtime.shredding import medical_rules
-
-    return medical_rules(
-        partial(forget, (*all_functions(), *functions)),
-        lambda patient: all(erase(patient) for erase in views),
-        partial(forget, functions) if any(each.erase for each in functions) else None,
-    )
-
-
-@asynccontextmanager
-async def ending_tokens(node: Node) -> AsyncIterator[None]:
-    """At a county's seat, an act that ends a token is done when the database knows it too."""
-    with collecting_ended() as ended:
-        yield
-    is_copied = any(map(is_for_gateways, ended))
-    if is_copied and node.desk.settings.database and Extra.POSTGRES.is_installed:
-        from p2pmed.county.tokens import tell_database
-
-        await tell_database(node)
-
-
-def database_chores(node: Node, folder: Path) -> list[Callable[[], Coroutine[Any, Any, None]]]:
-    """What a county's seat does for its database, if it has one. Raises ``ConfigError``."""
-    if not (url := node.desk.settings.database):
-        return []
-    if not Extra.POSTGRES.is_installed:
-        raise Extra.POSTGRES.missing()
-    from p2pmed.county.database import Database
-    from p2pmed.county.seat import keep_database
-
-    return [partial(keep_database, node, folder, Database(url, home=folder))]
-
-
-def store_chores(node: Node, folder: Path) -> list[Callable[[], Coroutine[Any, Any, None]]]:
-    """What a node does for its store, if it has one."""
-    if not node.desk.settings.store:
-        return []
-    from p2pmed.county.store_keeping import keep_store
-
-    return [partial(keep_store, node, folder)]
 
 
 def choose_medicine(opened: Home, wanted: bool | None) -> bool:
@@ -223,6 +165,10 @@ def choose_medicine(opened: Home, wanted: bool | None) -> bool:
     Raises ``ConfigError`` for any other change: a node without medicine would not erase records.
     """
     has = has_medicine(opened.path)
+    if has and not is_medicine_installed():
+        if wanted or opened.disk.scan(Space.ENTRY, b"", b"\xff" * 64, limit=1):
+            raise ConfigError("this home needs p2pmed.medical, which is not installed")
+        wanted = False
     if wanted is None or wanted == has:
         return has
     if wanted or opened.disk.scan(Space.ENTRY, b"", b"\xff" * 64, limit=1):

@@ -14,9 +14,10 @@ from typing import Any, Final
 
 from p2pmed.functions.function import Function
 from p2pmed.functions.hooks import load
+from p2pmed.node.bundled import RECORDS
 
 PROTOCOLS: Final = {
-    "records": "p2pmed.medical.ports:Records",
+    "records": RECORDS,
     "machine": "p2pmed.node.ports:Operator",
 }
 """By the value of ``Function.context``."""

@@ -1,13 +1,14 @@
-"""A node as medical functions see it: ``functions/desk.py``, carried out.
+"""A node as its functions see it: ``functions/desk.py``, carried out.
 
 They reach the replica and its shell only by this: a replica that started again is another object.
+What concerns patients is refused here; the medical application brings a subclass that does it.
 """
 
 from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import AbstractAsyncContextManager
+from contextlib import AbstractAsyncContextManager, AbstractContextManager, nullcontext
 from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, TypeVar
@@ -15,9 +16,9 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 from p2pmed.aio.threads import LONG_BYTES, OnLoop, by_size, in_thread
 from p2pmed.aio.turns import give_way
 from p2pmed.engine import Entropy
-from p2pmed.errors import ConfigError, LocalProtocolError
+from p2pmed.errors import ConfigError
+from p2pmed.functions.clinic_days import ClinicDays
 from p2pmed.functions.desk import Desk, Device
-from p2pmed.functions.finding import find_one
 from p2pmed.functions.roles import CARE, STOCK
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.identity.sealing import BoxSecret
@@ -36,6 +37,7 @@ from p2pmed.node.access.staff_roles import allowed, has_role, require_role
 from p2pmed.node.admin.restored import RESTORED, accounts_logs, has_caught_up
 from p2pmed.node.core.events import AboutFiles
 from p2pmed.node.core.trusted_time import REST_MS
+from p2pmed.node.functions import no_medicine
 from p2pmed.node.held_back import HeldBack
 from p2pmed.node.lookup import (
     find_device,
@@ -54,16 +56,12 @@ from p2pmed.world import Space
 if TYPE_CHECKING:
     from p2pmed.aio.receipts import Receipt
     from p2pmed.identity.roots import RetirementSigned
-    from p2pmed.medical.clinic_time import ClinicDays
-    from p2pmed.medical.record.access.patient_keys import Hand
-    from p2pmed.medical.record.keyring import KeyRing
-    from p2pmed.medical.runtime.library import Library
-    from p2pmed.medical.runtime.views.service import Views
     from p2pmed.node.core.anchor_proofs import AnchorProving
     from p2pmed.node.core.county import AnchorWatch, VillageBlocks
     from p2pmed.node.home.config import Config
     from p2pmed.node.node import Node
     from p2pmed.node.proofs.proving import Prover
+    from p2pmed.node.service_types import Clinical, Hand, KeyRing, Library, Views
     from p2pmed.storage.shelf import Shelf
     from p2pmed.world import Clock, Disk
 
@@ -211,8 +209,6 @@ class NodeDesk:
     @cached_property
     def days(self) -> ClinicDays:
         """Date conversions in the clinic's calendar, by this machine's clock and time zone."""
-        from p2pmed.medical.clinic_time import ClinicDays
-
         return ClinicDays(self._node)
 
     @property
@@ -328,17 +324,6 @@ class NodeDesk:
         """
         return self.kind(kind, version) is not None
 
-    def must_name_no_secret(self, bodies: Iterable[Wire]) -> None:
-        """Raise ``ConfigError`` if a public reason about a patient names a secret.
-
-        ``@act`` checks before an act begins; this is for callers that use none.
-        """
-        if self._node.has_medicine:
-            from p2pmed.medical.record.public_reasons import public_reason, reason_in
-
-            for body in bodies:
-                public_reason(reason_in(self._node.inner.replica.registry.of(body).name, body))
-
     def must_know(self, bodies: Iterable[Wire]) -> None:
         """Raise ``ConfigError`` if the ledger's rules lack a transaction type, and would refuse it
         permanently.
@@ -355,16 +340,6 @@ class NodeDesk:
                     "it",
                 )
 
-    def ring(self, patient: bytes) -> KeyRing:
-        """The patient's keys that this device may use now. Raises ``Denied`` if there is none."""
-        return self._node.patients.ring(patient)
-
-    def secrets(self) -> Mapping[bytes, BoxSecret]:
-        """The X25519 secret keys of this device and its facility, by key id; usable but not
-        readable.
-        """
-        return self._node.opener.secrets()
-
     async def submit(
         self, body: Wire, *, patient: bytes = b"", refs: Iterable[bytes] = ()
     ) -> Receipt:
@@ -379,12 +354,6 @@ class NodeDesk:
             receipts += await self._node.submit_drafts(drafts)
             await self._node.catch_up()
         return receipts
-
-    async def patient(self, text: str) -> bytes:
-        """Resolve typed text to one patient's pseudonym."""
-        from p2pmed.medical.patient.search.naming import named_patient
-
-        return await named_patient(self._node, text)
 
     @property
     def clock(self) -> Clock:
@@ -401,15 +370,6 @@ class NodeDesk:
         """The source of randomness for keys and encryption."""
         return self._node.inner.world.entropy
 
-    def readers_at(self, place: str) -> list[bytes]:
-        """The X25519 public keys of a facility, or of its devices; empty if none is known here."""
-        from p2pmed.medical.record.access.case_texts import facility_parties
-
-        try:
-            return facility_parties(self._node.desk, place)
-        except LocalProtocolError:
-            return []
-
     def reader(self, text: str) -> bytes:
         """Resolve a device's name, or a facility (``place:shan/mu``), to its encryption key."""
         return find_reader(self._node.desk, text)
@@ -421,13 +381,8 @@ class NodeDesk:
     def record(self, text: str, patient: bytes = b"") -> bytes:
         """Resolve the first digits of an id to a transaction; of ``patient``, if given."""
         if patient:
-            known = self._node.timelines.names(patient)
-            return find_one(known, text, "record", "see `p2pmed patient timeline`")
+            raise no_medicine()
         return find_entry_id(self._node, text)
-
-    async def hand(self, card: str, pin: str) -> Hand:
-        """Unlock a patient's own keys by card and PIN. Raises ``Locked``, ``ConfigError``."""
-        return await self._node.cards.open(card, pin=pin)
 
     async def person(self, file: str, passphrase: str) -> PersonKeys:
         """A person's keys from a file on the node's machine. Raises ``Locked``, ``ConfigError``."""
@@ -509,18 +464,6 @@ class NodeDesk:
         known = member(self._node.state(), device)
         return Device(device, known.name if known else None, known.place if known else None)
 
-    @property
-    def views(self) -> Views:
-        """SQL tables that the node derives from records and from the state."""
-        return self._node.views
-
-    @cached_property
-    def library(self) -> Library:
-        """The node's store of code systems, value sets, concept maps and forms."""
-        from p2pmed.medical.runtime.library import open_library
-
-        return open_library(self._node.sessions.folder)
-
     def prover(self) -> Prover:
         """The object that builds proofs that a transaction is in the ledger."""
         from p2pmed.node.proofs.proving import Prover
@@ -538,9 +481,48 @@ class NodeDesk:
         return await asyncio.to_thread(_file, Path(path), limit)
 
     def close(self) -> None:
-        """Close the file of code systems and forms, if it was opened."""
-        if "library" in vars(self):
-            self.library.close()
+        """The node has stopped."""
+
+    # --- patients: ``Desk`` says what each does -----------------------------------------------
+
+    def ring(self, patient: bytes) -> KeyRing:
+        raise no_medicine()
+
+    def secrets(self) -> Mapping[bytes, BoxSecret]:
+        raise no_medicine()
+
+    async def patient(self, text: str) -> bytes:
+        raise no_medicine()
+
+    def readers_at(self, place: str) -> list[bytes]:
+        return []
+
+    async def hand(self, card: str, pin: str) -> Hand:
+        raise no_medicine()
+
+    @property
+    def views(self) -> Views:
+        raise no_medicine()
+
+    @property
+    def library(self) -> Library:
+        raise no_medicine()
+
+    async def submit_fact(self, fact: Clinical) -> Receipt:
+        """Seal a clinical fact for its patient, and write it."""
+        raise no_medicine()
+
+    def check_subject(self, subject: bytes) -> None:
+        """Raise unless a transaction may be about ``subject``."""
+        raise no_medicine()
+
+    def subject_refs(self, subject: bytes, *, so_far: bool = False) -> Sequence[bytes] | None:
+        """What all transactions about ``subject`` follow; ``None`` if ``so_far`` cannot tell."""
+        return ()
+
+    async def writing_about(self, patient: bytes) -> AbstractContextManager[None]:
+        """A block in which people's words are filed as this patient has chosen."""
+        return nullcontext()
 
 
 def _file(path: Path, limit: int) -> bytes:

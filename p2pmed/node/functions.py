@@ -8,27 +8,20 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Iterable, Iterator
+from functools import cache
 from typing import Final
 
 from p2pmed.errors import ConfigError, StorageError
 from p2pmed.functions.function import Act, Function
 from p2pmed.functions.hooks import Erased, load
+from p2pmed.node import bundled
 from p2pmed.node.home.kinds import installed, loaded
 from p2pmed.sentences import say
+from p2pmed.values import replace
 
 log = logging.getLogger(__name__)
 
 GROUP: Final = "p2pmed.functions"
-
-SHARED: Final = tuple(
-    Function(name=name, help="", service=service, attribute=name, context="records", needs=needs)
-    for name, service, needs in (
-        ("opener", "p2pmed.medical.record.access.opening:Opener", ()),
-        ("reader", "p2pmed.medical.record.access.reader:Reader", ("tokens",)),
-        ("people", "p2pmed.medical.record.access.people:People", ()),
-    )
-)
-"""Services without operations, which every context of ``Records`` offers."""
 
 OWN: Final = (
     Function(
@@ -36,7 +29,7 @@ OWN: Final = (
         help="let programs use this node over HTTP",
         service="p2pmed.node.access.tokens:Tokens",
         attribute="tokens",
-        context="records",
+        context="machine",
         needs=("functions",),
         erase="p2pmed.node.repeats:erase",
     ),
@@ -45,7 +38,7 @@ OWN: Final = (
         help="let phones and tablets use the clinic's pages, encrypted",
         service="p2pmed.node.access.pages:Pages",
         attribute="pages",
-        context="records",
+        context="machine",
     ),
     Function(
         name="mesh",
@@ -60,23 +53,6 @@ OWN: Final = (
         service="p2pmed.node.admin.clocks:Clocks",
         attribute="clock",
         context="machine",
-    ),
-    Function(
-        name="import",
-        help="import files",
-        service="p2pmed.medical.exchange.fhir_files.exchange:Imports",
-        attribute="imports",
-        context="records",
-        needs=("closing",),
-        erase="p2pmed.medical.patient.importing.journal:erase",
-    ),
-    Function(
-        name="export",
-        help="export files",
-        service="p2pmed.medical.exchange.fhir_files.exchange:Exports",
-        attribute="exports",
-        context="records",
-        needs=("timelines",),
     ),
     Function(
         name="evidence",
@@ -129,7 +105,7 @@ OWN: Final = (
 )
 """What a node offers beside medicine."""
 
-AT_HOME: Final = (
+_AT_HOME: Final = (
     Function(
         name="network",
         help="create a network and issue credentials",
@@ -151,7 +127,7 @@ AT_HOME: Final = (
         help="who is at the device",
         service="p2pmed.node.access.staff:Session",
         attribute="session",
-        context="records",
+        context="machine",
         on_demand=True,
     ),
     Function(
@@ -159,8 +135,8 @@ AT_HOME: Final = (
         help="who may unlock a device",
         service="p2pmed.node.access.staff:Staff",
         attribute="staff",
-        context="records",
-        needs=("emergency", "tokens"),
+        context="machine",
+        needs=("tokens",),
         on_demand=True,
     ),
     Function(
@@ -181,14 +157,6 @@ AT_HOME: Final = (
         on_demand=True,
     ),
     Function(
-        name="proofs",
-        help="proofs of single transactions",
-        service="p2pmed.node.proofs.service:Proofs",
-        attribute="proofs",
-        context="records",
-        on_demand=True,
-    ),
-    Function(
         name="updating",
         help="steps of an update",
         service="p2pmed.node.admin.updating:Updating",
@@ -198,6 +166,7 @@ AT_HOME: Final = (
         on_demand=True,
     ),
 )
+AT_HOME: Final = tuple(replace(each, is_served=False) for each in _AT_HOME)
 """For those who have the home itself: by command and in Python, with no route and no page. They
 read and write files of its machine, or say who may open records.
 """
@@ -209,18 +178,21 @@ ENGINE: Final = frozenset(
 """The services that a node without medicine has, by attribute."""
 
 
+@cache
+def _medical() -> tuple[Function, ...]:
+    return tuple(bundled.medicine().functions())
+
+
 def functions() -> Iterator[Function]:
     """Those of p2pmed itself, in the order in which help and pages list them."""
-    from p2pmed.medical.functions import functions as medical_functions
-
-    yield from medical_functions()
+    yield from (each for each in _medical() if each.is_served)
     yield from OWN
 
 
 def all_functions(*, medicine: bool = True) -> Iterator[Function]:
     """Those too that are offered by command and in Python only."""
     if medicine:
-        yield from (*functions(), *AT_HOME)
+        yield from (*_medical(), *OWN, *AT_HOME)
     else:
         yield from (each for each in (*OWN, *AT_HOME) if each.attribute in ENGINE)
 

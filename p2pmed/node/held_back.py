@@ -26,7 +26,7 @@ from p2pmed.wire.codec import Wire
 from p2pmed.world import Space, rows_under
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Records
+    from p2pmed.node.ports import Machine
 
 HELD_MAX: Final = 128
 """So many hide each other well; more would slow every look at the state."""
@@ -58,7 +58,7 @@ def _is_evidence(entry: Entry) -> bool:
 class HeldBack:
     """``desk.held_back``: what waits outside this device's log."""
 
-    def __init__(self, node: Records) -> None:
+    def __init__(self, node: Machine) -> None:
         self._node = node
         self.writing = asyncio.Lock()
         """Nothing enters the log from here while somebody holds it."""

@@ -21,7 +21,7 @@ from p2pmed.wire.typed_codes import is_same_code, read_hex
 from p2pmed.world import Space
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Writing
+    from p2pmed.functions.ports import Writing
 
 FACILITY: Final = "place:"
 """Before the name of a place: the facility, not a device."""
@@ -84,17 +84,7 @@ def find_any_device(desk: Desk, text: str) -> bytes:
 
 
 def find_reader(desk: Desk, text: str) -> bytes:
-    """The encryption key of a member's device, or (``place:shan/mu``) of a facility."""
-    from p2pmed.medical.record.access.case_texts import facility_parties
-
-    if text.startswith(FACILITY):
-        found = facility_parties(desk, text.removeprefix(FACILITY))
-        if len(found) > 1:
-            raise ConfigError(
-                "that facility has no key of its own yet",
-                hint="its staff make one with `p2pmed patient facility`",
-            )
-        return found[0]
+    """The encryption key of a member's device."""
     known = member(desk.state(), find_device(desk, text))
     assert known is not None  # it was found among the members
     return known.box_key

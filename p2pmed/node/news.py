@@ -55,6 +55,8 @@ class News:
         self.alarms: deque[node_events.Alarm] = deque(maxlen=1_000)
         self.stored: tuple[Callable[[Sequence[Entry]], None], ...] = ()
         """Services that hear of all that is stored."""
+        self.file_grown: Callable[[], None] = lambda: None
+        """Called when more of an attachment has arrived."""
         self.heard = asyncio.Event()
         """Set when something happens next: take it before looking, wait by ``after`` then."""
 
@@ -122,8 +124,7 @@ class News:
                 self._waiters.moved(notice.lane, notice.next_seq, copies=True)
                 return
             case node_events.FileGrown():
-                if self._node.has_medicine:
-                    self._node.attachments.on_grown()
+                self.file_grown()
                 return
             case node_events.EntriesStored(entries):
                 for hear in self.stored:

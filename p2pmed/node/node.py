@@ -16,13 +16,11 @@ from collections.abc import (
     Awaitable,
     Callable,
     Collection,
-    Coroutine,
     Iterable,
     Sequence,
 )
-from contextlib import AsyncExitStack, asynccontextmanager, suppress
-from functools import cached_property, partial
-from operator import attrgetter
+from contextlib import asynccontextmanager, suppress
+from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal, TypeVar, cast
 
@@ -31,57 +29,44 @@ from p2pmed.aio.turns import give_way
 from p2pmed.discovery.events import Source
 from p2pmed.discovery.records import format_address, parse_address
 from p2pmed.errors import (
-    ConfigError,
     InvalidTransaction,
     LocalProtocolError,
-    P2pmedError,
 )
 from p2pmed.exports import loading
 from p2pmed.functions.function import Function
 from p2pmed.functions.references import references
 from p2pmed.functions.upkeep import Upkeep
-from p2pmed.identity.keys import DeviceKeys, short_id
+from p2pmed.identity.keys import DeviceKeys
 from p2pmed.kinds.fields import check_fields, check_types
 from p2pmed.kinds.registry import Kind
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.genesis import Genesis
 from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import Entry
-from p2pmed.mesh.discrepancies import discrepancy_id, is_decided, open_discrepancies
-from p2pmed.mesh.membership import member
 from p2pmed.node.access.sessions import Sessions
-from p2pmed.node.access.tokens import naming_program
 from p2pmed.node.admin.findings import Findings
-from p2pmed.node.admin.known_roots import keep_retirements
 from p2pmed.node.admin.neighbours import Neighbours
-from p2pmed.node.applications import check_timeline_types, checked, contained, log_failure
-from p2pmed.node.assembling import Parts, assembled, choose_medicine, database_chores, store_chores
+from p2pmed.node.admin.status import discrepancies_at, status_of
+from p2pmed.node.application import Application, first
+from p2pmed.node.applications import check_timeline_types, checked, contained
+from p2pmed.node.assembling import Parts, assembled, choose_medicine
 from p2pmed.node.core import events as node_events
 from p2pmed.node.core.barriers import Unconfirmed
 from p2pmed.node.desk import NodeDesk
 from p2pmed.node.functions import (
-    ENGINE,
-    OWN,
-    SHARED,
-    all_functions,
-    functions,
     installed_functions,
-    no_medicine,
-    not_offered,
 )
 from p2pmed.node.home.config import DEFAULT_PORT, Config
-from p2pmed.node.home.daily_backup import keep_backing_up
-from p2pmed.node.home.earlier_logs import former_logs
-from p2pmed.node.home.repair import MARK
-from p2pmed.node.home.retention import keep_pruning
+from p2pmed.node.home.kinds import has_medicine
 from p2pmed.node.home.setup import load_keys
 from p2pmed.node.inner import Inner
 from p2pmed.node.kept_state import keep_state
 from p2pmed.node.long_submissions import Submissions
 from p2pmed.node.news import Happening
-from p2pmed.node.progress import progress_text
 from p2pmed.node.repeats import noting
+from p2pmed.node.running import running, shut
 from p2pmed.node.service_types import MedicalServices
+from p2pmed.node.services import Services
 from p2pmed.sentences import say
 from p2pmed.storage.home import open_home
 from p2pmed.sync.attachments.events import AttachmentEvent
@@ -91,14 +76,6 @@ from p2pmed.values import replace
 from p2pmed.wire.codec import Wire
 
 if TYPE_CHECKING:
-    from p2pmed.medical.care.pathways.service import Pathways
-    from p2pmed.medical.exchange.epcis.service import Epcis
-    from p2pmed.medical.exchange.fhir_files.exchange import Exports, Imports
-    from p2pmed.medical.exchange.resources.index import Index
-    from p2pmed.medical.record.access.opening import Opener
-    from p2pmed.medical.record.access.people import People
-    from p2pmed.medical.record.access.reader import Reader
-    from p2pmed.medical.record.typed import Clinical
     from p2pmed.mesh.own_machine import Machine
     from p2pmed.node.access.pages import Pages
     from p2pmed.node.access.tokens import Tokens
@@ -110,9 +87,7 @@ if TYPE_CHECKING:
     from p2pmed.node.joining.topics import Topic
     from p2pmed.node.laptops.service import Laptops
     from p2pmed.node.proofs.evidence import Evidence
-    from p2pmed.node.shell import Shell
-    from p2pmed.storage.shelf import Shelf
-    from p2pmed.world import World
+    from p2pmed.node.service_types import Clinical
 
 __all__ = ["Happening", "Node", "open_node"]
 
@@ -120,8 +95,6 @@ M = TypeVar("M", bound="Machine[Any]")
 
 MOVED = ("replica", "shell", "waiters", "world")
 """Attributes of version 0.1.0 that are now on ``node.inner``; they still work, and warn."""
-PARTS = ("arrivals", "ask_files", "context_of", "events", "functions", "resources", "root_news")
-"""What a built-in function may name in its ``needs``, beside services."""
 RESTS_S = 0.01
 """Between looks at a ledger that executes what was imported."""
 SUBMIT_MAX = 4_096
@@ -152,60 +125,49 @@ class Node(MedicalServices):
     # Services about the node itself: each is built from its ``Function``, and named here
     # for type checkers.
     evidence: Evidence
-    exports: Exports
-    imports: Imports
     laptops: Laptops
     mesh: Meshes
     clock: Clocks
-    opener: Opener
     pages: Pages
-    reader: Reader
-    people: People
     tokens: Tokens
     updates: Updates
 
     def __init__(
         self,
-        shell_of: Callable[[Node], Shell],
-        *,
-        replica: Replica,
-        world: World,
-        shelf: Shelf,
+        parts: Parts,
         functions: tuple[Function, ...] = (),
-        sessions_of: Callable[[Node], Sessions] = Sessions,
-        medicine: bool = True,
+        *,
+        apart: bool = False,
+        idle_s: float | None = None,
     ) -> None:
-        self.has_medicine = medicine
+        self.applications = applications = parts.applications
+        """What runs on top of the library here, such as medicine."""
+        self.has_medicine = has_medicine(parts.opened.path)
         """Whether it has the medical types and services."""
-        self.desk = NodeDesk(self)
-        self.inner = inner = Inner(self, shell_of, replica, world)
-        self._submissions = Submissions(inner)
-        self.desk.shelf = shelf
         self.functions = functions
-        self._built_in = {each.attribute: each for each in all_functions(medicine=medicine)}
-        declared = (*self._built_in.values(), *self.functions)
-        self._declared = {name: each for each in declared for name in each.attributes}
-        self._services: dict[Function, Any] = {}
+        self.lazy: dict[str, Callable[[], object]] = {}
+        """Internal: attributes that an application makes when they are first used."""
+        self.desk: NodeDesk = first(each.desk(self) for each in applications) or NodeDesk(self)
+        self.desk.shelf = parts.shelf
+        self.inner = inner = Inner(self, parts.shell, parts.replica, parts.world)
+        self.services = services = Services(self, ATTRIBUTES)
+        """Internal: builds the services, and finds them by name."""
+        self._submissions = Submissions(inner)
         self._machines: dict[type, object] = {}
-        self.sessions = sessions_of(self)
+        vault = first(each.vault(self, apart=apart) for each in applications)
+        self.sessions = Sessions(self, home=parts.opened.path, vault=vault, idle_s=idle_s)
         self.neighbours = Neighbours(self)
         self.findings = Findings(self)
-        if medicine:
-            from p2pmed.medical.runtime.arrivals import Arrivals
-            from p2pmed.medical.runtime.views.service import Views
-
-            for part in SHARED:
-                setattr(self, part.attribute, part.load()(self.context_of(part)))
-            self.views = Views(self)
-            self.arrivals = Arrivals(self)
         self.root_news = Upkeep(self, "roots.retire")
-        for function in self._built_in.values():
-            if medicine and not function.on_demand:
-                self._service_of(function)
-        check_timeline_types(functions, {kind.name for kind in replica.registry}.__contains__)
+        for application in applications:
+            application.attach(self)
+        for function in services.built_in:
+            if self.has_medicine and not function.on_demand:
+                services.of(function)
+        check_timeline_types(functions, {each.name for each in inner.replica.registry}.__contains__)
         inner.news.stored = (
-            *self._hooks("hears", self._built_in.values()),
-            *map(contained, self._hooks("hears", functions)),
+            *services.hooks("hears", services.built_in),
+            *map(contained, services.hooks("hears", functions)),
             self.root_news.heard,
         )
 
@@ -216,57 +178,19 @@ class Node(MedicalServices):
                 text = f"node.{name} is p2pmed's own, and may change: node.inner.{name}"
                 warnings.warn(text, DeprecationWarning, stacklevel=2)
                 return getattr(self.inner, name)
-            built_in = vars(self).get("_built_in", {}).values()
-            function = next((each for each in built_in if name in each.attributes), None)
-            if function is None or name not in ATTRIBUTES:
-                without = "" if vars(self).get("has_medicine", True) else " without medicine"
-                raise AttributeError(
-                    f"{type(self).__name__!r} object{without} has no attribute {name!r}"
-                )
-            return self._service_of(function)
-
-    def _service_of(self, function: Function) -> Any:
-        """A function's service, built once. Those that ``Node`` declares become attributes."""
-        name = function.attribute
-        is_attribute = name in ATTRIBUTES and self._built_in.get(name) is function
-        built: dict[Any, Any] = vars(self) if is_attribute else self._services
-        key = name if is_attribute else function
-        if key not in built:
-            given = function.needs if function.context == "desk" else ()
-            needed = {each: self._needed(function, each) for each in given}
-            built[key] = function.load()(self.context_of(function), **needed)
-            built |= dict.fromkeys(function.aliases if is_attribute else (), built[key])
-        return built[key]
+            known = vars(self)
+            if name in known.get("lazy", ()):
+                return known.setdefault(name, self.lazy[name]())
+            if "services" in known and (service := self.services.attribute(name)) is not None:
+                return service
+            without = "" if known.get("has_medicine", True) else " without medicine"
+            raise AttributeError(
+                f"{type(self).__name__!r} object{without} has no attribute {name!r}"
+            )
 
     def context_of(self, function: Function) -> Any:
         """Internal: the context that a function's service and hooks get instead of the node."""
-        from p2pmed.node.contexts import context_class
-
-        if function.context == "desk":
-            return self.desk
-        return context_class(function.context)(self, function, partial(self._needed, function))
-
-    def _needed(self, function: Function, attribute: str) -> Any:
-        # An application that has taken a built-in's name must not be given to built-in services.
-        own = () if function in self.functions else self._built_in.values()
-        needed = self._declared.get(attribute)
-        if needed in self.functions:
-            needed = next((each for each in own if attribute in each.attributes), needed)
-        if needed is not None:
-            return self._service_of(needed)
-        if attribute in (*PARTS, "reader") and function not in self.functions:
-            return getattr(self, attribute)
-        raise ConfigError(
-            say("no function has a service called {0}", repr(attribute)), hint=function.service
-        )
-
-    def _hooks(self, hook: str, functions: Iterable[Function]) -> list[Any]:
-        """The methods that ``functions`` name for one hook."""
-        return [
-            attrgetter(method)(self._service_of(function))
-            for function in functions
-            for method in getattr(function, hook)
-        ]
+        return self.services.context_of(function)
 
     def __repr__(self) -> str:
         return f"<Node {self.key.hex()[:12]}>"
@@ -362,8 +286,6 @@ class Node(MedicalServices):
         only), ``StorageError`` (the disk failed; the node stops). Cancelled: the outcome is
         unknown.
         """
-        if not self.has_medicine and (patient or hasattr(body, "to_fhir")):
-            raise no_medicine()
         if not isinstance(body, Wire):
             if not hasattr(body, "to_fhir"):
                 raise InvalidTransaction(
@@ -373,12 +295,9 @@ class Node(MedicalServices):
                     hint="such as Encounter(patient=..., period_start=...); FHIR as bytes goes to "
                     "node.patients.add",
                 )
-            # The program that made it answers for its dates; ``patients.add`` asks about them.
-            return await self.patients.add(body, clock_behind=True)
+            return await self.desk.submit_fact(body)
         if patient:
-            from p2pmed.medical.record.typed_fields import check_patient
-
-            check_patient(patient, "patient")
+            self.desk.check_subject(patient)
         await self.desk.held_back.make_way(body, patient)
         refs = await references(self, body, patient, refs)
         draft = Draft(body=body, subject=patient, refs=tuple(refs), actor=actor)
@@ -402,18 +321,18 @@ class Node(MedicalServices):
         check_types(said)
         bodies = [*(each.body for each in drafts if isinstance(each.body, Wire)), said]
         self.desk.must_know(bodies)
-        self.desk.must_name_no_secret(bodies)
         for draft in drafts[:-1]:
             if isinstance(draft.body, Wire):
                 check_fields(draft.body)
         signed = tuple(self._signed(draft) for draft in drafts)
         local = noting(self, signed, local)
-        if self.sessions.is_attended:  # background work is no program's reading
-            local = naming_program(signed, local)
+        for application in self.applications:
+            local = application.before_write(self, bodies, signed, local)
         reply = await self._submissions.submit(signed, local)
-        if self.has_medicine:
-            self.tokens.note_written(entry.id for entry in reply.entries)
-        return [Receipt(self, entry) for entry in reply.entries]
+        receipts = [Receipt(self, entry) for entry in reply.entries]
+        for application in self.applications:
+            application.after_write(self, receipts)
+        return receipts
 
     def _signed(self, draft: Draft) -> Draft:
         """``draft`` as an act of whoever is at the device, unless it names somebody."""
@@ -424,54 +343,18 @@ class Node(MedicalServices):
         """Internal: send a command to the attachment store, and wait until it is done."""
         await self.inner.ask(lambda request: node_events.AboutFiles(make(request)))
 
-    @cached_property
-    def epcis(self) -> Epcis:  # type: ignore[override]
-        """The service for supply chain events (GS1 EPCIS); loaded on first use."""
-        return cast("Epcis", self._service_of(self._built_in["epcis"]))
-
-    @cached_property
-    def pathways(self) -> Pathways:  # type: ignore[override]
-        """The service for care pathways; loaded on first use."""
-        return cast("Pathways", self._service_of(self._built_in["pathways"]))
-
-    @cached_property
-    def resources(self) -> Index:
-        """The FHIR search index over all records that this node can read; created on first use."""
-        from p2pmed.medical.exchange.resources.index import Index
-
-        return Index(self)
-
     def service(self, attribute: str) -> Any:
         """The service of a function by its name; that of an application's own function too.
 
         Raises ``ConfigError`` if there is none, or this place does not offer it.
         """
-        function = self._declared.get(attribute)
-        if function is None:
-            found = getattr(self, attribute, None)
-            named = [each for each in self._declared.values() if each.name == attribute]
-            if found is None and len(set(named)) == 1:  # by its command's name
-                return self.service(named[0].attribute)
-            if found is None:
-                raise ConfigError(say("no function has a service called {0}", repr(attribute)))
-            return found
-        if function not in self.functions and not self._is_offered(function):
-            raise not_offered(function.name)
-        return self._service_of(function)
+        return self.services.named(attribute)
 
     def offered(self) -> tuple[Function, ...]:
         """The functions available over HTTP and on pages: those for this facility's roles, those
         that its settings name, and those of applications.
         """
-        own = (
-            functions() if self.has_medicine else (each for each in OWN if each.attribute in ENGINE)
-        )
-        return (*filter(self._is_offered, own), *self.functions)
-
-    def _is_offered(self, function: Function) -> bool:
-        replica = self.inner.replica
-        own = replica.trust.opener(replica.identity.chain, self.key)
-        return function.is_offered(own.roles if own else (), self.inner.shell.config.functions)
+        return self.services.offered()
 
     # --- topics and state machines ------------------------------------------------------------
 
@@ -725,91 +608,13 @@ class Node(MedicalServices):
 
     def discrepancies(self) -> list[dict[str, Any]]:
         """Unresolved conflicts between transactions: in this ledger, or reported by a county."""
-        found = {
-            (row.first, row.second): {
-                "reason": row.reason,
-                "first": row.first.hex(),
-                "second": row.second.hex(),
-                "told_by": "ledger",
-            }
-            for row in open_discrepancies(self.state())
-        }
-        state = self.state()
-        for first, second, reason in self.inner.replica.anchoring.county_alarms():
-            if is_decided(state, discrepancy_id(first, second)):
-                continue
-            found.setdefault(
-                (first, second),
-                {
-                    "reason": reason,
-                    "first": first.hex(),
-                    "second": second.hex(),
-                    "told_by": "county",
-                },
-            )
-        return [found[key] for key in sorted(found)]
+        return discrepancies_at(self)
 
     def status(self) -> dict[str, Any]:
         """The node's status as a JSON-like dictionary; after closing, its last status."""
         if self.last_status is not None:
             return dict(self.last_status)
-        home = self.inner.replica.home
-        logs = self.inner.replica.logs
-        entries = sum(next_seq for _, next_seq in logs.frontier())
-        pending = 0
-        if home is not None:
-            chain = home.chain
-            pending = sum(
-                max(0, next_seq - chain.ordered_next(lane)) for lane, next_seq in logs.frontier()
-            )
-        catching_up = self.inner.replica.gossip.catching_up()
-        return {
-            "running": True,
-            "device": self.key.hex(),
-            "network": self.network.hex(),
-            "practice": self.is_practice,
-            "port": self.port,
-            "peers": len(self.inner.replica.links),
-            "logs": len(logs),
-            "entries": entries,
-            "catching_up": progress_text(catching_up) if catching_up else "",
-            "urgent": [self._urgent_row(entry) for entry in self.urgent()],
-            "own_next": logs.next_seq(self.inner.replica.own.key),
-            "pending": pending if home else entries,
-            "ledger": home.ledger.hex() if home else None,
-            "ledger_name": home.founding.genesis.name if home else None,
-            "engine": home.founding.genesis.engine if home else None,
-            "seat": home.seat if home else None,
-            "muted": self.inner.replica.identity.muted,
-            "former_logs": former_logs(
-                self.state(),
-                self.inner.replica.own.key,
-                lambda lane: log.durable_next if (log := logs.lane(lane)) else None,
-                lambda lane: home.chain.ordered_next(lane) if home else 0,
-            ),
-            "revoked": self.inner.replica.trust.is_revoked(self.key),
-            "height": home.chain.height if home else 0,
-            "state_root": home.chain.state_root.hex() if home else None,
-            "consensus": dict(home.engine.status()) if home and home.engine else None,
-            "halted": home.halted if home else "",
-            "ledgers": {name.hex(): height for name, height in self.inner.replica.chains.heads()},
-            "discovery": self.inner.shell.discovery_status,
-            "discrepancies": len(self.discrepancies()),
-            "evidence": len(self.inner.replica.ledgers.accusing),
-            "recoverable": self.sessions.recoverable,
-            "backed_up": self.sessions.backed_up,
-            "session": self.sessions.status(),
-            "findings": [each.as_dict() for each in self.findings.now()],
-        }
-
-    def _urgent_row(self, entry: Entry) -> dict[str, Any]:
-        author = member(self.state(), entry.author)
-        return {
-            "id": entry.id.hex(),
-            "kind": entry.kind,
-            "from": author.name if author else short_id(entry.author),
-            "wall": entry.envelope.wall,
-        }
+        return status_of(self)
 
     def events(
         self, *, kinds: Iterable[type[Wire]] | None = None, cursor: bytes | None = None
@@ -843,34 +648,6 @@ ATTRIBUTES = frozenset({*Node.__annotations__, *MedicalServices.__annotations__}
 """Services of these names are attributes of a node."""
 
 
-def _sessions(folder: Path, apart: bool, idle_s: float | None, node: Node) -> Sessions:
-    if not node.has_medicine:
-        return Sessions(node, home=folder)
-    from p2pmed.medical.record.vault.face import inside
-    from p2pmed.medical.runtime.vault.child import spawn
-
-    vault = spawn if apart else partial(inside, node.inner.world.entropy)
-    return Sessions(node, home=folder, vault=vault, idle_s=idle_s)
-
-
-def _node(
-    own: tuple[Function, ...], sessions_of: Callable[[Node], Sessions], medicine: bool, parts: Parts
-) -> Node:
-    with loading():
-        node = Node(
-            parts.shell,
-            replica=parts.replica,
-            world=parts.world,
-            shelf=parts.shelf,
-            functions=own,
-            sessions_of=sessions_of,
-            medicine=medicine,
-        )
-    if medicine:
-        parts.views.append(node.views.erase)
-    return node
-
-
 @asynccontextmanager
 async def open_node(
     home: str | Path,
@@ -878,6 +655,7 @@ async def open_node(
     passphrase: str,
     kinds: Iterable[Kind[Any]] = (),
     functions: Iterable[Function] = (),
+    applications: Iterable[Application] = (),
     config: Config | None = None,
     app: Any = None,
     network: bool = True,
@@ -891,8 +669,9 @@ async def open_node(
     """Open the node whose data folder is ``home``, and run it until the block ends.
 
     ``kinds`` adds transaction types of your own, ``functions`` services with commands and forms;
-    those of installed applications are found anyway. ``config`` overrides ``p2pmed.toml``. ``app``
-    is an ``aiohttp.web.Application`` of yours, not yet started, on whose port peers shall connect.
+    those of installed applications are found anyway. ``applications`` take part in the node's
+    life by their hooks. ``config`` overrides ``p2pmed.toml``. ``app`` is an
+    ``aiohttp.web.Application`` of yours, not yet started, on whose port peers shall connect.
     ``network=False`` works on the disk only.
 
     ``medicine=False`` at a node's first run leaves out all medical types and services, for good.
@@ -911,94 +690,24 @@ async def open_node(
     keys = await asyncio.to_thread(load_keys, folder, passphrase)
     async with open_home(folder, patience_s=patience_s) as opened:
         medicine = choose_medicine(opened, medicine)
+        given = tuple(applications)
+        functions = (*functions, *(own for each in given for own in each.functions()))
         declared = checked((*installed_functions(), *functions), medicine=medicine)
-        make = partial(_node, declared, partial(_sessions, folder, apart, idle_s), medicine)
-        node = await assembled(make, opened, folder, keys, kinds, declared, config)
+
+        def make(parts: Parts) -> Node:
+            with loading():
+                return Node(parts, declared, apart=apart, idle_s=idle_s)
+
+        node = await assembled(make, opened, folder, keys, kinds, declared, config, given)
         if app is not None:
             node.inner.shell.links.attach(app)
         try:
             if unlock and medicine:
                 await node.sessions.unlock_default(passphrase)
             await keep_state(node, opened.disk)
-            async with (
-                node.inner.shell.run(listen=app is None, network=network),
-                _keeping(node, folder, network=network),
-                _watching(node),
-                node.sessions.endings.running(medicine=medicine),
-                _ready(node, folder, commands=commands and network),
-            ):
+            async with running(node, listen=app is None, network=network, commands=commands):
                 yield node
             if opened.disk.broken is None:
                 await keep_state(node, opened.disk)
         finally:
-            _shut(node, folder)
-
-
-@asynccontextmanager
-async def _ready(node: Node, folder: Path, *, commands: bool) -> AsyncIterator[None]:
-    """Finish the erasures of an earlier run; then, with ``commands``, serve the control socket."""
-    if node.has_medicine:
-        from p2pmed.medical.runtime.views.leftovers import delete_leftovers
-
-        await delete_leftovers(node, folder)
-        await node.views.finish_erasures()
-    async with AsyncExitStack() as stack:
-        if commands:
-            from p2pmed.web.control import serve_embedded
-
-            await stack.enter_async_context(serve_embedded(node, folder))
-        await stack.enter_async_context(node.sessions.owed.running())
-        yield
-
-
-def _shut(node: Node, folder: Path) -> None:
-    """Lock a node that has stopped, and fail whatever still waits for it."""
-    if node.inner.met_rot:
-        (folder / MARK).touch()
-    node.sessions.lock("the node is closed")
-    node.sessions.closed = True
-    if node.has_medicine:
-        node.views.close()
-    with suppress(P2pmedError):
-        node.last_status = {**node.status(), "running": False}
-    node.inner.on_stopped(LocalProtocolError("the node is closed"))
-    node.inner.shell.stopped.cancel()
-
-
-@asynccontextmanager
-async def _keeping(node: Node, folder: Path, *, network: bool) -> AsyncIterator[None]:
-    """Keys turn and late records are sealed again while the node runs; opened for one question (no
-    network), it writes what it is asked to only.
-    """
-    chores: list[Callable[[], Coroutine[Any, Any, None]]] = []
-    if network:
-        chores += node._hooks("tasks", (*node._built_in.values(), *node.functions))
-        chores.append(partial(keep_pruning, node))
-        chores.append(partial(keep_backing_up, folder))
-        chores.append(partial(keep_retirements, node, folder))
-        chores += database_chores(node, folder) + store_chores(node, folder)
-    if network and node.has_medicine:
-        from p2pmed.medical.exchange.resources.keeping import keep_index
-
-        chores = [node.arrivals.keep, node.views.keep, *chores, partial(keep_index, node)]
-    with node.sessions.unattended():  # a task takes the context in which it was made
-        keeping = [asyncio.create_task(chore()) for chore in chores]
-    for task in keeping:
-        task.add_done_callback(log_failure)
-    try:
-        yield
-    finally:
-        for task in keeping:
-            task.cancel()
-        await asyncio.gather(*keeping, return_exceptions=True)
-
-
-@asynccontextmanager
-async def _watching(node: Node) -> AsyncIterator[None]:
-    """Sessions end by themselves while the node runs."""
-    watching = asyncio.create_task(node.sessions.watch())
-    try:
-        yield
-    finally:
-        watching.cancel()
-        await asyncio.gather(watching, return_exceptions=True)
+            shut(node)

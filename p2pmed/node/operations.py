@@ -12,7 +12,7 @@ clear sentence.
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterator, Mapping
-from contextlib import AbstractContextManager, nullcontext, suppress
+from contextlib import AsyncExitStack, suppress
 from functools import cache, partial
 from typing import Any, Final, TypeAlias
 
@@ -22,7 +22,6 @@ from p2pmed.functions.arguments import Arguments
 from p2pmed.functions.function import Act, Function
 from p2pmed.functions.roles import CARE
 from p2pmed.node.access.staff_roles import require_role
-from p2pmed.node.assembling import ending_tokens
 from p2pmed.node.functions import act_named, all_functions, no_medicine
 from p2pmed.node.node import Node
 from p2pmed.values import Value, replace
@@ -64,22 +63,17 @@ async def carry_out(
     service = node.service(function.attribute)
     if node.has_medicine:  # else it has no staff
         require_role(node.sessions, act.roles)
-    telling: AbstractContextManager[list[dict[str, str]]] = nullcontext([])
-    if act.reads and node.has_medicine:
-        from p2pmed.medical.patient.search.naming import telling_whom
-
-        telling = telling_whom()
-    with telling as found, node.reader.nameless() if node.has_medicine else nullcontext():
-        about = node.visits.as_closed if node.has_medicine and judges_words(act) else None
-        async with ending_tokens(node):
-            answer = await act.call(service, node.desk, arguments, report, about)
-    if node.has_medicine:
-        await node.reader.settled()
+    notes: dict[str, Any] = {}
+    about = node.desk.writing_about if judges_words(act) else None
+    async with AsyncExitStack() as stack:
+        for application in node.applications:
+            await stack.enter_async_context(application.operation(node, act, notes))
+        answer = await act.call(service, node.desk, arguments, report, about)
     if isinstance(answer, Written) and (seconds := arguments.number("wait_s", 0, high=86_400)):
         with suppress(TimeoutError):  # not final yet, which the answer says
             await answer.receipt.final(timeout=seconds)
     told = await _plain_in_parts(node, answer)
-    return {**told, "found": found} if found else told
+    return told | notes if notes else told
 
 
 def judges_words(act: Act) -> bool:

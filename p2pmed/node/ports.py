@@ -12,15 +12,19 @@ from typing import TYPE_CHECKING, Any, Literal, Protocol
 from p2pmed.functions.ports import Writing
 
 if TYPE_CHECKING:
+    from p2pmed.functions.function import Function
+    from p2pmed.functions.upkeep import Upkeep
     from p2pmed.ledger.genesis import Genesis
     from p2pmed.ledger.state import Readable
     from p2pmed.ledger.transaction import Entry
-    from p2pmed.medical.patient.attachments.service import Attachments
-    from p2pmed.medical.ports import Records
+    from p2pmed.node.access.pages import Pages
     from p2pmed.node.access.sessions import Sessions
+    from p2pmed.node.access.tokens import Tokens
     from p2pmed.node.admin.neighbours import Neighbours
+    from p2pmed.node.application import Application
     from p2pmed.node.home.updates.service import Updates
     from p2pmed.node.inner import Inner
+    from p2pmed.node.service_types import Attachments
     from p2pmed.sync.bundle import OrderFrame, StateFrame
 
 
@@ -28,12 +32,17 @@ class Machine(Writing, Protocol):
     """The node's own parts: for sticks, updates, meshes and whatever tells how it is."""
 
     inner: Inner
+    applications: tuple[Application, ...]
     has_medicine: bool
     sessions: Sessions
     neighbours: Neighbours
 
     if TYPE_CHECKING:  # these are there only for a function that names them in its ``needs``
         attachments: Attachments
+        functions: tuple[Function, ...]
+        pages: Pages
+        root_news: Upkeep
+        tokens: Tokens
         updates: Updates
 
     @property
@@ -41,12 +50,6 @@ class Machine(Writing, Protocol):
     def is_anchored(self, entry: Entry) -> bool: ...
     def meaning(self, verdict: str) -> str: ...
     def status(self) -> dict[str, Any]: ...
-
-
-if TYPE_CHECKING:
-
-    class Viewed(Machine, Records, Protocol):
-        """And its records: for the views, which are derived from both."""
 
 
 class Operator(Machine, Protocol):

@@ -1,4 +1,8 @@
-"""Types of the services, written by ``python -m p2pmed.cli.table``."""
+"""Static types of released names, such as ``node.patients``.
+
+Only type checkers follow these imports, and no other module below ``medical`` has any.
+Written by ``python -m p2pmed.cli.table``.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +29,9 @@ if TYPE_CHECKING:
     from p2pmed.medical.care.visits.service import Visits
     from p2pmed.medical.exchange.couriers.service import Couriers
     from p2pmed.medical.exchange.epcis.service import Epcis
+    from p2pmed.medical.exchange.fhir_files.exchange import Exports, Imports
     from p2pmed.medical.exchange.province.service import Province
+    from p2pmed.medical.exchange.resources.index import Index
     from p2pmed.medical.insurance.arbitration.service import Arbitration
     from p2pmed.medical.insurance.cashier.service import Cashier
     from p2pmed.medical.insurance.claims.service import Claims
@@ -62,6 +68,19 @@ if TYPE_CHECKING:
     from p2pmed.medical.public_health.reserves.service import Reserves
     from p2pmed.medical.public_health.sums.service import Sums
     from p2pmed.medical.public_health.trials.service import Trials
+    from p2pmed.medical.record.access.opening import Opener
+    from p2pmed.medical.record.access.patient_keys import Hand
+    from p2pmed.medical.record.access.people import People
+    from p2pmed.medical.record.access.reader import Reader
+    from p2pmed.medical.record.attachments import Link
+    from p2pmed.medical.record.keyring import KeyRing
+    from p2pmed.medical.record.typed import Clinical
+    from p2pmed.medical.record.vault.face import KeptBox, Vault
+    from p2pmed.medical.record.vault.messages import Begun
+    from p2pmed.medical.runtime.arrivals import Arrivals
+    from p2pmed.medical.runtime.library import Library
+    from p2pmed.medical.runtime.owed_audits import OwedAudits
+    from p2pmed.medical.runtime.views.service import Views
     from p2pmed.medical.supply.coldchain.service import ColdChain
     from p2pmed.medical.supply.drugs.service import Drugs
     from p2pmed.medical.supply.equipment.service import Equipment
@@ -72,12 +91,27 @@ if TYPE_CHECKING:
     from p2pmed.medical.supply.supplies.service import Supplies
     from p2pmed.medical.supply.waste.service import Waste
 
+__all__ = [
+    "Attachments",
+    "Begun",
+    "Clinical",
+    "Hand",
+    "KeptBox",
+    "KeyRing",
+    "Library",
+    "Link",
+    "MedicalServices",
+    "Vault",
+    "Views",
+]
+
 
 class MedicalServices:
-    """The attributes that ``Node`` has for the medical functions."""
+    """The attributes that the medical application gives ``Node``."""
 
     appointments: Appointments
     arbitration: Arbitration
+    arrivals: Arrivals
     attachments: Attachments
     audit: Audit
     cards: Cards
@@ -102,18 +136,23 @@ class MedicalServices:
     episodes: Episodes
     equipment: Equipment
     erasure: Erasure
+    exports: Exports
     feedback: Feedback
     forms: Forms
     fraud: Fraud
+    imports: Imports
     linking: Linking
     medicines: Medicines
     messages: Messages
     monitoring: Monitoring
+    opener: Opener
     outbreaks: Outbreaks
     outcomes: Outcomes
+    owed_audits: OwedAudits
     pathways: Pathways
     patients: Registration
     payments: Payments
+    people: People
     phones: Phones
     prescriptions: Prescriptions
     prices: Prices
@@ -122,12 +161,14 @@ class MedicalServices:
     qualifications: Qualifications
     quality: Quality
     reactions: Reactions
+    reader: Reader
     reads: Audit
     rebates: Rebates
     referrals: Referrals
     registration: Registration
     reports: Reports
     reserves: Reserves
+    resources: Index
     roster: Roster
     scheme: Scheme
     search: Search
@@ -145,5 +186,6 @@ class MedicalServices:
     traditional: Traditional
     trials: Trials
     vaccines: Vaccines
+    views: Views
     visits: Visits
     waste: Waste

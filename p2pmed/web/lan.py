@@ -87,7 +87,7 @@ class Lan:
 
     async def _renew(self, shared: Shared) -> None:
         hosts = self._node.pages.hosts(shared)
-        now = self._node.opener.now_ms()
+        now = self._node.desk.now_ms()
         fresh = -DAY_MS < now - self._since < RENEW_MS  # a clock that was wrong is put right
         if (hosts, shared.certificate) == (self._hosts, self._authority) and fresh:
             return

@@ -20,8 +20,6 @@ from aiohttp import web
 from p2pmed.aio.http_log import HTTP_LOG
 from p2pmed.errors import ConfigError, places_of
 from p2pmed.extras import Extra
-from p2pmed.medical.exchange.epcis_server.routes import add_epcis
-from p2pmed.medical.exchange.fhir_server.routes import add_fhir
 from p2pmed.node.functions import no_medicine
 from p2pmed.node.node import Node
 from p2pmed.sentences import say
@@ -153,13 +151,17 @@ def _add_routes(
     app.middlewares.append(guarded)
     app.on_response_prepare.append(harden)
     add_api(app, node)
-    add_fhir(app, node)
-    add_epcis(app, node)
+    for application in node.applications:
+        application.routes(app, node)
     site = None
     if Extra.PAGES.is_installed:
-        from p2pmed.medical.pages.first import add_pages
+        from p2pmed.web.pages.site import Site
 
-        site = add_pages(app, node)
+        site = Site(node, app)
+        for application in node.applications:
+            application.pages(site)
+        for function in node.functions:
+            site.add_application(function)
     ours = set(app.router.routes()) - before
     return site
 

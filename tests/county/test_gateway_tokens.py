@@ -8,9 +8,9 @@ import aiohttp
 import pytest
 from counties import ask, eventually
 
+from p2pmed.county.application import County
 from p2pmed.county.database import DatabaseError, noted_trouble
 from p2pmed.county.tokens import write_tokens
-from p2pmed.node.assembling import ending_tokens
 from p2pmed.node.node import open_node
 from p2pmed.testing.homes import PASSPHRASE
 
@@ -119,7 +119,7 @@ async def test_any_act_that_ends_a_token_tells_the_database(county):
     await ask(seat, "staff.envelope")
     await _tokens(county, seat, paper="envelope")
     await county.database.run(lambda sql: sql.execute(FROZEN))
-    async with ending_tokens(seat):
+    async with County().operation(seat, None, {}):
         with pytest.raises(DatabaseError, match="has ended here"):
             await asyncio.create_task(ask(seat, "staff.envelope"))
 

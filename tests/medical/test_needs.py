@@ -128,5 +128,5 @@ async def test_a_service_reaches_only_what_it_declared(make_home: Any) -> None:
             with pytest.raises(AttributeError, match=f"'{name}', which is not in its `needs`"):
                 getattr(context, name)
         for each in all_functions():
-            held = vars(node._service_of(each)).values()
+            held = vars(node.services.of(each)).values()
             assert not any(isinstance(value, Node) for value in held), each.service

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from p2pmed.errors import DecodeError
-from p2pmed.node.proofs.evidence_page import as_named, read_evidence
+from p2pmed.medical.runtime.proofs.evidence_page import as_named, read_evidence
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-16-le", "utf-16-be"])

@@ -14,13 +14,13 @@ from p2pmed.cli import main
 from p2pmed.errors import ConfigError
 from p2pmed.ledger.lane import anchor_log_of
 from p2pmed.medical.oversight.cases.proof import check_proof
+from p2pmed.medical.runtime.proofs.service import prove
 from p2pmed.mesh.county import ANCHOR, anchored_height
 from p2pmed.mesh.seats import keys_ahead
 from p2pmed.node.admin.mesh_status import mesh_status
 from p2pmed.node.home.config import Config, read_config, write_config
 from p2pmed.node.home.setup import load_issuer, new_network
 from p2pmed.node.node import open_node
-from p2pmed.node.proofs.proving import prove
 from p2pmed.node.stick.reading import import_bundle
 from p2pmed.sync.founding import MeshPolicy
 from p2pmed.testing.homes import PASSPHRASE, local_network, until

@@ -11,7 +11,7 @@ import pytest
 
 from p2pmed.cli import main, session
 from p2pmed.cli.backup import restore_lines
-from p2pmed.medical.record.ended_rights import ENDINGS
+from p2pmed.mesh.ended_rights import ENDINGS
 from p2pmed.node.access.staff import Staff
 from p2pmed.node.access.staff_roles import StaffRole
 from p2pmed.node.access.tokens import valid_tokens

@@ -14,7 +14,6 @@ from p2pmed.medical.pages.smart import add_smart
 from p2pmed.medical.pages.today import Saved, add_today
 from p2pmed.medical.pages.ward import add_ward
 from p2pmed.node.functions import functions
-from p2pmed.node.node import Node
 from p2pmed.web.pages.acts import add_acts
 from p2pmed.web.pages.laptops import add_laptops
 from p2pmed.web.pages.mesh import add_mesh
@@ -23,9 +22,8 @@ from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.tables import add_tables
 
 
-def add_pages(app: web.Application, node: Node) -> Site:
-    """Add all pages to ``app``."""
-    site = Site(node, app)
+def add_pages(site: Site) -> None:
+    node, app = site.node, site.app
     add_finding(site)
     add_record(site)
     add_allergy(site)
@@ -46,6 +44,3 @@ def add_pages(app: web.Application, node: Node) -> Site:
         raise web.HTTPSeeOther(desks_of(node)[0])
 
     site.add("/", first)
-    for function in node.functions:
-        site.add_application(function)
-    return site

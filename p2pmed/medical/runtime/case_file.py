@@ -13,9 +13,9 @@ from p2pmed.medical.care.surgery.report import note_words
 from p2pmed.medical.fhir.display.stored import describe_resource
 from p2pmed.medical.oversight.cases.check import CheckedCase, Line, check_case
 from p2pmed.medical.oversight.cases.file import CASE_BYTES_MAX, open_sealed_case
+from p2pmed.medical.runtime.proofs.evidence_page import as_named, read_evidence
+from p2pmed.medical.runtime.proofs.service import CLOCKS
 from p2pmed.node.home.setup import read_retirements
-from p2pmed.node.proofs.evidence_page import as_named, read_evidence
-from p2pmed.node.proofs.service import CLOCKS
 from p2pmed.storage.new_file import write_new
 
 

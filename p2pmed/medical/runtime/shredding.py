@@ -51,14 +51,14 @@ from p2pmed.medical.record.shredding import (
 )
 from p2pmed.medical.record.telling import SECRET_BYTES, name_of
 from p2pmed.node.core import events
-from p2pmed.node.core.record_rules import ErasureContext, Erasures, RecordRules
+from p2pmed.node.core.record_rules import MARK, ErasureContext, Erasures, RecordRules, erasure_mark
 from p2pmed.node.core.step import Turn
 from p2pmed.node.core.subjects import AT_ONCE, PART
 from p2pmed.values import Mutable
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
 from p2pmed.wire.hashing import hash_bytes
-from p2pmed.world import Disk, Space
+from p2pmed.world import Space
 
 SHRED: Final = "record.shred"
 SHREDDING: Final = frozenset({SHRED, "name.shred"})
@@ -71,13 +71,6 @@ the receipt to sign once the patient is deleted from them."""
 VIEWED: Final = b"viewed "
 """Row of ``Space.LOCAL``, before a log's key: no gap of it was filled since the views began it."""
 HEARD_MAX: Final = 1_000_000
-MARK: Final = b"erasure mark"
-"""Row of ``Space.LOCAL``: a number that changes in each commit that erases something."""
-
-
-def erasure_mark(disk: Disk) -> int:
-    """A number for the erasures so far; a backup with another may hold what is erased now."""
-    return int.from_bytes(disk.get(Space.LOCAL, MARK) or b"")
 
 
 def medical_rules(

@@ -18,13 +18,14 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import ConfigError, P2pmedError, StorageError
 from p2pmed.ledger.drafts import Draft
+from p2pmed.mesh.ended_rights import ENDINGS, AuditEnding, mark_of
 from p2pmed.node.access.staff_roles import keep_roles, must_keep_one
 from p2pmed.node.access.tokens import drop_tokens
 from p2pmed.node.home import staff_files
 from p2pmed.storage.files import read_file, replace_file
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Records
+    from p2pmed.node.ports import Machine
 
 log = logging.getLogger("p2pmed.node")
 
@@ -38,7 +39,7 @@ MARKS_MAX: Final = 65_536
 class Endings:
     """The marks of one device: writes new ones, and applies those of its earlier logs."""
 
-    def __init__(self, node: Records) -> None:
+    def __init__(self, node: Machine) -> None:
         self._node = node
         self._unwritten: list[bytes] = []
         self._applied: set[bytes] = set()
@@ -48,11 +49,8 @@ class Endings:
         self._unwritten += mark_ended(self._node.sessions.folder, rights)
 
     @contextlib.asynccontextmanager
-    async def running(self, *, medicine: bool) -> AsyncIterator[None]:
-        """``settle`` every second of the block and at its end, in a node with medicine."""
-        if not medicine:
-            yield
-            return
+    async def running(self) -> AsyncIterator[None]:
+        """``settle`` every second of the block, and at its end."""
         with contextlib.suppress(P2pmedError):  # after a crash, or older rules that refused them
             if kept := _marks_at(self._node.sessions.folder):
                 logged = self._logged(former=False)
@@ -77,8 +75,6 @@ class Endings:
                 await step()
 
     async def _write(self) -> None:
-        from p2pmed.medical.record.ended_rights import ENDINGS, AuditEnding
-
         while self._unwritten:  # older rules refuse it until the mesh is updated
             mark = self._unwritten[0]
             await self._node.submit_drafts([Draft(body=AuditEnding(mark), subject=ENDINGS)])
@@ -95,8 +91,6 @@ class Endings:
 
     def _logged(self, *, former: bool) -> set[bytes]:
         """The marks in this device's logs; with ``former``, without the log that it writes."""
-        from p2pmed.medical.record.ended_rights import ENDINGS, AuditEnding
-
         node, desk = self._node, self._node.desk
         own = (each for each in desk.logs.about(ENDINGS) if each.author == node.key)
         bodies = (node.body(each) for each in own if not former or each.lane != desk.own_log)
@@ -105,8 +99,6 @@ class Endings:
 
 def mark_ended(home: Path, rights: Iterable[bytes]) -> list[bytes]:
     """Keep the marks of ended tokens' digests or persons' keys in the home; returns them."""
-    from p2pmed.medical.record.ended_rights import mark_of
-
     marks: list[bytes] = []
     with contextlib.suppress(P2pmedError):  # the rights have ended, also on a full disk
         if marks := [mark_of(staff_files.pepper_of(home), right) for right in rights]:
@@ -116,8 +108,6 @@ def mark_ended(home: Path, rights: Iterable[bytes]) -> list[bytes]:
 
 def end_rights(home: Path, rights: Iterable[bytes]) -> tuple[list[str], list[str]]:
     """End tokens' digests or persons' keys in a stopped home; returns names as ``carry_over``."""
-    from p2pmed.medical.record.ended_rights import mark_of
-
     marks = {mark_of(staff_files.pepper_of(home), right) for right in rights}
     return _end_marked(home, marks, partial(staff_files.remove_staff, home))
 
@@ -143,8 +133,6 @@ def carry_over(home: Path) -> tuple[list[str], list[str]]:
 def _end_marked(
     home: Path, marks: Set[bytes], expel: Callable[[bytes], None]
 ) -> tuple[list[str], list[str]]:
-    from p2pmed.medical.record.ended_rights import mark_of
-
     pepper, people = staff_files.pepper_of(home), []
     for file, _ in staff_files.every_staff(home):
         if mark_of(pepper, file.person) not in marks:

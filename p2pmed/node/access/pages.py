@@ -28,7 +28,7 @@ from p2pmed.wire.codec import Text, Wire
 from p2pmed.world import Space
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Records
+    from p2pmed.node.ports import Machine
 
 DEFAULT_PORT: Final = 7_443
 ROW: Final = b"lan"
@@ -94,7 +94,7 @@ Serve: TypeAlias = Callable[[Shared | None], Awaitable[None]]
 class Pages:
     """``node.pages``: share the clinic's web pages with phones and tablets over TLS."""
 
-    def __init__(self, node: Records) -> None:
+    def __init__(self, node: Machine) -> None:
         self._node = node
         self.server: Serve | None = None
         """Set by a running web server: listens as it is told, or raises ``ConfigError``."""
@@ -121,7 +121,7 @@ class Pages:
             raise ConfigError("port: 1 to 65535")
         if before is None:
             clinic = node.desk.describe(node.key).name or "Clinic"
-            made = make_authority(f"{clinic}: pages", node.opener.now_ms())
+            made = make_authority(f"{clinic}: pages", node.desk.now_ms())
             nonce = node.desk.entropy.token(NONCE_BYTES)
             key = nonce + sealing.seal(self._key, nonce, made.key, made.certificate)
             shared = Shared(port, f"{label}.local", made.certificate, key)

@@ -1,8 +1,8 @@
 """Who is signed in, and for whom a task works: ``node.sessions``.
 
-The node gossips, votes and syncs unattended. What opens records is in a vault (``node/vault``) that
-exists from the first sign-in until the last person has left. Several people may be signed in, each
-with a vault of their own for what they sign. A person leaves by signing out or by asking for
+The node gossips, votes and syncs unattended. What opens records is in the application's vault,
+which exists from the first sign-in until the last person has left. Several people may be signed in,
+each with a vault of their own for what they sign. A person leaves by signing out or by asking for
 nothing for a while; everybody does by ``lock``, when the machine was asleep, and with the node.
 
 A request is bound to its person (``serving``), and so is every task that it starts. What is bound
@@ -34,7 +34,6 @@ from p2pmed.identity.staff import StaffFile
 from p2pmed.identity.stretching import USUAL, Cost
 from p2pmed.node.access.endings import Endings
 from p2pmed.node.access.guesses import Guesses
-from p2pmed.node.access.owed_audits import OwedAudits
 from p2pmed.node.access.recovery import were_told
 from p2pmed.node.access.staff_roles import allowed, roles_at
 from p2pmed.node.access.tokens import ended_with
@@ -44,9 +43,8 @@ from p2pmed.sentences import say
 from p2pmed.world import Space, rows_under
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Records
-    from p2pmed.medical.record.vault.face import KeptBox, Vault
-    from p2pmed.medical.record.vault.messages import Begun
+    from p2pmed.node.ports import Machine
+    from p2pmed.node.service_types import Begun, KeptBox, Vault
 
 
 HINT: Final = "a staff member must unlock it: `p2pmed unlock`"
@@ -84,7 +82,7 @@ class Sessions:
 
     def __init__(
         self,
-        node: Records,
+        node: Machine,
         *,
         home: Path | None = None,
         vault: Callable[[], Vault] | None = None,
@@ -108,12 +106,13 @@ class Sessions:
         """How often the locked node was unlocked: what was opened under another number is gone."""
         self.at_lock: list[Callable[[], None]] = []
         """What else is dropped when a session ends: by parts that keep what was opened in it."""
+        self.at_sign_in: list[Callable[[], None]] = []
+        self.at_sign_out: list[Callable[[bytes], None]] = []
+        """Given the key of a person who leaves while others stay."""
         self.closed = False
         """The node has ended, and nobody can unlock it."""
         self.endings = Endings(node)
         """What keeps removed staff and revoked tokens ended after a restore."""
-        self.owed = OwedAudits(node, home)
-        """Readings of synchronous methods whose audit entries are not durable yet."""
         self.guesses = Guesses()
         """Counts wrong PINs and passphrases, wherever this node takes one."""
         self.idle_s = idle_s
@@ -382,7 +381,8 @@ class Sessions:
         if self._first is None:
             self._first = self._terminal = who
             self.number += 1
-        self.owed.pay_soon()
+        for hook in self.at_sign_in:
+            hook()
         return who
 
     def sign_out(self, who: SignedIn, why: str = "", *, heir: SignedIn | None = None) -> None:
@@ -396,7 +396,8 @@ class Sessions:
             self.lock(why)
             return
         del self._here[who.begun.person]
-        self._node.opener.forget_passphrases(who.begun.person)
+        for drop in self.at_sign_out:
+            drop(who.begun.person)
         if who is self._terminal:
             self._terminal, self._why = heir, why
         if who is self._first:
@@ -493,9 +494,6 @@ class Sessions:
             return
         for who in {first, *here.values()}:
             who.vault.end()
-        self._node.opener.forget()
-        self._node.search.forget_keys()
-        self._node.visits.forget()
         for drop in self.at_lock:
             drop()
         gc.collect()

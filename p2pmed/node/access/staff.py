@@ -14,14 +14,13 @@ from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, StaffRole
 from p2pmed.identity.stretching import CHARS_MAX
 from p2pmed.node.access import staff_words as words
-from p2pmed.node.access.safeguards import safeguards_of
 from p2pmed.node.access.staff_roles import keep_roles, must_keep_one, require, roles_at
 from p2pmed.node.home import staff_files as files
 from p2pmed.node.home.envelope import change_start, make_envelope
 from p2pmed.values import Value
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Records
+    from p2pmed.node.ports import Machine
 
 
 class Person(Value):
@@ -78,7 +77,7 @@ Pin: TypeAlias = Annotated[
 class Session:
     """``node.service("session")``: the acts of ``node.sessions``."""
 
-    def __init__(self, node: Records) -> None:
+    def __init__(self, node: Machine) -> None:
         self._node = node
 
     @act(ANYBODY, alone=True, example='--as "Ma Aye"', words=words.session)
@@ -104,7 +103,7 @@ class Session:
 class Staff:
     """``node.service("staff")``: the people of ``node.sessions``."""
 
-    def __init__(self, node: Records) -> None:
+    def __init__(self, node: Machine) -> None:
         self._node = node
 
     @act(ANYBODY, words=words.people)
@@ -153,17 +152,8 @@ class Staff:
     def safeguards(self, name: Name) -> Safeguards:
         """What ends with the keys of a person who is to be removed, or to get new ones."""
         file, _ = files.file_of(self._node.sessions.folder, name)
-        return Safeguards(
-            tuple(
-                {
-                    "what": each.what,
-                    "text": each.text,
-                    "lost": each.is_lost,
-                    "renewal": each.renewal,
-                }
-                for each in safeguards_of(self._node, file)
-            )
-        )
+        applications = self._node.applications
+        return Safeguards(tuple(row for each in applications for row in each.safeguards(file)))
 
     @act(ADMINISTRATOR, example="Aye", words=words.ended, confirm="safeguards")
     async def reset(self, name: Name, *, words: NewWords) -> Ended:

@@ -16,6 +16,7 @@ import asyncio
 import contextlib
 import secrets
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import AbstractContextManager
 from contextvars import ContextVar
 from fnmatch import fnmatchcase
 from hashlib import sha256
@@ -37,8 +38,7 @@ from p2pmed.values import Value, replace
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from p2pmed.ledger.drafts import Draft, LocalRows
-    from p2pmed.medical.ports import Records
+    from p2pmed.node.ports import Machine
 
 WROTE_KEPT: Final = 65_536
 FILE: Final = "tokens.json"
@@ -130,10 +130,12 @@ May: TypeAlias = Annotated[
 class Tokens:
     """``node.tokens``: access tokens for programs that use the node over HTTP."""
 
-    def __init__(self, node: Records) -> None:
+    def __init__(self, node: Machine) -> None:
         self._node = node
         self._lent: dict[str, Token] = {}
         """Tokens that end with the session, by the digest of their secret."""
+        self.around: Callable[[], AbstractContextManager[object]] = contextlib.nullcontext
+        """Makes a block in which each request of a program runs."""
         self._wrote: dict[bytes, str] = {}
         """For the newest transactions that programs wrote, the ``id`` of the token."""
 
@@ -288,11 +290,7 @@ class Tokens:
             raise Denied("this needs a token that holds")
         before = _asking.set(token)
         try:
-            node = self._node
-            unnamed = (
-                node.reader.nameless() if hasattr(node, "reader") else contextlib.nullcontext()
-            )
-            with node.sessions.acting(token.person), unnamed:
+            with self._node.sessions.acting(token.person), self.around():
                 yield
         finally:
             _asking.reset(before)
@@ -458,24 +456,6 @@ def asking_program() -> bytes:
     """The token for which this task works, as ``BY_PROGRAM`` keeps it; empty if there is none."""
     token = _asking.get()
     return msgspec.json.encode((token.name, token.maker, bool(token.patient))) if token else b""
-
-
-def naming_program(drafts: Sequence[Draft], local: LocalRows | None) -> LocalRows | None:
-    """``local``, with the token that asks beside each announcement of a reading."""
-    if not (told := asking_program()):
-        return local
-    from p2pmed.medical.record.reads import BY_PROGRAM, AuditRead
-    from p2pmed.medical.record.searches import AuditSearch
-
-    places = [
-        at for at, each in enumerate(drafts) if isinstance(each.body, AuditRead | AuditSearch)
-    ]
-    if not places:
-        return local
-    return lambda ids: [
-        *(local(ids) if local else ()),
-        *((BY_PROGRAM + ids[at], told) for at in places),
-    ]
 
 
 def _digest(secret: str) -> str:

@@ -49,11 +49,9 @@ class Holdings(Value, kw_only=True):
 
 async def holdings_of(node: Machine, device: bytes) -> Holdings:
     """By the ledger and the logs here; nobody is asked, and nothing is decrypted."""
-    replica, medical = node.inner.replica, dict[str, int]()
-    if node.has_medicine:
-        from p2pmed.medical.oversight.closure.holdings import medical_holdings
-
-        medical = await medical_holdings(node, device)
+    replica, counts = node.inner.replica, dict[str, int]()
+    for each in node.applications:
+        counts |= await each.holdings(device)
     seats = []
     for ledger, _ in replica.chains.heads():
         epoch, founding = replica.chains.epoch(ledger), replica.chains.founding(ledger)
@@ -69,7 +67,7 @@ async def holdings_of(node: Machine, device: bytes) -> Holdings:
         seats=tuple(seats),
         last_entry=Moment(max(entry.envelope.wall for entry in last)) if last else None,
         not_here=sum(max(0, each) for each in ahead) if is_near else None,
-        **medical,
+        **counts,
     )
 
 

@@ -101,7 +101,6 @@ class Itself:
         Its envelope and the packs or visits that it names are told, never a sealed body's contents.
         If the county refused what a village had applied, the verdict is the county's.
         """
-        from p2pmed.medical.oversight.discrepancies.service import things_named
         from p2pmed.node.proofs.proving import Prover
 
         entry_id = find_entry_id(self._node, id)
@@ -110,7 +109,7 @@ class Itself:
         receipt = self._node.receipt(entry_id)
         entry = self._node.find(receipt.id)
         assert entry is not None
-        envelope, told = entry.envelope, outcome(receipt)
+        envelope, body, told = entry.envelope, self._node.body(entry), outcome(receipt)
         is_passed = receipt.verdict.applied or receipt.verdict.code == Rejection.CARRIED
         if is_passed and (refused := Prover(self._node).refusal(entry)):
             told |= {
@@ -130,7 +129,7 @@ class Itself:
             "subject": envelope.subject.hex() or None,
             "refs": [ref.hex() for ref in envelope.refs],
             "bytes": len(entry.raw),
-            "names": things_named(self._node.body(entry)),
+            "names": [name for each in self._node.applications for name in each.names_in(body)],
         }
 
     def _absent(self, entry_id: bytes) -> dict[str, Any] | None:

@@ -23,7 +23,8 @@ from p2pmed.mesh.root_tables import RETIRED, VOTERS, is_retired
 from p2pmed.node.home.setup import remember_retirements, retired_in
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Ledger, Records, Writing
+    from p2pmed.functions.ports import Ledger, Writing
+    from p2pmed.node.ports import Machine
 
 ENTRIES_A_SLICE: Final = 256
 _NAME: Final = b"roots.retire"
@@ -61,7 +62,7 @@ async def known_retirements(node: Writing) -> tuple[RetirementSigned, ...]:
     )
 
 
-async def keep_retirements(node: Records, home: Path, *, pause_s: float = PAUSE_S) -> None:
+async def keep_retirements(node: Machine, home: Path, *, pause_s: float = PAUSE_S) -> None:
     """Note in ``home`` what the node hears of, for ``network answer``; until the node closes."""
     async for _ in node.root_news.turns(pause_s):
         now = VOTERS.get(node.state())

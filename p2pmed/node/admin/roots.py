@@ -27,7 +27,7 @@ from p2pmed.values import Value
 from p2pmed.wire import codec
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Writing
+    from p2pmed.functions.ports import Writing
 
 
 class AllRoots(Value, kw_only=True):

@@ -7,6 +7,7 @@ a facility. ``medical/runtime/shredding.py`` has those of a medical node.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
+from typing import Final
 
 from p2pmed.kinds.registry import Registry
 from p2pmed.ledger.drafts import Draft
@@ -19,7 +20,15 @@ from p2pmed.node.core.step import Turn
 from p2pmed.node.core.subjects import Subjects
 from p2pmed.values import Value
 from p2pmed.wire.codec import Wire
-from p2pmed.world import Disk
+from p2pmed.world import Disk, Space
+
+MARK: Final = b"erasure mark"
+"""Row of ``Space.LOCAL``: a number that changes in each commit that erases something."""
+
+
+def erasure_mark(disk: Disk) -> int:
+    """A number for the erasures so far; a backup with another may hold what is erased now."""
+    return int.from_bytes(disk.get(Space.LOCAL, MARK) or b"")
 
 
 class ErasureContext(Value, kw_only=True):

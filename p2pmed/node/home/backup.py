@@ -48,6 +48,7 @@ from typing import Any, Final
 
 from p2pmed.aio.clock import SystemClock
 from p2pmed.errors import ConfigError, DiskFull, StorageError
+from p2pmed.functions.hooks import load
 from p2pmed.ledger.stubs import Why, make_stub
 from p2pmed.node.access.endings import carry_over
 from p2pmed.node.access.recovery import TOLD
@@ -55,6 +56,7 @@ from p2pmed.node.access.staff_roles import FILE as ROLES
 from p2pmed.node.access.staff_roles import roles_at
 from p2pmed.node.access.tokens import FILE as TOKENS
 from p2pmed.node.access.tokens import drop_tokens, valid_tokens
+from p2pmed.node.bundled import LOADED_WORKS
 from p2pmed.node.home.backup_files import TABLE, Choice, add_files, choose_files, put_files
 from p2pmed.node.home.kinds import has_medicine
 from p2pmed.node.home.setup import RETIRED_FILE
@@ -213,9 +215,7 @@ def lacks_nothing(answer: Mapping[str, Any]) -> bool:
 def _library(home: Path) -> str:
     if not has_medicine(home):
         return "{}"
-    from p2pmed.node.home.backup_works import pack_works
-
-    return pack_works(home)
+    return str(load(f"{LOADED_WORKS}:pack_works")(home))
 
 
 def _small_files(home: Path) -> dict[str, bytes]:
@@ -348,8 +348,6 @@ def restore_home(source: Path, home: Path, *, end_tokens: bool = False) -> dict[
     Tokens and staff that have ended in a home of this device beside ``home`` end here too; with
     ``end_tokens``, all tokens do. The answer names them, and those that are valid again.
     """
-    from p2pmed.node.home.backup_works import unpack_works
-
     if not source.is_file():
         raise ConfigError(say("no backup at {0}", source))
     try:
@@ -374,7 +372,9 @@ def restore_home(source: Path, home: Path, *, end_tokens: bool = False) -> dict[
         with _sqlite("restoring the database"):
             attachments = _put_back(source, database)
             loaded = _library_of(source)
-        packed = unpack_works(home, loaded or "{}")
+        packed = (
+            None if loaded in ("", "{}") else load(f"{LOADED_WORKS}:unpack_works")(home, loaded)
+        )
         _flush(database)
         _flush(home)
     except BaseException as error:
@@ -387,8 +387,8 @@ def restore_home(source: Path, home: Path, *, end_tokens: bool = False) -> dict[
         "file": str(source),
         "bytes": database.stat().st_size,
         "attachments": attachments,
-        "loaded": len(packed.whole),
-        "load_again": list(packed.again) if loaded else None,
+        "loaded": len(packed.whole) if packed else 0,
+        "load_again": list(packed.again if packed else ()) if loaded else None,
         "damaged_rows": damaged,
         **ended,
     }

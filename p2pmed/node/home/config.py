@@ -196,9 +196,10 @@ def _kept(days: Iterable[str]) -> list[str]:
 def _no_function(names: Iterable[str]) -> list[str]:
     if not names:
         return []
-    from p2pmed.medical.functions import functions
+    from p2pmed.node.bundled import medicine
 
-    return sorted(set(names) - {*EVERY_FUNCTION, *(each.name for each in functions())})
+    known = medicine().functions()
+    return sorted(set(names) - {*EVERY_FUNCTION, *(each.name for each in known)})
 
 
 def write_config(config: Config) -> str:

@@ -36,14 +36,14 @@ from p2pmed.storage.home import HomeFile, lock_home
 from p2pmed.wire.typed_codes import read_base32
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Records
+    from p2pmed.node.ports import Machine
 
 WORDS_BYTES: Final = 15
 """120 bits: nobody guesses them, and a person reads them out in a minute."""
 WORDS_SIGNS: Final = WORDS_BYTES * 8 // 5
 
 
-async def make_envelope(node: Records) -> str:
+async def make_envelope(node: Machine) -> str:
     """New words in the place of older ones. Raises ``Locked`` unless somebody is unlocked."""
     words, sessions = _draw(node.desk.entropy), node.sessions
     if any(each.name == ENVELOPE for each in sessions.staff()):
@@ -54,7 +54,7 @@ async def make_envelope(node: Records) -> str:
     return words
 
 
-async def change_start(node: Records, passphrase: str) -> None:
+async def change_start(node: Machine, passphrase: str) -> None:
     """Another passphrase for the home itself, which starts its node. Raises ``Locked``."""
     node.sessions.must_be_open()
     check_passphrase(passphrase)
@@ -98,7 +98,7 @@ def _draw(entropy: Entropy) -> str:
     return "-".join(drawn[at : at + 4] for at in range(0, len(drawn), 4))
 
 
-def _keep_keys(node: Records, name: str, words: str) -> None:
+def _keep_keys(node: Machine, name: str, words: str) -> None:
     """The running node's keys under ``words``, as the home's file ``name``."""
     sealed = seal_secret(node.keys.apart().to_secret_bytes(), words)
     replace_file(node.sessions.folder / name, sealed)

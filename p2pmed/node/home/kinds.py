@@ -16,6 +16,7 @@ from p2pmed.errors import ConfigError
 from p2pmed.kinds.registry import Kind
 from p2pmed.mesh.kinds import mesh_kinds
 from p2pmed.mesh.posts import POST
+from p2pmed.node import bundled
 from p2pmed.sentences import say
 from p2pmed.storage.files import NO_MEDICINE
 
@@ -35,9 +36,7 @@ def built_in_kinds(*, medicine: bool) -> tuple[Kind[Any], ...]:
     """p2pmed's own types: the mesh's, and either the medical ones or that of topics."""
     if not medicine:
         return (*mesh_kinds(), POST)
-    from p2pmed.medical import kinds
-
-    return kinds()
+    return tuple(bundled.medicine().kinds())
 
 
 def installed(group: str) -> list[EntryPoint]:
@@ -93,7 +92,7 @@ def discovered_kinds() -> list[Kind[Any]]:
     """Kinds of every installed application but our own; each entry point gives a callable."""
     found: list[Kind[Any]] = []
     for point in installed(GROUP):
-        if point.value.partition(":")[0] != "p2pmed.medical":
+        if point.value.partition(":")[0] != bundled.MEDICAL:
             found.extend(loaded(point)())
     for point in installed("p2pmed.functions"):
         found.extend(loaded(point).transaction_types())

@@ -1,7 +1,7 @@
 """Cutting proofs out of what a node keeps: for an expert, and for evidence.
 
 ``Prover`` reads the disk's blocks and logs and makes the self-contained forms of
-``ledger/light.py`` and ``medical/oversight/cases/proof.py``: light blocks, handovers, Merkle
+``ledger/light.py`` and ``mesh/proofs.py``: light blocks, handovers, Merkle
 places. What it makes is checked by its receiver; a piece that is not here is named in a
 ``LocalProtocolError``.
 
@@ -12,14 +12,12 @@ the only one that is of use.
 
 from __future__ import annotations
 
-import contextlib
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.aio.turns import give_way
 from p2pmed.consensus.interface import Header, header_digest
 from p2pmed.errors import LocalProtocolError
-from p2pmed.identity.retired import wrap
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.ledger.block import decode_body, verdict_leaf
 from p2pmed.ledger.epochs import Epochs
@@ -30,18 +28,16 @@ from p2pmed.ledger.ordering import ordering_of
 from p2pmed.ledger.state import Verdict
 from p2pmed.ledger.transaction import Entry, open_entry
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX
-from p2pmed.medical import medical_registry
-from p2pmed.medical.oversight.cases.proof import Anchored, Opened, Ordered, RecordProof
 from p2pmed.mesh.county import ANCHOR, Anchor, Refused
 from p2pmed.mesh.discrepancies import decided_discrepancies, open_discrepancies
 from p2pmed.mesh.membership import LogOpen
-from p2pmed.node.admin.known_roots import known_retirements, standing_chain, standing_founding
+from p2pmed.mesh.proofs import Anchored, Ordered
+from p2pmed.node.admin.known_roots import standing_chain, standing_founding
 from p2pmed.sentences import say
 from p2pmed.values import Value
-from p2pmed.wire import codec
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Records, Writing
+    from p2pmed.functions.ports import Writing
 
 BLOCKS_A_SLICE: Final = 32
 """County blocks looked through before other tasks get their turn."""
@@ -248,12 +244,13 @@ class Prover:
         self, ledger: bytes, height: int, ids: Sequence[bytes], verdicts: Sequence[Verdict]
     ) -> list[Verdict]:
         """The verdicts, with ``carried`` for what was spent elsewhere; that needs no state."""
+        registry = self._node.desk.machine.registry
         carried = {
             entry.id
             for block in self._villages.blocks(ledger, height - 1, height)
             for entry in block.entries
             if entry.envelope.ledger not in (b"", ledger)
-            and (kind := medical_registry().find(entry.kind, entry.envelope.kind_version))
+            and (kind := registry.find(entry.kind, entry.envelope.kind_version))
             and kind.ordered
             and not kind.everywhere
         }
@@ -269,53 +266,6 @@ class Prover:
         if not isinstance(body, LogOpen):
             raise LocalProtocolError("the author's credentials are not here")
         return standing_chain(self._node, entry.author, body.chain)
-
-
-async def prove(node: Records, entry: Entry, *, reveal: bool = False) -> bytes:
-    """The proof file of a transaction that is final in the home ledger.
-
-    Of one that the home ledger only carries, it shows the block of the ledger that judged it, if
-    that can be proven here. ``reveal`` adds its content in clear, which takes the patient's keys.
-    Raises ``LocalProtocolError`` if it is not final, not sealed or not readable here, or a piece of
-    the proof is not here. Cancelling leaves nothing behind.
-    """
-    place = node.final_place(entry)
-    if place is None:
-        raise LocalProtocolError(
-            "the transaction is not final in a ledger of this node",
-            hint="a proof is of what was ordered; see `p2pmed show`",
-        )
-    prover = Prover(node)
-    opened = None
-    if reveal:
-        async with node.reader.to_show([entry]):
-            body = node.patients.read(entry)
-        if body is None:
-            raise LocalProtocolError(
-                "this device cannot open that transaction's content",
-                hint="leave --open out: it opens only a patient's record, with the patient's keys",
-            )
-        opened = Opened(salt=body.salt, resource=body.resource)
-    ledger, height, first = place.ledger, place.height, 1
-    if not height:
-        ledger, height = prover.before_succession(ledger, entry)
-    record = prover.ordered(ledger, height, entry)
-    judge = entry.envelope.ledger
-    if record.placed.code == Rejection.CARRIED and (
-        there := node.desk.villages.height_of(judge, entry)
-    ):
-        with contextlib.suppress(LocalProtocolError):  # the file then says "carried"
-            record = prover.ordered(judge, there, entry)
-            first = height if ledger in node.desk.counties else 1  # it orders, then anchors
-            ledger, height = judge, there
-    proof = RecordProof(
-        format="p2pmed/1 proof",
-        manifest=node.desk.manifest,
-        record=record,
-        anchored=await prover.anchored(ledger, height, first=first),
-        opened=opened,
-    )
-    return wrap(codec.encode(proof), await known_retirements(node))
 
 
 def _leaves(ids: Sequence[bytes], verdicts: Sequence[Verdict]) -> list[bytes]:

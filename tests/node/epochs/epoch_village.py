@@ -14,12 +14,12 @@ import msgspec
 from p2pmed.consensus.bft.messages import Vote, Votes, decode_message, encode_message
 from p2pmed.consensus.interface import ConsensusEvent, Receive
 from p2pmed.ledger.epochs import next_epoch_of
+from p2pmed.medical.runtime.proofs.service import prove
 from p2pmed.medical.supply.drugs.packs import Commission, Dispense
 from p2pmed.mesh.seat_changes import MeshChange, MeshJoin
 from p2pmed.node.core.home_ledger import HomeLedger
 from p2pmed.node.core.step import Turn
 from p2pmed.node.node import Node
-from p2pmed.node.proofs.proving import prove
 from p2pmed.node.stick.contents import read_known
 from p2pmed.node.stick.writing import export_bundle
 from p2pmed.quorum.certificate import VoteKind

@@ -23,40 +23,34 @@ from typing import Annotated, Any, Final, Literal
 
 import msgspec
 
-from p2pmed.consensus.interface import Header, header_digest
+from p2pmed.consensus.interface import header_digest
 from p2pmed.errors import CredentialError, DecodeError
-from p2pmed.identity.credentials import CREDENTIAL_BYTES_MAX, Credential
+from p2pmed.identity.credentials import Credential
 from p2pmed.identity.manifest import MANIFEST_BYTES_MAX
 from p2pmed.identity.retired import unwrap
 from p2pmed.identity.roots import RetirementSigned
 from p2pmed.kinds.roles import Role, roles
-from p2pmed.ledger.genesis import Founding, ledger_id
-from p2pmed.ledger.light import Handover, LightBlock, Placed, check_placed
+from p2pmed.ledger.genesis import ledger_id
+from p2pmed.ledger.light import check_placed
 from p2pmed.ledger.state import APPLIED
 from p2pmed.ledger.transaction import Entry, open_entry
-from p2pmed.limits import CREDENTIAL_CHAIN_MAX, ENTRY_BYTES_MAX, RECORD_BYTES_MAX
+from p2pmed.limits import RECORD_BYTES_MAX
 from p2pmed.medical.record.patients import PatientRegister
 from p2pmed.medical.record.records import RecordAdd, RecordAmend
 from p2pmed.medical.record.sealed import Sealed, commitment
 from p2pmed.mesh.county import ANCHOR, Anchor
 from p2pmed.mesh.ground import Ground
+from p2pmed.mesh.proofs import Anchored as Anchored
+from p2pmed.mesh.proofs import Chain as Chain
+from p2pmed.mesh.proofs import Ordered as Ordered
 from p2pmed.quorum.certificate import Verify
 from p2pmed.values import Discreet
 from p2pmed.wire import codec, cose
 from p2pmed.wire.codec import Bytes32, Wire
 
 FORMAT: Final = "p2pmed/1 proof"
-HANDOVERS_MAX: Final = 4_096
-HEADERS_MAX: Final = 65_536
-"""From a record's block up to the one that an anchor names."""
 PROOF_BYTES_MAX: Final = RECORD_BYTES_MAX + 32 * 1024 * 1024
 COUNTY_ROLES: Final = roles(Role.COUNTY, Role.HOSPITAL)
-
-Chain = Annotated[
-    tuple[Annotated[bytes, msgspec.Meta(max_length=CREDENTIAL_BYTES_MAX)], ...],
-    msgspec.Meta(min_length=1, max_length=CREDENTIAL_CHAIN_MAX),
-]
-"""Credentials, the one issued by a root first."""
 
 _SEALED: Final[dict[str, type[Any]]] = {
     "record.add": RecordAdd,
@@ -64,28 +58,6 @@ _SEALED: Final[dict[str, type[Any]]] = {
     "patient.register": PatientRegister,
 }
 """Kinds whose body holds a sealed resource."""
-
-
-class Ordered(Wire):
-    """That a ledger ordered a transaction, and what came of it."""
-
-    founding: Founding
-    handovers: Annotated[tuple[Handover, ...], msgspec.Meta(max_length=HANDOVERS_MAX)]
-    """From the first epoch to that of ``block``, in order."""
-    block: LightBlock
-    placed: Placed
-    entry: Annotated[bytes, msgspec.Meta(max_length=ENTRY_BYTES_MAX)]
-    """The transaction as it was signed."""
-    chain: Chain
-    """Its author's credentials."""
-
-
-class Anchored(Wire):
-    """That a county's ledger vouches for the block: an anchor at or above it."""
-
-    headers: Annotated[tuple[Header, ...], msgspec.Meta(max_length=HEADERS_MAX)]
-    """Of the record's ledger, above the record's block, up to the one that the anchor names."""
-    anchor: Ordered
 
 
 class Opened(Wire):

@@ -65,6 +65,7 @@ from p2pmed.medical.record.attachments import (
     attached_in,
     link_to,
     plain_count,
+    read_link,
     sealed_size,
 )
 from p2pmed.medical.record.typed_fields import Code
@@ -119,6 +120,8 @@ SPREAD_HELP = "no copies but M fragments, each for another node; any K give the 
 
 class Attachments:
     """``node.attachments``: store and read patients' images and documents."""
+
+    read_link = staticmethod(read_link)
 
     def __init__(self, node: Records, shelf: Shelf | None = None) -> None:
         self._node, self._shelf = node, node.desk.shelf if shelf is None else shelf

@@ -313,7 +313,7 @@ class Reader:
             deciding.audits.append(partial(self._nameless, audit))
             return
         loop, session = asyncio.get_running_loop(), sessions.number
-        note = sessions.owed.keep(searches, service, shown) if searches or shown else None
+        note = self._node.owed_audits.keep(searches, service, shown) if searches or shown else None
 
         async def run() -> None:
             is_audited = False
@@ -324,7 +324,7 @@ class Reader:
             except P2pmedError as error:
                 log.warning("a reading could not be audited: %s", type(error).__name__)
             finally:
-                sessions.owed.release(note, is_audited=is_audited)
+                self._node.owed_audits.release(note, is_audited=is_audited)
 
         task = loop.create_task(run())
         self._pending.add(task)
@@ -365,7 +365,7 @@ class Reader:
 
     async def settled(self) -> None:
         """Wait until the audit entries of synchronous methods are durable."""
-        await self._node.sessions.owed.settled()
+        await self._node.owed_audits.settled()
         if self._pending:
             await asyncio.wait(self._pending)
 

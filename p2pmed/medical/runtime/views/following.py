@@ -47,7 +47,7 @@ from p2pmed.mesh.membership import member
 from p2pmed.world import Space, rows_under
 
 if TYPE_CHECKING:
-    from p2pmed.node.ports import Viewed
+    from p2pmed.medical.ports import Viewed
 
 SCHEMA: Final = (
     """CREATE TABLE registration (patient BLOB PRIMARY KEY, person BLOB, ours INT,

@@ -18,7 +18,6 @@ from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
 from p2pmed.identity.keys import short_id
 from p2pmed.identity.release import Release, ReleaseSigned, check_release, version_order
-from p2pmed.medical.record.attachments import Link, read_link
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.mesh.programs import (
     OFFERS,
@@ -38,6 +37,7 @@ from p2pmed.wire import codec
 
 if TYPE_CHECKING:
     from p2pmed.node.ports import Machine
+    from p2pmed.node.service_types import Link
 
 RELEASE: Final = "release.p2pmed"
 """The signed release, beside the folder ``packages`` of a stick."""
@@ -152,7 +152,7 @@ class Updates:
         for place, row in list(OFFERS.scan(self._node.state())):
             earlier = version_order(row.release.says.version) < version_order(says.version)  # type: ignore[operator]
             if place[32:] == self._node.key and earlier and not self._is_dropped(row.link):
-                await self._node.attachments.drop(read_link(row.link))
+                await self._node.attachments.drop(self._node.attachments.read_link(row.link))
 
     def _holds(self, release: ReleaseSigned) -> bool:
         """Whether its signature still counts: a root may have been retired since it was offered."""
@@ -164,7 +164,7 @@ class Updates:
 
     def _is_dropped(self, link: str) -> bool:
         try:
-            return self._node.attachments.is_dropped(read_link(link))
+            return self._node.attachments.is_dropped(self._node.attachments.read_link(link))
         except DecodeError:  # another member may have written anything
             return True
 
@@ -209,7 +209,9 @@ class Updates:
             order = version_order(row.release.says.version) or ()
             wanted = row.release.says.version == version if version else order > own
             if wanted and not self._is_dropped(row.link) and self._holds(row.release):
-                found.append((order, row.release, place[32:], read_link(row.link)))
+                found.append(
+                    (order, row.release, place[32:], self._node.attachments.read_link(row.link))
+                )
         near = {self._node.key, *self._node.inner.replica.links}
         found.sort(key=lambda each: (each[0], each[2] in near), reverse=True)
         return [(release, device, link) for _, release, device, link in found]

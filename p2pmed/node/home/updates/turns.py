@@ -20,7 +20,7 @@ from p2pmed.mesh.programs import ProgramRuns, ProgramTurn, TurnTaken, turn_of, v
 from p2pmed.sentences import say
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Ledger, Writing
+    from p2pmed.functions.ports import Ledger, Writing
     from p2pmed.node.ports import Machine
 
 LOOK_S: Final = 5.0

@@ -130,7 +130,7 @@ async def test_every_end_of_a_consent_ends_its_cases(at: Any, monkeypatch: Any) 
     with pytest.raises(ConfigError, match="not consented to pictures"):
         await at.publish(pictures=(1,))
     with monkeypatch.context() as later:
-        later.setattr(at.north.opener, "now_ms", lambda: until)
+        later.setattr(at.north.desk, "now_ms", lambda: until)
         await has_ended()
     await teaching.revoke(at.consult)
     refs = first.entry.envelope.refs

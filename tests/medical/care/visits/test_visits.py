@@ -363,10 +363,10 @@ async def test_a_row_goes_with_the_grant_under_which_it_was_read(opened_at, meet
         await mu.patients.revoke(patient, grant.id)
         await meet(mu, door)
     else:
-        monkeypatch.setattr(door.opener, "now_ms", lambda: now + 2 * DAY_MS)
+        monkeypatch.setattr(door.desk, "now_ms", lambda: now + 2 * DAY_MS)
     assert not (await door.visits.today()).missed
     assert await door.visits.people([patient])
-    monkeypatch.setattr(door.opener, "now_ms", lambda: now + 4 * DAY_MS)
+    monkeypatch.setattr(door.desk, "now_ms", lambda: now + 4 * DAY_MS)
     assert not await door.visits.people([patient])
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any, Final
@@ -13,24 +14,35 @@ from p2pmed.functions.function import Says, act
 from p2pmed.functions.hooks import load
 from p2pmed.functions.roles import CARE
 from p2pmed.identity.keys import short_id
+from p2pmed.identity.retired import wrap
 from p2pmed.kinds.reasons import Rejection, meaning_of
 from p2pmed.ledger.state import APPLIED
-from p2pmed.medical.oversight.cases.proof import PROOF_BYTES_MAX, Checked, Standing, check_proof
+from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.oversight.cases.proof import (
+    PROOF_BYTES_MAX,
+    Checked,
+    Opened,
+    RecordProof,
+    Standing,
+    check_proof,
+)
 from p2pmed.medical.record.records import record_row
 from p2pmed.medical.record.timeline import Mark, rivals_of
+from p2pmed.medical.runtime.proofs.evidence_page import as_named, read_evidence
+from p2pmed.medical.runtime.proofs.evidence_page.shapes import stated_in
 from p2pmed.mesh.discrepancies import decided_discrepancies, open_discrepancies
 from p2pmed.mesh.membership import is_revoked
 from p2pmed.node.admin import words
 from p2pmed.node.admin.itself import TransactionDigits
+from p2pmed.node.admin.known_roots import known_retirements
 from p2pmed.node.functions import all_functions
 from p2pmed.node.home.setup import read_retirements
 from p2pmed.node.lookup import find_entry_id
-from p2pmed.node.proofs.evidence_page import as_named, read_evidence
-from p2pmed.node.proofs.evidence_page.shapes import stated_in
-from p2pmed.node.proofs.proving import Prover, prove
+from p2pmed.node.proofs.proving import Prover
 from p2pmed.storage.given import local_path
 from p2pmed.storage.new_file import write_new
 from p2pmed.values import Value, field
+from p2pmed.wire import codec
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
@@ -49,6 +61,53 @@ class ProofFile(Value, kw_only=True):
     doubts: tuple[str, ...] = ()
     """What else speaks against it here: ``refused``, ``contradicted``, ``revoked`` (its device);
     or ``carried``, if the file does not hold the verdict of the ledger that judged it."""
+
+
+async def prove(node: Records, entry: Entry, *, reveal: bool = False) -> bytes:
+    """The proof file of a transaction that is final in the home ledger.
+
+    Of one that the home ledger only carries, it shows the block of the ledger that judged it, if
+    that can be proven here. ``reveal`` adds its content in clear, which takes the patient's keys.
+    Raises ``LocalProtocolError`` if it is not final, not sealed or not readable here, or a piece of
+    the proof is not here. Cancelling leaves nothing behind.
+    """
+    place = node.final_place(entry)
+    if place is None:
+        raise LocalProtocolError(
+            "the transaction is not final in a ledger of this node",
+            hint="a proof is of what was ordered; see `p2pmed show`",
+        )
+    prover = Prover(node)
+    opened = None
+    if reveal:
+        async with node.reader.to_show([entry]):
+            body = node.patients.read(entry)
+        if body is None:
+            raise LocalProtocolError(
+                "this device cannot open that transaction's content",
+                hint="leave --open out: it opens only a patient's record, with the patient's keys",
+            )
+        opened = Opened(salt=body.salt, resource=body.resource)
+    ledger, height, first = place.ledger, place.height, 1
+    if not height:
+        ledger, height = prover.before_succession(ledger, entry)
+    record = prover.ordered(ledger, height, entry)
+    judge = entry.envelope.ledger
+    if record.placed.code == Rejection.CARRIED and (
+        there := node.desk.villages.height_of(judge, entry)
+    ):
+        with contextlib.suppress(LocalProtocolError):  # the file then says "carried"
+            record = prover.ordered(judge, there, entry)
+            first = height if ledger in node.desk.counties else 1  # it orders, then anchors
+            ledger, height = judge, there
+    proof = RecordProof(
+        format="p2pmed/1 proof",
+        manifest=node.desk.manifest,
+        record=record,
+        anchored=await prover.anchored(ledger, height, first=first),
+        opened=opened,
+    )
+    return wrap(codec.encode(proof), await known_retirements(node))
 
 
 class Proofs:

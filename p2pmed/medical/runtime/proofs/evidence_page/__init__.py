@@ -18,7 +18,7 @@ from string import Template
 from typing import Final
 
 from p2pmed.errors import DecodeError
-from p2pmed.node.proofs.evidence_page.shapes import all_shapes
+from p2pmed.medical.runtime.proofs.evidence_page.shapes import all_shapes
 from p2pmed.storage.given import read_given
 
 SCRIPTS: Final = ("formats.js", "ledger.js", "claims.js", "show.js")

@@ -15,15 +15,15 @@ import os
 import secrets
 from collections.abc import AsyncIterator, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from p2pmed.errors import DecodeError, P2pmedError
-from p2pmed.ledger.drafts import Draft
+from p2pmed.ledger.drafts import Draft, LocalRows
+from p2pmed.medical.record.reads import BY_PROGRAM, AuditRead
+from p2pmed.medical.record.searches import SEARCHES, AuditSearch
+from p2pmed.node.access.tokens import asking_program
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
-
-if TYPE_CHECKING:
-    from p2pmed.medical.record.searches import AuditSearch
 
 log = logging.getLogger("p2pmed.node")
 
@@ -45,7 +45,7 @@ class Note(Wire):
 
 
 class OwedAudits:
-    """``node.sessions.owed``: the notes of one home."""
+    """``node.owed_audits``: the notes of one home."""
 
     def __init__(self, node: Any, home: Path | None) -> None:
         self._node = node
@@ -58,22 +58,19 @@ class OwedAudits:
     @contextlib.asynccontextmanager
     async def running(self) -> AsyncIterator[None]:
         """Take up the notes of earlier runs; at the block's end, wait for all audit entries."""
-        self._is_running = self._node.has_medicine
+        self._is_running = True
         self.pay_soon()
         try:
             yield
         finally:
             self._is_running = False
             await self.settled()
-            if "reader" in vars(self._node):  # a node without medicine has none
-                await self._node.reader.settled()
+            await self._node.reader.settled()
 
     def keep(
         self, searches: Sequence[AuditSearch], service: str, shown: Sequence[bytes]
     ) -> Path | None:
         """Write a note for the current reader; ``None`` if the home cannot take it."""
-        from p2pmed.node.access.tokens import asking_program
-
         if self._folder is None:
             return None
         note = Note(
@@ -130,9 +127,6 @@ class OwedAudits:
 
     async def _pay(self, note: Note | None) -> bool:
         """Whether nothing is owed for ``note`` any longer; finding patients needs their keys."""
-        from p2pmed.medical.record.reads import BY_PROGRAM
-        from p2pmed.medical.record.searches import SEARCHES, AuditSearch
-
         if note is None:
             return True
         node, bodies = self._node, [codec.decode(each, AuditSearch) for each in note.searches]
@@ -153,6 +147,21 @@ class OwedAudits:
                 ],
             )
         return True
+
+
+def naming_program(drafts: Sequence[Draft], local: LocalRows | None) -> LocalRows | None:
+    """``local``, with the token that asks beside each announcement of a reading."""
+    if not (told := asking_program()):
+        return local
+    places = [
+        at for at, each in enumerate(drafts) if isinstance(each.body, AuditRead | AuditSearch)
+    ]
+    if not places:
+        return local
+    return lambda ids: [
+        *(local(ids) if local else ()),
+        *((BY_PROGRAM + ids[at], told) for at in places),
+    ]
 
 
 def _read(path: Path) -> Note | None:

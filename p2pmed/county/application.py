@@ -1,0 +1,58 @@
+"""What a node does when its settings name a PostgreSQL database or an S3 store."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator, Iterator
+from contextlib import asynccontextmanager
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from p2pmed.extras import Extra
+from p2pmed.node.access.tokens import collecting_ended, is_for_gateways
+from p2pmed.node.application import Application, Task
+
+if TYPE_CHECKING:
+    from p2pmed.functions.function import Act
+    from p2pmed.node.home.config import Config
+    from p2pmed.node.node import Node
+    from p2pmed.storage.shelf import Shelf
+
+
+class County(Application):
+    def shelf(self, folder: Path, settings: Config) -> Shelf | None:
+        if not settings.store:
+            return None
+        if not Extra.S3.is_installed:
+            raise Extra.S3.missing()
+        from p2pmed.county.store import Store, read_access
+        from p2pmed.county.store_backups import seat_of
+        from p2pmed.county.store_shelf import StoreShelf
+
+        store = Store(read_access(folder / settings.store))
+        return StoreShelf(folder, store, seat_of(folder), settings.attachments.cap_bytes)
+
+    def tasks(self, node: Node) -> Iterator[Task]:
+        folder = node.sessions.folder
+        if url := node.desk.settings.database:
+            if not Extra.POSTGRES.is_installed:
+                raise Extra.POSTGRES.missing()
+            from p2pmed.county.database import Database
+            from p2pmed.county.seat import keep_database
+
+            yield partial(keep_database, node, folder, Database(url, home=folder))
+        if node.desk.settings.store:
+            from p2pmed.county.store_keeping import keep_store
+
+            yield partial(keep_store, node, folder)
+
+    @asynccontextmanager
+    async def operation(self, node: Node, act: Act, notes: dict[str, Any]) -> AsyncIterator[None]:
+        """An operation that ends a token is done when the database knows it too."""
+        with collecting_ended() as ended:
+            yield
+        is_copied = any(map(is_for_gateways, ended))
+        if is_copied and node.desk.settings.database and Extra.POSTGRES.is_installed:
+            from p2pmed.county.tokens import tell_database
+
+            await tell_database(node)

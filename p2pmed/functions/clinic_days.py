@@ -1,0 +1,89 @@
+"""What day it is in the clinic: the machine's time zone is the village's.
+
+Rule: days that people type, read on a pack or sign a policy for begin and end at the village's
+midnight. What the ledger itself compares are moments, in milliseconds since 1970 (UTC).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from datetime import UTC, date, datetime, timedelta
+from typing import TYPE_CHECKING
+
+from p2pmed.errors import ConfigError
+from p2pmed.functions.calendars import EPOCH, Calendar
+from p2pmed.kinds.fields import DAY_MS
+from p2pmed.sentences import error_text, say
+
+if TYPE_CHECKING:
+    from p2pmed.functions.ports import Ledger
+
+
+def today(node: Ledger) -> date:
+    """The clinic's day now: by the machine's clock or the ledger's, whichever is later."""
+    return _date(max(0, node.desk.now_ms()))
+
+
+def doubts_of_today(node: Ledger) -> Iterator[str]:
+    """A sentence if the clock has leapt, or the ledger or most neighbours say another day."""
+    theirs = node.desk.neighbours_ms()
+    if theirs is None and (since := node.desk.unconfirmed_since_ms()) is not None:
+        yield say(
+            "This machine says that today is {0}, and was last in use on {1}. If the date is "
+            "right, confirm it: p2pmed clock confirm DATE",
+            today(node).isoformat(),
+            _date(max(0, since)).isoformat(),
+        )
+    if theirs is None and node.desk.is_ledger_ahead():
+        yield say(
+            "This machine says that today is {0}, its ledger says {1}. If the machine is right, "
+            "confirm it: p2pmed clock confirm DATE",
+            _date(node.desk.clock.wall_ms()).isoformat(),
+            today(node).isoformat(),
+        )
+    if theirs is None or abs(theirs - node.desk.now_ms()) <= DAY_MS:
+        return  # a clock that is behind does no harm while the ledger knows the day
+    ours, other = today(node), _date(max(0, theirs))
+    yield error_text(
+        say("This machine says that today is {0}, its neighbours say {1}.", ours, other)
+    )
+
+
+class ClinicDays:
+    """``functions/desk.py``, ``Days``, by the machine's clock and zone."""
+
+    def __init__(self, node: Ledger) -> None:
+        self._node = node
+
+    @property
+    def calendar(self) -> Calendar:
+        """As the settings say."""
+        return self._node.desk.settings.calendar
+
+    def this_day(self) -> int:
+        """The day now."""
+        return (today(self._node) - EPOCH).days
+
+    def must_be_sure(self) -> None:
+        """Raises ``ConfigError`` while today's date is in doubt."""
+        if doubt := next(doubts_of_today(self._node), ""):
+            raise ConfigError(doubt, hint="set the date and time of whichever is wrong")
+
+    def begins_ms(self, day: int) -> int:
+        """When a day begins."""
+        return self.clock_ms(day, 0)
+
+    def clock_ms(self, day: int, minute: int) -> int:
+        """When the clocks show it, also on a day on which they are changed."""
+        begun = datetime.combine(EPOCH + timedelta(days=day), datetime.min.time())
+        return int((begun + timedelta(minutes=minute)).astimezone().timestamp() * 1_000)
+
+    def begun(self, moment_ms: int) -> int:
+        """Which day begins then."""
+        here = (_date(moment_ms) - EPOCH).days
+        is_ours = self.begins_ms(here) == moment_ms
+        return here if is_ours else (moment_ms + DAY_MS // 2) // DAY_MS
+
+
+def _date(moment_ms: int) -> date:
+    return datetime.fromtimestamp(moment_ms / 1_000, UTC).astimezone().date()

@@ -1,0 +1,203 @@
+"""Medicine as an application of the library: all that it adds to a node, by the node's hooks.
+
+Commands load this module for its declarations alone, so each hook imports what it needs.
+"""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import ExitStack, asynccontextmanager
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final
+
+from p2pmed import medical
+from p2pmed.functions.function import Act, Function
+from p2pmed.functions.hooks import load
+from p2pmed.medical.functions import functions
+from p2pmed.node.application import Application, Task
+
+if TYPE_CHECKING:
+    from aiohttp import web
+
+    from p2pmed.aio.receipts import Receipt
+    from p2pmed.identity.staff import StaffFile
+    from p2pmed.kinds.registry import Kind
+    from p2pmed.ledger.drafts import Draft, LocalRows
+    from p2pmed.medical.record.vault.face import Vault
+    from p2pmed.node.core.record_rules import RecordRules
+    from p2pmed.node.desk import NodeDesk
+    from p2pmed.node.node import Node
+    from p2pmed.web.pages.site import Site
+    from p2pmed.wire.codec import Wire
+
+SHARED: Final = tuple(
+    Function(name=name, help="", service=service, attribute=name, context="records", needs=needs)
+    for name, service, needs in (
+        ("opener", "p2pmed.medical.record.access.opening:Opener", ()),
+        ("reader", "p2pmed.medical.record.access.reader:Reader", ("tokens",)),
+        ("people", "p2pmed.medical.record.access.people:People", ()),
+    )
+)
+"""Services without operations, which every context of ``Records`` offers."""
+
+FILES: Final = (
+    Function(
+        name="import",
+        help="import files",
+        service="p2pmed.medical.exchange.fhir_files.exchange:Imports",
+        attribute="imports",
+        context="records",
+        needs=("closing",),
+        erase="p2pmed.medical.patient.importing.journal:erase",
+    ),
+    Function(
+        name="export",
+        help="export files",
+        service="p2pmed.medical.exchange.fhir_files.exchange:Exports",
+        attribute="exports",
+        context="records",
+        needs=("timelines",),
+    ),
+    Function(
+        name="proofs",
+        help="proofs of single transactions",
+        service="p2pmed.medical.runtime.proofs.service:Proofs",
+        attribute="proofs",
+        context="records",
+        is_served=False,
+        on_demand=True,
+    ),
+)
+"""Functions that read and write files."""
+
+
+class Medicine(Application):
+    _node: Node | None = None
+
+    def functions(self) -> Iterable[Function]:
+        return (*functions(), *FILES)
+
+    def kinds(self) -> Iterable[Kind[Any]]:
+        return medical.kinds()
+
+    def desk(self, node: Node) -> NodeDesk:
+        from p2pmed.medical.runtime.desk import MedicalDesk
+
+        return MedicalDesk(node)
+
+    def vault(self, node: Node, *, apart: bool) -> Callable[[], Vault]:
+        from p2pmed.medical.record.vault.face import inside
+        from p2pmed.medical.runtime.vault.child import spawn
+
+        return spawn if apart else partial(inside, node.desk.entropy)
+
+    def record_rules(self, functions: Sequence[Function]) -> RecordRules:
+        from p2pmed.medical.runtime.shredding import medical_rules
+        from p2pmed.node.functions import all_functions, forget
+
+        return medical_rules(
+            partial(forget, (*all_functions(), *functions)),
+            lambda patient: self._node is None or self._node.views.erase(patient),
+            partial(forget, functions) if any(each.erase for each in functions) else None,
+        )
+
+    def attach(self, node: Node) -> None:
+        from p2pmed.medical.runtime.arrivals import Arrivals
+        from p2pmed.medical.runtime.owed_audits import OwedAudits
+        from p2pmed.medical.runtime.views.service import Views
+
+        sessions = node.sessions
+        sessions.at_lock.append(partial(_forget_keys, node))
+        node.owed_audits = OwedAudits(node, sessions.folder)
+        for part in SHARED:
+            setattr(node, part.attribute, part.load()(node.context_of(part)))
+        node.views = Views(node)
+        node.arrivals = Arrivals(node)
+        node.lazy["resources"] = lambda: load("p2pmed.medical.exchange.resources.index:Index")(node)
+        node.inner.news.file_grown = lambda: node.attachments.on_grown()  # noqa: PLW0108
+        node.tokens.around = node.reader.nameless
+        sessions.at_sign_in.append(node.owed_audits.pay_soon)
+        sessions.at_sign_out.append(node.opener.forget_passphrases)
+        self._node = node
+
+    def tasks(self, node: Node) -> Iterator[Task]:
+        from p2pmed.medical.exchange.resources.keeping import keep_index
+
+        yield from (node.arrivals.keep, node.views.keep, partial(keep_index, node))
+
+    @asynccontextmanager
+    async def running(self, node: Node) -> AsyncIterator[None]:
+        from p2pmed.medical.runtime.views.leftovers import delete_leftovers
+
+        async with node.sessions.endings.running():
+            await delete_leftovers(node, node.sessions.folder)
+            await node.views.finish_erasures()
+            async with node.owed_audits.running():
+                yield
+
+    def closed(self, node: Node) -> None:
+        node.views.close()
+
+    def before_write(
+        self, node: Node, bodies: Sequence[Wire], drafts: Sequence[Draft], local: LocalRows | None
+    ) -> LocalRows | None:
+        """Refuse a public reason that names a secret; note which program reads."""
+        from p2pmed.medical.record.public_reasons import public_reason, reason_in
+        from p2pmed.medical.runtime.owed_audits import naming_program
+
+        for body in bodies:
+            public_reason(reason_in(node.desk.kind_of(body).name, body))
+        return naming_program(drafts, local) if node.sessions.is_attended else local
+
+    def after_write(self, node: Node, receipts: Sequence[Receipt]) -> None:
+        node.tokens.note_written(each.id for each in receipts)
+
+    @asynccontextmanager
+    async def operation(self, node: Node, act: Act, notes: dict[str, Any]) -> AsyncIterator[None]:
+        """Its readings are audited before it answers; one that only reads says whom it found."""
+        from p2pmed.medical.patient.search.naming import telling_whom
+
+        with ExitStack() as stack, node.reader.nameless():
+            found = stack.enter_context(telling_whom()) if act.reads else []
+            yield
+        await node.reader.settled()
+        if found:
+            notes["found"] = found
+
+    def routes(self, app: web.Application, node: Node) -> None:
+        from p2pmed.medical.exchange.epcis_server.routes import add_epcis
+        from p2pmed.medical.exchange.fhir_server.routes import add_fhir
+
+        add_fhir(app, node)
+        add_epcis(app, node)
+
+    def pages(self, site: Site) -> None:
+        from p2pmed.medical.pages.first import add_pages
+
+        add_pages(site)
+
+    def names_in(self, body: Wire | None) -> Iterable[str]:
+        from p2pmed.medical.oversight.discrepancies.service import things_named
+
+        return things_named(body)
+
+    async def holdings(self, device: bytes) -> Mapping[str, int]:
+        from p2pmed.medical.oversight.closure.holdings import medical_holdings
+
+        assert self._node is not None
+        return await medical_holdings(self._node, device)
+
+    def safeguards(self, leaving: StaffFile) -> Iterable[Mapping[str, Any]]:
+        from p2pmed.medical.runtime.safeguards import safeguards_of
+
+        assert self._node is not None
+        return [
+            {"what": each.what, "text": each.text, "lost": each.is_lost, "renewal": each.renewal}
+            for each in safeguards_of(self._node, leaving)
+        ]
+
+
+def _forget_keys(node: Node) -> None:
+    node.opener.forget()
+    node.search.forget_keys()
+    node.visits.forget()

@@ -1,0 +1,85 @@
+"""The desk of a medical node: the library's, and what concerns patients."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from contextlib import AbstractContextManager
+from functools import cached_property
+from typing import TYPE_CHECKING
+
+from p2pmed.errors import ConfigError, LocalProtocolError
+from p2pmed.functions.finding import find_one
+from p2pmed.medical.patient.search.naming import named_patient
+from p2pmed.medical.record.access.case_texts import facility_parties
+from p2pmed.medical.record.typed_fields import check_patient
+from p2pmed.medical.runtime.library import Library, open_library
+from p2pmed.node.desk import NodeDesk
+from p2pmed.node.lookup import FACILITY
+
+if TYPE_CHECKING:
+    from p2pmed.aio.receipts import Receipt
+    from p2pmed.identity.sealing import BoxSecret
+    from p2pmed.node.service_types import Clinical, Hand, KeyRing, Views
+
+
+class MedicalDesk(NodeDesk):
+    def ring(self, patient: bytes) -> KeyRing:
+        return self._node.patients.ring(patient)
+
+    def secrets(self) -> Mapping[bytes, BoxSecret]:
+        return self._node.opener.secrets()
+
+    async def patient(self, text: str) -> bytes:
+        return await named_patient(self._node, text)
+
+    def readers_at(self, place: str) -> list[bytes]:
+        try:
+            return facility_parties(self, place)
+        except LocalProtocolError:
+            return []
+
+    def reader(self, text: str) -> bytes:
+        if not text.startswith(FACILITY):
+            return super().reader(text)
+        found = facility_parties(self, text.removeprefix(FACILITY))
+        if len(found) > 1:
+            raise ConfigError(
+                "that facility has no key of its own yet",
+                hint="its staff make one with `p2pmed patient facility`",
+            )
+        return found[0]
+
+    def record(self, text: str, patient: bytes = b"") -> bytes:
+        if not patient:
+            return super().record(text)
+        known = self._node.timelines.names(patient)
+        return find_one(known, text, "record", "see `p2pmed patient timeline`")
+
+    async def hand(self, card: str, pin: str) -> Hand:
+        return await self._node.cards.open(card, pin=pin)
+
+    @property
+    def views(self) -> Views:
+        return self._node.views
+
+    @cached_property
+    def library(self) -> Library:
+        return open_library(self._node.sessions.folder)
+
+    def close(self) -> None:
+        if "library" in vars(self):
+            self.library.close()
+
+    async def submit_fact(self, fact: Clinical) -> Receipt:
+        # The program that made it answers for its dates; ``patients.add`` asks about them.
+        return await self._node.patients.add(fact, clock_behind=True)
+
+    def check_subject(self, subject: bytes) -> None:
+        check_patient(subject, "patient")
+
+    def subject_refs(self, subject: bytes, *, so_far: bool = False) -> Sequence[bytes] | None:
+        patients = self._node.patients
+        return patients.refs_so_far(subject) if so_far else patients.refs(subject)
+
+    async def writing_about(self, patient: bytes) -> AbstractContextManager[None]:
+        return await self._node.visits.as_closed(patient)

@@ -1,0 +1,104 @@
+"""What ``Node.status`` and ``Node.discrepancies`` tell."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+from p2pmed.identity.keys import short_id
+from p2pmed.ledger.transaction import Entry
+from p2pmed.mesh.discrepancies import discrepancy_id, is_decided, open_discrepancies
+from p2pmed.mesh.membership import member
+from p2pmed.node.home.earlier_logs import former_logs
+from p2pmed.node.progress import progress_text
+
+if TYPE_CHECKING:
+    from p2pmed.node.node import Node
+
+
+def discrepancies_at(node: Node) -> list[dict[str, Any]]:
+    replica = node.inner.replica
+    found = {
+        (row.first, row.second): {
+            "reason": row.reason,
+            "first": row.first.hex(),
+            "second": row.second.hex(),
+            "told_by": "ledger",
+        }
+        for row in open_discrepancies(node.state())
+    }
+    state = node.state()
+    for first, second, reason in replica.anchoring.county_alarms():
+        if is_decided(state, discrepancy_id(first, second)):
+            continue
+        found.setdefault(
+            (first, second),
+            {
+                "reason": reason,
+                "first": first.hex(),
+                "second": second.hex(),
+                "told_by": "county",
+            },
+        )
+    return [found[key] for key in sorted(found)]
+
+
+def status_of(node: Node) -> dict[str, Any]:
+    replica = node.inner.replica
+    home = replica.home
+    logs = replica.logs
+    entries = sum(next_seq for _, next_seq in logs.frontier())
+    pending = 0
+    if home is not None:
+        chain = home.chain
+        pending = sum(
+            max(0, next_seq - chain.ordered_next(lane)) for lane, next_seq in logs.frontier()
+        )
+    catching_up = replica.gossip.catching_up()
+    return {
+        "running": True,
+        "device": node.key.hex(),
+        "network": node.network.hex(),
+        "practice": node.is_practice,
+        "port": node.port,
+        "peers": len(replica.links),
+        "logs": len(logs),
+        "entries": entries,
+        "catching_up": progress_text(catching_up) if catching_up else "",
+        "urgent": [_urgent_row(node, entry) for entry in node.urgent()],
+        "own_next": logs.next_seq(replica.own.key),
+        "pending": pending if home else entries,
+        "ledger": home.ledger.hex() if home else None,
+        "ledger_name": home.founding.genesis.name if home else None,
+        "engine": home.founding.genesis.engine if home else None,
+        "seat": home.seat if home else None,
+        "muted": replica.identity.muted,
+        "former_logs": former_logs(
+            node.state(),
+            replica.own.key,
+            lambda lane: log.durable_next if (log := logs.lane(lane)) else None,
+            lambda lane: home.chain.ordered_next(lane) if home else 0,
+        ),
+        "revoked": replica.trust.is_revoked(node.key),
+        "height": home.chain.height if home else 0,
+        "state_root": home.chain.state_root.hex() if home else None,
+        "consensus": dict(home.engine.status()) if home and home.engine else None,
+        "halted": home.halted if home else "",
+        "ledgers": {name.hex(): height for name, height in replica.chains.heads()},
+        "discovery": node.inner.shell.discovery_status,
+        "discrepancies": len(node.discrepancies()),
+        "evidence": len(replica.ledgers.accusing),
+        "recoverable": node.sessions.recoverable,
+        "backed_up": node.sessions.backed_up,
+        "session": node.sessions.status(),
+        "findings": [each.as_dict() for each in node.findings.now()],
+    }
+
+
+def _urgent_row(node: Node, entry: Entry) -> dict[str, Any]:
+    author = member(node.state(), entry.author)
+    return {
+        "id": entry.id.hex(),
+        "kind": entry.kind,
+        "from": author.name if author else short_id(entry.author),
+        "wall": entry.envelope.wall,
+    }

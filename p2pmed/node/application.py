@@ -1,0 +1,126 @@
+"""``Application``: the hooks by which a program on top of the library takes part in a node's life.
+
+A ``Function`` declares one feature. An application is a set of them, with what they share.
+Medicine and the county's database are applications; ``bundled.py`` finds them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Coroutine, Iterable, Mapping, Sequence
+from contextlib import AbstractAsyncContextManager, nullcontext
+from typing import TYPE_CHECKING, Any, TypeAlias, TypeVar
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+    from aiohttp import web
+
+    from p2pmed.aio.receipts import Receipt
+    from p2pmed.functions.function import Act, Function
+    from p2pmed.identity.staff import StaffFile
+    from p2pmed.kinds.registry import Kind
+    from p2pmed.ledger.drafts import Draft, LocalRows
+    from p2pmed.node.core.record_rules import RecordRules
+    from p2pmed.node.desk import NodeDesk
+    from p2pmed.node.home.config import Config
+    from p2pmed.node.node import Node
+    from p2pmed.node.service_types import Vault
+    from p2pmed.storage.shelf import Shelf
+    from p2pmed.web.pages.site import Site
+    from p2pmed.wire.codec import Wire
+
+T = TypeVar("T")
+Task: TypeAlias = Callable[[], Coroutine[Any, Any, None]]
+
+
+class Application:
+    """Override the hooks that you need, and pass an instance to ``open_node(applications=...)``.
+
+    An instance serves one node. Hooks run on the node's event loop, in the order of the
+    applications. Of a part that a node has once, it takes the first that is not ``None``.
+    """
+
+    # --- what it declares ---------------------------------------------------------------------
+
+    def functions(self) -> Iterable[Function]:
+        """Its functions: each gets a service, commands, routes and forms."""
+        return ()
+
+    def kinds(self) -> Iterable[Kind[Any]]:
+        """Its transaction types, beside those that its functions declare."""
+        return ()
+
+    # --- parts that a node has once -----------------------------------------------------------
+
+    def desk(self, node: Node) -> NodeDesk | None:
+        """The context that services get, if it can do more than the library's."""
+        return None
+
+    def vault(self, node: Node, *, apart: bool) -> Callable[[], Vault] | None:
+        """What opens a staff member's keys. Without one, nobody can sign in."""
+        return None
+
+    def record_rules(self, functions: Sequence[Function]) -> RecordRules | None:
+        """How the core erases sealed transactions; ``functions`` are those of the program."""
+        return None
+
+    def shelf(self, folder: Path, settings: Config) -> Shelf | None:
+        """Where the files of attachments lie, instead of the data folder. Runs in a thread."""
+        return None
+
+    # --- a node's life, in this order ---------------------------------------------------------
+
+    def attach(self, node: Node) -> None:
+        """The node exists, but has no services yet and does not run."""
+
+    def tasks(self, node: Node) -> Iterable[Task]:
+        """Background tasks. A node that is opened with ``network=False`` runs none."""
+        return ()
+
+    def running(self, node: Node) -> AbstractAsyncContextManager[object]:
+        """A block that is entered before the program gets the node, and left before it stops."""
+        return nullcontext()
+
+    def closed(self, node: Node) -> None:
+        """The node has stopped: close what is still open."""
+
+    # --- each write and each operation --------------------------------------------------------
+
+    def before_write(
+        self, node: Node, bodies: Sequence[Wire], drafts: Sequence[Draft], local: LocalRows | None
+    ) -> LocalRows | None:
+        """Raise to refuse a submission; else return the local rows to commit with it."""
+        return local
+
+    def after_write(self, node: Node, receipts: Sequence[Receipt]) -> None:
+        """A submission is durable."""
+
+    def operation(
+        self, node: Node, act: Act, notes: dict[str, Any]
+    ) -> AbstractAsyncContextManager[object]:
+        """A block around each operation, whoever asked; ``notes`` are added to its answer."""
+        return nullcontext()
+
+    # --- what it adds to the library's own features -------------------------------------------
+
+    def routes(self, app: web.Application, node: Node) -> None:
+        """Add HTTP routes beside ``/v1``."""
+
+    def pages(self, site: Site) -> None:
+        """Add pages, and what they share, before those of the program's functions."""
+
+    def names_in(self, body: Wire | None) -> Iterable[str]:
+        """The things that a transaction names, for ``p2pmed show``."""
+        return ()
+
+    async def holdings(self, device: bytes) -> Mapping[str, int]:
+        """Counts of what a device holds, which are shown before it is revoked."""
+        return {}
+
+    def safeguards(self, leaving: StaffFile) -> Iterable[Mapping[str, Any]]:
+        """What ends with a staff member's keys: ``what``, ``text``, ``lost`` and ``renewal``."""
+        return ()
+
+
+def first(parts: Iterable[T | None]) -> T | None:
+    return next((each for each in parts if each is not None), None)

@@ -1,0 +1,40 @@
+"""The applications that ship with p2pmed. The library knows them by these names alone."""
+
+from __future__ import annotations
+
+from functools import cache
+from importlib.util import find_spec
+from typing import TYPE_CHECKING, Final
+
+from p2pmed.functions.hooks import load
+from p2pmed.node.application import Application
+
+if TYPE_CHECKING:
+    from p2pmed.node.home.config import Config
+
+MEDICAL: Final = "p2pmed.medical"
+MEDICINE: Final = f"{MEDICAL}.application:Medicine"
+LOADED_WORKS: Final = f"{MEDICAL}.runtime.backup_works"
+"""The module that packs a clinic's forms and pathways into a backup."""
+RECORDS: Final = f"{MEDICAL}.ports:Records"
+"""The protocol of ``Function(context="records")``."""
+COUNTY: Final = "p2pmed.county.application:County"
+
+
+@cache
+def is_medicine_installed() -> bool:
+    """A program that ships p2pmed may leave ``p2pmed/medical`` out."""
+    found = find_spec(MEDICAL)
+    return found is not None and found.origin is not None
+
+
+def medicine() -> Application:
+    """The medical application, or an empty one if it is not installed."""
+    made: Application = load(MEDICINE)() if is_medicine_installed() else Application()
+    return made
+
+
+def bundled(settings: Config, *, has_medicine: bool) -> tuple[Application, ...]:
+    """Those that a node with these settings runs."""
+    is_county = settings.database or settings.store
+    return (*([medicine()] if has_medicine else ()), *([load(COUNTY)()] if is_county else ()))

@@ -1,0 +1,76 @@
+"""A node's life between opening and closing: its shell, background tasks and applications."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator, Iterable, Iterator
+from contextlib import AsyncExitStack, asynccontextmanager, suppress
+from functools import partial
+from typing import TYPE_CHECKING
+
+from p2pmed.errors import LocalProtocolError, P2pmedError
+from p2pmed.node.admin.known_roots import keep_retirements
+from p2pmed.node.application import Task
+from p2pmed.node.applications import log_failure
+from p2pmed.node.home.daily_backup import keep_backing_up
+from p2pmed.node.home.repair import MARK
+from p2pmed.node.home.retention import keep_pruning
+
+if TYPE_CHECKING:
+    from p2pmed.node.node import Node
+
+
+@asynccontextmanager
+async def running(
+    node: Node, *, listen: bool, network: bool, commands: bool
+) -> AsyncIterator[None]:
+    """Run the node within the block. Without ``network`` it writes only what it is asked to."""
+    async with AsyncExitStack() as stack:
+        await stack.enter_async_context(node.inner.shell.run(listen=listen, network=network))
+        tasks = [*(_tasks(node) if network else ()), node.sessions.watch]
+        await stack.enter_async_context(_in_background(node, tasks))
+        for application in node.applications:
+            await stack.enter_async_context(application.running(node))
+        if commands and network:
+            from p2pmed.web.control import serve_embedded
+
+            await stack.enter_async_context(serve_embedded(node, node.sessions.folder))
+        yield
+
+
+def _tasks(node: Node) -> Iterator[Task]:
+    folder = node.sessions.folder
+    for application in node.applications:
+        yield from application.tasks(node)
+    yield from node.services.hooks("tasks", (*node.services.built_in, *node.functions))
+    yield partial(keep_pruning, node)
+    yield partial(keep_backing_up, folder)
+    yield partial(keep_retirements, node, folder)
+
+
+@asynccontextmanager
+async def _in_background(node: Node, tasks: Iterable[Task]) -> AsyncIterator[None]:
+    with node.sessions.unattended():  # a task takes the context in which it was made
+        started = [asyncio.create_task(each()) for each in tasks]
+    for task in started:
+        task.add_done_callback(log_failure)
+    try:
+        yield
+    finally:
+        for task in started:
+            task.cancel()
+        await asyncio.gather(*started, return_exceptions=True)
+
+
+def shut(node: Node) -> None:
+    """Lock a node that has stopped, and fail whatever still waits for it."""
+    if node.inner.met_rot:
+        (node.sessions.folder / MARK).touch()
+    node.sessions.lock("the node is closed")
+    node.sessions.closed = True
+    for application in node.applications:
+        application.closed(node)
+    with suppress(P2pmedError):
+        node.last_status = {**node.status(), "running": False}
+    node.inner.on_stopped(LocalProtocolError("the node is closed"))
+    node.inner.shell.stopped.cancel()

@@ -1,0 +1,96 @@
+"""Builds each function's service once, and gives it its context and the services that it needs."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from functools import partial
+from operator import attrgetter
+from typing import TYPE_CHECKING, Any, Final
+
+from p2pmed.errors import ConfigError
+from p2pmed.functions.function import Function
+from p2pmed.node.contexts import context_class
+from p2pmed.node.functions import all_functions, not_offered
+from p2pmed.sentences import say
+
+if TYPE_CHECKING:
+    from p2pmed.node.node import Node
+
+
+class Services:
+    """The services of one node: p2pmed's own (``built_in``), and those of the program."""
+
+    def __init__(self, node: Node, attributes: frozenset[str]) -> None:
+        self._node = node
+        self._attributes: Final = attributes
+        self.built_in = tuple(all_functions(medicine=node.has_medicine))
+        self._own = {name: each for each in self.built_in for name in each.attributes}
+        # A program that has taken a built-in's name hides it, but not from built-in services.
+        self._named = self._own | {n: each for each in node.functions for n in each.attributes}
+        self._built: dict[Function, Any] = {}
+
+    def attribute(self, name: str) -> Any:
+        """The service that is ``node.<name>``, or ``None``."""
+        function = self._own.get(name)
+        return self.of(function) if function and name in self._attributes else None
+
+    def of(self, function: Function) -> Any:
+        """A function's service. One that ``Node`` declares is kept there, as an attribute."""
+        name = function.attribute
+        is_attribute = name in self._attributes and self._own.get(name) is function
+        built: dict[Any, Any] = vars(self._node) if is_attribute else self._built
+        key = name if is_attribute else function
+        if key not in built:
+            given = function.needs if function.context == "desk" else ()
+            needed = {each: self._needed(function, each) for each in given}
+            built[key] = function.load()(self.context_of(function), **needed)
+            built |= dict.fromkeys(function.aliases if is_attribute else (), built[key])
+        return built[key]
+
+    def context_of(self, function: Function) -> Any:
+        if function.context == "desk":
+            return self._node.desk
+        find = partial(self._needed, function)
+        return context_class(function.context)(self._node, function, find)
+
+    def _needed(self, function: Function, name: str) -> Any:
+        is_built_in = function not in self._node.functions
+        if needed := (is_built_in and self._own.get(name)) or self._named.get(name):
+            return self.of(needed)
+        if is_built_in and hasattr(self._node, name):  # a part of the node, such as ``events``
+            return getattr(self._node, name)
+        raise ConfigError(
+            say("no function has a service called {0}", repr(name)), hint=function.service
+        )
+
+    def hooks(self, hook: str, functions: Iterable[Function]) -> list[Any]:
+        """The methods that ``functions`` name for one hook."""
+        return [
+            attrgetter(method)(self.of(function))
+            for function in functions
+            for method in getattr(function, hook)
+        ]
+
+    def named(self, name: str) -> Any:
+        """See ``Node.service``."""
+        function = self._named.get(name)
+        if function is None:
+            if (found := getattr(self._node, name, None)) is not None:
+                return found
+            commands = [each for each in self._named.values() if each.name == name]
+            if len(set(commands)) != 1:
+                raise ConfigError(say("no function has a service called {0}", repr(name)))
+            function = commands[0]
+        if function not in self._node.functions and not self._is_offered(function):
+            raise not_offered(function.name)
+        return self.of(function)
+
+    def offered(self) -> tuple[Function, ...]:
+        """See ``Node.offered``."""
+        served = (each for each in self.built_in if each.is_served)
+        return (*filter(self._is_offered, served), *self._node.functions)
+
+    def _is_offered(self, function: Function) -> bool:
+        replica = self._node.inner.replica
+        own = replica.trust.opener(replica.identity.chain, replica.me)
+        return function.is_offered(own.roles if own else (), self._node.desk.settings.functions)
