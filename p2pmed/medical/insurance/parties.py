@@ -7,14 +7,13 @@ Contents that do not decrypt or decode are closed: no rule of the ledger can loo
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from contextlib import suppress
 from typing import Annotated, Final, TypeAlias, TypeVar
 
 import msgspec
 
 from p2pmed.engine import Entropy
-from p2pmed.errors import DecodeError, Denied
 from p2pmed.identity import sealing
+from p2pmed.medical.record.envelope import Envelope
 from p2pmed.medical.record.keyring import Wrapped
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
@@ -30,35 +29,20 @@ Readers: TypeAlias = Annotated[tuple[Wrapped, ...], msgspec.Meta(max_length=READ
 
 def wrap_key(key: bytes, boxes: Iterable[bytes]) -> tuple[Wrapped, ...]:
     """Wrap a key for each of these X25519 public keys."""
-    return tuple(
-        Wrapped(
-            grantee=sealing.box_id(box), wrapped=sealing.wrap(box, key, domain=DOMAIN, context=())
-        )
-        for box in dict.fromkeys(boxes)
-    )
+    return Envelope(DOMAIN).wrap_for(boxes, key)
 
 
 def unwrap_key(readers: Iterable[Wrapped], secrets: Mapping[bytes, sealing.BoxSecret]) -> bytes:
     """The key, if it was wrapped for one of ``secrets``; else empty."""
-    for each in readers:
-        if each.grantee in secrets:
-            with suppress(Denied, DecodeError):
-                secret = secrets[each.grantee]
-                return sealing.unwrap(secret, each.wrapped, domain=DOMAIN, context=())
-    return b""
+    return Envelope(DOMAIN).one_for(readers, secrets) or b""
 
 
 def encrypt(key: bytes, contents: Wire, author: bytes, entropy: Entropy) -> bytes:
     """Encrypt ``contents``, bound to their author: a copy under another signature does not open."""
-    nonce = entropy.token(sealing.NONCE_BYTES)
-    padded = sealing.pad(codec.encode(contents), PADDING_BYTES)
-    return nonce + sealing.seal(key, nonce, padded, author)
+    envelope = Envelope(padding=PADDING_BYTES, associated=author)
+    return envelope.seal(key, codec.encode(contents), entropy)
 
 
 def decrypt(key: bytes, raw: bytes, author: bytes, kind: type[WireT]) -> WireT | None:
     """The contents, or ``None`` if they do not open with this key or are no ``kind``."""
-    nonce, sealed = raw[: sealing.NONCE_BYTES], raw[sealing.NONCE_BYTES :]
-    try:
-        return codec.decode(sealing.unpad(sealing.open_sealed(key, nonce, sealed, author)), kind)
-    except DecodeError:
-        return None
+    return Envelope(padding=PADDING_BYTES, associated=author).open_as(key, raw, kind)

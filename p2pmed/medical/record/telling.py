@@ -12,9 +12,9 @@ from typing import Annotated, Final, TypeAlias
 
 import msgspec
 
-from p2pmed.errors import DecodeError, Denied
 from p2pmed.identity import sealing
 from p2pmed.medical.record.category_keys import Category, CategoryKey
+from p2pmed.medical.record.envelope import Envelope
 from p2pmed.medical.record.keyring import Wrapped
 from p2pmed.wire import cbor
 from p2pmed.wire.hashing import digest
@@ -80,13 +80,7 @@ def tell_key(
     key: bytes, readers: Iterable[bytes], *, domain: str, network: bytes, name: bytes
 ) -> tuple[Wrapped, ...]:
     """The ``key`` of the thing ``name`` for the holders of these X25519 keys."""
-    return tuple(
-        Wrapped(
-            grantee=sealing.box_id(reader),
-            wrapped=sealing.wrap(reader, key, domain=domain, context=(network, name)),
-        )
-        for reader in dict.fromkeys(readers)
-    )
+    return Envelope(domain, (network, name)).wrap_for(readers, key)
 
 
 def told_key(
@@ -98,14 +92,5 @@ def told_key(
     name: bytes,
 ) -> bytes | None:
     """The key of the thing ``name``, for whoever has one of the X25519 ``secrets``."""
-    for each in told:
-        if each.grantee in secrets:
-            try:
-                key = sealing.unwrap(
-                    secrets[each.grantee], each.wrapped, domain=domain, context=(network, name)
-                )
-            except (Denied, DecodeError):
-                continue
-            if len(key) == sealing.KEY_BYTES:
-                return key
-    return None
+    keys = Envelope(domain, (network, name)).all_for(told, secrets)
+    return next((key for key in keys if len(key) == sealing.KEY_BYTES), None)

@@ -12,8 +12,7 @@ from collections.abc import Sequence
 from datetime import datetime
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.errors import ConfigError, DecodeError, Denied, InvalidTransaction
-from p2pmed.identity.sealing import wrap
+from p2pmed.errors import ConfigError, Denied, InvalidTransaction
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.care.messages import resources as fhir
 from p2pmed.medical.care.messages.danger_words import is_about_the_frail, names_danger
@@ -29,6 +28,7 @@ from p2pmed.medical.care.visits.lists import DayList, rows_of
 from p2pmed.medical.care.visits.resources import About
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.record.access.writing import Together
+from p2pmed.medical.record.envelope import Envelope
 from p2pmed.wire import codec
 from p2pmed.world import Space, rows_under
 
@@ -77,13 +77,11 @@ class Inbox:
 
     def sealed(self, raw: bytes) -> bytes:
         """``raw``, wrapped to this device."""
-        return wrap(self._node.keys.box_public, raw, domain=DOMAIN, context=(self._node.network,))
+        return Envelope(DOMAIN, (self._node.network,)).wrap(self._node.keys.box_public, raw)
 
     def _opened(self, sealed: bytes) -> bytes:
-        for box in self._node.sessions.boxes().values():
-            with contextlib.suppress(Denied, DecodeError):
-                return box.unwrap(sealed, domain=DOMAIN, context=(self._node.network,))
-        return b""
+        boxes = self._node.sessions.boxes().values()
+        return Envelope(DOMAIN, (self._node.network,)).unwrap(sealed, boxes) or b""
 
     def waiting(self, *, new: bool = False) -> dict[bytes, Arrived]:
         """By key, the oldest first; without text if it does not open. Raises ``Locked``."""

@@ -9,10 +9,11 @@ from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import ConfigError
-from p2pmed.identity.sealing import pad, wrap
+from p2pmed.identity.sealing import pad
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.care.phones.carried import CarriedPerson
 from p2pmed.medical.care.phones.lists import RIGHTS, Rights
+from p2pmed.medical.record.envelope import Envelope
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.reads import BY_PHONE, CARRIER_DOMAIN
 from p2pmed.medical.record.searches import SEARCHES, AuditSearch
@@ -54,7 +55,7 @@ def rights_for(
         token=node.tokens.asking,
         carrier=carrier,
         readings=tuple(map(codec.encode, node.reader.searches_of(lines))),
-        name=wrap(node.keys.box_public, padded, domain=CARRIER_DOMAIN, context=(node.network,)),
+        name=Envelope(CARRIER_DOMAIN, (node.network,)).wrap(node.keys.box_public, padded),
     )
 
 

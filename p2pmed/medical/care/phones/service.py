@@ -7,16 +7,14 @@ it belongs in none. Whatever is unclear is asked, beside what is known, and the 
 from __future__ import annotations
 
 import asyncio
-import contextlib
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
-from p2pmed.errors import ConfigError, DecodeError, Denied, Locked
+from p2pmed.errors import ConfigError, Locked
 from p2pmed.functions.asked import Patient
 from p2pmed.functions.finding import find_one
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import ANYBODY, CARE
-from p2pmed.identity.sealing import wrap
 from p2pmed.medical.care.phones import words
 from p2pmed.medical.care.phones.answers import (
     CameBack,
@@ -47,6 +45,7 @@ from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.fhir.display.values import data_text
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.record.access.ended import has_ended
+from p2pmed.medical.record.envelope import Envelope
 from p2pmed.medical.record.keyring import Category
 from p2pmed.values import Moment, replace
 from p2pmed.wire import codec
@@ -120,11 +119,8 @@ class Phones:
             until_ms=carried.until_ms,
             state=State.OFFERED,
             since_ms=now,
-            secrets=wrap(
-                node.keys.box_public,
-                codec.encode(made),
-                domain=DOMAIN,
-                context=(node.network, name),
+            secrets=Envelope(DOMAIN, (node.network, name)).wrap(
+                node.keys.box_public, codec.encode(made)
             ),
             sealed=seal_list(carried, key, entropy),
         )
@@ -311,13 +307,9 @@ class Phones:
 
     def _secrets(self, name: bytes) -> Secrets | None:
         """What opens a list's visits; ``None`` if another device made it. Raises ``Locked``."""
-        lent, context = self.rows.lent(name), (self._node.network, name)
-        for box in self._node.sessions.boxes().values():
-            if lent is not None:
-                with contextlib.suppress(Denied, DecodeError):
-                    raw = box.unwrap(lent.secrets, domain=DOMAIN, context=context)
-                    return codec.decode(raw, Secrets)
-        return None
+        lent, boxes = self.rows.lent(name), self._node.sessions.boxes().values()
+        raw = lent and Envelope(DOMAIN, (self._node.network, name)).unwrap(lent.secrets, boxes)
+        return codec.decode(raw, Secrets) if raw else None
 
 
 def _saved(patient: bytes, name: str, recorded: Recorded, doubts: Sequence[str]) -> SavedVisit:

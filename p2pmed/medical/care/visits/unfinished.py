@@ -8,14 +8,12 @@ the sealed fields. ``node.visits.unfinished``.
 
 from __future__ import annotations
 
-import contextlib
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from p2pmed.errors import DecodeError, Denied
-from p2pmed.identity.sealing import wrap
+from p2pmed.medical.record.envelope import Envelope
 from p2pmed.world import Space, rows_under
 
 if TYPE_CHECKING:
@@ -42,12 +40,8 @@ class Unfinished:
     async def keep(self, patient: bytes, fields: Fields, form: bytes = b"") -> None:
         """Keep what was typed; durable on return. The device may be locked."""
         typed = {name: [*values] for name, values in fields.items() if any(values)}
-        sealed = wrap(
-            self._node.keys.box_public,
-            msgspec.json.encode(typed),
-            domain=DOMAIN,
-            context=(self._node.network, patient + form),
-        )
+        envelope = Envelope(DOMAIN, (self._node.network, patient + form))
+        sealed = envelope.wrap(self._node.keys.box_public, msgspec.json.encode(typed))
         now = self._node.desk.clock.wall_ms().to_bytes(8, "big")
         await self._set(patient + form, now + sealed)
 
@@ -86,12 +80,9 @@ class Unfinished:
         raw = self._node.desk.disk.get(Space.LOCAL, FORMS + patient + form)
         if raw is None:
             return {}
-        context = (self._node.network, patient + form)
-        for box in self._node.sessions.boxes().values():
-            with contextlib.suppress(Denied, DecodeError):
-                typed = box.unwrap(raw[8:], domain=DOMAIN, context=context)
-                return msgspec.json.decode(typed, type=dict[str, list[str]])
-        return {}
+        envelope = Envelope(DOMAIN, (self._node.network, patient + form))
+        typed = envelope.unwrap(raw[8:], self._node.sessions.boxes().values())
+        return msgspec.json.decode(typed, type=dict[str, list[str]]) if typed else {}
 
     async def _set(self, key: bytes, value: bytes | None) -> None:
         self._node.desk.disk.stage(Space.LOCAL, FORMS + key, value)

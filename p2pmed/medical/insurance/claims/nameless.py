@@ -18,9 +18,8 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
-from p2pmed.errors import ConfigError, DecodeError, Denied
+from p2pmed.errors import ConfigError, Denied
 from p2pmed.functions.desk import Desk
-from p2pmed.identity import sealing
 from p2pmed.kinds.fields import Day, twice_fault
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, Refusal
@@ -43,6 +42,7 @@ from p2pmed.medical.insurance.claims.insurance import enter_claim
 from p2pmed.medical.insurance.claims.late_claims import HOUR_MS, within_day
 from p2pmed.medical.insurance.claims.views import claims_under
 from p2pmed.medical.record.consent import Purpose
+from p2pmed.medical.record.envelope import Envelope
 from p2pmed.medical.record.keyring import Category, KeyRing, Wrapped
 from p2pmed.medical.record.pseudonyms import purpose_pseudonym
 from p2pmed.medical.record.records import first_version, record_row
@@ -160,20 +160,12 @@ def nameless_claim(
     oldest = min(held, key=lambda key: (key.epoch, key.key_id))  # it made ``name`` too
     firsts = [first_version(state, encounter) for encounter in encounters]
     boxes = [row.box_key for key in readers if (row := member(state, key)) is not None]
-    context = (desk.network, name)
-    ids = b"".join(encounters)
     return NamelessClaim(
         policy=policy,
         visits=tuple(oldest.mac(cbor.encode(["p2pmed/1 visit", policy, each])) for each in firsts),
         lines=lines,
         day=day,
-        told=tuple(
-            Wrapped(
-                grantee=sealing.box_id(box),
-                wrapped=sealing.wrap(box, ids, domain=DOMAIN, context=context),
-            )
-            for box in dict.fromkeys(boxes)
-        ),
+        told=Envelope(DOMAIN, (desk.network, name)).wrap_for(boxes, b"".join(encounters)),
     )
 
 
@@ -183,14 +175,9 @@ def visits_of(desk: Desk, claim: bytes) -> tuple[bytes, ...]:
     body = desk.body(entry) if entry else None
     if entry is None or not isinstance(body, NamelessClaim):
         return ()
-    secrets, context = desk.secrets(), (desk.network, entry.envelope.subject)
-    for each in body.told:
-        if each.grantee in secrets:
-            with suppress(Denied, DecodeError):
-                secret = secrets[each.grantee]
-                ids = sealing.unwrap(secret, each.wrapped, domain=DOMAIN, context=context)
-                return tuple(ids[at : at + ID_BYTES] for at in range(0, len(ids), ID_BYTES))
-    return ()
+    envelope = Envelope(DOMAIN, (desk.network, entry.envelope.subject))
+    ids = envelope.one_for(body.told, desk.secrets()) or b""
+    return tuple(ids[at : at + ID_BYTES] for at in range(0, len(ids), ID_BYTES))
 
 
 def look_at_visits(desk: Desk, claim: bytes, row: ClaimRow) -> None:

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from typing import Final
 
-from p2pmed.errors import ConfigError, DecodeError, Denied
+from p2pmed.errors import ConfigError, Denied
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import own_place
 from p2pmed.identity import sealing
@@ -36,6 +36,7 @@ from p2pmed.medical.insurance.scheme.sealed import (
     unlock,
 )
 from p2pmed.medical.insurance.scheme.terms import BYTES_MAX, Product, unpacked
+from p2pmed.medical.record.envelope import Envelope
 from p2pmed.medical.record.keyring import Wrapped
 from p2pmed.medical.record.shredding import is_erased
 
@@ -99,16 +100,10 @@ class Book:
 
     def wrap(self, box: bytes, secret: bytes, family: bytes) -> Wrapped:
         """A key of this family or of one of its claims, for one reader."""
-        sent = sealing.wrap(box, secret, domain=DOMAIN, context=(self._desk.network, family))
-        return Wrapped(grantee=sealing.box_id(box), wrapped=sent)
+        return Envelope(DOMAIN, (self._desk.network, family)).wrap_for([box], secret)[0]
 
     def _unwrap(self, told: Iterable[Wrapped | Kept], family: bytes) -> Iterator[bytes]:
-        secrets, context = self._desk.secrets(), (self._desk.network, family)
-        for each in told:
-            if each.grantee in secrets:
-                with suppress(Denied, DecodeError):
-                    secret = secrets[each.grantee]
-                    yield sealing.unwrap(secret, each.wrapped, domain=DOMAIN, context=context)
+        return Envelope(DOMAIN, (self._desk.network, family)).all_for(told, self._desk.secrets())
 
     def _entries(self, family: bytes) -> list[Insured]:
         state = self._desk.state()

@@ -16,9 +16,8 @@ import hmac
 from typing import Final, TypeVar
 
 from p2pmed.engine import Entropy
-from p2pmed.errors import DecodeError
-from p2pmed.identity import sealing
 from p2pmed.medical.insurance.claims.nameless import insured_name
+from p2pmed.medical.record.envelope import Envelope
 from p2pmed.medical.record.keyring import Category, KeyRing
 from p2pmed.values import Discreet
 from p2pmed.wire import cbor, codec
@@ -73,15 +72,10 @@ def sums_key(key: bytes) -> bytes:
 
 def lock(key: bytes, value: Wire, entropy: Entropy, step: int = STEP_BYTES) -> bytes:
     """``value``, readable with ``key`` alone."""
-    nonce, plain = entropy.token(sealing.NONCE_BYTES), sealing.pad(codec.encode(value), step)
-    return nonce + sealing.seal(key, nonce, plain, type(value).__name__.encode())
+    envelope = Envelope(padding=step, associated=type(value).__name__.encode())
+    return envelope.seal(key, codec.encode(value), entropy)
 
 
 def unlock(key: bytes, raw: bytes, of: type[WireT]) -> WireT | None:
     """Inverse of ``lock``; ``None`` under another key, or for bytes that are no such value."""
-    nonce, sealed = raw[: sealing.NONCE_BYTES], raw[sealing.NONCE_BYTES :]
-    try:
-        plain = sealing.open_sealed(key, nonce, sealed, of.__name__.encode())
-        return codec.decode(sealing.unpad(plain), of)
-    except (DecodeError, TypeError):
-        return None
+    return Envelope(padding=STEP_BYTES, associated=of.__name__.encode()).open_as(key, raw, of)

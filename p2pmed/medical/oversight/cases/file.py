@@ -28,6 +28,7 @@ from p2pmed.ledger.light import Handover, LightBlock, Placed
 from p2pmed.limits import ENTRY_BYTES_MAX, RECORD_BYTES_MAX
 from p2pmed.medical.oversight.cases.proof import Chain
 from p2pmed.medical.oversight.cases.rules import REVIEWERS_MAX
+from p2pmed.medical.record.envelope import Envelope
 from p2pmed.medical.record.keyring import Wrapped
 from p2pmed.wire import cbor, codec
 from p2pmed.wire.codec import Bytes16, Bytes32, Count, Wire
@@ -129,7 +130,6 @@ def seal_case(
     case: bytes,
     reviewers: Sequence[bytes],
     entropy: Entropy,
-    wrapper: sealing.Wrapper = sealing.HPKE,
 ) -> bytes:
     """The file for the holders of ``reviewers`` (X25519 public keys).
 
@@ -137,25 +137,16 @@ def seal_case(
     """
     if len(raw) > CASE_BYTES_MAX - CASE_BYTES_MAX // 4:
         raise InvalidTransaction("the case is too long for one file", hint="name fewer records")
-    key, nonce = entropy.token(sealing.KEY_BYTES), entropy.token(sealing.NONCE_BYTES)
-    wraps = tuple(
-        Wrapped(
-            grantee=sealing.box_id(reviewer),
-            wrapped=sealing.wrap(
-                reviewer, key, domain=DOMAIN, context=(network, case), wrapper=wrapper
-            ),
-        )
-        for reviewer in dict.fromkeys(reviewers)
-    )
-    sealed = sealing.seal(key, nonce, sealing.pad(raw, PAD_BYTES), _associated(network, case))
+    key = entropy.token(sealing.KEY_BYTES)
+    sealed = _envelope(network, case).seal(key, raw, entropy)
     return codec.encode(
         SealedCase(
             format="p2pmed/1 sealed case",
             network=network,
             case=case,
-            wraps=wraps,
-            nonce=nonce,
-            sealed=sealed,
+            wraps=Envelope(DOMAIN, (network, case)).wrap_for(reviewers, key),
+            nonce=sealed[: sealing.NONCE_BYTES],
+            sealed=sealed[sealing.NONCE_BYTES :],
         )
     )
 
@@ -170,12 +161,12 @@ def open_sealed_case(raw: bytes, secret: bytes | sealing.BoxSecret) -> bytes:
     wrapped = next((each.wrapped for each in file.wraps if each.grantee == own), b"")
     if not wrapped:
         raise Denied("the case is not sealed to this reviewer's key")
-    key = sealing.unwrap(secret, wrapped, domain=DOMAIN, context=(file.network, file.case))
+    key = Envelope(DOMAIN, (file.network, file.case)).must_unwrap(wrapped, secret)
     if len(key) != sealing.KEY_BYTES:
         raise DecodeError("a wrapped key that is none")
-    associated = _associated(file.network, file.case)
-    return sealing.unpad(sealing.open_sealed(key, file.nonce, file.sealed, associated))
+    return _envelope(file.network, file.case).must_open(key, file.nonce + file.sealed)
 
 
-def _associated(network: bytes, case: bytes) -> bytes:
-    return cbor.encode([sealing.PROTOCOL, DOMAIN, sealing.SUITE, network, case])
+def _envelope(network: bytes, case: bytes) -> Envelope:
+    associated = cbor.encode([sealing.PROTOCOL, DOMAIN, sealing.SUITE, network, case])
+    return Envelope(padding=PAD_BYTES, associated=associated)

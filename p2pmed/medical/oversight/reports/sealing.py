@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
+from contextlib import suppress
 from typing import Annotated, Final
 
 import msgspec
 
 from p2pmed.engine import Entropy
-from p2pmed.errors import ConfigError, DecodeError, Denied
+from p2pmed.errors import ConfigError, DecodeError
 from p2pmed.identity import sealing
 from p2pmed.medical.oversight.reports.rules import (
     READERS_MAX,
@@ -17,6 +18,8 @@ from p2pmed.medical.oversight.reports.rules import (
     ReportSign,
     Wrap,
 )
+from p2pmed.medical.record.envelope import Envelope
+from p2pmed.medical.record.keyring import Wrapped
 from p2pmed.sentences import say
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes32, Count, TimeMs, Wire
@@ -24,7 +27,7 @@ from p2pmed.wire.codec import Bytes32, Count, TimeMs, Wire
 DOMAIN: Final = "report"
 PAD_BYTES: Final = 4_096
 """So that a length says little about how many cells are not zero."""
-_NONCE: Final = bytes(sealing.NONCE_BYTES)  # each report has a key of its own
+_SUMS: Final = Envelope(padding=PAD_BYTES)
 
 Text = Annotated[str, msgspec.Meta(max_length=256)]
 
@@ -57,14 +60,11 @@ def seal_sums(
     sums: Sums, readers: Iterable[bytes], of: tuple[bytes, str, str, int], entropy: Entropy
 ) -> ReportSign:
     """``of`` is the network, place, period and revision. Raises ``ConfigError`` if too large."""
-    key, context = entropy.token(32), _context(*of)
-    sealed = sealing.seal(key, _NONCE, sealing.pad(codec.encode(sums), PAD_BYTES), b"")
+    key = entropy.token(32)
+    sealed = _SUMS.seal_once(key, codec.encode(sums))
     if len(sealed) > SEALED_BYTES_MAX:
         raise ConfigError(say("the report has too many numbers: define fewer rows or items"))
-    wraps = tuple(
-        Wrap(sealing.box_id(each), sealing.wrap(each, key, domain=DOMAIN, context=context))
-        for each in readers
-    )
+    wraps = tuple(Wrap(sealing.box_id(each), _keys(*of).wrap(each, key)) for each in readers)
     return ReportSign(period=of[2], revision=of[3], wraps=wraps, sealed=sealed)
 
 
@@ -72,16 +72,13 @@ def open_sums(
     report: ReportSign, secrets: Mapping[bytes, sealing.BoxSecret], network: bytes, place: str
 ) -> Sums | None:
     """``None`` if it is not for this device, or is not what it says."""
-    context = _context(network, place, report.period, report.revision)
-    for wrap in (each for each in report.wraps if each.reader in secrets):
-        try:
-            key = sealing.unwrap(secrets[wrap.reader], wrap.key, domain=DOMAIN, context=context)
-            raw = sealing.unpad(sealing.open_sealed(key, _NONCE, report.sealed, b""))
+    keys = _keys(network, place, report.period, report.revision)
+    for key in keys.all_for((Wrapped(e.reader, e.key) for e in report.wraps), secrets):
+        with suppress(DecodeError):
+            raw = _SUMS.open_once(key, report.sealed) or b""
             return codec.decode(raw, Sums, limit=SEALED_BYTES_MAX)
-        except (Denied, DecodeError):
-            continue
     return None
 
 
-def _context(network: bytes, place: str, period: str, revision: int) -> tuple[bytes | str, ...]:
-    return network, place, period, str(revision)
+def _keys(network: bytes, place: str, period: str, revision: int) -> Envelope:
+    return Envelope(DOMAIN, (network, place, period, str(revision)))

@@ -29,6 +29,7 @@ from p2pmed.medical.patient.audit.words import reads
 from p2pmed.medical.record.access.medicine_names import case_keys
 from p2pmed.medical.record.access.reader import Reader
 from p2pmed.medical.record.consent import Purpose
+from p2pmed.medical.record.envelope import Envelope
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.reads import (
     BY_PHONE,
@@ -133,10 +134,9 @@ class Audit:
         if (raw := node.desk.disk.get(Space.LOCAL, BY_PHONE + event.entry)) is None:
             return None
         with contextlib.suppress(Locked):
-            for box in node.sessions.boxes().values():
-                with contextlib.suppress(Denied, DecodeError):
-                    name = box.unwrap(raw, domain=CARRIER_DOMAIN, context=(node.network,))
-                    return unpad(name).decode()
+            envelope = Envelope(CARRIER_DOMAIN, (node.network,))
+            if padded := envelope.unwrap(raw, node.sessions.boxes().values()):
+                return unpad(padded).decode()
         return ""
 
     def _row(self, event: ReadEvent, names: Mapping[bytes, str]) -> ReadRow:

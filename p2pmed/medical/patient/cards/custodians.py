@@ -34,6 +34,7 @@ from p2pmed.medical.record.custody import (
     release_digest,
     releases,
 )
+from p2pmed.medical.record.envelope import Envelope
 from p2pmed.medical.record.facilities import current_facility_key
 from p2pmed.medical.record.holding import Holding, join_master, open_share, open_vault
 from p2pmed.medical.record.patients import PatientRegister, patient_keys
@@ -187,12 +188,8 @@ class Custodians:
             if not shares:
                 raise Denied("this facility keeps no share of that patient's key")
             share = shares[0]
-        wrapped = sealing.wrap(
-            row.requester_key,
-            share.data,
-            domain=RELEASE_DOMAIN,
-            context=(network, patient, request, bytes([share.point])),
-        )
+        envelope = Envelope(RELEASE_DOMAIN, (network, patient, request, bytes([share.point])))
+        wrapped = envelope.wrap(row.requester_key, share.data)
         said_digest = release_digest(patient, request, share.point, wrapped)
         body = CardRelease(
             request=request,
@@ -230,13 +227,8 @@ class Custodians:
             if not isinstance(body, CardRelease):
                 continue
             # A custodian's rubbish takes nothing away from the others' shares.
-            with contextlib.suppress(Denied, DecodeError):
-                data = sealing.unwrap(
-                    own,
-                    body.wrapped,
-                    domain=RELEASE_DOMAIN,
-                    context=(network, patient, request, bytes([point])),
-                )
+            envelope = Envelope(RELEASE_DOMAIN, (network, patient, request, bytes([point])))
+            if (data := envelope.unwrap(body.wrapped, [own])) is not None:
                 shares.append(SecretShare(point, data))
                 entries.append(release.entry)
                 people.add(release.person)

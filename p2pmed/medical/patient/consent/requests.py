@@ -12,12 +12,13 @@ from typing import TYPE_CHECKING, Annotated, Final
 
 import msgspec
 
-from p2pmed.errors import DecodeError, Denied, LocalProtocolError
+from p2pmed.errors import DecodeError, LocalProtocolError
 from p2pmed.identity import sealing
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.record.access.patient_keys import Hand
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.delegation import REQUEST_PURPOSE, REQUESTS, AccessRequest, AskedOf
+from p2pmed.medical.record.envelope import Envelope
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.patients import patient_keys, patient_row
 from p2pmed.mesh.membership import member
@@ -84,16 +85,9 @@ class Requests:
         keys = [patient_keys(state, patient)[-1].patient_key]
         if registrar is not None:
             keys.append(registrar.box_key)
+        envelope = Envelope(DOMAIN, (network, patient, REQUEST_PURPOSE), PAD_BYTES)
         wraps = tuple(
-            AskedOf(
-                grantee=sealing.box_id(key),
-                wrapped=sealing.wrap(
-                    key,
-                    sealing.pad(codec.encode(content), PAD_BYTES),
-                    domain=DOMAIN,
-                    context=(network, patient, REQUEST_PURPOSE),
-                ),
-            )
+            AskedOf(grantee=sealing.box_id(key), wrapped=envelope.wrap(key, codec.encode(content)))
             for key in dict.fromkeys(keys)
         )
         body = AccessRequest(
@@ -127,15 +121,10 @@ class Requests:
         entry = self._node.find(request)
         body = self._node.body(entry) if entry else None
         secrets = self._node.opener.secrets(patient)
-        for wrapped in body.wraps if isinstance(body, AccessRequest) else ():
-            with contextlib.suppress(KeyError, Denied, DecodeError):
-                padded = sealing.unwrap(
-                    secrets[wrapped.grantee],
-                    wrapped.wrapped,
-                    domain=DOMAIN,
-                    context=(self._node.network, patient, REQUEST_PURPOSE),
-                )
-                return codec.decode(sealing.unpad(padded), _Content)
+        envelope = Envelope(DOMAIN, (self._node.network, patient, REQUEST_PURPOSE), PAD_BYTES)
+        for raw in envelope.all_for(body.wraps if isinstance(body, AccessRequest) else (), secrets):
+            with contextlib.suppress(DecodeError):
+                return codec.decode(raw, _Content)
         return None
 
     async def answer(

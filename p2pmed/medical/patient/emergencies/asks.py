@@ -29,6 +29,7 @@ from p2pmed.medical.record.emergency_asks import (
     EmergencySecond,
     Given,
 )
+from p2pmed.medical.record.envelope import Envelope
 from p2pmed.medical.record.keyring import EVERY_CATEGORY, Category
 from p2pmed.medical.record.patients import patient_row
 from p2pmed.medical.record.standing import MANAGING
@@ -142,13 +143,11 @@ class EmergencyAsks:
         if not given and not lending:
             raise Denied("this person holds no share that opens this patient's keys")
         message = open_digest(patient, row.author, row.reason, row.categories, row.until)
-        padded = sealing.pad(codec.encode(given[-PARTIALS_MAX:]), PAD_BYTES)
+        envelope = Envelope(PARTIAL_DOMAIN, (node.network, patient, ask), PAD_BYTES)
         body = EmergencySecond(
             ask=ask,
             second=self._word(by, message),
-            given=sealing.wrap(
-                asker.box_key, padded, domain=PARTIAL_DOMAIN, context=(node.network, patient, ask)
-            ),
+            given=envelope.wrap(asker.box_key, codec.encode(given[-PARTIALS_MAX:])),
         )
         refs = node.consent.refs(patient, ask)
         draft = Draft(body=body, subject=patient, refs=refs, actor=body.second.signer)
@@ -191,9 +190,8 @@ class EmergencyAsks:
                     "nobody has seconded it yet", hint="a colleague: `p2pmed emergency second`"
                 )
         own = node.sessions.boxes()[sealing.box_id(node.keys.box_public)]
-        context = (node.network, asked.patient, ask)
-        padded = own.unwrap(wrapped, domain=PARTIAL_DOMAIN, context=context)
-        given = codec.decode(sealing.unpad(padded), list[Given])
+        envelope = Envelope(PARTIAL_DOMAIN, (node.network, asked.patient, ask), PAD_BYTES)
+        given = codec.decode(envelope.must_unwrap(wrapped, own), list[Given])
         row = asked.row
         body = EmergencyOpen(
             reason=row.reason,

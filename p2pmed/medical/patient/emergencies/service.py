@@ -73,6 +73,7 @@ from p2pmed.medical.record.emergency import (
     review_digest,
 )
 from p2pmed.medical.record.emergency_asks import ASKS, Given
+from p2pmed.medical.record.envelope import Envelope
 from p2pmed.medical.record.keyring import EVERY_CATEGORY, Category
 from p2pmed.medical.record.patients import PATIENTS, patient_row
 from p2pmed.medical.record.standing import MANAGING
@@ -151,8 +152,8 @@ class Emergencies:
                 point=point,
                 person=person,
                 grantee=sealing.box_id(staff[person]),
-                wrapped=sealing.wrap(
-                    staff[person], share, domain=SHARE_DOMAIN, context=self._context(public, point)
+                wrapped=Envelope(SHARE_DOMAIN, self._context(public, point)).wrap(
+                    staff[person], share
                 ),
             )
             for point, (person, share) in enumerate(zip(sorted(staff), shares, strict=True), 1)

@@ -16,8 +16,9 @@ from typing import Annotated, Final
 import msgspec
 
 from p2pmed.engine import Entropy
-from p2pmed.errors import ConfigError, DecodeError, Denied
+from p2pmed.errors import ConfigError, DecodeError
 from p2pmed.identity import sealing
+from p2pmed.medical.record.envelope import Envelope
 from p2pmed.sentences import say
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
@@ -83,23 +84,20 @@ def sealed(slip: Slip, reader: bytes) -> bytes:
     """An answer for the holder of an X25519 key. Raises ``ConfigError`` if its text is too long."""
     if len(slip.text.encode()) > TEXT_BYTES_MAX:
         raise ConfigError("text: it is too long", hint="shorten it, or post the slip")
-    return sealing.wrap(
-        reader, sealing.pad(codec.encode(slip), SLOT_BYTES), domain=_DOMAIN, context=()
-    )
+    return Envelope(_DOMAIN, padding=SLOT_BYTES).wrap(reader, codec.encode(slip))
 
 
 def blank(entropy: Entropy) -> bytes:
     """What fills an empty place of a bag: sealed to a key that nobody keeps."""
     nobody = sealing.box_public(entropy.token(sealing.KEY_BYTES))
-    return sealing.wrap(nobody, bytes(SLOT_BYTES), domain=_DOMAIN, context=())
+    return Envelope(_DOMAIN).wrap(nobody, bytes(SLOT_BYTES))
 
 
 def opened(slots: Iterable[bytes], secrets: Iterable[sealing.BoxSecret]) -> list[Slip]:
     """Those answers that are sealed to one of the ``secrets``."""
     found, keys = [], list(secrets)
     for slot in slots:
-        for key in keys:
-            with suppress(Denied, DecodeError):
-                raw = sealing.unwrap(key, slot, domain=_DOMAIN, context=())
-                found.append(codec.decode(sealing.unpad(raw), Slip))
+        if raw := Envelope(_DOMAIN, padding=SLOT_BYTES).unwrap(slot, keys):
+            with suppress(DecodeError):
+                found.append(codec.decode(raw, Slip))
     return found

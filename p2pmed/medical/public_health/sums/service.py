@@ -41,6 +41,7 @@ from p2pmed.medical.public_health.sums.rules import (
     SumOpen,
     is_clinic,
 )
+from p2pmed.medical.record.envelope import Envelope
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import say
 from p2pmed.values import replace
@@ -201,7 +202,7 @@ class Sums:
         if stop:
             return await desk.submit(SumOffer(b"", desk.days.this_day()))
         secret = desk.entropy.token(sealing.KEY_BYTES)
-        kept = sealing.wrap(me.box_key, secret, domain="sum.offer", context=())
+        kept = Envelope("sum.offer").wrap(me.box_key, secret)
         draft = Draft(body=SumOffer(sealing.box_public(secret), desk.days.this_day()))
         [receipt] = await self._node.submit_drafts(
             [draft], local=lambda ids: [(_KEY + ids[0], kept)]
@@ -343,11 +344,8 @@ class Sums:
 
     def _secret(self, offer: bytes) -> bytes:
         desk = self._node.desk
-        if kept := desk.disk.get(Space.LOCAL, _KEY + offer):
-            for each in desk.secrets().values():
-                with suppress(Denied):
-                    return sealing.unwrap(each, kept, domain="sum.offer", context=())
-        return b""
+        kept = desk.disk.get(Space.LOCAL, _KEY + offer)
+        return (kept and Envelope("sum.offer").unwrap(kept, desk.secrets().values())) or b""
 
     async def _forget_keys(self, today: int) -> None:
         """Delete the keys that no open question can name, so that old shares open for nobody."""

@@ -11,9 +11,8 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Final, TypeVar
 
 from p2pmed.engine import Entropy
-from p2pmed.errors import ConfigError, DecodeError, Denied, InvalidTransaction
+from p2pmed.errors import ConfigError, InvalidTransaction
 from p2pmed.functions.calendars import EPOCH, Calendar
-from p2pmed.identity import sealing
 from p2pmed.identity.credentials import covers
 from p2pmed.kinds.fields import Day
 from p2pmed.medical.oversight.reports.periods import Period, period_named
@@ -33,6 +32,7 @@ from p2pmed.medical.public_health.sums.rules import (
     SumPart,
     SumTable,
 )
+from p2pmed.medical.record.envelope import Envelope
 from p2pmed.sentences import say
 from p2pmed.values import Value
 from p2pmed.wire.codec import Count, Wire
@@ -160,17 +160,14 @@ class Board:
         """Pairs for one reader, bound to the question, the step and both parties."""
         key, context = self.roll[reader - 1].offer.key, (self.id, str(sender), str(reader))
         try:
-            return sealing.wrap(key, shares.packed(pairs), domain=step, context=context)
+            return Envelope(step, context).wrap(key, shares.packed(pairs))
         except InvalidTransaction:  # a counter with a useless key is one that is missing
             return b""
 
     def unwrap(self, raw: bytes, step: str, sender: int, reader: int, secret: bytes) -> list[Pair]:
         """Inverse of ``wrap``; empty if it does not open as a pair for each cell."""
         context = self.id, str(sender), str(reader)
-        try:
-            opened = sealing.unwrap(secret, raw, domain=step, context=context)
-        except (Denied, DecodeError):
-            return []
+        opened = Envelope(step, context).unwrap(raw, [secret]) or b""
         return shares.unpacked(opened) if len(opened) == PAIR_BYTES * len(self.names) else []
 
 

@@ -14,9 +14,10 @@ import msgspec
 from nacl import bindings
 
 from p2pmed.engine import Entropy
-from p2pmed.errors import ConfigError, DecodeError, Denied
+from p2pmed.errors import ConfigError
 from p2pmed.identity import sealing
 from p2pmed.medical.public_health import shares
+from p2pmed.medical.record.envelope import Envelope, Secret
 from p2pmed.sentences import say
 from p2pmed.values import Discreet
 from p2pmed.wire.codec import ERASABLE, Bytes32, Wire
@@ -27,13 +28,12 @@ THRESHOLD: Final = 3
 CONTENT_BYTES_MAX: Final = 30_000
 FILE_BYTES_MAX: Final = 64 * 1024 * 1024
 _PIECE_BYTES: Final = 256 * 1024
-_NONCE: Final = bytes(sealing.NONCE_BYTES)
+
 """Each key seals one content."""
 
 Wrapped = Annotated[bytes, msgspec.Meta(max_length=sealing.KEY_BYTES + sealing.WRAP_BYTES)]
 _Hex = Annotated[str, msgspec.Meta(pattern=r"\A[0-9a-f]{64}\Z")]
 _Long = Annotated[str, msgspec.Meta(min_length=64)]
-Secret = bytes | sealing.BoxSecret
 
 
 class Packet(Wire):
@@ -93,16 +93,15 @@ def packed(item: Item, key: bytes, readers: Iterable[bytes]) -> Packet:
     """Seal under ``key``, which the holders of the X25519 keys ``readers`` are told."""
     made, plain = item.commitment, bytes.fromhex(item.salt) + item.content.encode()
     keys = tuple(wrapped(each, key, made) for each in readers)
-    return Packet(made, sealing.seal(key, _NONCE, sealing.pad(plain, 512), made), keys)
+    return Packet(made, Envelope(padding=512, associated=made).seal_once(key, plain), keys)
 
 
 def opened(entry: bytes, packet: Packet, keys: Iterable[bytes]) -> Item | None:
     """The content, if one of the keys opens it and it is what was committed to."""
+    envelope = Envelope(padding=512, associated=packet.commitment)
     for key in keys:
-        with suppress(DecodeError, ValueError):
-            plain = sealing.unpad(
-                sealing.open_sealed(key, _NONCE, packet.sealed, packet.commitment)
-            )
+        with suppress(ValueError):
+            plain = envelope.open_once(key, packet.sealed) or b""
             item = Item(entry.hex(), plain[:32].hex(), plain[32:].decode())
             if len(plain) >= 32 and item.commitment == packet.commitment:
                 return item
@@ -111,18 +110,13 @@ def opened(entry: bytes, packet: Packet, keys: Iterable[bytes]) -> Item | None:
 
 def wrapped(reader: bytes, plain: bytes, context: bytes) -> bytes:
     """A key, a share or a pseudonym for one reader."""
-    return sealing.wrap(reader, plain, domain="trial", context=(context,))
+    return Envelope("trial", (context,)).wrap(reader, plain)
 
 
 def unwrapped(some: Iterable[bytes], secrets: Sequence[Secret], context: bytes) -> list[bytes]:
     """Those that are wrapped to one of the ``secrets``."""
-    found = []
-    for each in some:
-        for secret in secrets:
-            with suppress(Denied, DecodeError):
-                found.append(sealing.unwrap(secret, each, domain="trial", context=(context,)))
-                break
-    return found
+    found = (Envelope("trial", (context,)).unwrap(each, secrets) for each in some)
+    return [each for each in found if each is not None]
 
 
 def new_escrow(entropy: Entropy) -> tuple[tuple[bytes, ...], list[bytes]]:

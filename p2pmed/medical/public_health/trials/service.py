@@ -34,6 +34,7 @@ from p2pmed.medical.public_health.trials.packets import HOLDERS, THRESHOLD, Item
 from p2pmed.medical.public_health.trials.rules import STEPS, TRIALS, TrialRow
 from p2pmed.medical.public_health.trials.site import ConsentBy, SafetyGrade, TrialSite
 from p2pmed.medical.public_health.trials.tally import ESCROW_DAYS, Board
+from p2pmed.medical.record.envelope import Secret
 from p2pmed.medical.record.shredding import is_erased
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import error_text, joined, say
@@ -496,7 +497,7 @@ class Trials:
                 return share
         raise ConfigError("the sponsor gave this device a false share", hint="tell the board")
 
-    def _escrow(self, board: Board) -> list[packets.Secret]:
+    def _escrow(self, board: Board) -> list[Secret]:
         """The escrow key, from the true shares that were released to this device."""
         desk, terms, parts = self._desk, board.terms, dict[int, bytes]()
         for step in board.releases:
@@ -521,7 +522,7 @@ class Trials:
                     yield entry.id, version.protocol
 
 
-def _opened(entry: bytes, packet: Packet, secrets: Sequence[packets.Secret]) -> Item | None:
+def _opened(entry: bytes, packet: Packet, secrets: Sequence[Secret]) -> Item | None:
     return packets.opened(entry, packet, packets.unwrapped(packet.keys, secrets, packet.commitment))
 
 

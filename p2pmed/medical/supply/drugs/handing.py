@@ -19,11 +19,11 @@ from typing import Annotated, Final
 import msgspec
 
 from p2pmed.engine import Entropy
-from p2pmed.errors import DecodeError, Denied
 from p2pmed.identity import sealing
 from p2pmed.kinds.fields import Gtin, Serial, check_gtin
 from p2pmed.ledger.state import Readable
 from p2pmed.medical.record.category_keys import Category, CategoryKey
+from p2pmed.medical.record.envelope import Envelope
 from p2pmed.medical.record.keyring import Wrapped
 from p2pmed.medical.record.sealed import OpenedBody, Place, Sealed, open_body, seal_body
 from p2pmed.medical.record.telling import Use, names_for
@@ -116,8 +116,7 @@ def _key_of_note(key: CategoryKey, name: bytes, key_id: bytes) -> CategoryKey:
 
 def tell_patient(patient: bytes, reader: bytes, *, network: bytes, name: bytes) -> Wrapped:
     """The patient's pseudonym for the holder of the X25519 key ``reader``."""
-    wrapped = sealing.wrap(reader, patient, domain=DOMAIN, context=(network, name))
-    return Wrapped(grantee=sealing.box_id(reader), wrapped=wrapped)
+    return Envelope(DOMAIN, (network, name)).wrap_for([reader], patient)[0]
 
 
 def told_patient(
@@ -127,14 +126,5 @@ def told_patient(
     network: bytes,
     name: bytes,
 ) -> bytes | None:
-    """What ``tell_patient`` wrapped, for whoever has one of the X25519 ``secrets`` (by "
-    "``box_id``)."""
-    for each in told:
-        if each.grantee in secrets:
-            try:
-                return sealing.unwrap(
-                    secrets[each.grantee], each.wrapped, domain=DOMAIN, context=(network, name)
-                )
-            except (Denied, DecodeError):
-                continue
-    return None
+    """What ``tell_patient`` wrapped, for whoever has one of the X25519 ``secrets``."""
+    return Envelope(DOMAIN, (network, name)).one_for(told, secrets)

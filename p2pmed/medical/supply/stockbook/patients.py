@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 from typing import Final
 
-from p2pmed.errors import ConfigError, DecodeError, Denied
+from p2pmed.errors import ConfigError
 from p2pmed.functions.desk import Desk
-from p2pmed.identity import sealing
+from p2pmed.medical.record.envelope import Envelope
 from p2pmed.medical.record.keyring import Wrapped
 from p2pmed.medical.record.telling import READERS_MAX, tell_key
 from p2pmed.medical.supply.stockbook.bodies import Kept, StockMove
@@ -38,19 +38,7 @@ def patient_of(desk: Desk, entry_id: bytes) -> bytes | None:
 
 def told_patient(desk: Desk, told: Iterable[Wrapped], author: bytes) -> bytes | None:
     """Inverse of ``tell_place``; ``None`` for whoever may not know."""
-    secrets = desk.secrets()
-    for each in told:
-        if each.grantee in secrets:
-            try:
-                return sealing.unwrap(
-                    secrets[each.grantee],
-                    each.wrapped,
-                    domain=DOMAIN,
-                    context=(desk.network, author),
-                )
-            except (Denied, DecodeError):
-                continue
-    return None
+    return Envelope(DOMAIN, (desk.network, author)).one_for(told, desk.secrets())
 
 
 def had_before(desk: Desk, patient: bytes, gifts: Collection[bytes], place: str) -> bool:
