@@ -24,24 +24,31 @@ def add(commands: Any) -> None:
     """Declare the command."""
     example = "mu --role clinic --place shan"
     parser = command(commands, "invite", _invite, example, add_passphrase, add_json)
-    parser.add_argument("home", type=Path, metavar="folder", help="the network's first home")
+    parser.add_argument(
+        "home",
+        type=Path,
+        metavar="folder",
+        help="of the first device, a county or an authority",
+    )
     parser.add_argument(
         "--role",
         default=Role.DEVICE.value,
-        choices=[role.value for role in Role if role not in (Role.AUTHORITY, Role.COUNTY)],
+        choices=[role.value for role in Role if role is not Role.AUTHORITY],
         help="of those who join; a device runs without medicine",
     )
     parser.add_argument("--place", default="", help="catchment, such as county/village")
-    add_flag(parser, "--close", "let nobody else join; members stay")
+    add_flag(parser, "--close", "let nobody else join, or nobody at --place; members stay")
 
 
 def _invite(parsed: argparse.Namespace) -> int:
     """Print the secret with which programs join a network; a new folder begins one."""
-    from p2pmed.node.joining.invitations import invite, is_vacant
+    from p2pmed.node.home.setup import AUTHORITY_FILE
+    from p2pmed.node.joining.folders import is_vacant
+    from p2pmed.node.joining.invitations import invite
 
     if parsed.close:
         return _close(parsed)
-    is_new = is_vacant(parsed.home)
+    is_new = not (parsed.home / AUTHORITY_FILE).is_file() and is_vacant(parsed.home)
     if is_new:
         has_none = parsed.role == Role.DEVICE and not parsed.passphrase_file
     else:
@@ -54,13 +61,13 @@ def _invite(parsed: argparse.Namespace) -> int:
 def _close(parsed: argparse.Namespace) -> int:
     from p2pmed.node.joining.invitations import closed, closing
 
-    body = closing(parsed.home)
-    fields = {
-        "subject": f"hex:{body.subject.hex()}",
-        "serial": f"hex:{body.serial.hex()}",
-        "reason": body.reason.value,
-        "text": body.text,
-    }
-    answer = ask_node(parsed, "general.submit", {"kind": "credential.revoke", "fields": fields})
-    closed(parsed.home)
+    for body in closing(parsed.home, parsed.place or None):
+        fields = {
+            "subject": f"hex:{body.subject.hex()}",
+            "serial": f"hex:{body.serial.hex()}",
+            "reason": body.reason.value,
+            "text": body.text,
+        }
+        answer = ask_node(parsed, "general.submit", {"kind": "credential.revoke", "fields": fields})
+        closed(parsed.home, body)
     return show_written(parsed, answer)

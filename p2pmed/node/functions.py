@@ -46,6 +46,7 @@ OWN: Final = (
         service="p2pmed.node.admin.meshes:Meshes",
         attribute="mesh",
         context="machine",
+        tasks=("keep",),
     ),
     Function(
         name="clock",

@@ -256,6 +256,11 @@ class Node(MedicalServices):
         return self.inner.replica.identity.keys
 
     @property
+    def box_key(self) -> bytes:
+        """The public key (32 bytes) by which others give this device access to a record."""
+        return self.keys.box_public
+
+    @property
     def port(self) -> int:
         """The port peers connect to."""
         return self.inner.shell.port
@@ -382,16 +387,17 @@ class Node(MedicalServices):
             self._machines[machine] = bind(self, machine, self._allowance)
         return cast("M", self._machines[machine])
 
-    async def close_invitation(self) -> Receipt:
-        """Close this node's invitation, so that nobody else can join with it; members stay.
+    async def close_invitation(self, place: str | None = None) -> Receipt:
+        """Close this node's invitations, or those for ``place``: members stay, nobody else joins.
 
         Raises ``ConfigError`` if it has no open invitation.
         """
         from p2pmed.node.joining.invitations import closed, closing
 
         home = self.sessions.folder
-        receipt = await self.submit(closing(home))
-        closed(home)
+        for revocation in closing(home, place):
+            receipt = await self.submit(revocation)
+            closed(home, revocation)
         return receipt
 
     # --- meshes and ledgers -------------------------------------------------------------------

@@ -48,10 +48,10 @@ found = sorted(path.name for path in EXAMPLES.glob("*.py"))
 
 def test_every_example_is_run_here() -> None:
     """An example that no test runs does not exist."""
-    assert found == sorted(SHOWN)
+    assert found == sorted([*SHOWN, "villages_and_county.py"])  # see test_join_programs.py
 
 
-@pytest.mark.parametrize("name", found)
+@pytest.mark.parametrize("name", SHOWN)
 def test_an_example_runs_and_shows_what_it_promises(name: str, tmp_path: Path) -> None:
     """It exits with 0 within a minute, warns of nothing, prints its lines in order, and leaves
     no file behind.

@@ -11,7 +11,7 @@ from p2pmed.node.admin.mesh_words import waits_told
 from p2pmed.node.core.county import COUNTY_ROLES
 from p2pmed.node.core.findings import Facts, Finding, Level, facts_of, judge, village_limit
 from p2pmed.node.home.at_rest import with_machine
-from p2pmed.node.laptops.villages import own_village
+from p2pmed.node.joining.settling import own_village
 from p2pmed.sentences import say
 from p2pmed.storage.sqlite import SqliteDisk
 from p2pmed.values import replace

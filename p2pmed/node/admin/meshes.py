@@ -41,6 +41,7 @@ from p2pmed.node.admin.mesh_answers import (
 )
 from p2pmed.node.admin.mesh_status import mesh_status
 from p2pmed.node.core.events import MoveToLedger
+from p2pmed.node.joining.settling import keep_settled
 from p2pmed.sentences import say
 from p2pmed.wire.typed_codes import is_same_code, read_hex
 
@@ -94,6 +95,10 @@ class Meshes:
 
     def __init__(self, node: Operator) -> None:
         self._node = node
+
+    async def keep(self) -> None:
+        """Background task: keep an invited or paired device in its village's mesh."""
+        await keep_settled(self._node)
 
     # --- founding ---------------------------------------------------------------------------
 

@@ -1,53 +1,63 @@
 """Invitations: one line of text with which any number of devices enrol themselves.
 
-An invitation is a delegated issuer for one role and place, and the key of the device that founds
-the ledger. The network's root key stays in the first home's folder ``root``, and each device makes
-its own keys. Closing an invitation revokes that issuer: members stay, newcomers get no channel.
+An invitation is a delegated issuer for one place and its roles; each device makes its own keys. It
+also says who founds that place's ledger. A county's invitation leaves that to the village. Any
+other names its own device, so that a network without a county never has a second ledger.
 
-A home is built beside its place and renamed into it, so a power cut leaves all of it or none.
+Closing an invitation revokes that issuer: members stay, newcomers get no channel.
 """
 
 from __future__ import annotations
 
-import shutil
 import unicodedata
 from base64 import urlsafe_b64decode, urlsafe_b64encode
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
 from p2pmed.aio.clock import SystemClock, SystemEntropy
 from p2pmed.errors import ConfigError
 from p2pmed.identity.authority import Issuer
-from p2pmed.identity.credentials import Credential, Role, Validity, sort_roles
+from p2pmed.identity.credentials import Credential, Role, Validity, covers, sort_roles
 from p2pmed.identity.enrolment import answer_to_text, make_request, open_request, request_from_text
 from p2pmed.identity.keys import DeviceKeys
 from p2pmed.identity.keystore import open_keystore
-from p2pmed.identity.revocation import EVERY_SERIAL, Revocation, RevocationReason
+from p2pmed.identity.revocation import (
+    EVERY_SERIAL,
+    Revocation,
+    RevocationReason,
+    Standing,
+    may_revoke,
+)
+from p2pmed.mesh.membership import member_of, standing
 from p2pmed.node.home.config import Config
 from p2pmed.node.home.setup import (
+    AUTHORITY_FILE,
     DAY_MS,
     create_network,
     enrol,
     init_home,
     load_issuer,
-    load_keys,
+    read_chain,
     seal_secret,
 )
+from p2pmed.node.joining.folders import building, delete, is_vacant
+from p2pmed.node.joining.settling import ANYBODY, INVITATION, Village, belong, own_village
+from p2pmed.node.laptops import issuing
+from p2pmed.node.laptops.issuing import own_credential
 from p2pmed.sentences import say
 from p2pmed.storage.files import (
+    FILE_BYTES_MAX,
     NO_MEDICINE,
     NO_PASSPHRASE,
     OPEN_PASSPHRASE,
-    disk_error,
-    flush_folder,
     open_passphrase,
     read_file,
     replace_file,
 )
-from p2pmed.storage.home import HomeFile, lock_home
 from p2pmed.values import Discreet
+from p2pmed.wire import codec
+from p2pmed.wire.codec import Bytes32, Wire
 from p2pmed.wire.hashing import digest
 
 LABEL: Final = "P2PMED-JOIN-1:"
@@ -56,8 +66,10 @@ TEXT_CHARS_MAX: Final = 16 * 1024
 VALID_DAYS: Final = 3_650
 ROOT: Final = "root"
 """In the first home: the authority's folder."""
-OPEN: Final = "invitation"
-"""In the first home: the open invitation's public key (32), then its sealed text."""
+OPEN: Final = "invitations"
+"""In an inviting folder: its open invitations, each an ``_Open``."""
+OPEN_1: Final = "invitation"
+"""As version 0.3.0 kept its only one: the public key (32), then the sealed text."""
 JOINING: Final = "joining"
 """In a home that no member has admitted yet. No program has used it, so it may be deleted."""
 
@@ -66,6 +78,7 @@ class Invitation(Discreet):
     """An invitation whose text was checked."""
 
     founder: bytes
+    """The device that founds the ledger of those who join, or ``ANYBODY``."""
     issuer: Issuer
 
     @property
@@ -79,6 +92,15 @@ class Invitation(Discreet):
         """The secret itself."""
         raw = self.founder + self.issuer.to_secret_bytes()
         return LABEL + urlsafe_b64encode(raw + _check(raw)).decode().rstrip("=")
+
+
+class _Open(Wire):
+    """An invitation as the folder that made it keeps it."""
+
+    key: Bytes32
+    credential: Credential | None
+    """Unknown of one that version 0.3.0 made, until its text is opened."""
+    sealed: bytes
 
 
 def _check(raw: bytes) -> bytes:
@@ -105,63 +127,127 @@ def invite(
 ) -> str:
     """Create an invitation with which other programs ``join`` the network in ``folder``.
 
-    A new folder starts a new network. Keep the invitation secret: whoever has it can join with
-    ``role``, in ``place``. The role ``device`` runs without the medical features, and all others
-    need a ``passphrase``. Repeated calls return the same text until the invitation is closed.
+    A new folder starts a new network, and is its first device. With the role ``"county"`` it is a
+    county, which invites each village by its ``place``. ``folder`` may also be an authority's
+    folder, or the home of a county that may issue credentials.
+
+    Keep the invitation secret: whoever has it can join with ``role``, in ``place``. The role
+    ``"device"`` runs without the medical features, and all others need a ``passphrase``. Repeated
+    calls return the same text until the invitation is closed.
     Blocking. Raises ``ConfigError``, ``CredentialError`` or ``Locked``.
     """
     home, (wanted,) = Path(folder), sort_roles([role])
-    if wanted in (Role.AUTHORITY, Role.COUNTY):
+    if wanted is Role.AUTHORITY:
         raise ConfigError(say("an invitation cannot give the role {0}", role))
-    if is_vacant(home):
+    is_authority = (home / AUTHORITY_FILE).is_file()
+    if not is_authority and is_vacant(home):
         _first_home(home, wanted, place, passphrase)
-    words = passphrase_for(home, passphrase)
-    if sealed := read_file(home / OPEN):
-        found = read_invitation(open_keystore(sealed[32:], words).decode())
-        if (found.credential.delegate, found.credential.place) != ((wanted,), place):
-            raise ConfigError(
-                "an invitation for another role or place is open",
-                hint="close it first: `p2pmed invite --close`",
-            )
-        return found.text
-    if not (home / ROOT).is_dir():
-        raise ConfigError(say("only a network's first home can invite, and {0} is none", home))
-    if (wanted is Role.DEVICE) != (home / NO_MEDICINE).exists():
+    words, own = passphrase_for(home, passphrase), None if is_authority else own_credential(home)
+    if own is not None and (wanted is Role.DEVICE) != (home / NO_MEDICINE).exists():
         raise ConfigError(say("an invitation cannot give the role {0}", role))
+    roles, place = _terms(own, wanted, place)
+    kept = [_opened(each, words) for each in _open_ones(home)]
+    for each in kept:
+        if each.credential and (each.credential.delegate, each.credential.place) == (roles, place):
+            return open_keystore(each.sealed, words).decode()
     keys = DeviceKeys.generate(SystemEntropy())
-    answer = load_issuer(home / ROOT, words).issue(
-        open_request(make_request(keys, name="invitation", roles=[wanted], place=place)),
+    answer = _issuer(home, own, words).issue(
+        open_request(make_request(keys, name=INVITATION, roles=roles, place=place)),
         validity=_from_now(),
         entropy=SystemEntropy(),
-        delegate=[wanted],
+        delegate=roles,
     )
-    text = Invitation(load_keys(home, words).node_id, Issuer.delegated(keys, answer)).text
-    sealed = seal_secret(text.encode(), words, cheap=words == OPEN_PASSPHRASE)
-    replace_file(home / OPEN, keys.node_id + sealed)
-    return text
+    made = Invitation(_founder(home, own, wanted, place), Issuer.delegated(keys, answer))
+    sealed = seal_secret(made.text.encode(), words, cheap=words == OPEN_PASSPHRASE)
+    _keep(home, [*kept, _Open(keys.node_id, made.credential, sealed)])
+    return made.text
 
 
-def closing(home: Path) -> Revocation:
-    """The transaction that closes the open invitation. Raises ``ConfigError`` if there is none."""
-    sealed = read_file(home / OPEN)
-    if sealed is None:
+def _terms(own: Credential | None, wanted: Role, place: str) -> tuple[tuple[Role, ...], str]:
+    """The roles and the place that the device ``own`` gives; ``None`` is an authority's folder."""
+    is_county = own is not None and Role.COUNTY in own.roles
+    if own is not None and (is_county or wanted is Role.COUNTY):
+        is_village = wanted in (Role.CLINIC, Role.PHARMACY)
+        place = place or own.place
+        if not covers(own.place, place) or (is_village and place == own.place):
+            example = f"{own.place}/mu".lstrip("/")
+            raise ConfigError(
+                say("this invitation needs a place within {0}", repr(own.place)),
+                hint=say("such as {0}", example),
+            )
+    # At a village's own place, a hospital would be one facility with the village's first clinic.
+    has_hospital = wanted is Role.COUNTY and (own is None or is_county)
+    return (wanted, Role.HOSPITAL) if has_hospital else (wanted,), place
+
+
+def _founder(home: Path, own: Credential | None, wanted: Role, place: str) -> bytes:
+    if own is None:
+        return ANYBODY
+    if Role.COUNTY in own.roles:
+        has_own_ledger = place != own.place and wanted not in (Role.COUNTY, Role.HOSPITAL)
+    else:
+        has_own_ledger = wanted is Role.COUNTY
+    village = own_village(home)
+    return ANYBODY if has_own_ledger else village.founder if village else own.subject
+
+
+def _issuer(home: Path, own: Credential | None, words: str) -> Issuer:
+    if (home / ROOT).is_dir():
+        return load_issuer(home / ROOT, words)
+    if own is None or (own.delegate and len(read_chain(home)) == 1):
+        return load_issuer(home, words)
+    if issuing.public_half(home):
+        return issuing.open_key(home, words)
+    raise ConfigError(say("only a network's first home can invite, and {0} is none", home))
+
+
+def _open_ones(home: Path) -> list[_Open]:
+    if raw := read_file(home / OPEN):
+        return list(codec.decode(raw, tuple[_Open, ...], limit=FILE_BYTES_MAX))
+    raw = read_file(home / OPEN_1)
+    return [_Open(raw[:32], None, raw[32:])] if raw else []
+
+
+def _opened(kept: _Open, words: str) -> _Open:
+    if kept.credential is not None:
+        return kept
+    text = open_keystore(kept.sealed, words).decode()
+    return _Open(kept.key, read_invitation(text).credential, kept.sealed)
+
+
+def _keep(home: Path, kept: Sequence[_Open]) -> None:
+    replace_file(home / OPEN, codec.encode(list(kept)))
+    (home / OPEN_1).unlink(missing_ok=True)
+
+
+def closing(home: Path, place: str | None = None) -> list[Revocation]:
+    """The transactions that close the open invitations, or those for ``place``.
+
+    Raises ``ConfigError`` if there is none, or one that this device may not revoke.
+    """
+    own, found = own_credential(home), []
+    for each in _open_ones(home):
+        if each.credential is None or place in (None, each.credential.place):
+            if each.credential and not may_revoke(_standing(own), _standing(each.credential)):
+                raise ConfigError(
+                    say("this device may not close the invitation for {0}", each.credential.place),
+                    hint=say(
+                        "at a device that supervises it: {0}", f"p2pmed revoke {each.key.hex()}"
+                    ),
+                )
+            found.append(Revocation(each.key, EVERY_SERIAL, RevocationReason.SUPERSEDED, ""))
+    if not found:
         raise ConfigError(say("{0} has no open invitation", home))
-    return Revocation(sealed[:32], EVERY_SERIAL, RevocationReason.SUPERSEDED, "")
+    return found
 
 
-def closed(home: Path) -> None:
-    """Forget the invitation, once ``closing`` is on the disk."""
-    (home / OPEN).unlink(missing_ok=True)
-    flush_folder(home)
+def closed(home: Path, revocation: Revocation) -> None:
+    """Forget an invitation, once its revocation is on the disk."""
+    _keep(home, [each for each in _open_ones(home) if each.key != revocation.subject])
 
 
-def is_vacant(home: Path) -> bool:
-    """Whether there is no home yet. Raises ``ConfigError`` if something else is there."""
-    if (home / HomeFile.KEYSTORE).exists():
-        return False
-    if home.exists() and (not home.is_dir() or any(home.iterdir())):
-        raise ConfigError(say("{0} is there already", home), hint="choose another folder")
-    return True
+def _standing(of: Credential) -> Standing:
+    return standing(of.subject, member_of(of))
 
 
 def passphrase_for(home: Path, given: str | None) -> str:
@@ -182,29 +268,33 @@ def newcomer_home(home: Path, invitation: Invitation, name: str, passphrase: str
             "the invitation is not valid at this date", hint="set the machine's date and time"
         )
     name = name or _name(home)
-    place = f"{own.place}/{name}" if own.place else ""
+    place = f"{own.place}/{name}" if own.place and Role.COUNTY not in own.roles else own.place
     with building(home) as new:
         _enrolled(new, invitation.issuer, name, own.delegate, place, passphrase)
+        belong(new, village_at(own.place, invitation.founder))
         replace_file(new / JOINING, b"")
+
+
+def village_at(place: str, founder: bytes) -> Village:
+    """The mesh of a place, with one seat."""
+    return Village(place.rpartition("/")[2] or "mesh", founder, 1)
 
 
 def discard(home: Path) -> None:
     """Delete a home that was never admitted. Raises ``InUse`` while a node runs in it."""
     if (home / JOINING).exists():
-        with lock_home(home):
-            shutil.rmtree(_beside(home), ignore_errors=True)
-        home.rename(_beside(home))
-        shutil.rmtree(_beside(home))
+        delete(home)
 
 
 def _first_home(home: Path, role: Role, place: str, passphrase: str | None) -> None:
+    roles = [Role.AUTHORITY, role, *[Role.HOSPITAL] * (role is Role.COUNTY)]
     with building(home) as new:
         root, name = new.with_name(ROOT), _name(home)
-        words = _words([role], passphrase)
+        words = _words(roles, passphrase)
         create_network(root, f"network of {name}", words, cheap=passphrase is None)
-        _enrolled(new, load_issuer(root, words), name, [Role.AUTHORITY, role], place, passphrase)
+        _enrolled(new, load_issuer(root, words), name, roles, place, passphrase)
+        belong(new, village_at(place, own_credential(new).subject))
         root.rename(new / ROOT)
-        flush_folder(new)
 
 
 def _enrolled(
@@ -232,29 +322,6 @@ def _words(roles: Sequence[Role], passphrase: str | None) -> str:
     if passphrase is None and Role.DEVICE not in roles:
         raise ConfigError("a passphrase is needed")
     return OPEN_PASSPHRASE if passphrase is None else passphrase
-
-
-@contextmanager
-def building(home: Path) -> Iterator[Path]:
-    """A path at which to build ``home``; it gets its place if the block ends well."""
-    home = home.resolve() if home.is_symlink() else home
-    site = _beside(home)
-    shutil.rmtree(site, ignore_errors=True)  # of a power cut
-    try:
-        site.mkdir(mode=0o700, parents=True)
-        yield site / "home"
-        if home.exists():
-            home.rmdir()
-        (site / "home").rename(home)
-        flush_folder(site.parent)
-    except OSError as error:
-        raise disk_error(error, home) from error
-    finally:
-        shutil.rmtree(site, ignore_errors=True)
-
-
-def _beside(home: Path) -> Path:
-    return home.absolute().with_name(f".{home.absolute().name}.p2pmed-new")
 
 
 def _name(home: Path) -> str:

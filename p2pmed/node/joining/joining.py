@@ -1,45 +1,49 @@
-"""``join``: from a folder and an invitation to a running node in the network's one ledger.
+"""``join``: from a folder and an invitation to a running node in its village's ledger.
 
-Only the first device founds a ledger, so there is never a second one. A newcomer's home counts
-once it has found that ledger; until then it is marked, and a failure or a power cut discards it.
+The node finds or founds that ledger as any invited or paired node does (``settling.py``). A
+newcomer's home counts once it has one; until then it is marked, and a failure or a power cut
+discards it.
 """
 
 from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import AsyncIterator, Collection
+from collections.abc import AsyncIterator, Collection, Iterable
 from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, Literal
 
-from p2pmed.aio.connection import NOT_ACCEPTED
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import ConfigError, CredentialError, InUse
-from p2pmed.identity.manifest import open_manifest
+from p2pmed.identity.credentials import Credential
 from p2pmed.kinds.registry import Kind
 from p2pmed.kinds.retention import DAYS_MAX, Retention
+from p2pmed.kinds.roles import SUPERVISORS
 from p2pmed.limits import VALIDATORS_MAX
 from p2pmed.mesh.posts import POST
 from p2pmed.node.core.events import Alarm
 from p2pmed.node.core.home_ledger import OTHER_RULES, other_result
 from p2pmed.node.home.config import Config, read_config
 from p2pmed.node.home.kinds import has_medicine
-from p2pmed.node.joining import invitations
+from p2pmed.node.joining import invitations, settling
+from p2pmed.node.joining.folders import is_vacant
 from p2pmed.node.joining.invitations import JOINING, Invitation
-from p2pmed.node.joining.seats import keep_seated
+from p2pmed.node.joining.settling import ANYBODY, Village, is_refused, loyal, own_village
+from p2pmed.node.laptops.issuing import own_credential
 from p2pmed.node.node import Node, open_node
 from p2pmed.sentences import say
-from p2pmed.storage.files import flush_folder
+from p2pmed.storage.files import flush_folder, replace_file
 from p2pmed.storage.home import HomeFile, read_home
 from p2pmed.values import replace
+from p2pmed.wire import codec
 
 if TYPE_CHECKING:
     from p2pmed.mesh.own_machine import Machine
 
 log = logging.getLogger("p2pmed.node")
 
-LOOK_S: Final = 0.05
+LOOK_S: Final = 0.02
 WATCH_S: Final = 1.0
 MB_MAX: Final = 100_000_000
 REFUSED_S: Final = 3.0
@@ -49,26 +53,32 @@ REFUSED_S: Final = 3.0
 @asynccontextmanager
 async def join(
     folder: str | Path,
-    invitation: str,
+    invitation: str | None = None,
     *machines: type[Machine[Any]],
     engine: Literal["bft", "raft"] | None = None,
-    seats: int = 1,
+    seats: int | None = None,
     passphrase: str | None = None,
     name: str = "",
     topics: bool = False,
     keep_days: int = 30,
     max_mb: int = 4_000,
+    port: int | None = None,
+    peers: Iterable[str] = (),
     loopback: bool = False,
     config: Config | None = None,
     patience_s: float = 120,
 ) -> AsyncIterator[Node]:
     """Run a node of the network of ``invitation`` in ``folder``, until the block ends.
 
-    A new folder is enrolled under ``name``, or its own name, and waits up to ``patience_s`` for a
-    member. Later runs need no peer. ``machines`` are the same ``Machine`` classes on every node.
-    The founder picks the consensus ``engine`` (default ``"bft"``). Up to ``seats`` members become
-    validators. Messages and commands are deleted after ``keep_days``, and new ones are refused
-    while the database has ``max_mb`` megabytes.
+    A new folder is enrolled under ``name``, or its own name. Invited by a county, it follows its
+    village's ledger or founds one; otherwise it waits up to ``patience_s`` for a member. Later runs
+    need no peer and no invitation. ``machines`` are the same ``Machine`` classes on every node. The
+    founder picks the consensus ``engine`` (default ``"bft"``). Up to ``seats`` members (at first 1)
+    become validators. Messages and commands are deleted after ``keep_days``, and new ones are
+    refused while the database has ``max_mb`` megabytes.
+
+    Nodes on one LAN find each other. Beyond it, one listens on a fixed ``port``, and the others
+    name it in ``peers`` as ``"host:port"``.
 
     ``topics`` gives a medical node topics, which changes its rules. ``loopback`` keeps the node on
     this machine. ``config`` overrides ``p2pmed.toml``.
@@ -77,30 +87,31 @@ async def join(
     ``CredentialError`` (a closed one) and what ``open_node`` raises. A first join that fails leaves
     no folder.
     """
-    home, invited = Path(folder), invitations.read_invitation(invitation)
-    _check_ranges(seats, keep_days, max_mb)
+    home = Path(folder)
+    is_known = invitation is None and (home / HomeFile.KEYSTORE).exists()
+    invited = None if is_known else invitations.read_invitation(invitation or "")
+    _check_ranges(1 if seats is None else seats, keep_days, max_mb)
     _check_machines(machines, engine)
     kinds = [kind for machine in machines for kind in machine.kinds()]
-    await in_thread(_prepare, home, invited, name, passphrase)
+    village = await in_thread(_prepare, home, invited, name, passphrase, seats)
     try:
         medicine = has_medicine(home)
         if topics or not medicine:
             kinds.append(POST)
         settings = config or read_config(read_home(home, HomeFile.CONFIG))
-        retention = _retention(settings.retention, kinds, keep_days, seats, medicine=medicine)
+        kept = _retention(settings.retention, kinds, keep_days, village.seats, medicine=medicine)
+        settings = _reachable(settings, port, peers, loopback=loopback)
         async with open_node(
             home,
             passphrase=invitations.passphrase_for(home, passphrase),
             kinds=kinds,
-            config=_settings(settings, replace(retention, max_mb=max_mb), loopback=loopback),
+            config=_settings(settings, replace(kept, max_mb=max_mb), engine),
         ) as node:
-            if node.ledger is None and node.key == invited.founder:
-                await node.found_mesh(engine=engine or "bft")
-            await _find_ledger(node, invited.founder, patience_s)
+            await _settled(node, village, patience_s)
             _check_ledger(node, engine)
             await in_thread(_admit, home)
             node.inner.ends_at_halt = True
-            async with _keeping(node, seats, {kind.name for kind in kinds} - {POST.name}):
+            async with _keeping(node, {kind.name for kind in kinds} - {POST.name}):
                 yield node
     except Exception as error:
         if not isinstance(error, InUse):
@@ -128,15 +139,35 @@ def _check_range(name: str, value: int, most: int) -> None:
         raise ConfigError(say("{0} is a number from 1 to {1}", name, most))
 
 
-def _prepare(home: Path, invited: Invitation, name: str, passphrase: str | None) -> None:
-    invitations.discard(home)
-    if invitations.is_vacant(home):
-        invitations.newcomer_home(home, invited, name, passphrase)
-    elif open_manifest(read_home(home, HomeFile.MANIFEST))[1] != invited.issuer.network_id:
+def _prepare(
+    home: Path, invited: Invitation | None, name: str, passphrase: str | None, seats: int | None
+) -> Village:
+    """Make the home if there is none, and return its village."""
+    if invited is not None:
+        invitations.discard(home)
+        if is_vacant(home):
+            invitations.newcomer_home(home, invited, name, passphrase)
+    own, known = own_credential(home), own_village(home)
+    if invited is not None and own.network != invited.issuer.network_id:
         raise ConfigError(
             say("the invitation is for another network than that of {0}", home),
             hint="choose another folder",
         )
+    village = known or _village_of(own, invited)
+    if seats is not None:
+        village = Village(village.name, village.founder, int(seats))
+    if village != known:
+        replace_file(home / settling.FILE, codec.encode(village))
+    return village
+
+
+def _village_of(own: Credential, invited: Invitation | None) -> Village:
+    """Of a home that version 0.3.0 or ``p2pmed init`` made."""
+    if not SUPERVISORS.isdisjoint(own.roles):
+        return invitations.village_at(own.place, own.subject)
+    if invited is None:
+        raise ConfigError("this folder needs its invitation once more")
+    return invitations.village_at(invited.credential.place, invited.founder)
 
 
 def _admit(home: Path) -> None:
@@ -155,40 +186,52 @@ def _retention(
     return Retention(days=own | dict(given.days), keepers=keepers if needs_keepers else 0)
 
 
-def _settings(config: Config, retention: Retention, *, loopback: bool) -> Config:
+def _reachable(config: Config, port: int | None, peers: Iterable[str], *, loopback: bool) -> Config:
+    given = (peers,) if isinstance(peers, str) else peers
     config = replace(
-        config, retention=retention, mesh=replace(config.mesh, auto=False, follow=False)
+        config, port=config.port if port is None else port, peers=(*config.peers, *given)
     )
     return replace(config, host="127.0.0.1", loopback=True) if loopback else config
 
 
-async def _find_ledger(node: Node, founder: bytes, patience_s: float) -> None:
-    """Follow the ledger that ``founder`` began alone, as soon as a member tells of it."""
+def _settings(config: Config, retention: Retention, engine: str | None) -> Config:
+    mesh = replace(config.mesh, engine=engine or config.mesh.engine)
+    return loyal(replace(config, retention=retention, mesh=mesh))
+
+
+async def _settled(node: Node, village: Village, patience_s: float) -> None:
+    """Wait until a new node lives in its village's ledger, and not in one that was replaced."""
     now = asyncio.get_running_loop().time
     start = accepted = now()
-    while node.ledger is None:
+    is_new = node.ledger is None or (node.sessions.folder / JOINING).exists()
+    founds = village.founder in (ANYBODY, node.key) and not node.inner.replica.identity.muted
+    while is_new and not _has_arrived(node):
         node.inner.refuse_if_stopped()
-        chains = node.inner.replica.chains
-        for ledger, _ in chains.heads():
-            founding = chains.founding(ledger)
-            if founding and [each.node for each in founding.genesis.validators] == [founder]:
-                await node.follow(ledger)
-                return
-        is_refused = NOT_ACCEPTED in node.inner.shell.finder.failures.values()
         is_late = now() - start > patience_s
-        if not is_refused or node.inner.replica.links:
+        if is_late and node.ledger is not None:
+            return
+        if not is_refused(node):
             accepted = now()
-        if is_refused and (is_late or now() - accepted > REFUSED_S):
+        elif is_late or now() - accepted > REFUSED_S:
             raise CredentialError(
                 "the network's members refuse this invitation: it was closed",
                 hint="ask for a new one",
             )
-        if is_late:
+        if is_late and not founds:
             raise ConfigError(
                 say("no member of the invitation's network answered within {0} s", patience_s),
                 hint="a first join needs a running member on the same LAN",
             )
         await asyncio.sleep(LOOK_S)
+
+
+def _has_arrived(node: Node) -> bool:
+    replica = node.inner.replica
+    home, succession = replica.home, replica.ledgers.succession
+    if home is None or home.halted:
+        return home is not None
+    is_on_its_way = succession.is_open(home) or len(succession.line(home)) > 1
+    return not (is_on_its_way or replica.chains.awaits_foundings)
 
 
 def _check_ledger(node: Node, engine: str | None) -> None:
@@ -226,9 +269,9 @@ async def _watch(node: Node, commands: Collection[str]) -> None:
 
 
 @asynccontextmanager
-async def _keeping(node: Node, seats: int, commands: Collection[str]) -> AsyncIterator[None]:
+async def _keeping(node: Node, commands: Collection[str]) -> AsyncIterator[None]:
     with node.sessions.unattended():  # a task takes the context in which it was made
-        chores = keep_seated(node, seats), _watch(node, commands)
+        chores = [_watch(node, commands)]
         tasks = [asyncio.create_task(chore) for chore in chores]
     try:
         yield

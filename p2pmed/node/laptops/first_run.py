@@ -24,13 +24,14 @@ from p2pmed.node.home.backup import back_up_stopped, restore_home
 from p2pmed.node.home.config import Config
 from p2pmed.node.home.daily_backup import daily_file
 from p2pmed.node.home.envelope import first_envelope
-from p2pmed.node.joining.invitations import building, is_vacant
+from p2pmed.node.joining import settling
+from p2pmed.node.joining.folders import building, delete, is_vacant
 from p2pmed.node.laptops import issuing, villages
 from p2pmed.node.node import open_node
 from p2pmed.sentences import say
 from p2pmed.storage import disks
 from p2pmed.storage.files import flush_folder, read_file, replace_file
-from p2pmed.storage.home import HomeFile, lock_home
+from p2pmed.storage.home import HomeFile
 from p2pmed.values import replace
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
@@ -147,17 +148,15 @@ class FirstRun:
     def discard(self) -> None:
         """Delete a home that is not enrolled yet, so that it can get another name."""
         if self.step in (Step.PAIR, Step.KEYS):
-            with lock_home(self.home), building(self.home) as empty:
-                self.home.rename(empty.with_name("discarded"))
-                empty.mkdir(mode=0o700)
+            delete(self.home, keep_folder=True)
             self.passphrase = ""
 
     def found(self, *, place: str, clerk: str, sticks: Sequence[Path]) -> None:
         """Begin a network, whose root key goes to ``sticks``."""
         name, request = villages.place_name(place), self.request
         self._save(replace(self._progress(), sticks=tuple(map(str, sticks))))
-        seats = 1 if Role.COUNTY in request.roles else villages.SEATS
-        villages.belong(self.home, villages.Village(name, request.device_key, seats))
+        seats = 1 if Role.COUNTY in request.roles else settling.SEATS
+        settling.belong(self.home, settling.Village(name, request.device_key, seats))
         issuing.found_network(
             self.home, self.passphrase, name=name, clerk=clerk, sticks=sticks, cheap=self._cheap
         )
@@ -195,8 +194,9 @@ class FirstRun:
         """Write the first backup to a stick, which then gets one each day."""
         file = daily_file(self.home, stick)
         async with open_node(self.home, passphrase=self.passphrase, network=False) as node:
-            if village := villages.own_village(self.home):
-                await villages.settle(node, village)
+            village = settling.own_village(self.home)
+            if village and village.founder == node.key and node.ledger is None:
+                await node.found_mesh(name=village.name)
         await in_thread(back_up_stopped, self.home, file)
         self.passed(Step.BACKUP)
         self.backup = file

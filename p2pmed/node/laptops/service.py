@@ -27,8 +27,8 @@ from p2pmed.identity.enrolment import Request
 from p2pmed.identity.revocation import EVERY_SERIAL, Revocation, RevocationReason
 from p2pmed.mesh.membership import MEMBERS, is_revoked, is_withdrawn, member_of
 from p2pmed.node.home.setup import issue_answer
+from p2pmed.node.joining.settling import Village, own_village
 from p2pmed.node.laptops import issuing, villages
-from p2pmed.node.laptops.villages import Village
 from p2pmed.sentences import say
 from p2pmed.storage.files import flush_folder
 from p2pmed.transport.pairing import BEGUN_MAX, WRONG_MAX, Exchange, Grant, Stage, Window
@@ -233,9 +233,8 @@ class Laptops:
         return receipt
 
     async def keep(self) -> None:
-        """Background task: settle in the village's mesh; close the window with the node."""
+        """Background task: close the window with the node."""
         try:
-            await villages.keep_settled(self._node)
             await asyncio.Event().wait()
         finally:
             self.close()
@@ -322,7 +321,7 @@ class Laptops:
     def _villages(self) -> list[Village]:
         if self.is_county:
             return villages.known_villages(self._node, self._place())
-        own = villages.own_village(self._node.sessions.folder)
+        own = own_village(self._node.sessions.folder)
         return [own or Village(self._place().rpartition("/")[2] or "mesh", self._node.key)]
 
     def _place(self) -> str:

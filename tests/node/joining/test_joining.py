@@ -22,7 +22,7 @@ from p2pmed.cli import main
 from p2pmed.medical import Demographics, Encounter, PatientName
 from p2pmed.mesh.own_machine import SLOTS
 from p2pmed.mesh.posts import POST
-from p2pmed.node.joining import invitations, joining
+from p2pmed.node.joining import folders, invitations, joining
 from p2pmed.testing import PASSPHRASE, local_network, until
 
 
@@ -433,14 +433,31 @@ async def test_a_closed_invitation_keeps_members_and_refuses_newcomers(
 
 
 async def test_a_power_cut_in_a_first_join_spoils_nothing(tmp_path: Path) -> None:
-    """Neither half a home beside the folder nor a home that nobody admitted is in the way."""
+    """Neither half a home nor a home that nobody admitted is in the way."""
     text = p2pmed.invite(tmp_path / "a")
     invitations.newcomer_home(tmp_path / "b", invitations.read_invitation(text), "", None)
     (tmp_path / "b" / "node.db").write_bytes(b"torn")
-    (tmp_path / ".b.p2pmed-new" / "home").mkdir(parents=True)
-    async with joined(tmp_path / "a", text) as a, joined(tmp_path / "b", text, near=[a]) as b:
-        assert (await b.neighbours.first()).name == "a"
-    assert sorted(each.name for each in tmp_path.iterdir()) == ["a", "b"]
+    (tmp_path / "c" / folders.SITE / "home").mkdir(parents=True)
+    (tmp_path / "c" / "chain").write_bytes(b"moved before the cut")
+    async with joined(tmp_path / "a", text) as a:
+        for name in "bc":
+            async with joined(tmp_path / name, text, near=[a]) as node:
+                assert (await node.neighbours.first()).name == "a"
+            assert not (tmp_path / name / folders.SITE).exists()
+
+
+async def test_a_home_is_made_inside_its_folder(tmp_path: Path) -> None:
+    """So the folder can be a mount point, and its parent read-only; a failure leaves it vacant."""
+    volume = tmp_path / "read-only" / "volume"
+    (volume / "lost+found").mkdir(parents=True)
+    text = p2pmed.invite(tmp_path / "a")
+    before = volume.stat().st_ino, volume.parent.stat().st_mtime_ns
+    with pytest.raises(p2pmed.ConfigError, match="no member"):
+        await joined(volume, text, patience_s=0).__aenter__()
+    assert [each.name for each in volume.iterdir()] == ["lost+found"]
+    async with joined(tmp_path / "a", text) as a, joined(volume, text, near=[a]) as b:
+        assert b.ledger == a.ledger
+    assert (volume.stat().st_ino, volume.parent.stat().st_mtime_ns) == before
 
 
 WITHOUT_MEDICINE = """

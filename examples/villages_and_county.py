@@ -1,0 +1,30 @@
+"""Two clinics of a village record a visit while the county is away; the county anchors it later."""
+
+import asyncio
+from functools import partial
+
+import p2pmed
+from p2pmed.medical import Demographics, PatientName
+
+WORDS = "six random words are best"
+join = partial(p2pmed.join, passphrase=WORDS, loopback=True)  # all three run on this machine
+
+
+async def main() -> None:
+    p2pmed.invite("county", role="county", place="shan", passphrase=WORDS)
+    village = p2pmed.invite("county", role="clinic", place="shan/mu", passphrase=WORDS)
+    async with join("east", village) as east, join("west", village) as west:
+        who = Demographics(patient=east.patients.new_pseudonym(), names=(PatientName(text="Wang"),))
+        patient, registered = await east.patients.register(who, readers=[west.box_key])
+        await registered.replicated(1)
+        visit = await west.visits.record(patient, reasons=["headache"], upper="128", lower="82")
+        await visit.receipt.final()
+        print("in the village:", visit.receipt.level)
+        async with join("county") as hospital:
+            grant = await west.consent.grant(patient, hospital.box_key)
+            await grant.anchored()
+            print("with the county:", visit.receipt.level)
+            print([record.text for record in (await hospital.timelines.by_date(patient)).records])
+
+
+asyncio.run(main())

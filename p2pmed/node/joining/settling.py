@@ -1,0 +1,300 @@
+"""Keeps a device in its village's one mesh, by the operations that an operator would use.
+
+A device that was invited or paired knows its ``Village``. While its node runs, it takes whichever
+of these steps is due:
+
+===========  ====================================================================================
+follow       it has no ledger, and hears of the village's
+found        it has heard of none, and is the village's founder, or the village has none
+merge        in a village without a founder, it meets another of the village's ledgers
+fill a seat  the ledger has fewer seats than the village wants, and a follower is in sight
+===========  ====================================================================================
+
+Successors are followed by the core (``node/core/succession.py``). ``spec/founding.md``, section 7.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import TYPE_CHECKING, Annotated, Final
+
+import msgspec
+
+from p2pmed.aio.connection import NOT_ACCEPTED
+from p2pmed.errors import DiskFull, LocalProtocolError
+from p2pmed.identity.credentials import issuers_in
+from p2pmed.ledger.epochs import next_epoch_of
+from p2pmed.ledger.genesis import Founding
+from p2pmed.mesh.county import closed_into
+from p2pmed.mesh.membership import member
+from p2pmed.mesh.merging import MeshAdmit, MeshClose, awaited
+from p2pmed.mesh.seat_changes import MeshChange, MeshJoin
+from p2pmed.mesh.seats import STANDING, nodes_of, refused_seat
+from p2pmed.node.admin import merges
+from p2pmed.node.core.county import COUNTY_ROLES
+from p2pmed.node.home.config import Config, read_config, write_config
+from p2pmed.storage.files import read_file, replace_file
+from p2pmed.storage.home import HomeFile, read_home, write_home
+from p2pmed.values import replace
+from p2pmed.wire import codec
+from p2pmed.wire.codec import Bytes32, Count, Wire
+
+if TYPE_CHECKING:
+    from p2pmed.node.core.home_ledger import HomeLedger
+    from p2pmed.node.core.replica import Replica
+    from p2pmed.node.ports import Operator
+
+FILE: Final = "village"
+"""In a home: its ``Village``."""
+ANYBODY: Final = bytes(32)
+"""In place of a founder: each device may found, and their ledgers merge."""
+INVITATION: Final = "invitation"
+"""The name in an invitation's credential, whose place is the village."""
+SEATS: Final = 4
+"""The fewest that tolerate a faulty one; further laptops follow without a seat."""
+NAME_CHARS_MAX: Final = 64
+LOOK_S: Final = 0.5
+LISTEN_S: Final = 0.05
+"""Between looks while a ledger is expected soon."""
+YIELD_S: Final = 10.0
+"""How much longer a device waits if one with a smaller key is in sight, which should found."""
+AGAIN_S: Final = 30.0
+"""Before a request that was refused is made again."""
+
+Request = MeshJoin | MeshChange | MeshAdmit | MeshClose
+
+
+class Village(Wire):
+    """A mesh, known before it exists."""
+
+    name: Annotated[str, msgspec.Meta(min_length=1, max_length=NAME_CHARS_MAX)]
+    founder: Bytes32
+    """The only device that founds it, or ``ANYBODY``."""
+    seats: Count = SEATS
+
+
+def belong(home: Path, village: Village, *, peer: str = "") -> None:
+    """Let a stopped home live in this mesh and follow no other; it dials ``peer``, if given."""
+    config = read_config(read_home(home, HomeFile.CONFIG))
+    peers = tuple(dict.fromkeys(filter(None, (*config.peers, peer))))
+    replace_file(home / FILE, codec.encode(village))
+    write_home(home, HomeFile.CONFIG, write_config(loyal(replace(config, peers=peers))).encode())
+
+
+def loyal(config: Config) -> Config:
+    """These settings for a node that founds and follows no other mesh than its village's."""
+    return replace(config, mesh=replace(config.mesh, auto=False, follow=False))
+
+
+def own_village(home: Path) -> Village | None:
+    """What ``belong`` wrote."""
+    raw = read_file(home / FILE)
+    return codec.decode(raw, Village) if raw else None
+
+
+def is_refused(node: Operator) -> bool:
+    """Whether the only peers in reach have refused this device's credential."""
+    inner = node.inner
+    return not inner.replica.links and NOT_ACCEPTED in inner.shell.finder.failures.values()
+
+
+async def keep_settled(node: Operator) -> None:
+    """Background task: get into the village's mesh, and keep that whole."""
+    if village := own_village(node.sessions.folder):
+        settler = Settler(node, village)
+        await settler.arrive()
+        if village.seats > 1 or village.founder == ANYBODY:
+            await settler.tend()
+
+
+class Settler:
+    """The steps of one running node."""
+
+    def __init__(self, node: Operator, village: Village) -> None:
+        self._node = node
+        self._village = village
+        self._now = asyncio.get_running_loop().time
+        self._own = self._village_of(self._replica.identity.chain)
+        self._is_ours: dict[bytes, bool] = {}
+        self._not_admitted: dict[bytes, tuple[int, float, float]] = {}
+        """By ledger: its height, when to look again, and the pause before that."""
+
+    @property
+    def _replica(self) -> Replica:
+        return self._node.inner.replica
+
+    # --- the village's ledgers --------------------------------------------------------------
+
+    def _village_of(self, chain: Sequence[bytes]) -> tuple[str, bool]:
+        """The place of a device's mesh, and whether that is a county's."""
+        trust = self._replica.trust
+        known, above = trust.opener(tuple(chain), trust.open_chain(chain)), issuers_in(chain)
+        assert known is not None  # the chain was checked
+        place = above[-1].place if above and above[-1].name == INVITATION else known.place
+        return place, not COUNTY_ROLES.isdisjoint(known.roles)
+
+    def _founding(self, ledger: bytes) -> Founding:
+        founding = self._replica.chains.founding(ledger)
+        assert founding is not None
+        return founding
+
+    def _ledgers(self) -> list[bytes]:
+        """The known ledgers of this village, successors included."""
+        chains, founder = self._replica.chains, self._village.founder
+        for ledger in chains.ledgers if founder == ANYBODY else chains.founded_by(founder):
+            if ledger not in self._is_ours:
+                places = map(self._village_of, self._founding(ledger).chains)
+                self._is_ours[ledger] = founder != ANYBODY or self._own in places
+        return [ledger for ledger, is_ours in self._is_ours.items() if is_ours]
+
+    def _seats(self, ledger: bytes) -> list[bytes]:
+        epoch = self._replica.chains.epoch(ledger)
+        return nodes_of(epoch) if epoch else []
+
+    def _rank(self, ledger: bytes) -> tuple[bool, int, bytes]:
+        """The lower one takes in the higher: one that tolerates a faulty seat, else the older."""
+        epoch = self._replica.chains.epoch(ledger)
+        return not (epoch and epoch.liars), self._founding(ledger).genesis.created, ledger
+
+    def _is_in_sight(self, ledger: bytes) -> bool:
+        return not self._replica.links.keys().isdisjoint(self._seats(ledger))
+
+    def _continued_in(self, ledger: bytes) -> bytes:
+        """The ledger itself, or the one that it has merged into."""
+        chains, seen = self._replica.chains, set()
+        while ledger not in seen and (into := closed_into(chains.epoch(ledger))):
+            seen.add(ledger)
+            ledger = into
+        return ledger
+
+    def _goes_on(self, ledger: bytes) -> bool:
+        replica = self._replica
+        has_seats = not all(map(replica.trust.is_revoked, self._seats(ledger)))
+        return has_seats or bool(replica.chains.successors(ledger))
+
+    def _to_follow(self) -> bytes:
+        """The ledger in which a newcomer begins; empty if none is known."""
+        found = [each for each in map(self._continued_in, self._ledgers()) if self._goes_on(each)]
+        if not found:
+            return b""
+        best = min(found, key=lambda each: (not self._is_in_sight(each), self._rank(each)))
+        elders = self._replica.ledgers.succession.elders(self._founding(best))
+        return [best, *(ledger for ledger, _ in elders)][-1]
+
+    # --- following and founding -------------------------------------------------------------
+
+    async def arrive(self) -> None:
+        """Wait until the node has a ledger."""
+        node, village = self._node, self._village
+        near: list[bytes] = []
+        since = self._now()
+        while self._replica.home is None:
+            peers = sorted(self._replica.links.items()) if village.founder == ANYBODY else ()
+            seen = [peer for peer, chain in peers if self._village_of(chain) == self._own]
+            if seen != near or is_refused(node) or self._replica.chains.awaits_foundings:
+                near, since = seen, self._now()
+            try:
+                if ledger := self._to_follow():
+                    await node.follow(ledger)
+                elif self._may_found(self._now() - since, near):
+                    await node.found_mesh(engine=self._replica.policy.engine, name=village.name)
+                else:
+                    await asyncio.sleep(LISTEN_S if self._now() - since < YIELD_S else LOOK_S)
+            except LocalProtocolError:
+                node.inner.refuse_if_stopped()
+                await asyncio.sleep(LOOK_S)
+
+    def _may_found(self, quiet_s: float, near: Sequence[bytes]) -> bool:
+        if self._village.founder != ANYBODY:
+            return self._village.founder == self._node.key
+        yields = any(peer < self._node.key for peer in near)
+        return quiet_s >= self._replica.policy.quiet_ms / 1_000 + yields * YIELD_S
+
+    # --- merging and filling seats ----------------------------------------------------------
+
+    async def tend(self) -> None:
+        """Write what is due, one request at a time, until cancelled."""
+        granted: tuple[bytes, Request] | None = None
+        while True:
+            await asyncio.sleep(LOOK_S)
+            due = self._due()
+            if due is None or due == granted:  # other seats must ask for the same
+                continue
+            with suppress(LocalProtocolError, DiskFull):
+                if (await (await self._node.submit(due[1])).final()).verdict.applied:
+                    granted = due
+                elif self._due() == due or isinstance(due[1], MeshJoin):
+                    await asyncio.sleep(AGAIN_S)
+
+    def _due(self) -> tuple[bytes, Request] | None:
+        home = self._replica.home
+        if home is None or home.halted or self._replica.ledgers.moving.move is not None:
+            return None
+        if closed_into(home.epoch) or next_epoch_of(home.chain.state) is not None:
+            return None
+        request = self._merging(home) or self._seating(home)
+        return (home.ledger, request) if request else None
+
+    def _merging(self, home: HomeLedger) -> Request | None:
+        """The next step towards one ledger.
+
+        A mesh that has admitted another cannot close before that has come, or gone elsewhere.
+        So only the best one in sight admits, and no ledger closes into one that closes first.
+        """
+        _, is_county = self._own
+        if home.seat is None or is_county or self._village.founder != ANYBODY:
+            return None
+        replica, expected = self._replica, awaited(home.chain.state)
+        for ledger in expected:
+            if closed_into(replica.chains.epoch(ledger)) not in (b"", home.ledger):
+                return merges.admission(replica, ledger, closes=False)
+        near = [each for each in self._ledgers() if self._could_merge(home, each)]
+        others = sorted(set(near and merges.other_meshes(replica)) & set(near), key=self._rank)
+        better = [each for each in others if self._rank(each) < self._rank(home.ledger)]
+        if not better:
+            new = (e for e in others if e not in expected and not self._has_admitted(e, home))
+            other = next(new, None)
+            return merges.admission(replica, other, closes=True) if other else None
+        if expected or home.epoch.liars:  # any member can found a ledger that looks older
+            return None
+        return next((MeshClose(into=e) for e in better if self._has_admitted(e, home)), None)
+
+    def _could_merge(self, home: HomeLedger, ledger: bytes) -> bool:
+        if ledger == home.ledger or not self._is_in_sight(ledger):
+            return False
+        genesis = self._founding(ledger).genesis
+        knows = genesis.rules in self._replica.machine.rules_known
+        return knows and genesis.engine == home.founding.genesis.engine
+
+    def _has_admitted(self, ledger: bytes, home: HomeLedger) -> bool:
+        """Whether ``ledger`` takes the home in. That reads logs, so it is asked less and less."""
+        height = self._replica.chains.height(ledger)
+        seen, again, pause = self._not_admitted.get(ledger, (-1, 0.0, 0.0))
+        if seen == height and self._now() < again:
+            return False
+        if merges.is_admitted(self._replica, home, ledger, closes=True):
+            return True
+        pause = min(2 * pause, AGAIN_S) if seen == height else LOOK_S
+        self._not_admitted[ledger] = height, self._now() + pause, pause
+        return False
+
+    def _seating(self, home: HomeLedger) -> Request | None:
+        """A follower offers itself for a free seat, and the seats take it in."""
+        replica, me = self._replica, self._node.key
+        state, seated = home.chain.state, nodes_of(home.epoch)
+        if len(seated) >= self._village.seats:
+            return None
+        if me not in seated:
+            is_new = member(state, me) is not None and STANDING.get(state, me) is None
+            if is_new and home.chain.height >= replica.chains.height(home.ledger):
+                return MeshJoin(height=home.chain.height, digest=home.chain.head_digest)
+            return None  # one that was removed stays without a seat until it calls ``mesh.join``
+        near = sorted(key for key in replica.links if key not in seated)
+        chosen = next((key for key in near if refused_seat(state, key) is None), None)
+        if chosen is None:
+            return None
+        faulty = len(seated) // 3 if home.founding.genesis.engine == "bft" else 0
+        return MeshChange(epoch=home.epoch.number, add=(chosen,), remove=(), liars=faulty)
