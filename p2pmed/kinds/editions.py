@@ -31,7 +31,13 @@ def editions_of(kinds: Sequence[Kind[Any]]) -> Iterator[tuple[Kind[Any], ...]]:
     steps = [_editions(maker, kinds) for maker in makers]
     for choice in islice(product(*steps), EDITIONS_MAX):
         edition = dict(zip(makers, choice, strict=True))
-        yield tuple(kind for kind in kinds if _stands(kind, edition[_maker(kind)]))
+        carried = (kind for kind in kinds if kind.needs <= edition.get(_OURS, kind.needs))
+        yield tuple(kind for kind in carried if _stands(kind, edition[_maker(kind)]))
+
+
+def own_edition(kinds: Sequence[Kind[Any]]) -> int:
+    """The newest edition of p2pmed's own rules among ``kinds``; 0 if there are none."""
+    return max(_editions(_OURS, kinds), default=0)
 
 
 def is_applications(kind: Kind[Any]) -> bool:

@@ -17,7 +17,7 @@ from functools import cached_property
 from typing import Any, Final, Generic, TypeVar
 
 from p2pmed.errors import ConfigError, DecodeError
-from p2pmed.kinds.editions import editions_of
+from p2pmed.kinds.editions import editions_of, own_edition
 from p2pmed.kinds.erasable import masked
 from p2pmed.kinds.reasons import RefusalReason, Rejection
 from p2pmed.ledger.state import BlockContext, Readable, View
@@ -139,6 +139,8 @@ class Kind(Value, Generic[BodyT], kw_only=True):
     """The first edition of its package's rules that has it."""
     until: int = 0
     """The first edition without it, or with another meaning; 0: it stands."""
+    needs: int = 1
+    """Of an application's type: the first edition of p2pmed's own rules that can carry it."""
     rules: str = ""
     """One sentence for the reference: what is refused, and when."""
     in_turn: bool = False
@@ -211,6 +213,11 @@ class Registry:
             older = Registry(replace(kind, until=0) for kind in kinds)
             found.setdefault(older.rules_hash, older)
         return found
+
+    @cached_property
+    def edition(self) -> int:
+        """The edition of p2pmed's own rules among these types."""
+        return own_edition(self._all)
 
     def meaning(self, code: str) -> str:
         """Explain a refusal code in a sentence; empty if no registered type uses the code."""

@@ -10,8 +10,8 @@ certificate, never bodies. Byte-exact: ``spec/block.md``.
 from __future__ import annotations
 
 import heapq
-from collections.abc import Iterable, Sequence
-from typing import Annotated
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Annotated, Final
 
 import msgspec
 
@@ -19,11 +19,14 @@ from p2pmed.errors import DecodeError
 from p2pmed.ledger.merkle import merkle_root
 from p2pmed.ledger.state import Verdict
 from p2pmed.ledger.transaction import Entry, LaneKey
-from p2pmed.limits import BLOCK_ENTRIES_MAX, BLOCK_TIPS_MAX
+from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX, BLOCK_ENTRIES_MAX, BLOCK_TIPS_MAX
 from p2pmed.quorum.certificate import Epoch, epoch_digest
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes16, Bytes32, Count, TimeMs, Wire
 from p2pmed.wire.hashing import hash_bytes
+
+_EFFECTS: Final = b"\xff"
+"""Begins content that has effects attached; no CBOR item begins so."""
 
 
 class Tip(Wire):
@@ -47,7 +50,7 @@ class Summary(Wire):
     clock: TimeMs
     """The proposer's wall clock."""
     time: TimeMs
-    """Block time: above the parent's, else the median of the validators' newest readings."""
+    """Block time: above the parent's, and at least the median of the validators' readings."""
     tips: Bytes32
     """Merkle root over the encoded tips."""
     entries: Bytes32
@@ -69,6 +72,29 @@ class Body(Wire):
     tips: Annotated[tuple[Tip, ...], msgspec.Meta(max_length=BLOCK_TIPS_MAX)]
     next_epoch: Epoch | None = None
     """What ``summary.next_epoch`` is the hash of."""
+
+
+class _Attached(Wire):
+    content: bytes
+    effects: tuple[tuple[Bytes32, bytes], ...]
+
+
+def attach_effects(content: bytes, effects: Mapping[bytes, bytes]) -> bytes:
+    """A block's content as it stands in Raft's log, with what the leader's commands did.
+
+    No hash covers the effects: the state root shows whether they are the right ones.
+    """
+    if not effects:
+        return content
+    return _EFFECTS + codec.encode(_Attached(content, tuple(effects.items())))
+
+
+def detach_effects(raw: bytes) -> tuple[bytes, dict[bytes, bytes]]:
+    """The content as it is stored, and the effects. Raises ``DecodeError``."""
+    if not raw.startswith(_EFFECTS):
+        return raw, {}
+    attached = codec.decode(raw[1:], _Attached, limit=BLOCK_CONTENT_BYTES_MAX)
+    return attached.content, dict(attached.effects)
 
 
 def content_hash(summary: Summary) -> bytes:

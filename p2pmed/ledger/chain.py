@@ -15,14 +15,23 @@ it and are never decided themselves. On a decided seal stands the first block of
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 
 from p2pmed.consensus.interface import Block, Check, Content, Header, header_digest
 from p2pmed.engine import Instant
 from p2pmed.errors import DecodeError, InvariantError
 from p2pmed.ledger import lthash
 from p2pmed.ledger.backlog import Backlog
-from p2pmed.ledger.block import Body, Summary, content_hash, decode_body, tips_root
+from p2pmed.ledger.block import (
+    Body,
+    Summary,
+    Tip,
+    attach_effects,
+    content_hash,
+    decode_body,
+    detach_effects,
+    tips_root,
+)
 from p2pmed.ledger.deferring import Patience
 from p2pmed.ledger.epochs import Epochs, epoch_of, next_epoch_of, next_rules_of
 from p2pmed.ledger.executing import TIP_ROWS, Below, Executed, Executor, tip_in
@@ -47,6 +56,8 @@ from p2pmed.wire import cbor, codec
 from p2pmed.world import Disk, Space
 
 _HEIGHT_BYTES = 8
+AHEAD_MS_MAX = 1_000
+"""How far a proposer may move block time beyond the clock of a seat that votes for it."""
 
 
 class Decided(Value):
@@ -273,11 +284,12 @@ class Chain:
         available = self._available(lane.key)
         return available if lane.forked_at is None else min(available, lane.forked_at)
 
-    def build(self, parent: bytes, view: int) -> Content | None:
+    def build(self, parent: bytes, view: int, present: int | None = None) -> Content | None:
         """Content of a block on ``parent`` with all that fits; ``None`` if there is nothing.
 
         Empty content only where an undecided parent of an older view needs a descendant to
-        become final: its own view ended without a quorum to finalise it.
+        become final: its own view ended without a quorum to finalise it. ``present`` is the time
+        on a quorum's clocks, if it is known.
         """
         grounds = self._grounds(parent)
         if grounds is None:
@@ -290,18 +302,34 @@ class Chain:
                 return None
             if sealed and self._tail_length(parent) >= TAIL_MAX:
                 return None
-        self._built = self._executor.run(
-            below,
-            epoch,
-            view=view,
-            seat=self.seat,
-            clock=self._wall(),
-            tips=tuple(tips),
-            entries=entries,
-            tail=sealed,
-        )
-        body = self._built.body
-        return Content(hash=content_hash(body.summary), data=codec.encode(body))
+        clock = self._wall()
+        while True:
+            built = self._built = self._executor.run(
+                below,
+                epoch,
+                view=view,
+                seat=self.seat,
+                clock=clock,
+                tips=tuple(tips),
+                entries=entries,
+                tail=sealed,
+                present=None if present is None else min(present, clock),
+            )
+            bare = codec.encode(built.body)
+            data = attach_effects(bare, built.effects)
+            fits = len(data) <= BLOCK_CONTENT_BYTES_MAX
+            if fits or len(entries) == 1:  # without its effects, followers run the code themselves
+                return Content(hash=content_hash(built.body.summary), data=data if fits else bare)
+            entries = entries[: len(entries) // 2]
+            last = {each.lane: Tip(*each.lane, each.seq, each.id) for each in entries}
+            tips = [last[lane] for lane in sorted(last)]
+
+    def is_timely(self, block: Block) -> bool:
+        """Whether this node's clock bears out the time of a block that it found valid."""
+        done = self._executed.get(header_digest(block.header))
+        if done is None or not done.is_moved:
+            return True
+        return done.body.summary.time <= self._wall() + AHEAD_MS_MAX
 
     def check(self, block: Block) -> Check:
         """Whether ``block`` may follow its parent."""
@@ -310,7 +338,8 @@ class Chain:
             return Check.VALID
         header = block.header
         try:
-            body = decode_body(block.content, limit=BLOCK_CONTENT_BYTES_MAX)
+            content, effects = self._detached(block)
+            body = decode_body(content, limit=BLOCK_CONTENT_BYTES_MAX)
         except DecodeError:
             return Check.INVALID
         summary = body.summary
@@ -334,7 +363,7 @@ class Chain:
             built.header = header
             self._executed[digest] = built
             return Check.VALID
-        executed = self._execute(block, body, below, epoch, sealed)
+        executed = self._execute(block, body, below, epoch, sealed, effects)
         if isinstance(executed, Check):
             return executed
         if executed.body != body:
@@ -352,8 +381,23 @@ class Chain:
         executed = self._execute(block, body, *grounds)
         return None if isinstance(executed, Check) else executed.body.summary
 
+    def bare(self, block: Block) -> Block:
+        """A valid block as it is decided and stored: without a leader's effects."""
+        return Block(block.header, self._detached(block)[0])
+
+    def _detached(self, block: Block) -> tuple[bytes, dict[bytes, bytes]]:
+        """The bare content, and the leader's effects, which only Raft trusts."""
+        is_raft = self.genesis.engine == "raft"
+        return detach_effects(block.content) if is_raft else (block.content, {})
+
     def _execute(
-        self, block: Block, body: Body, below: Below, epoch: Epoch, sealed: bool
+        self,
+        block: Block,
+        body: Body,
+        below: Below,
+        epoch: Epoch,
+        sealed: bool,
+        effects: Mapping[bytes, bytes] | None = None,
     ) -> Executed | Check:
         entries = self._picker.gather(below.state, body)
         if isinstance(entries, Check):
@@ -367,6 +411,8 @@ class Chain:
             tips=body.tips,
             entries=entries,
             tail=sealed,
+            present=body.summary.time,
+            effects=effects,
         )
 
     def _is_of(self, header: Header, epoch: Epoch) -> bool:

@@ -1,6 +1,6 @@
 """Executing a block: entries on the state of its parent, and the content that says what came.
 
-Rule: the same parent, tips, entries and clock give the same content on every node, bit for bit.
+Rule: the same parent, tips, entries and clocks give the same content on every node, bit for bit.
 The epoch is an argument: whoever calls knows which epoch a block on that parent belongs to.
 
 What the ledger itself keeps in the state begins with a zero byte: ``00 74 lane`` (the next seq
@@ -11,7 +11,7 @@ and who decides (``epochs.py``). Byte-exact: ``spec/block.md``, sections 4 to 6.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Final
 
 from p2pmed.consensus.interface import Header
@@ -31,6 +31,7 @@ from p2pmed.ledger.genesis import Genesis, ledger_id
 from p2pmed.ledger.merkle import merkle_root
 from p2pmed.ledger.state import (
     BlockContext,
+    Effects,
     Layer,
     Readable,
     StateMachine,
@@ -46,6 +47,8 @@ from p2pmed.values import Mutable, Value
 TIP_ROWS: Final = b"\x00t"
 _CLOCK: Final = b"\x00c"
 _BACK: Final = b"\x00k"
+PRESENT_SINCE: Final = 7
+"""From this edition on a proposer may move block time up to the seats' present time."""
 REFERENCE_MISSING: Final = "reference_missing"
 
 
@@ -68,6 +71,10 @@ class Executed(Mutable):
     verdicts: list[Verdict]
     layer: Layer
     total: lthash.StateHash
+    is_moved: bool
+    """Whether its time rests on the proposer's word, which a BFT voter checks by its own clock."""
+    effects: Mapping[bytes, bytes]
+    """What an application's code did here, for Raft's followers."""
 
 
 class Executor:
@@ -95,10 +102,13 @@ class Executor:
         tips: tuple[Tip, ...] = (),
         entries: Sequence[Entry] = (),
         tail: bool = False,
+        present: int | None = None,
+        effects: Mapping[bytes, bytes] | None = None,
     ) -> Executed:
         """Execute ``entries``; the header names no parent view, which the engine knows.
 
         A ``tail`` only proves the seal below it, and leaves the state as it is but for time.
+        ``present`` is the time on a quorum's clocks, and ``effects`` are a Raft leader's.
         """
         layer = Layer(below.state)
         if not tail:
@@ -115,7 +125,10 @@ class Executor:
         if not tail and (back := layer.get(_BACK)) is not None:
             parent_ms = int.from_bytes(back, "big", signed=True)
             layer.delete(_BACK)
-        time_ms = self._block_time(layer, epoch, seat, clock, parent_ms)
+        time_ms = least_ms = self._block_time(layer, epoch, seat, clock, parent_ms)
+        if present is not None and machine.edition >= PRESENT_SINCE:
+            time_ms = max(least_ms, present)
+        shared = Effects(effects or {}) if self._genesis.engine == "raft" else None
         context = BlockContext(
             network=self._genesis.network,
             ledger=self._ledger,
@@ -123,6 +136,7 @@ class Executor:
             time_ms=time_ms,
             provisional=False,
             rules=rules,
+            effects=shared,
         )
         verdicts = [self._apply(machine, entry, layer, context) for entry in ordered]
         old, added = below.state.get, layer.added  # of most rows the disk need not be asked
@@ -142,7 +156,8 @@ class Executor:
             proposer=seat,
             content=content_hash(body.summary),
         )
-        return Executed(header, body, ordered, verdicts, layer, total)
+        made = shared.made if shared else {}
+        return Executed(header, body, ordered, verdicts, layer, total, time_ms > least_ms, made)
 
     def _apply(
         self, machine: StateMachine, entry: Entry, layer: Layer, context: BlockContext

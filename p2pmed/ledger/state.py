@@ -11,12 +11,12 @@ for what is provisional. A layer reads through to the one below.
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from itertools import islice
 from typing import Final, Protocol, TypeAlias, runtime_checkable
 
 from p2pmed.ledger.transaction import Entry
-from p2pmed.values import Value
+from p2pmed.values import Value, field
 
 __all__ = ["APPLIED", "BlockContext", "Layer", "Readable", "StateMachine", "Verdict", "View"]
 
@@ -39,6 +39,18 @@ class Verdict(Value, kw_only=True):
         return self.code == APPLIED
 
 
+class Effects(Value):
+    """What an application's code did in one block, by entry id (``spec/machines.md``, 5).
+
+    A Raft leader sends them with its block, so that no follower has to run that code again.
+    """
+
+    given: Mapping[bytes, bytes] = field(default_factory=dict)
+    """From the leader: to be applied in place of running the code."""
+    made: dict[bytes, bytes] = field(default_factory=dict)
+    """Filled in by the types that ran the code here."""
+
+
 class BlockContext(Value, kw_only=True):
     """Where and when an entry is applied."""
 
@@ -52,6 +64,8 @@ class BlockContext(Value, kw_only=True):
     """On the overlay of what is not yet final."""
     rules: bytes = b""
     """Names the rules in force (32 bytes); empty without a ledger."""
+    effects: Effects | None = None
+    """Set while a block of a Raft ledger is executed."""
 
 
 class Readable(Protocol):
@@ -83,6 +97,10 @@ class StateMachine(Protocol):
     @property
     def rules_hash(self) -> bytes:
         """Names the exact rules (32 bytes); validators that do not know them do not vote."""
+
+    @property
+    def edition(self) -> int:
+        """The edition of p2pmed's own rules that it judges by."""
 
     @property
     def rules_known(self) -> tuple[bytes, ...]:

@@ -233,6 +233,11 @@ class CountyMachine:
         return self._inner.rules_hash
 
     @property
+    def edition(self) -> int:
+        """The edition of p2pmed's own rules that it judges by."""
+        return self._inner.edition
+
+    @property
     def rules_known(self) -> tuple[bytes, ...]:
         """As the medical machine's."""
         return self._inner.rules_known

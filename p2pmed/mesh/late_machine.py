@@ -93,6 +93,11 @@ class LateMachine:
         return self._medical.rules_hash
 
     @property
+    def edition(self) -> int:
+        """The edition of p2pmed's own rules that it judges by."""
+        return self._medical.edition
+
+    @property
     def rules_known(self) -> tuple[bytes, ...]:
         """The hashes of all rules that this program knows, newest first."""
         return self._medical.rules_known

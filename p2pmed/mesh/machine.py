@@ -82,6 +82,11 @@ class MedicalMachine:
         }
 
     @property
+    def edition(self) -> int:
+        """The edition of p2pmed's own rules that it judges by."""
+        return self.registry.edition
+
+    @property
     def rules_known(self) -> tuple[bytes, ...]:
         """The hashes of all editions of the rules that this program can execute, newest first."""
         return tuple(self._editions)

@@ -18,6 +18,7 @@ from p2pmed.ledger.state import View
 from p2pmed.mesh.agreements import is_agreed
 from p2pmed.mesh.seats import epoch_for, speaks_for_others
 from p2pmed.quorum.certificate import Epoch
+from p2pmed.values import replace
 from p2pmed.wire.codec import Wire
 
 TIME_SET: Final = "time.set"
@@ -46,16 +47,17 @@ def _apply(act: Act[TimeSet], view: View) -> None:
         set_time_back(view, epoch, begins)
 
 
-KINDS: Final[tuple[Kind[Any], ...]] = (
-    Kind(
-        name=TIME_SET,
-        body=TimeSet,
-        check=_check,
-        apply=_apply,
-        local=True,
-        since=6,
-        rules="By a seat or a supervisor, else `role_missing`; also by one whose credential has "
-        "expired by the ledger's time. Takes effect when one seat more than may be faulty has "
-        "named the same day, or a supervisor.",
-    ),
+_SET: Final = Kind(
+    name=TIME_SET,
+    body=TimeSet,
+    check=_check,
+    apply=_apply,
+    local=True,
+    since=6,
+    rules="By a seat or a supervisor, else `role_missing`; also by one whose credential has "
+    "expired by the ledger's time. Takes effect when one seat more than may be faulty has "
+    "named the same day, or a supervisor.",
 )
+
+KINDS: Final[tuple[Kind[Any], ...]] = (replace(_SET, since=7), replace(_SET, until=7))
+"""Edition 7 changes how the next block gets its time (``ledger/executing.py``)."""

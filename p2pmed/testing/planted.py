@@ -172,6 +172,10 @@ class _OwnTime:
         return self._inner.rules_hash
 
     @property
+    def edition(self) -> int:
+        return self._inner.edition
+
+    @property
     def rules_known(self) -> tuple[bytes, ...]:
         return self._inner.rules_known
 

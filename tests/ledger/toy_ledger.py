@@ -128,6 +128,7 @@ class ToyMachine:
 
     rules_hash = hash_bytes(b"rules of toys")
     rules_known = (rules_hash,)
+    edition = 6
 
     def __init__(self) -> None:
         self.applied: list[bytes] = []

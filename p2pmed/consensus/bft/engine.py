@@ -22,7 +22,7 @@ Not here: fetching decided blocks (``Behind`` asks for it).
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 
 from p2pmed.consensus.bft.ballots import SKIP_MAX, Ballots
 from p2pmed.consensus.bft.execution import Execution
@@ -38,6 +38,7 @@ from p2pmed.consensus.bft.reads import Reads
 from p2pmed.consensus.bft.rounds import Rounds
 from p2pmed.consensus.interface import (
     Application,
+    Block,
     Certified,
     ConsensusEffect,
     ConsensusEvent,
@@ -81,6 +82,7 @@ class BftEngine:
         verify: Verify = cose.verify,
         amnesic: bool = False,
         resumed: bool = False,
+        is_timely: Callable[[Block], bool] = lambda block: True,
     ) -> None:
         epoch.check()
         self._epoch, self._seat, self._rng, self._now = epoch, seat, rng, now
@@ -107,6 +109,7 @@ class BftEngine:
             ballots=ballots,
             execution=self._execution,
             outbox=outbox,
+            is_timely=is_timely,
         )
         self._pacemaker = Pacemaker(
             seats=len(epoch.validators), seat=seat, quorum=epoch.quorum, rng=rng, now=now

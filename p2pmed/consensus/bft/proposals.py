@@ -15,6 +15,8 @@ Rules:
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from p2pmed.consensus.bft.ballots import Ballots
 from p2pmed.consensus.bft.execution import Execution
 from p2pmed.consensus.bft.live import Footing, Lacks, Live, Parent
@@ -38,7 +40,9 @@ class Proposals:
         ballots: Ballots,
         execution: Execution,
         outbox: Outbox,
+        is_timely: Callable[[Block], bool],
     ) -> None:
+        self._is_timely = is_timely
         self._epoch, self._seat, self._application = epoch, seat, application
         self._live, self._ballots, self._execution = live, ballots, execution
         self._outbox = outbox
@@ -127,7 +131,7 @@ class Proposals:
         if isinstance(footing, Lacks):
             return footing
         verdict = Check.INVALID if footing is Footing.BROKEN else self._execution.check(digest)
-        if verdict is Check.VALID:
+        if verdict is Check.VALID and self._is_timely(block):  # else it may follow a quorum later
             self._ballots.cast(VoteKind.NOTARIZE, view, digest, block)
         elif verdict is Check.INVALID:
             live.drop_block(digest)

@@ -107,6 +107,7 @@ class HomeLedger:
         end: int | None = None,
         verify: Verify = cose.verify,
         wall: Callable[[], int] | None = None,
+        clock_of: Callable[[bytes], int | None] = lambda peer: None,
     ) -> None:
         self.founding = founding
         genesis = founding.genesis
@@ -136,7 +137,9 @@ class HomeLedger:
         """What the engine decided, up to the one with the certificate."""
         self._unproven: list[Header] = []
         """Applied headers whose certificate is a descendant's, until that one is applied."""
-        self.proposing = Proposing(me=self._me, logs=logs, links=links, holds=holds)
+        self.proposing = Proposing(
+            me=self._me, logs=logs, links=links, holds=holds, clock_of=clock_of
+        )
         self.chain = self.proposing.chain = Chain(
             disk=world.disk,
             logs=logs,
@@ -172,7 +175,11 @@ class HomeLedger:
         key = self.epoch.validators[self.seat].vote_key
         if (signer := self._vote_keys.signer(key, fresh=self.needs_fresh_key)) is None:
             return
-        memory = {"amnesic": self.muted, "resumed": self._resumed}
+        memory = {
+            "amnesic": self.muted,
+            "resumed": self._resumed,
+            "is_timely": self.chain.is_timely,
+        }
         head = self.chain.head
         own = head is not None and head.epoch == self.epoch.number
         self._deadline.move()
@@ -322,7 +329,8 @@ class HomeLedger:
                 continue
             if self.chain.check(stored.block) is not Check.VALID:
                 raise InvariantError(say("block {0} is decided and does not apply", height))
-            self._apply(turn, with_tail(stored, run[place + 1 :]), is_own=True)
+            bare = StoredBlock(block=self.chain.bare(stored.block), certificate=stored.certificate)
+            self._apply(turn, with_tail(bare, run[place + 1 :]), is_own=True)
 
     def take(self, turn: Turn, stored: StoredBlock) -> None:
         """A block that is proven final: apply it now, or when its bodies are here."""

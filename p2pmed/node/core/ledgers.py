@@ -109,6 +109,8 @@ class Ledgers:
         self.empty = EmptyState()
         self.versions: dict[bytes, int] = {}
         """Of the channel to each connected peer."""
+        self.clock_offsets: dict[bytes, int] = {}
+        """Each connected peer's wall clock, less this node's monotonic clock."""
         self._world = world
         self._verify = verify
         self._engines = engines
@@ -364,10 +366,17 @@ class Ledgers:
             end=self.succession.end_of(ledger_id(founding.genesis)),
             verify=self._verify,
             wall=self.time.wall_ms,
+            clock_of=self._clock_of,
         )
         self.chains.home = self.home.ledger
         self.seating.take(self.home)
         self.overlay = self.make_overlay()
+
+    def _clock_of(self, peer: bytes) -> int | None:
+        if peer == self._me:
+            return self.time.wall_ms()
+        offset = self.clock_offsets.get(peer)
+        return None if offset is None else offset + self._world.clock.now()
 
     def _machine_of(self, founding: Founding) -> StateMachine:
         return self._anchoring.begin(founding)

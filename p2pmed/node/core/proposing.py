@@ -22,7 +22,7 @@ from typing import Final
 
 from p2pmed.consensus.interface import Block, Check, Content
 from p2pmed.errors import DecodeError
-from p2pmed.ledger.block import Body, Tip, decode_body
+from p2pmed.ledger.block import Body, Tip, decode_body, detach_effects
 from p2pmed.ledger.chain import Chain
 from p2pmed.ledger.logs import Logs
 from p2pmed.ledger.transaction import LaneKey
@@ -40,7 +40,7 @@ class Proposing:
     """The engine's ``Application`` and ``Bodies``: the chain, and who holds which entries.
 
     ``holds(peer, lane)`` is how far a peer said that it holds a log; ``links`` has the version of
-    the channel to each connected peer.
+    the channel to each connected peer; ``clock_of(node)`` is what its clock shows now, if known.
     """
 
     chain: Chain
@@ -53,7 +53,9 @@ class Proposing:
         logs: Logs,
         links: Mapping[bytes, int],
         holds: Callable[[bytes, LaneKey], int],
+        clock_of: Callable[[bytes], int | None] = lambda node: None,
     ) -> None:
+        self._clock_of = clock_of
         self._me, self._logs, self._links, self._holds = me, logs, links, holds
         self._early = False
         """Whether the block that is being built may order fresh entries."""
@@ -67,7 +69,7 @@ class Proposing:
             return None  # a follower would execute all blocks of one flush in one step
         self._early = self._is_calm(parent, view)
         try:
-            return self.chain.build(parent, view)
+            return self.chain.build(parent, view, self._present(view))
         finally:
             self._early = False
 
@@ -96,11 +98,29 @@ class Proposing:
         size = sum(len(entry.raw) for entry in self._logs.entries(key, start, end))
         return end if size <= EARLY_BYTES_MAX else 0
 
+    def _present(self, view: int) -> int | None:
+        """The latest time that the clocks of a quorum have reached (``spec/block.md``, 6.8).
+
+        A BFT seat does not vote for a time ahead of its clock. So after lost views it is the
+        slowest clock in reach, and after many there is none: progress never depends on clocks.
+        """
+        epoch = self.chain.epoch
+        clocks = [self._clock_of(each.node) for each in epoch.validators]
+        known = sorted(each for each in clocks if each is not None)
+        lost = view - self._head_view - 1 if self.chain.genesis.engine == "bft" else 0
+        if len(known) < epoch.quorum or lost > 2 * len(clocks):
+            return None
+        return known[0 if lost else -epoch.quorum]
+
+    @property
+    def _head_view(self) -> int:
+        head = self.chain.head
+        return head.view if head is not None and head.epoch == self.chain.epoch.number else 0
+
     def _is_calm(self, parent: bytes, view: int) -> bool:
         """Whether a block stands on the decided head, no view was lost, and a quorum is here."""
         chain = self.chain
-        head, epoch = chain.head, chain.epoch
-        last = head.view if head is not None and head.epoch == epoch.number else 0
+        epoch, last = chain.epoch, self._head_view
         if parent != chain.head_digest or (chain.genesis.engine == "bft" and view > last + 1):
             return False
         return 1 + sum(each.node in self._links for each in epoch.validators) >= epoch.quorum
@@ -151,6 +171,6 @@ class Proposing:
 def _body_of(content: bytes) -> Body | None:
     """The body of a block of the own log; ``None`` if its check will refuse it anyway."""
     try:
-        return decode_body(content, limit=BLOCK_CONTENT_BYTES_MAX)
+        return decode_body(detach_effects(content)[0], limit=BLOCK_CONTENT_BYTES_MAX)
     except DecodeError:
         return None

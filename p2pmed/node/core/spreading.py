@@ -71,7 +71,7 @@ class Spreading:
         self._leaves_out = leaves_out
         self._clocks_ahead: set[bytes] = set()
         """Connected peers whose clock was told to be far ahead."""
-        self._walls: dict[bytes, int] = {}
+        self._walls = ledgers.clock_offsets
         """Wall clocks of connected peers as their last ping told, less our monotonic clock then."""
         self._apart: set[bytes] = set()
         """Connected peers whose last ping was more than a day from our wall clock."""
