@@ -8,8 +8,11 @@ it never carries a key, a name or a diagnosis.
     P2pmedError
     ├── LocalProtocolError       our caller's fault; state unchanged
     │   ├── InvalidTransaction   a field of a transaction breaks its type's rule
-    │   ├── ConfigError          a file, a form or a command line
-    │   │   └── InUse            another process has the file
+    │   ├── ConfigError          a setting, a file, a form or a command line
+    │   │   ├── Invalid          the input is wrong in itself
+    │   │   ├── NotFound         what it names is not known here
+    │   │   └── Conflict         it does not fit what is recorded
+    │   │       └── InUse        another process has the file
     │   ├── CommandFailed        a state machine's command raised, and changed nothing
     │   ├── Locked               the keystore is locked, or the passphrase is wrong
     │   └── Denied               no grant gives this reader the key
@@ -26,6 +29,7 @@ A rule of a ledger that says no is none of these: it is a ``Verdict`` value.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 from errno import ENOSPC
 from typing import Final
@@ -35,15 +39,18 @@ from p2pmed.sentences import error_text, say
 __all__ = [
     "CommandFailed",
     "ConfigError",
+    "Conflict",
     "CredentialError",
     "DecodeError",
     "Denied",
     "DiskFull",
     "InUse",
+    "Invalid",
     "InvalidTransaction",
     "InvariantError",
     "LocalProtocolError",
     "Locked",
+    "NotFound",
     "P2pmedError",
     "RemoteProtocolError",
     "RottenRow",
@@ -55,6 +62,7 @@ __all__ = [
 
 PLACES: Final = 3
 """Of the code, innermost last, that a log line names."""
+_FIELD: Final = re.compile(r"([a-z][a-z0-9_]*): ")
 
 
 class P2pmedError(Exception):
@@ -64,13 +72,36 @@ class P2pmedError(Exception):
     ``patients`` are the pseudonyms of patients that the error may refer to, for the caller to look
     up. ``sentence`` is ``str(error)`` with the template and values that it was made of (``say``),
     so that pages and commands can translate it. ``hint`` keeps its own likewise.
+
+    Programs decide by values, which stay when the wording changes. ``category`` says what sort of
+    fault it is, such as ``invalid``, ``not-found`` or ``conflict``. ``code`` names the cause, such
+    as ``too-long``; it is the category where nothing finer is known. ``field`` is the argument at
+    fault, or empty; a message that begins with an argument's name and a colon need not repeat it.
     """
 
-    def __init__(self, message: str, *, hint: str = "", patients: Sequence[bytes] = ()) -> None:
+    category = "failed"
+    code = ""
+
+    def __init__(
+        self,
+        message: str,
+        *,
+        hint: str = "",
+        patients: Sequence[bytes] = (),
+        code: str = "",
+        field: str = "",
+    ) -> None:
         super().__init__(str(message))
         self.sentence = error_text(message)
         self.hint = error_text(hint)
         self.patients = patients
+        self.code = code or self.code or self.category
+        named = _FIELD.match(getattr(message, "english", None) or str(message))
+        self.field = field or (named[1] if named else "")
+
+    def values(self) -> dict[str, str]:
+        """What ``--json`` and HTTP say of it beside its words."""
+        return {"class": self.category, "code": self.code, "field": self.field}
 
     @property
     def with_hint(self) -> str:
@@ -83,6 +114,8 @@ class P2pmedError(Exception):
 class LocalProtocolError(P2pmedError):
     """The calling program or operator asked for something impossible; nothing changed."""
 
+    category = "invalid"
+
 
 class InvalidTransaction(LocalProtocolError):
     """A transaction breaks its type's rule; the message names the field."""
@@ -92,12 +125,32 @@ class ConfigError(LocalProtocolError):
     """A setting, an input file, a form or a command line is invalid."""
 
 
-class InUse(ConfigError):
+class Invalid(ConfigError):
+    """The input is wrong or incomplete in itself."""
+
+
+class NotFound(ConfigError):
+    """What the input names is not known to this node."""
+
+    category = "not-found"
+
+
+class Conflict(ConfigError):
+    """The input does not fit what is recorded: it is done already, taken, or too late."""
+
+    category = "conflict"
+
+
+class InUse(Conflict):
     """Another process has locked the file, such as a node that is still starting."""
+
+    code = "in-use"
 
 
 class Locked(LocalProtocolError):
     """The keystore is locked, or the passphrase does not open it."""
+
+    category = "locked"
 
 
 class CommandFailed(LocalProtocolError):
@@ -109,6 +162,8 @@ class CommandFailed(LocalProtocolError):
 
 class Denied(LocalProtocolError):
     """The reader has no valid grant, and so no key, for this record."""
+
+    category = "denied"
 
 
 class RemoteProtocolError(P2pmedError):
@@ -126,9 +181,13 @@ class CredentialError(P2pmedError):
 class StorageError(P2pmedError):
     """The disk failed or returned corrupt data; nothing that depends on the write was sent."""
 
+    category = "storage"
+
 
 class DiskFull(StorageError):
     """The disk is full. Earlier acknowledged writes are safe; this one was not made."""
+
+    code = "disk-full"
 
 
 class RottenRow(StorageError):

@@ -3,6 +3,7 @@
 ::
 
     say("lot {0} is at {1}", lot, place)      English text, that knows its parts
+    say_check("CAREFUL: {0}", finding)        the same, as a warning; ``say_stop`` forbids
     say_count(3, "pack")                      3 packs
     say_code("in_transit")                    a code of an answer, which has words in a language
     joined(", ", [lot, say("all of it")])     several in one
@@ -14,7 +15,10 @@ language; values are never translated, for they may be what people typed.
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from typing import Any, Protocol
+from typing import Any, Literal, Protocol, TypeAlias
+
+Severity: TypeAlias = Literal["", "check", "stop"]
+"""How a sentence stands out: not at all, as something to look at, or as "do not use it"."""
 
 
 class Words(Protocol):
@@ -38,6 +42,8 @@ class Sentence(str):
 
     english: str
     values: tuple[Any, ...]
+    severity: Severity = ""
+    """Its own; ``severity_of`` heeds its values too."""
 
     def __new__(cls, english: str, values: tuple[Any, ...] = ()) -> Sentence:
         """With a value in each numbered blank."""
@@ -106,7 +112,31 @@ class Row(Sentence):
 
 def say(english: str, *values: object) -> str:
     """Build a translatable sentence from a template with numbered blanks and their values."""
-    return Sentence(english, tuple(map(_carried, values)))
+    return _said(english, values, severity_of(english))
+
+
+def say_check(english: str, *values: object) -> str:
+    """As ``say``, for a warning: pages set it apart, and show the English beside a translation."""
+    return _said(english, values, "check")
+
+
+def say_stop(english: str, *values: object) -> str:
+    """As ``say_check``, where something must not be given or used."""
+    return _said(english, values, "stop")
+
+
+def _said(english: str, values: Sequence[object], severity: Severity) -> str:
+    made = Sentence(english, tuple(map(_carried, values)))
+    made.severity = severity
+    return made
+
+
+def severity_of(line: object) -> Severity:
+    """The highest severity in a sentence; plain text and errors have none."""
+    if not isinstance(line, Sentence) or isinstance(line, ErrorText):
+        return ""
+    found = {line.severity, *map(severity_of, line.values)}
+    return "stop" if "stop" in found else "check" if "check" in found else ""
 
 
 def sentence_of(error: BaseException) -> str:

@@ -41,9 +41,10 @@ TELLING = (
 """Files whose functions return sentences."""
 WARNING = ("/medicines/checks.py", "/medicines/booking.py", "/doubts.py")
 """Files whose sentences are collected as warnings, and so not as answers."""
-OURS = re.compile(r"\b(?:[A-Z]\w*Error|Denied|Locked|InvalidTransaction|FieldFault)\b")
+OURS = re.compile(r"\b(?:[A-Z]\w*Error|Denied|Locked|Invalid\w*|NotFound|Conflict|FieldFault)\b")
 PROGRAMS = frozenset({"KeyError", "RuntimeError", "TypeError", "ValueError", "NotImplementedError"})
 """What people never read."""
+SAYS = ("say", "say_check", "say_stop")
 TOO_LONG = "expected text of at most \\1 characters"
 FINDERS = ("find_one", "find_row")
 """Functions that raise what they are given as a hint."""
@@ -96,7 +97,7 @@ def _has_values(said: ast.AST) -> TypeGuard[ast.expr]:
 
 
 def _is_say(said: ast.AST) -> bool:
-    return isinstance(said, ast.Call) and getattr(said.func, "id", "") == "say"
+    return isinstance(said, ast.Call) and getattr(said.func, "id", "") in SAYS
 
 
 def _told(each: ast.AST, is_telling: bool) -> Iterator[ast.expr]:
@@ -193,7 +194,7 @@ def _answered(made_by: str, given: list[ast.expr]) -> Iterator[str | tuple[str, 
     if made_by == "say_count":
         one, several = words[0], words[1] if len(words) > 1 else f"{words[0]}s"
         yield f"{{0}} {one}", f"{{0}} {several}"
-    elif made_by in ("say", "joined"):
+    elif made_by in (*SAYS, "joined"):
         yield words[0]
     elif made_by == "say_code":
         yield words[0].replace("_", " ").replace("-", " ")

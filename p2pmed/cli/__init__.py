@@ -203,7 +203,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     try:
         return int(parsed.run(parsed))
     except P2pmedError as error:
-        status = _fail(error.sentence, error.hint, as_json=getattr(parsed, "json", False))
+        status = _fail(error, parsed)
         if error.patients and not parsed.json:
             _say_who(parsed, error.patients)
         return status
@@ -213,18 +213,17 @@ def main(arguments: Sequence[str] | None = None) -> int:
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
         return STATUS_FAILED
     except OSError as error:
-        failure = from_system(error)
-        return _fail(failure.sentence, failure.hint, as_json=getattr(parsed, "json", False))
+        return _fail(from_system(error), parsed)
     except Exception as error:
         if os.environ.get("P2PMED_DEBUG"):
             raise
         if _is_node_outdated(parsed):
             from p2pmed.web.program import CHANGED
 
-            return _fail(CHANGED, "", as_json=getattr(parsed, "json", False))
+            return _fail(P2pmedError(CHANGED), parsed)
         hint = "please report it; P2PMED_DEBUG=1 shows where"
         text = f"p2pmed failed by its own fault ({type(error).__name__})"
-        return _fail(text, hint, as_json=getattr(parsed, "json", False))
+        return _fail(P2pmedError(text, hint=hint), parsed)
 
 
 def _command_of(word: str) -> str:
@@ -260,9 +259,11 @@ def _say_who(parsed: argparse.Namespace, patients: Sequence[bytes]) -> None:
             print(f"        {harmless(line)}", file=sys.stderr)
 
 
-def _fail(text: str, hint: str, *, as_json: bool) -> int:
-    if as_json:
-        print(harmless(json.dumps({"ok": False, "error": text, "hint": hint}, ensure_ascii=False)))
+def _fail(error: P2pmedError, parsed: argparse.Namespace) -> int:
+    text, hint = error.sentence, error.hint
+    if getattr(parsed, "json", False):
+        answer = {"ok": False, "error": text, "hint": hint, **error.values()}
+        print(harmless(json.dumps(answer, ensure_ascii=False)))
     told = teller() or str
     print(f"p2pmed: {harmless(told(text))}", file=sys.stderr)
     if hint:

@@ -37,6 +37,7 @@ from functools import cache, wraps
 from importlib import import_module
 from typing import TYPE_CHECKING, Any, Final, Literal, TypeAlias, TypeVar, cast
 
+from p2pmed.errors import P2pmedError
 from p2pmed.functions.answers import Json, Written, Wrote, schema
 from p2pmed.functions.arguments import Arguments
 from p2pmed.functions.columns import answer_lines, field_lines, verdict_lines
@@ -102,6 +103,8 @@ class _Said(Value, kw_only=True):
     """By it others than carers write words into a record, so its form says who will read them."""
     does: str = ""
     """What its page's button says instead of Save, where a transaction is written, or else Show."""
+    deletes: bool = False
+    """Its button says Delete, and its form first asks whose records are meant."""
     within: Callable[..., AbstractContextManager[Any]] | None = None
     """The act runs inside what this returns; its keyword arguments are asked for with the act's."""
     typed: bool = True
@@ -286,7 +289,11 @@ class Act(_Said, kw_only=True):
         await desk.catch_up()
         given: dict[str, Any] = {}
         for each in self.parameters:
-            given[each.argument] = await each.take(desk, arguments, given)
+            try:
+                given[each.argument] = await each.take(desk, arguments, given)
+            except P2pmedError as error:
+                error.field = each.name
+                raise
         if self.progress:
             given[self.progress] = lambda done, total, what="bytes", **more: report(
                 {"what": what, "done": done, "of": total or None, **more}
@@ -433,6 +440,8 @@ def _declared(function: Function, method: str, value: Any, marked: act) -> Act:
     first = text.partition("\n")[0].rstrip(".")
     name = marked.name or method
     said = {**asdict(marked), "name": name, "command": marked.command or name}
+    if marked.deletes or marked.does == "Delete":  # as applications for 0.3.0 say it
+        said |= {"deletes": True, "does": marked.does or "Delete"}
     made = Act(
         **said,
         function=function.name,

@@ -138,12 +138,15 @@ async def ask(
                     patients = [bytes.fromhex(each) for each in line.get("patients", ())]
                     parts = line.get("parts") or (line["error"], line.get("hint", ""))
                     message, hint = map(from_parts, parts)
-                    raise LocalProtocolError(message, hint=hint, patients=patients)
-    except OSError as error:
+                    error = LocalProtocolError(message, hint=hint, patients=patients)
+                    error.category = line.get("class", "failed")
+                    error.code, error.field = line.get("code", "failed"), line.get("field", "")
+                    raise error
+    except OSError as cause:
         raise ConfigError(
             "a process uses this home but does not answer",
             hint="wait a moment; if it stays so, look at that process's log",
-        ) from error
+        ) from cause
     raise LocalProtocolError("the running node closed before it answered")
 
 

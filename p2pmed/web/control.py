@@ -246,4 +246,4 @@ async def _run(
 def _failed(error: P2pmedError) -> dict[str, Any]:
     told: dict[str, Any] = {"error": str(error), "hint": error.hint, "type": type(error).__name__}
     told["parts"] = [to_parts(error.sentence), to_parts(error.hint)]
-    return {**told, "patients": [patient.hex() for patient in error.patients]}
+    return {**told, **error.values(), "patients": [patient.hex() for patient in error.patients]}

@@ -24,11 +24,24 @@ STATUSES: Final[tuple[tuple[type[P2pmedError], int], ...]] = (
     (RemoteProtocolError, 400),
     (P2pmedError, 500),
 )
+"""What is not found or in conflict is 400 too: released clients take 404 for an unknown operation,
+and 409 for a request that they should repeat."""
+CATEGORIES: Final = {
+    401: "denied",
+    403: "denied",
+    404: "not-found",
+    409: "conflict",
+    410: "conflict",
+    422: "conflict",
+    423: "locked",
+}
 
 
-def problem(status: int, title: str, hint: str = "") -> web.Response:
-    """An answer that says what is wrong."""
+def problem(status: int, title: str, hint: str = "", **values: str) -> web.Response:
+    """An answer that says what is wrong; ``values`` are those of ``P2pmedError.values``."""
+    category = CATEGORIES.get(status, "invalid" if status < 500 else "failed")
     body = {"type": "about:blank", "status": status, "title": title, "detail": hint}
+    body |= {"class": category, "code": category, "field": ""} | values
     return web.Response(
         status=status,
         body=json.dumps(body, ensure_ascii=False).encode(),
@@ -40,4 +53,4 @@ def problem(status: int, title: str, hint: str = "") -> web.Response:
 def refused(error: P2pmedError) -> web.Response:
     """What an error of ours says, with its status."""
     status = next(status for kind, status in STATUSES if isinstance(error, kind))
-    return problem(status, str(error), error.hint)
+    return problem(status, str(error), error.hint, **error.values())

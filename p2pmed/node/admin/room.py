@@ -87,7 +87,7 @@ class Storage:
             },
         }
 
-    @act(ADMINISTRATOR, alone=True, example="--dry-run", words=words.pruned, does="Delete")
+    @act(ADMINISTRATOR, alone=True, example="--dry-run", words=words.pruned, deletes=True)
     async def prune(
         self, *, dry: Annotated[bool, Says(option="dry-run", help="only say what might go")] = False
     ) -> Pruned:

@@ -223,7 +223,7 @@ async def _asked_first(
         known = {each.name: values[each.name] for each in first.parameters if each.name in values}
         told = await carry_out(function, first, site.node, Arguments(known), lambda progress: None)
         return first.lines(told)
-    if act.does != "Delete" or not values.get("patient"):
+    if not act.deletes or not values.get("patient"):
         return []
     patient = await site.node.desk.patient(str(values["patient"]))
     people = await site.node.visits.people([patient])

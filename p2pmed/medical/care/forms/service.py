@@ -151,9 +151,7 @@ class Forms:
         every = {**_own(), **{form.url: form for form in loaded}}
         return AllForms(tuple([await self._told(form) for form in every.values()]))
 
-    @act(
-        ADMINISTRATOR, example="http://clinic.example/forms/tea", words=words.listed, does="Delete"
-    )
+    @act(ADMINISTRATOR, example="http://clinic.example/forms/tea", words=words.listed, deletes=True)
     async def remove(self, form: FormName) -> AllForms:
         """Take a loaded form away; answers that were given to it stay."""
 

@@ -106,7 +106,7 @@ class Pathways:
         """Care pathways that are loaded."""
         return AllPathways(tuple(map(_told, await self._loaded())))
 
-    @act(ADMINISTRATOR, example="'Diabetes, first year'", words=words.listed, does="Delete")
+    @act(ADMINISTRATOR, example="'Diabetes, first year'", words=words.listed, deletes=True)
     async def remove(self, pathway: PathwayName) -> AllPathways:
         """Take a pathway away; records of patients stay."""
         await self._node.desk.library.write(

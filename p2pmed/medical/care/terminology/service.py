@@ -103,7 +103,7 @@ class Terminology:
             )
         )
 
-    @act(ADMINISTRATOR, example="http://hl7.org/fhir/sid/icd-10", words=words.shelf, does="Delete")
+    @act(ADMINISTRATOR, example="http://hl7.org/fhir/sid/icd-10", words=words.shelf, deletes=True)
     async def remove(
         self, work: Annotated[str, Says(help="its address; with |version, that one only")]
     ) -> Shelf:

@@ -127,7 +127,7 @@ class WithheldEntries:
             await self.unfinished.drop(patient, form)
         return AllWithheld(entries=_described(patient, raws))
 
-    @act(CARE, example="3f2a", words=words.discarded, does="Delete")
+    @act(CARE, example="3f2a", words=words.discarded, deletes=True)
     async def discard(self, patient: Patient) -> AllWithheld:
         """Delete the entries that visits withheld for lack of a key."""
         gone = self.withheld(patient=patient)

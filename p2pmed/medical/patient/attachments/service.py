@@ -567,7 +567,7 @@ class Attachments:
         await self.write(attached.link, file, report=report)
         return SavedFile(file=str(file), bytes=attached.link.size, type=attached.type)
 
-    @act(CARE, name="drop", example="3f2a 77c0", does="Delete")
+    @act(CARE, name="drop", example="3f2a 77c0", deletes=True)
     async def delete(self, patient: Patient, attachment: Digits) -> DeletedFile:
         """Permanently delete an attachment on every node.
 

@@ -122,7 +122,7 @@ class Erasure:
         name="patient",
         example="3f2a --reason patient-wish --card wang.txt --for-good",
         words=erased,
-        does="Delete",
+        deletes=True,
     )
     async def erase_patient(
         self,
@@ -153,7 +153,7 @@ class Erasure:
         command="record",
         example="77c0 --reason unlawful --person nurse.keys --person doctor.keys --for-good",
         words=erased,
-        does="Delete",
+        deletes=True,
     )
     async def erase_records(
         self,
