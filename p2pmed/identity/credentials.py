@@ -47,6 +47,7 @@ __all__ = [
     "check_words",
     "common_place",
     "covers",
+    "credentials_in",
     "issue_credential",
     "issuers_in",
     "open_credential",
@@ -234,11 +235,16 @@ def check_chain(
 
 def issuers_in(chain: Sequence[bytes]) -> list[Credential]:
     """The credentials above the device's own, of a chain that was checked. ``DecodeError``."""
+    return credentials_in(chain[:-1])
+
+
+def credentials_in(chain: Sequence[bytes]) -> list[Credential]:
+    """The credentials of a chain that was checked, the device's own last. ``DecodeError``."""
     return [
         codec.decode(
             cose.open_signed(raw, external=b"", limit=CREDENTIAL_BYTES_MAX).payload, Credential
         )
-        for raw in chain[:-1]
+        for raw in chain
     ]
 
 

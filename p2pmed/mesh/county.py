@@ -33,9 +33,11 @@ from p2pmed.mesh.outcomes import (
     execute_spend,
     is_spend,
     keeps_outcomes,
+    outcome_of,
     take_witness,
     waits_for_witness,
 )
+from p2pmed.mesh.reclaiming import RECLAIM, execute_reclaimed, reclaims
 from p2pmed.quorum.certificate import Epoch, Validator
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes32, Count, OptionalId, Text, Wire
@@ -225,6 +227,7 @@ class CountyMachine:
         self._registry = inner.registry
         self._villages = villages
         self._keeps_outcomes = keeps_outcomes(inner.registry)
+        self._reclaims = reclaims(inner.registry)
         self._postpones = postponing.postpones(inner.registry)
 
     @property
@@ -371,6 +374,12 @@ class CountyMachine:
         kind = self._registry.find(entry.envelope.kind, entry.envelope.kind_version)
         if entry.envelope.ledger != context.ledger:
             return None
+        if self._reclaims and kind and entry.kind == RECLAIM:
+            execute_reclaimed(
+                self._inner, self._villages, entry, layer, context, anchored=anchored_height
+            )
+        if self._reclaims and is_spend(kind) and outcome_of(layer, entry.id) is not None:
+            return None  # its author had reclaimed it before this block came
         if not self._keeps_outcomes:
             return self._inner.apply(entry, layer, context) if is_spend(kind) else None
         if kind is None or not kind.ordered:

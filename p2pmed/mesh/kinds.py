@@ -12,6 +12,8 @@ _KINDS_IN: Final = (
     "p2pmed.mesh.held_logs",
     "p2pmed.mesh.late_machine",
     "p2pmed.mesh.merging",
+    "p2pmed.mesh.reclaiming",
+    "p2pmed.mesh.renewals",
     "p2pmed.mesh.time_reset",
     "p2pmed.mesh.files",
     "p2pmed.mesh.qualifications",

@@ -14,7 +14,7 @@ before it matters, and ``lacking`` says whether it is here, so every node answer
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, Final, Protocol
 
 from p2pmed.identity.revocation import Revocation
@@ -27,6 +27,7 @@ from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.mesh import outcomes, postponing
 from p2pmed.mesh.county import (
     ANCHOR,
+    Anchor,
     CountyMachine,
     VillageBlock,
     Villages,
@@ -41,6 +42,8 @@ from p2pmed.mesh.machine import MedicalMachine
 from p2pmed.mesh.membership import is_revoked
 from p2pmed.mesh.merging import IMPORT, MergeRefusal, MeshImport
 from p2pmed.mesh.outcomes import RESUME
+from p2pmed.mesh.reclaiming import RECLAIM, execute_reclaimed
+from p2pmed.mesh.renewals import execute_lapsed, is_lapsed
 from p2pmed.values import replace
 from p2pmed.wire.codec import Wire
 
@@ -123,6 +126,8 @@ class LateMachine:
             self._note_refused(entry, verdict, view, context)
         elif entry.kind == RESUME:
             self._resume(entry.envelope.refs, view, context)
+        elif entry.kind == RECLAIM:
+            self._reclaim(entry, view, context)
         elif entry.kind == IMPORT:
             return self._import(entry, view, context)
         return verdict
@@ -234,6 +239,9 @@ class LateMachine:
     def _resume(self, ids: Sequence[bytes], view: View, context: BlockContext) -> None:
         entries = [entry for entry in map(self._history.find, ids) if entry is not None]
         for entry in sorted(entries, key=lambda each: (each.envelope.hlc, each.id)):
+            if is_lapsed(view, entry.id):
+                execute_lapsed(self._medical, entry, view, context)
+                continue
             if not self.is_due(entry, view, context.ledger):
                 continue
             if postponing.is_postponed(view, entry.id):
@@ -258,6 +266,12 @@ class LateMachine:
         if verdict.other == entry.id:  # an anchor under an earlier edition has executed it
             return Verdict(code=APPLIED)
         return verdict
+
+    def _reclaim(self, entry: Entry, view: View, context: BlockContext) -> None:
+        if self._kind(entry) is not None:
+            execute_reclaimed(
+                self._medical, self._history, entry, view, context, anchored=anchored_height
+            )
 
     # --- the ledger of another mesh ---------------------------------------------------------
 
@@ -294,6 +308,8 @@ class LateMachine:
             for entry, verdict in zip(block.entries, verdicts, strict=True):
                 if (inner := self._imported(entry, verdict, view, context.ledger)) is not None:
                     self._execute_blocks(inner.ledger, self._judged(inner) or [], by, view, context)
+                elif entry.kind == RECLAIM and verdict.applied:
+                    self._reclaim(entry, view, there)
                 elif self._is_to_import(entry, ledger, view):
                     self._execute_spend(entry, verdict, by, view, there)
                 elif verdict.applied and outcomes.waits_for_witness(view, entry.id):
@@ -342,7 +358,12 @@ class LateMachine:
 
         Each is an entry, by log and seq, or a block with its entries, by ledger and height.
         """
-        if entry.kind == RESUME:
+        if entry.kind == ANCHOR and self._county:
+            body = self._registry.body(entry)
+            if isinstance(body, Anchor):
+                blocks = self._history.blocks(body.ledger, body.start, body.height)
+                yield from self._lacking_reclaimed(blocks, state, home)
+        elif entry.kind in (RESUME, RECLAIM):
             for ref in entry.envelope.refs:
                 named, place = self._history.find(ref), self._history.place(ref)
                 if named is None:
@@ -351,16 +372,24 @@ class LateMachine:
                     needed := anchored_height(state, ledger)
                 ):
                     yield ledger, needed
-        elif (body := self._imported(entry, Verdict(code=APPLIED), state, home)) is not None:
-            yield from self._lacking_blocks(body, state, home) if body.into == home else ()
+        elif (told := self._imported(entry, Verdict(code=APPLIED), state, home)) is not None:
+            yield from self._lacking_blocks(told, state, home) if told.into == home else ()
+
+    def _lacking_reclaimed(
+        self, blocks: Iterable[VillageBlock], state: Readable, home: bytes
+    ) -> Iterator[tuple[LaneKey, int] | tuple[bytes, int]]:
+        for entry in (each for block in blocks for each in block.entries):
+            if entry.kind == RECLAIM:
+                yield from self.lacking(entry, state, home)
 
     def _lacking_blocks(
         self, body: MeshImport, state: Readable, home: bytes
-    ) -> Iterator[tuple[bytes, int]]:
+    ) -> Iterator[tuple[LaneKey, int] | tuple[bytes, int]]:
         blocks = list(self._history.blocks(body.ledger, body.start, body.height))
         if len(blocks) < body.height - body.start:
             yield body.ledger, body.start + len(blocks) + 1
             return
+        yield from self._lacking_reclaimed(blocks, state, home)
         if all(entry.kind != IMPORT for block in blocks for entry in block.entries):
             return
         for block, verdicts in self._judged(body) or ():

@@ -10,7 +10,8 @@ that says no is the verdict:
 2. is it this ledger's to execute (``carried``)? An ordered type that names another ledger is
    only carried, unless its kind acts everywhere;
 3. who speaks: ``author_unknown``, ``author_revoked``, ``author_expired``, ``role_missing``.
-   Expiry is judged by block time and only for ordered types: care that was given is recorded;
+   Expiry is judged by block time and only for ordered types, which count once the credential is
+   renewed (``renewals.py``);
 4. is the acting person qualified (``mesh/competence.py``), where the type is ordered;
 5. then the kind's own ``check``, and only if it has nothing to say, ``apply``; a mergeable act of
    somebody who was not qualified is applied and flagged.
@@ -34,6 +35,8 @@ from p2pmed.ledger.transaction import Entry
 from p2pmed.mesh.competence import flag_act, refuse_act
 from p2pmed.mesh.discrepancies import record_discrepancy
 from p2pmed.mesh.membership import MEMBERS, LogOpen
+from p2pmed.mesh.reclaiming import RECLAIM
+from p2pmed.mesh.renewals import RENEW, note_lapsed, valid_until
 from p2pmed.mesh.time_reset import TIME_SET
 from p2pmed.values import replace
 from p2pmed.wire import codec
@@ -54,6 +57,10 @@ _APPLIED: Final = Verdict(code=APPLIED)
 _REFUSED: Final[Mapping[str, Verdict]] = {
     reason: Verdict(code=reason.value) for reason in Rejection
 }
+_TIMELESS: Final = (TIME_SET, RECLAIM)
+"""Ordered types that count whether or not their author has expired."""
+_OF_LEDGERS: Final = ("county.anchor", "mesh.import")
+"""A node writes these again by itself, so they wait for no renewal."""
 _FAULTS_OF_A_CHECK = (ArithmeticError, LookupError, TypeError, ValueError)
 
 
@@ -65,6 +72,7 @@ class MedicalMachine:
         self._open_credential = open_credential
         self._members: dict[bytes, Member] = {}
         self._rules_hash = _name(registry.rules_hash)
+        self._renews = registry.find(RENEW, 1) is not None
 
     @property
     def rules_hash(self) -> bytes:
@@ -119,6 +127,8 @@ class MedicalMachine:
         if before_revocation and member.revoked:
             member = replace(member, revoked=False)
         unheard = _unheard(kind, member, context)
+        if unheard is Rejection.AUTHOR_EXPIRED and self._renews:
+            unheard = self._unheard_renewed(kind, member, entry, view, context)
         if unheard is not None:
             return _REFUSED[unheard]
         act = Act(body=body, entry=entry, member=member, context=context)
@@ -131,6 +141,16 @@ class MedicalMachine:
             record_discrepancy(view, no.reason.value, no.other, entry.id, context.time_ms)
             return Verdict(code=no.reason.value, other=no.other)
         return _REFUSED.get(no) or Verdict(code=no.value)
+
+    def _unheard_renewed(
+        self, kind: Kind[Any], member: Member, entry: Entry, view: View, context: BlockContext
+    ) -> Rejection | None:
+        """As ``_unheard``, with renewals; an act that only lacks one is kept for it."""
+        renewed = replace(member, not_after=valid_until(view, entry.author, member))
+        unheard = _unheard(kind, renewed, context)
+        if unheard is Rejection.AUTHOR_EXPIRED and not kind.local and kind.name not in _OF_LEDGERS:
+            note_lapsed(view, entry, context)
+        return unheard
 
     def _author(self, entry: Entry, body: Wire, view: View) -> Member | None:
         """Who speaks: from the credential in a log's first entry, else from the state."""
@@ -175,7 +195,7 @@ def _unheard(kind: Kind[Any], member: Member, context: BlockContext) -> Rejectio
     """Why this author is not heard, in the order of rank."""
     if member.revoked:
         return Rejection.AUTHOR_REVOKED
-    if kind.ordered and context.time_ms >= member.not_after and kind.name != TIME_SET:
+    if kind.ordered and context.time_ms >= member.not_after and kind.name not in _TIMELESS:
         return Rejection.AUTHOR_EXPIRED
     if kind.roles and kind.roles.isdisjoint(member.roles):
         return Rejection.ROLE_MISSING

@@ -49,7 +49,11 @@ from p2pmed.world import Disk, Space
 UNKNOWN_MAX: Final = 256
 """Ledgers that are asked for at once, and refused ones that are remembered."""
 LEDGERS_PER_FOUNDER_MAX: Final = 8
-"""Ledgers kept that one device founded: successors, not a flood of ledgers of one."""
+"""Ledgers kept that one device founded: not a flood of ledgers of one."""
+SUCCESSORS_PER_FOUNDER_MAX: Final = 64
+"""The same for successors: each restore of a lone seat founds one, and opens one of 64 logs."""
+FORKED: Final = b"ledger fork"
+"""Row of ``Space.LOCAL``, before a ledger's id: it has two certified blocks at one height."""
 BLOCKS_PER_ANSWER_MAX: Final = 64
 ANSWER_BYTES_MAX: Final = 32 * 1024
 """Blocks are added to an answer while it is smaller than this; a frame holds the last one."""
@@ -281,6 +285,19 @@ class Chains:
         """The known ledgers that follow ``elder``, in order, with their foundings."""
         return {ledger: self._known[ledger].founding for ledger in self._successors.get(elder, ())}
 
+    def is_restart(self, ledger: bytes) -> bool:
+        """Whether a ledger was founded by the only seat of its predecessor, as after a restore."""
+        founding = self.founding(ledger)
+        if founding is None or len(founding.genesis.validators) > 1:
+            return False
+        genesis, epochs = founding.genesis, self.epochs(founding.genesis.predecessor)
+        seats = epochs.at(genesis.predecessor_height + 1).validators if epochs else ()
+        return [seat.node for seat in seats] == [genesis.validators[0].node]
+
+    def is_forked(self, ledger: bytes) -> bool:
+        """Whether two certified blocks at one height of a ledger have been seen."""
+        return self._disk.get(Space.LOCAL, FORKED + ledger) is not None
+
     def founded_by(self, device: bytes) -> Sequence[bytes]:
         """The known ledgers in whose first epoch ``device`` had a seat, in order."""
         return self._founded.get(device, ())
@@ -345,13 +362,15 @@ class Chains:
         """Raises ``NoRoom`` if this ledger is one too many to be carried."""
         founded = max(len(self.founded_by(seat.node)) for seat in founding.genesis.validators)
         others = self.villages - (founding.genesis.predecessor in self._taking_room)
-        if others < self.villages_max and founded < LEDGERS_PER_FOUNDER_MAX:
+        is_heir = founding.genesis.predecessor
+        most = SUCCESSORS_PER_FOUNDER_MAX if is_heir else LEDGERS_PER_FOUNDER_MAX
+        if others < self.villages_max and founded < most:
             return
         self.refused[ledger] = None
         if len(self.refused) > UNKNOWN_MAX:
             del self.refused[next(iter(self.refused))]
-        if founded >= LEDGERS_PER_FOUNDER_MAX:
-            raise NoRoom(f"a founder of more than {LEDGERS_PER_FOUNDER_MAX} ledgers")
+        if founded >= most:
+            raise NoRoom(f"a founder of more than {most} ledgers")
         raise NoRoom(
             say("more than {0} villages: raise mesh.villages_max and restart", self.villages_max)
         )

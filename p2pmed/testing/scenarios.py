@@ -81,6 +81,11 @@ SCENARIOS: Final[Mapping[str, Scenario]] = MappingProxyType(
             play="p2pmed.testing.merges:play",
             planted="p2pmed.testing.merges:DEFECTS",
         ),
+        "years": Scenario(
+            about="five years of lone clinics and a lone county: bundles, restores and renewals",
+            play="p2pmed.testing.years:play",
+            planted="p2pmed.testing.years:DEFECTS",
+        ),
         "bft": Scenario(
             about="BFT engines alone, with as many liars as they withstand",
             play="p2pmed.testing.core.scenario:play_bft",

@@ -190,15 +190,17 @@ class Simulation:
         policy: MeshPolicy | None = None,
         clock_offset_ms: int = 0,
         site: int = 0,
+        validity: Validity | None = None,
     ) -> SimNode:
         """Add a simulated device with a credential of the network, and start it.
 
         Devices of one ``site`` share a LAN; different sites are connected by a wide-area network.
+        The credential holds for ten years, unless ``validity`` is given.
         """
         entropy = SimEntropy(name.encode() + self.seed.to_bytes(8, "big"))
         keys = DeviceKeys.generate(entropy)
         request = open_request(make_request(keys, name=name, roles=roles, place=place))
-        validity = Validity(EPOCH_MS - YEAR_MS, EPOCH_MS + 10 * YEAR_MS)
+        validity = validity or Validity(EPOCH_MS - YEAR_MS, EPOCH_MS + 10 * YEAR_MS)
         answer = self._issuer.issue(request, validity=validity, entropy=self._entropy)
         identity = Identity(
             manifest=self._manifest,

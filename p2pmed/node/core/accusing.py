@@ -78,6 +78,7 @@ class Accusing:
         verify: Verify,
         state: Callable[[], Readable],
         write: Callable[[Turn, tuple[Draft, ...]], Any],
+        on_fork: Callable[[Turn, bytes], None] = lambda turn, ledger: None,
     ) -> None:
         self._disk = disk
         self._network = network
@@ -85,6 +86,7 @@ class Accusing:
         self._verify = verify
         self._state = state
         self._write = write
+        self._on_fork = on_fork
 
     # --- what was found ---------------------------------------------------------------------
 
@@ -196,6 +198,7 @@ class Accusing:
     def _join(self, turn: Turn, evidence: Evidence) -> None:
         case = check_evidence(evidence, verify=self._verify)
         assert case.epoch is not None  # a ledger's fork has one
+        self._on_fork(turn, case.ledger)
         branches = [codec.decode(raw, Branch) for raw in (evidence.first, evidence.second)]
         views = [header.view for branch in branches for header in branch.headers]
         known = [*evidence.links, *self._passed(case.epoch, views)]

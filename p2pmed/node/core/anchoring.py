@@ -47,6 +47,7 @@ from p2pmed.mesh.machine import MedicalMachine
 from p2pmed.mesh.merging import IMPORT
 from p2pmed.mesh.outcomes import RESUME, is_spend, outcome_of, waits_for_witness
 from p2pmed.mesh.postponing import is_postponed
+from p2pmed.mesh.reclaiming import RECLAIM
 from p2pmed.node.core import events
 from p2pmed.node.core.claimed_logs import Owed
 from p2pmed.node.core.county import COUNTY_ROLES, AnchorWatch, VillageBlocks, is_county
@@ -161,7 +162,9 @@ class Anchoring:
         if founding.genesis.predecessor:
             row = HAS_COUNTY + ledger_id(founding.genesis)
             if self._disk.get(Space.LOCAL, row) is None:
-                self._disk.stage(Space.LOCAL, row, bytes([bool(self.watches)]))
+                is_restart = self._chains.is_restart(ledger_id(founding.genesis))
+                waits = bool(self.watches) and not is_restart  # no other seat can have spent
+                self._disk.stage(Space.LOCAL, row, bytes([waits]))
             self._has_county = self._disk.get(Space.LOCAL, row) != b"\0"
         self._due = dict.fromkeys(self._chains.ledgers if self._writes else ())
         self.deadline = self._clock.now() if self._writes else None
@@ -274,16 +277,15 @@ class Anchoring:
         genesis = founding.genesis if founding else None
         if genesis is None or not genesis.predecessor:
             return False
-        done = anchored_height(home.chain.state, genesis.predecessor)
-        return done < genesis.predecessor_height
+        elder, needed = genesis.predecessor, genesis.predecessor_height
+        if self._chains.is_forked(elder):  # the successor may begin on the other branch
+            needed = min(needed, self._chains.height(elder))
+        return anchored_height(home.chain.state, elder) < needed
 
     def ready(self, entry: Entry) -> bool:
         """Whether all that executing ``entry`` reads is here: for an anchor, the village."""
-        if entry.kind in (RESUME, IMPORT):
-            lacks = next(self._lacking(entry), None) is not None
-            if lacks and len(self._wanted) < UNREADY_MAX:
-                self._wanted[entry.id] = entry
-            return not lacks
+        if entry.kind in (RESUME, RECLAIM, IMPORT):
+            return self._has_named(entry)
         if entry.kind != ANCHOR or (self._own_part and not self._writes):
             return True  # only a county executes the blocks that an anchor names
         body = self.registry.body(entry)
@@ -298,10 +300,18 @@ class Anchoring:
         lacks_blocks = self._writes and self._chains.height(body.ledger) < body.height
         if lacks_blocks and len(self._wanted) < UNREADY_MAX:
             self._wanted[entry.id] = entry
-        held = 0
+        held, reclaims = 0, False
         for block in self.villages.blocks(body.ledger, body.start, body.height):
             held = block.height
-        return held == body.height
+            reclaims |= any(each.kind == RECLAIM for each in block.entries)
+        return held == body.height and (not reclaims or self._has_named(entry))
+
+    def _has_named(self, entry: Entry) -> bool:
+        """Whether the entries and blocks that it names are here; if not, they are wanted."""
+        lacks = next(self._lacking(entry), None) is not None
+        if lacks and len(self._wanted) < UNREADY_MAX:
+            self._wanted[entry.id] = entry
+        return not lacks
 
     def _lacking(self, entry: Entry) -> Iterator[tuple[LaneKey, int] | tuple[bytes, int]]:
         home = self._home()

@@ -37,6 +37,7 @@ def carry_out(replica: Replica, turn: Turn, command: events.NodeEvent) -> None:
             case events.ConfirmClock(request):
                 replica.spreading.confirm(replica.ledgers.time.machine_ms)
                 replica.ledgers.time.save(turn)
+                replica.ledgers.renewing.soon(turn)
                 _reply_when_durable(turn, request)
             case events.ImportEntries(request, entries):
                 replica.snapshots.from_file.touch(turn)

@@ -412,6 +412,8 @@ class AnchorWatch:
         anchor = self._registry.body(entry)
         if not isinstance(anchor, Anchor) or not self._speaks(entry.lane):
             return None
+        if entry.envelope.ledger not in (b"", self.ledger):
+            return None  # written before a restore: this ledger only carries it
         known = self._villages.get(anchor.ledger, _Reached(0, 0, b""))
         if anchor.height <= anchor.start or not known.continues(anchor.start, entry.author):
             return None

@@ -11,12 +11,16 @@ room and backups (``node/admin/findings.py``); a simulator can fill those in its
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from datetime import date, timedelta
 from typing import TYPE_CHECKING, Any, Final, Literal
 
+from p2pmed.errors import RottenRow
 from p2pmed.identity.credentials import open_credential
 from p2pmed.identity.roles import Role
-from p2pmed.ledger.stored import newest_time_ms
+from p2pmed.ledger.stored import DurableState, newest_time_ms
+from p2pmed.mesh.membership import member
+from p2pmed.mesh.renewals import has_renewer, valid_until
 from p2pmed.node.core.county import COUNTY_ROLES, county_heard_ms
 from p2pmed.node.core.damage import Damage, damage_on
 from p2pmed.sentences import say
@@ -140,11 +144,18 @@ def facts_on_disk(
         heard_ms = county_heard_ms(disk, home)
         if heard_ms is None and any(Role.COUNTY in each.roles for each in issuers):
             heard_ms = own.not_before
+    end, by_itself = own.not_after, bool(issuers) and Role.COUNTY not in own.roles
+    with suppress(RottenRow):  # damage is a finding of its own
+        state = DurableState(disk, home or bytes(32))
+        if (known := member(state, own.subject)) is not None:
+            end = max(end, valid_until(state, own.subject, known))
+            if not by_itself and end - now_ms < NOTICE_BY_HAND_MS:
+                by_itself = has_renewer(state, own.subject, known)
     return Facts(
         now_ms=now_ms,
         ledger_ms=newest_time_ms(disk, home) if home else 0,
-        credential_ms=(own.not_before, own.not_after),
-        renews_by_itself=bool(issuers) and Role.COUNTY not in own.roles,
+        credential_ms=(own.not_before, end),
+        renews_by_itself=by_itself,
         county_heard_ms=heard_ms,
         damage=damage_on(disk),
     )

@@ -58,6 +58,7 @@ from p2pmed.node.core.vote_keys import VoteKeys
 from p2pmed.node.core.voting import ENGINES, Engines, forget_rows, row_key, rows_of
 from p2pmed.quorum.certificate import Certificate, Epoch, Verify
 from p2pmed.sentences import say
+from p2pmed.sync.chains import FORKED
 from p2pmed.sync.placing import is_placing
 from p2pmed.wire import cose
 from p2pmed.world import Space, World
@@ -65,8 +66,6 @@ from p2pmed.world import Space, World
 if TYPE_CHECKING:
     from p2pmed.node.core.anchoring import Anchoring
 
-FORKED: Final = b"ledger fork"
-"""Row of ``Space.LOCAL``, before a ledger's id: a certified block against the one kept here."""
 LEDGER_FORKED: Final = "two certified blocks at one height"
 SUCCEEDED: Final = "this node lives in the ledger's successor"
 PLACING: Final = "a snapshot of the ledger is being put in place"

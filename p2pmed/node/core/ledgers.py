@@ -9,9 +9,10 @@ Failure table:
 
 =====================================  =====================================================
 a peer's wrong founding or block       its link is dropped, it is shunned a while
-two certified blocks at one height     the second is kept, told once; the home halts for good
+two certified blocks at one height     the second is kept, told once; the home halts
 the home's founding is not on disk     ``InvariantError``: the node does not start
-a home restored from a backup          it follows, and votes when the operator says so
+a home restored from a backup          it follows until a quorum of others lets it vote
+its only seat is restored, or halted   a successor begins by itself (``restoring.py``)
 =====================================  =====================================================
 """
 
@@ -34,15 +35,18 @@ from p2pmed.ledger.stored import StoredBlock
 from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.mesh.county import ANCHOR
 from p2pmed.mesh.outcomes import RESUME
+from p2pmed.mesh.seats import nodes_of
 from p2pmed.node.core import events
 from p2pmed.node.core.accusing import Accusing
 from p2pmed.node.core.anchoring import Anchoring
 from p2pmed.node.core.contradicted import contradictions_in
 from p2pmed.node.core.empty import EmptyState
-from p2pmed.node.core.home_ledger import FORKED, LEDGER_FORKED, PLACING, HomeLedger
+from p2pmed.node.core.home_ledger import LEDGER_FORKED, PLACING, HomeLedger
 from p2pmed.node.core.identity import MUTED, Identity
 from p2pmed.node.core.moving import Moving
 from p2pmed.node.core.provisional import make_overlay
+from p2pmed.node.core.renewing import Renewing
+from p2pmed.node.core.restoring import Restoring
 from p2pmed.node.core.resuming import Resuming, resumed_by
 from p2pmed.node.core.rewriting import Again
 from p2pmed.node.core.seating import Seating
@@ -51,12 +55,12 @@ from p2pmed.node.core.succession import CHOSEN, Succession, check_elder
 from p2pmed.node.core.trust import Linked, Trust
 from p2pmed.node.core.trusted_time import TrustedTime
 from p2pmed.node.core.updating import Updating
-from p2pmed.node.core.vote_keys import VoteKeys
+from p2pmed.node.core.vote_keys import WENT_BACK, VoteKeys, forget_votes
 from p2pmed.node.kept_state import kept_state
 from p2pmed.quorum.certificate import Verify
 from p2pmed.sentences import say
 from p2pmed.sync import chains as chain_events
-from p2pmed.sync.chains import Chains
+from p2pmed.sync.chains import FORKED, Chains
 from p2pmed.sync.founding import MeshPolicy
 from p2pmed.values import replace
 from p2pmed.wire import codec
@@ -151,7 +155,25 @@ class Ledgers:
         self.moving = Moving(
             disk=world.disk, logs=logs, ledgers=self, anchoring=anchoring, write=write
         )
+        self.restoring = Restoring(
+            disk=world.disk,
+            entropy=world.entropy,
+            logs=logs,
+            ledgers=self,
+            anchoring=anchoring,
+            links=links,
+            write=write,
+        )
+        self.renewing = Renewing(
+            disk=world.disk,
+            logs=logs,
+            registry=anchoring.registry,
+            ledgers=self,
+            links=links,
+            write=write,
+        )
         self.accusing = Accusing(
+            on_fork=self._on_fork_reported,
             disk=world.disk,
             network=identity.network,
             chains=chains,
@@ -179,7 +201,8 @@ class Ledgers:
     def deadline(self) -> Instant | None:
         """When an ask for blocks runs out, or its seat speaks; the home has its own."""
         parts = self.seating.deadline, self.resuming.deadline, self.moving.deadline
-        return earliest(self.chains.deadline, *parts)
+        upkeep = self.restoring.deadline, self.renewing.deadline
+        return earliest(self.chains.deadline, *parts, *upkeep)
 
     def on_deadline(self, turn: Turn) -> None:
         """Ask others, and let the home's engine act, as far as it is time to."""
@@ -188,6 +211,8 @@ class Ledgers:
         self.seating.on_deadline(turn)
         self.resuming.on_deadline(turn)
         self.moving.on_deadline(turn)
+        self.restoring.on_deadline(turn)
+        self.renewing.on_deadline(turn)
         if self.home is not None and turn.due(self.home.deadline):
             self.home.on_deadline(turn)
 
@@ -254,6 +279,7 @@ class Ledgers:
         self.warn_of_limit(turn)
         if self.home is not None:
             self.succeed(turn)
+            self.restoring.soon(turn)
         elif self.succession.is_first(founding, county=ledger in self._anchoring.watches):
             self._take_home(turn, founding)
 
@@ -275,6 +301,7 @@ class Ledgers:
         self._anchoring.moved(ledger, turn.now)
         self._anchoring.advance(turn)
         self.moving.soon(turn)
+        self.restoring.soon(turn)
         if self._anchoring.ended_logs.some:
             self.overlay.reconsider()
 
@@ -292,8 +319,21 @@ class Ledgers:
         turn.staged = True
         turn.notify(events.Alarm("ledger_fork", (ledger,)))
         self.accusing.ledger_fork(turn, first, second)
+        self._halt_forked(turn, ledger)
+
+    def _on_fork_reported(self, turn: Turn, ledger: bytes) -> None:
+        """Others proved a fork. Its only seat acts on that: it may never see the other branch."""
+        epoch = self.chains.epoch(ledger)
+        if epoch and nodes_of(epoch) == [self._me] and not self.chains.is_forked(ledger):
+            self._world.disk.stage(Space.LOCAL, FORKED + ledger, b"reported")
+            turn.staged = True
+            self._halt_forked(turn, ledger)
+
+    def _halt_forked(self, turn: Turn, ledger: bytes) -> None:
         if self.home and self.home.ledger == ledger:
             self.home.halt(turn, LEDGER_FORKED)
+        self.restoring.on_fork(turn, ledger)
+        self._anchoring.moved(ledger, turn.now)  # a successor may have waited for the other branch
 
     # --- the home ---------------------------------------------------------------------------
 
@@ -320,12 +360,34 @@ class Ledgers:
             self._world.disk.stage(Space.LOCAL, CHOSEN, ledger_id(founding.genesis))
         self._take_home(turn, first)
 
-    def _take_home(self, turn: Turn, founding: Founding) -> None:
-        ledger = ledger_id(founding.genesis)
+    def begin_successor(self, turn: Turn, founding: Founding) -> None:
+        """Live in a successor of the home that this device has just founded alone."""
+        self.chains.found(founding)
+        self._anchoring.watch(ledger_id(founding.genesis))
+        self._take_home(turn, founding)
+
+    def go_back(self, turn: Turn, founding: Founding, *, forget: bool) -> None:
+        """Live in a ledger again from its state on the disk; ``forget``: as a restored seat."""
+        if forget:
+            self._mute()
+        self._take_home(turn, founding, inherits=False)
+
+    def _mute(self) -> None:
+        forget_votes(self._world.disk)
+        self.identity = replace(self.identity, muted=True)
+
+    def _take_home(self, turn: Turn, founding: Founding, *, inherits: bool = True) -> None:
+        ledger, disk = ledger_id(founding.genesis), self._world.disk
         if self.home is not None:
-            if founding.genesis.predecessor:
-                inherit(self._world.disk, founding.genesis)
+            if founding.genesis.predecessor and inherits:
+                inherit(disk, founding.genesis)
             self.home.retire()
+        elif (
+            disk.get(Space.LOCAL, WENT_BACK) is not None
+            and self._me in nodes_of(founding.genesis.epoch())
+            and disk.get(Space.LOCAL, GENESIS) != codec.encode(founding.genesis)
+        ):
+            self._mute()  # it founded this ledger after its backup, and has voted there
         self._world.disk.stage(Space.META, HOME, ledger)
         self._world.disk.stage(Space.LOCAL, GENESIS, None)
         self.live_in(founding)
@@ -339,6 +401,7 @@ class Ledgers:
             later.work = True
             self.seating.arrive(later)
             self.moving.soon(later)
+            self.restoring.soon(later)
             self.succeed(later)  # a ledger may have been left before its first block
 
         turn.when_durable(then)
@@ -383,12 +446,15 @@ class Ledgers:
 
     def resume_voting(self, turn: Turn, request: int) -> None:
         """Give a restored home its voice back, from what its disk holds now."""
-        muted = self.identity.muted
-        self.recovered(turn)
-        if muted and self.home is not None and not self.home.halted:
-            self.live_in(self.home.founding, resumed=True)
-        elif self.home is not None:
-            self.home.run(turn, Resumed())
+        muted, home = self.identity.muted, self.home
+        if home is not None and self.restoring.must_restart(home):
+            self.restoring.restart(turn, home)
+        elif not (muted and home and home.halted and len(home.epoch.validators) == 1):
+            self.recovered(turn)
+            if muted and home is not None and not home.halted:
+                self.live_in(home.founding, resumed=True)
+            elif home is not None:
+                home.run(turn, Resumed())
         turn.work = True
         turn.when_durable(lambda later: later.effects.append(events.Reply(request)))
 
@@ -446,6 +512,8 @@ class Ledgers:
             self._again.hear(later, home, final)
             if home is self.home:
                 self.resuming.hear(later, home, final)
+                self.renewing.hear(later, final)
+                self.restoring.soon(later)
             self.moving.soon(later)
             self.succeed(later)
 

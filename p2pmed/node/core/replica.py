@@ -366,7 +366,9 @@ class Replica:
             self.ledgers.seating.speak(turn)
             self.ledgers.resuming.soon(turn)
             self.ledgers.moving.soon(turn)
+            self.ledgers.restoring.soon(turn)
             self.home.work(turn)
+        self.ledgers.renewing.soon(turn)
         self.snapshots.start(turn)
         self.ledgers.warn_of_limit(turn)
         return self._finish(turn)
@@ -476,6 +478,8 @@ class Replica:
         self.attaching.run(turn, PeerUp(peer))
         self.snapshots.peer_up(turn, peer)
         self.scrubbing.peer_up(turn, peer)
+        self.ledgers.renewing.renew(turn, (peer,))
+        self.ledgers.restoring.soon(turn)
         self.meeting.look(turn)
 
     def _on_link_down(self, turn: Turn, peer: bytes) -> None:

@@ -34,6 +34,7 @@ from p2pmed.mesh.outcomes import (
     witnessed_by,
 )
 from p2pmed.mesh.postponing import all_postponed, has_turn, released_by
+from p2pmed.mesh.reclaiming import RECLAIM
 from p2pmed.mesh.seats import nodes_of
 from p2pmed.node.core import events
 from p2pmed.node.core.home_ledger import HomeLedger
@@ -68,7 +69,7 @@ def resumed_by(
 ) -> tuple[tuple[Entry, Verdict], ...]:
     """The entries that a decided block has executed late, with their second verdicts."""
     state = home.chain.state
-    ids = [ref for each in entries if each.kind == RESUME for ref in each.envelope.refs]
+    ids = [ref for each in entries if each.kind in (RESUME, RECLAIM) for ref in each.envelope.refs]
     ids += witnessed_by(state, {each.id for each in entries if each.kind in (ANCHOR, IMPORT)})
     ids += (ref for each in entries if each.kind == ANCHOR for ref in released_by(state, each.id))
     pairs = ((logs.find(ref), outcome_of(state, ref)) for ref in dict.fromkeys(ids))

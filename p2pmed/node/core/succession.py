@@ -191,13 +191,30 @@ class Succession:
         if not self._chains.successors(elder):
             return  # asked after every block
         chosen = {self._disk.get(Space.LOCAL, CHOSEN), *(ledger for ledger, _ in self._chosen())}
-        for ledger, founding in self._chains.successors(elder).items():
+        heirs = self._chains.successors(elder)
+        for ledger in [each for each in heirs if each in chosen] or heirs:
+            founding = heirs[ledger]
             epoch = self._last_epoch(founding.genesis)
-            if epoch is None:
+            if epoch is None or (ledger not in chosen and self._is_outgrown(elder, ledger)):
                 continue
             founders = {validator.node for validator in founding.genesis.validators}
             if self._me in founders or ledger in chosen or self._replaces(founding, epoch):
                 yield founding
+
+    def _is_outgrown(self, elder: bytes, heir: bytes) -> bool:
+        """Whether a restored seat took itself for the only one, and others had joined since."""
+        epoch = self._chains.epoch(elder)
+        return epoch is not None and len(epoch.validators) > 1 and self._chains.is_restart(heir)
+
+    def holds_line(self, founding: Founding) -> bool:
+        """Whether all blocks are here with which a ledger and its predecessors begin."""
+        genesis = founding.genesis
+        while genesis.predecessor:
+            elder = self._chains.founding(genesis.predecessor)
+            if elder is None or self._last_epoch(genesis) is None:
+                return False
+            genesis = elder.genesis
+        return True
 
     def _replaces(self, founding: Founding, last: Epoch) -> bool:
         """Whether to follow a successor unasked; ``last`` is the old ledger's last epoch.

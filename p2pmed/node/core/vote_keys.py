@@ -29,6 +29,8 @@ _SEED: Final = b"vote seed"
 _RETIRED: Final = b"vote retired"
 _FRESH: Final = b"vote fresh"
 """Row of ``Space.LOCAL``, before a public vote key that was made after a loss of memory."""
+WENT_BACK: Final = b"went back"
+"""Row of ``Space.LOCAL``: this home has forgotten votes at some time. It is never deleted."""
 _NONCE: Final = 24
 _FRESH_MAX: Final = 4_096
 """Rows read at once; a home has some for each epoch in which it was muted."""
@@ -37,6 +39,7 @@ _FRESH_MAX: Final = 4_096
 def forget_votes(disk: Disk) -> None:
     """Stage that this home no longer knows what it voted: muted, and with no fresh key."""
     disk.stage(Space.META, MUTED, b"1")
+    disk.stage(Space.LOCAL, WENT_BACK, b"1")
     while rows := disk.scan(Space.LOCAL, _FRESH, _FRESH + b"\xff" * 33, limit=_FRESH_MAX):
         for key, _ in rows:
             disk.stage(Space.LOCAL, key, None)

@@ -31,7 +31,7 @@ from p2pmed.node.core.accusing import kept_evidence
 from p2pmed.node.core.anchoring import county_alarms
 from p2pmed.node.core.county import COUNTY_ROLES
 from p2pmed.node.core.findings import Facts, Finding, facts_on_disk, judge, village_limit
-from p2pmed.node.core.home_ledger import FORKED, LEDGER_FORKED, PLACING
+from p2pmed.node.core.home_ledger import LEDGER_FORKED, PLACING
 from p2pmed.node.core.identity import MUTED
 from p2pmed.node.core.ledgers import HOME
 from p2pmed.node.home.backup import backed_up
@@ -40,7 +40,7 @@ from p2pmed.node.home.earlier_logs import former_logs
 from p2pmed.node.home.kinds import has_medicine
 from p2pmed.node.home.setup import read_chain
 from p2pmed.storage.home import HomeFile, look_into, read_home
-from p2pmed.sync.chains import Chains
+from p2pmed.sync.chains import FORKED, Chains
 from p2pmed.sync.placing import is_placing
 from p2pmed.values import replace
 from p2pmed.wire import codec

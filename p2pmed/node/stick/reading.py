@@ -352,7 +352,8 @@ class _Importer:
             self._stop(ledger, chains.height(ledger) + 1, str(error))
             return
         height, top = chains.height(ledger), blocks[-1].block.header.height
-        if height < top and ledger not in chains.refused:  # the refusal says what to do
+        # A refusal says what to do, and no bundle can continue the other branch of a fork.
+        if height < top and ledger not in chains.refused and not chains.is_forked(ledger):
             self._wait_for(ledger.hex(), f"what block {height + 1} needs", top - height)
 
     async def _flush_states(self) -> None:
