@@ -50,21 +50,19 @@ def _backup(parsed: argparse.Namespace) -> int:
 
     home = home_of(parsed)
     running = is_running(home)
-    if parsed.daily:
-        from p2pmed.node.home.daily_backup import daily_file, is_looked_for, marked
 
-        path, same_disk = daily_file(home, Path(parsed.file)), False
-    else:
-        path, same_disk = destination(parsed, SUFFIX)
-    if running:
-        answer = ask_act(parsed, file=str(path))
-    else:
-        answer = back_up_stopped(home, path, force=parsed.force)
-    answer |= {"same_disk": same_disk, "daily": parsed.daily, "sealed": not open_passphrase(home)}
+    def copy(path: Path) -> dict[str, Any]:
+        if running:
+            return ask_act(parsed, file=str(path))
+        return back_up_stopped(home, path, force=parsed.force)
+
     if parsed.daily:
-        answer["renewed"] = is_looked_for(path)
-        answer["file"] = str(marked(path, answer))
-    return show_act(parsed, answer)
+        from p2pmed.node.home.daily_backup import begin_daily
+
+        return show_act(parsed, begin_daily(home, Path(parsed.file), copy))
+    path, same_disk = destination(parsed, SUFFIX)
+    more = {"same_disk": same_disk, "daily": False, "sealed": not open_passphrase(home)}
+    return show_act(parsed, copy(path) | more)
 
 
 def _restore(parsed: argparse.Namespace) -> int:

@@ -40,7 +40,7 @@ def check_database(patient: Patient) -> Iterator[Line]:
         lines = run_async(_look(patient, own_ledger(patient.parsed)))
     except DatabaseError as error:
         lines = [Line("database", FAIL, str(error), error.hint or "")]
-    trouble = noted_trouble(patient.home)
+    trouble = None if patient.status else noted_trouble(patient.home)  # else it is a finding
     if trouble and all(trouble[0] != each.says for each in lines):
         yield Line("database", FAIL, f"the last write failed: {trouble[0]}", trouble[1])
     yield from lines
@@ -167,15 +167,13 @@ def check_store(patient: Patient) -> Iterator[Line]:
     if not Extra.S3.is_installed:
         raise Extra.S3.missing()
     from p2pmed.county import store_backups as seats
-    from p2pmed.county.store_keeping import OWED, noted_troubles
+    from p2pmed.county.store_keeping import OWED
     from p2pmed.county.store_shelf import files_in, marks_in
     from p2pmed.storage.shelf import FOLDER, NAMED, PART, held_in
 
     home = patient.home
-    for says, do in noted_troubles(home):
-        yield Line("store", FAIL, says, do)
     if (home / OWED).exists():
-        do = "let the seat run: it replaces them with a new one"
+        do = "let the seat run: it replaces them as soon as it has made a whole one"
         yield Line("store", WARN, "its backups still hold what was erased", do)
     store, began = seats.store_of(home, patience_s=PATIENCE_S), time.monotonic()
     store.folders("seats")

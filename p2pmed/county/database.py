@@ -168,6 +168,8 @@ class Database:
         self._turns = asyncio.Semaphore(CONNECTIONS_MAX)
         self._troubles: dict[str, P2pmedError] = {}
         self._noted: str | None = None
+        self.on_trouble: Callable[[P2pmedError | None], None] = lambda _: None
+        """Called when ``trouble`` changes."""
         self.connected_in_s = 0.0
         """How long it took to make the newest connection."""
         self.passed_over: list[str] = []
@@ -237,6 +239,7 @@ class Database:
         if said == self._noted:
             return False
         self._noted = said
+        self.on_trouble(trouble)
         if self._home is not None:
             with contextlib.suppress(P2pmedError, OSError):  # a gateway's home may be read-only
                 if trouble is None:

@@ -39,6 +39,8 @@ from p2pmed.limits import (
     VALIDATORS_MAX,
 )
 from p2pmed.mesh.membership import is_withdrawn
+from p2pmed.node.core.findings import failure
+from p2pmed.sentences import say
 from p2pmed.transport.proof import make_identity
 
 if TYPE_CHECKING:
@@ -65,6 +67,7 @@ async def keep_database(node: Node, home: Path, database: Database) -> None:
         news, links = node.inner.news, node.inner.shell.links
         news.stored = (*news.stored, seat.feeder.heard)
         links.relaying = seat.serve
+        database.on_trouble = partial(_report, node)
         try:
             async with asyncio.TaskGroup() as tasks:
                 tasks.create_task(seat.feeder.run())
@@ -74,6 +77,12 @@ async def keep_database(node: Node, home: Path, database: Database) -> None:
             links.relaying = None
             for relay in seat.relays:
                 relay.close("closing")
+
+
+def _report(node: Node, trouble: P2pmedError | None) -> None:
+    undone = say("the last write failed")
+    found = failure("database", "database_failed", undone, trouble) if trouble else None
+    node.findings.report("database", found)
 
 
 class _Way:

@@ -1,7 +1,7 @@
 """Seats in a store: connecting one, its encrypted backups, and a home made from them.
 
 Rule: a backup's name has its home's ``erasure_mark`` of that moment. One with another mark than the
-home has now may hold erased keys, and is deleted as soon as a new one has been read back.
+home has now may hold erased keys. ``node/home/rotation.py`` says when backups are made and deleted.
 
 Every call blocks. Implements ``spec/store.md``, section 4.
 """
@@ -12,10 +12,11 @@ import re
 import secrets
 import shutil
 import time
-from contextlib import suppress
-from datetime import UTC, datetime
+from collections import deque
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import Any, Final, NamedTuple
+from typing import Any, Final
 
 import msgspec
 
@@ -24,11 +25,12 @@ from p2pmed.county.store_shelf import MARKS, StoreShelf, files_in, marks_in
 from p2pmed.errors import ConfigError
 from p2pmed.identity.credentials import open_credential
 from p2pmed.identity.manifest import open_manifest
-from p2pmed.node.home.backup import MADE, MADE_FORMAT, copy_home, lacks_nothing, restore_home
+from p2pmed.node.home.backup import copy_home, lacks_nothing, restore_home
 from p2pmed.node.home.config import read_config, with_setting
+from p2pmed.node.home.rotation import COUNTER, Backup
 from p2pmed.node.home.setup import read_chain
 from p2pmed.sentences import say
-from p2pmed.storage.files import read_file, replace_file
+from p2pmed.storage.files import replace_file
 from p2pmed.storage.home import HomeFile, read_home, write_home
 from p2pmed.storage.new_file import NewFile
 from p2pmed.storage.shelf import FOLDER
@@ -37,31 +39,65 @@ FILE: Final = "store.toml"
 """The home's copy of the store's file. No backup has it."""
 SCRATCH: Final = "to-store"
 """The folder of a home in which a backup waits for its upload."""
-WHOLE: Final = "whole-in-store"
-"""The file of a home that names its last backup that lacks nothing."""
-KEPT: Final = 3
 ALIVE_S: Final = 2 * 86_400
 VERSIONS: Final = (
     "the bucket keeps versions, so nothing in it is really erased",
     "use a bucket that never had versioning",
 )
+_NAME: Final = re.compile(rf"(?P<ms>\d{{1,14}})-(?P<erasures>\d{{1,18}}){COUNTER}")
 
 
-class Backup(NamedTuple):
-    """A backup in the store."""
+class SeatBackups:
+    """A home's folder in a store, as a ``rotation.Target``."""
 
-    made_ms: int
-    erasures: int
-    """The ``erasure_mark``."""
+    def __init__(self, store: Store, home: Path) -> None:
+        self.home, self._store, self._seat = home, store, seat_of(home)
 
-    @property
-    def made(self) -> str:
-        """When, by ISO 8601."""
-        return datetime.fromtimestamp(self.made_ms / 1_000, UTC).strftime(MADE_FORMAT)
+    def backups(self) -> list[Backup]:
+        return backups_of(self._store, self._seat)
 
-    def name(self, seat: str) -> str:
-        """Its object."""
-        return f"{seat}/backups/{self.made_ms}-{self.erasures}"
+    def write(self, planned: Backup) -> Backup:
+        with _scratch(self.home / SCRATCH) as file:
+            copied = copy_home(self.home, file, force=True, for_store=True)
+            made = planned._replace(damaged=not lacks_nothing(copied))
+            name = f"{self._seat}/backups/{made.made_ms}-{made.erasures}{made.ending}"
+            self._store.seal_file(name, file)
+        return made._replace(name=name)
+
+    def opens(self, backup: Backup) -> bool:
+        try:
+            deque(self._store.opened(backup.name), maxlen=0)
+        except (NoSuchObject, Unreadable):
+            return False
+        return True
+
+    @contextmanager
+    def as_file(self, backup: Backup) -> Iterator[Path | None]:
+        with _scratch(self.home / SCRATCH) as file:
+            with suppress(NoSuchObject, Unreadable):
+                _download(self._store, backup, file)
+            yield file if file.exists() else None
+
+    def delete(self, backup: Backup) -> None:
+        self._store.delete(backup.name)
+
+
+@contextmanager
+def _scratch(folder: Path) -> Iterator[Path]:
+    """A place for one backup in clear, for the time of a block."""
+    shutil.rmtree(folder, ignore_errors=True)  # a killed try left keys there
+    folder.mkdir(mode=0o700)
+    try:
+        yield folder / "backup"
+    finally:
+        shutil.rmtree(folder, ignore_errors=True)
+
+
+def _download(store: Store, backup: Backup, path: Path) -> None:
+    with NewFile(path) as file:
+        for piece in store.opened(backup.name):
+            file.write(piece)
+        file.keep()
 
 
 def seat_of(home: Path) -> str:
@@ -136,7 +172,7 @@ def _name_store(home: Path, store: Store) -> None:
 def _name_of(store: Store, seat: str, backups: list[Backup]) -> str:
     """Empty if it is lost. Raises ``Unreadable`` if neither it nor a backup's beginning opens."""
     fault = None
-    for name in (f"{seat}/name", *(each.name(seat) for each in reversed(backups))):
+    for name in (f"{seat}/name", *(each.name for each in reversed(backups))):
         try:
             with suppress(NoSuchObject):
                 first = next(store.opened(name))
@@ -150,8 +186,17 @@ def _name_of(store: Store, seat: str, backups: list[Backup]) -> str:
 
 def backups_of(store: Store, seat: str) -> list[Backup]:
     """A seat's backups, the newest last."""
-    names = (re.fullmatch(r"(\d{1,14})-(\d{1,18})", n) for n in store.sizes(f"{seat}/backups"))
-    return sorted(Backup(int(each[1]), int(each[2])) for each in names if each)
+    folder = f"{seat}/backups"
+    return sorted(
+        Backup(
+            int(found["number"] or 0),
+            int(found["ms"]),
+            int(found["erasures"]),
+            damaged=bool(found["damaged"]),
+            name=f"{folder}/{found[0]}",
+        )
+        for found in filter(None, map(_NAME.fullmatch, store.sizes(folder)))
+    )
 
 
 def damaged_backups(store: Store, seat: str, patience_s: float) -> tuple[list[Backup], bool]:
@@ -160,7 +205,7 @@ def damaged_backups(store: Store, seat: str, patience_s: float) -> tuple[list[Ba
     for number, backup in enumerate(reversed(backups_of(store, seat))):
         try:
             with suppress(NoSuchObject):  # the seat has replaced it meanwhile
-                if any(time.monotonic() > end for _ in store.opened(backup.name(seat))):
+                if any(time.monotonic() > end for _ in store.opened(backup.name)):
                     return damaged, number > 0
         except Unreadable:
             damaged.append(backup)
@@ -194,39 +239,6 @@ def months_in(store: Store) -> list[str]:
     return sorted({f"{each[1]}-{each[2]}" for each in names if each})
 
 
-def back_up(store: Store, home: Path, erasures: int) -> Backup:
-    """Put a backup into the store; the caller holds the home's lock, and ``erasures`` are durable.
-
-    Raises ``StoreError``, and as ``copy_home``.
-    """
-    backup, scratch = Backup(time.time_ns() // 1_000_000, erasures), home / SCRATCH
-    scratch.mkdir(mode=0o700, exist_ok=True)
-    try:
-        copied = copy_home(home, scratch / "backup", force=True, for_store=True)
-        store.seal_file(backup.name(seat_of(home)), scratch / "backup")
-    finally:
-        shutil.rmtree(scratch, ignore_errors=True)
-    if lacks_nothing(copied):
-        replace_file(home / WHOLE, backup.name("").encode())
-    replace_file(home / MADE, backup.made.encode())
-    return backup
-
-
-def thin_out(store: Store, home: Path, newest: Backup) -> None:
-    """Delete the backups from before an erasure, and all but the last ``KEPT``.
-
-    The last one that lacks nothing stays too; the oldest, if the home knows of no such one.
-    """
-    seat, whole = seat_of(home), read_file(home / WHOLE)
-    others = [each for each in backups_of(store, seat) if each != newest]
-    earlier = [each for each in others if each.erasures == newest.erasures and each < newest]
-    spared = [each for each in earlier if each.name("").encode() == whole] if whole else earlier[:1]
-    kept = {*earlier[1 - KEPT :], *spared}
-    for each in others:
-        if each not in kept:
-            store.delete(each.name(seat))
-
-
 def find_seat(store: Store, text: str) -> str:
     """The folder of the seat with this home's name or device. Raises ``ConfigError``."""
     found = [each["device"] for each in seats_in(store) if text in (each["device"], each["home"])]
@@ -250,24 +262,17 @@ def restore(
     if len(backups := backups_of(store, seat)) <= older:
         raise StoreError("the store has no such backup", hint="see `p2pmed store list`")
     backup = backups[-1 - older]
-    scratch = home.absolute().with_name(f".restoring-{home.name}")
-    shutil.rmtree(scratch, ignore_errors=True)  # a killed try left keys there
-    scratch.mkdir(mode=0o700)
     try:
-        with NewFile(scratch / "backup") as file:
-            for piece in store.opened(backup.name(seat)):
-                file.write(piece)
-            file.keep()
-        answer = restore_home(file.path, home, end_tokens=end_tokens)
+        with _scratch(home.absolute().with_name(f".restoring-{home.name}")) as file:
+            _download(store, backup, file)
+            answer = restore_home(file, home, end_tokens=end_tokens)
     except Unreadable:  # the key has opened something when the seat was found
         raise Unreadable(
             say("the backup of {0} is damaged", backup.made),
             hint="take an earlier one with --older; see `p2pmed store list`",
         ) from None
-    finally:
-        shutil.rmtree(scratch, ignore_errors=True)
     _name_store(home, store)
-    return answer | {"file": backup.name(seat), "made": backup.made}
+    return answer | {"file": backup.name, "made": backup.made}
 
 
 def refuse_if_alive(store: Store, seat: str) -> None:

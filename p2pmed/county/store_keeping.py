@@ -3,10 +3,11 @@
 Failure table:
 
 ==================================  ===========================================================
-the store is down, slow or full     noted for ``doctor``, and tried again; the disk keeps all
+the store is down, slow or full     a finding, and it is tried again; the disk keeps all
 the store lost an attachment        uploaded again from the cache, or fetched from other nodes
 the newest backup is lost, damaged  found by reading it each hour, and made again
 the store has one that is unknown   taken in, and deleted if the ledger says that it was dropped
+an entry on the disk is damaged     taken back from a backup
 a patient is erased                 a new backup, then the older ones are deleted
 ==================================  ===========================================================
 """
@@ -17,21 +18,24 @@ import asyncio
 import logging
 import shutil
 import time
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.aio.threads import in_thread
-from p2pmed.county.store import NoSuchObject, Unreadable
-from p2pmed.county.store_backups import SCRATCH, Backup, back_up, backups_of, probe, thin_out
+from p2pmed.county.store_backups import SCRATCH, SeatBackups, backups_of, probe
 from p2pmed.county.store_shelf import StoreShelf
 from p2pmed.errors import P2pmedError
 from p2pmed.mesh.files import FILES
+from p2pmed.node.core.damage import damaged_places
+from p2pmed.node.core.findings import failure
 from p2pmed.node.core.record_rules import erasure_mark
-from p2pmed.node.home.backup import MADE
-from p2pmed.node.home.daily_backup import DUE_S
-from p2pmed.storage.files import FILE_MODE, read_file, replace_file
+from p2pmed.node.home.backup import backed_up
+from p2pmed.node.home.rotation import Backup, is_fresh, renew
+from p2pmed.node.home.salvage import salvage
+from p2pmed.sentences import say
+from p2pmed.storage.files import FILE_MODE
 from p2pmed.sync.attachments import events
 
 if TYPE_CHECKING:
@@ -39,12 +43,6 @@ if TYPE_CHECKING:
 
 log = logging.getLogger("p2pmed.county")
 
-TROUBLE: Final = "store-trouble"
-"""Begins the names of files in a home that say why the last try failed."""
-WAITING: Final = {
-    "attachments": "attachments wait to be uploaded or deleted",
-    "backup": "the backup waits, and older ones may hold what was erased since",
-}
 OWED: Final = "store-erasure"
 """An empty file in a home: the store's backups may hold what was erased since."""
 LOOK_S: Final = 5.0
@@ -60,8 +58,10 @@ async def keep_store(node: Node, home: Path) -> None:
     keeper = Keeper(node, home)
     try:
         async with asyncio.TaskGroup() as tasks:
-            tasks.create_task(_repeat(home, "attachments", keeper.move))
-            tasks.create_task(_repeat(home, "backup", keeper.back_up))
+            undone = say("attachments wait to be uploaded or deleted")
+            tasks.create_task(_repeat(node, "attachments_wait", undone, keeper.move))
+            undone = say("the backup waits, and older ones may hold what was erased since")
+            tasks.create_task(_repeat(node, "backup_failed", undone, keeper.back_up, REST))
             try:
                 await asyncio.Event().wait()
             finally:
@@ -71,30 +71,18 @@ async def keep_store(node: Node, home: Path) -> None:
         shutil.rmtree(home / SCRATCH, ignore_errors=True)
 
 
-def noted_troubles(home: Path) -> Iterator[tuple[str, str]]:
-    """Why the last tries of the node in ``home`` failed, and what to do."""
-    for what, waits in WAITING.items():
-        if said := read_file(home / f"{TROUBLE}.{what}"):
-            cause, _, do = said.decode(errors="replace").partition("\n")
-            yield f"{waits}: {cause}", do
-
-
-async def _repeat(home: Path, what: str, work: Callable[[], Awaitable[float]]) -> None:
-    """Do ``work`` again and again; it says how long to wait."""
-    note, noted = home / f"{TROUBLE}.{what}", None
+async def _repeat(
+    node: Node, code: str, undone: str, work: Callable[[], Awaitable[float]], rest: float = 0
+) -> None:
+    """Do ``work`` again and again; it says how long to wait. Its failure is a finding."""
     while True:
         began = time.monotonic()
         try:
-            said, wait_s = "", await work()
+            found, wait_s = None, await work()
         except (P2pmedError, OSError) as error:
-            said = f"{error}\n{getattr(error, 'hint', '') or ''}"
-            wait_s = max(LOOK_S, (time.monotonic() - began) * (REST if what == "backup" else 0))
-        if said != noted:
-            noted = said
-            with suppress(P2pmedError, OSError):
-                replace_file(note, said.encode()) if said else note.unlink(missing_ok=True)
-            if said:
-                log.warning("%s: %s", what, said.replace("\n", ": "))
+            found = failure("store", code, undone, error)
+            wait_s = max(LOOK_S, (time.monotonic() - began) * rest)
+        node.findings.report(code, found)
         await asyncio.sleep(wait_s)
 
 
@@ -104,6 +92,9 @@ class Keeper:
     def __init__(self, node: Node, home: Path) -> None:
         assert isinstance(node.desk.shelf, StoreShelf)
         self.shelf, self._desk, self._home = node.desk.shelf, node.desk, home
+        self._node, self._backups = node, SeatBackups(self.shelf.store, home)
+        self._damaged: list[bytes] = []
+        """Damaged entries that no backup had."""
         self._compare_at = self._read_at = 0.0
         self._newest: Backup | None = None
         """Known to be in the store, with none beside it that must go."""
@@ -151,38 +142,31 @@ class Keeper:
 
     async def back_up(self) -> float:
         """Back up each day, after each erasure, and if the newest backup no longer opens."""
-        store, seat, erasures = self.shelf.store, self.shelf.seat, erasure_mark(self._desk.disk)
-        if _is_fresh(self._newest, erasures) and time.monotonic() < self._read_at:
+        disk, began = self._desk.disk, time.monotonic()
+        is_known = self._newest is not None and is_fresh(self._newest, erasure_mark(disk))
+        if is_known and began < self._read_at and damaged_places(disk) == self._damaged:
             return LOOK_S
-        began = time.monotonic()
-        await in_thread(probe, store, self._home)
-        newest = max(await in_thread(backups_of, store, seat), default=None)
-        if newest is None or not _is_fresh(newest, erasures) or not await self._opens(newest):
-            await self._desk.flush()
-            newest = await in_thread(back_up, store, self._home, erasures)
-        elif not (self._home / MADE).exists():  # the home was restored from it
-            await in_thread(replace_file, self._home / MADE, newest.made.encode())
-        await in_thread(thin_out, store, self._home, newest)
-        self._newest, self._erasures = newest, erasures
-        (self._home / OWED).unlink(missing_ok=True)
+        await in_thread(probe, self.shelf.store, self._home)
+        await self._salvage()
+        erasures = erasure_mark(disk)
+        await self._desk.flush()
+        left = await in_thread(renew, self._backups, erasures)
+        self._newest, self._erasures = left[-1], erasures
+        if all(each.erasures == erasures for each in left):
+            (self._home / OWED).unlink(missing_ok=True)
+        else:  # the last whole backup stays
+            (self._home / OWED).touch(FILE_MODE)
         self.note_erasure()
         took_s = time.monotonic() - began
         self._read_at = time.monotonic() + max(COMPARE_S, took_s * READ_REST)
         return max(LOOK_S, took_s * REST)
 
-    async def _opens(self, backup: Backup) -> bool:
-        """Whether a backup is whole; one that an earlier run left may not have been read back."""
-        store, name = self.shelf.store, backup.name(self.shelf.seat)
-        try:
-            await in_thread(lambda: sum(map(len, store.opened(name))))
-        except (NoSuchObject, Unreadable):
-            log.warning("the backup of %s in the store is damaged or lost", backup.made)
-            await in_thread(store.delete, name)  # else it would count as one of those kept
-            return False
-        return True
-
-
-def _is_fresh(backup: Backup | None, erasures: int) -> bool:
-    if backup is None or backup.erasures != erasures:
-        return False
-    return abs(time.time() - backup.made_ms / 1_000) < DUE_S
+    async def _salvage(self) -> None:
+        """Download backups only for a reason: new damage, or a restore from an older one."""
+        damaged, is_restored = damaged_places(self._desk.disk), not backed_up(self._home)
+        if is_restored or not {*self._damaged}.issuperset(damaged):
+            for each in reversed(await in_thread(self._backups.backups)):
+                await salvage(self._node, self._backups, [each])
+                if not (is_restored or damaged_places(self._desk.disk)):
+                    break
+        self._damaged = [each for each in damaged_places(self._desk.disk) if each in damaged]

@@ -49,6 +49,15 @@ OWN: Final = (
         tasks=("keep",),
     ),
     Function(
+        name="drives",
+        help="daily backups to USB drives",
+        service="p2pmed.node.home.daily_backup:Drives",
+        attribute="drives",
+        context="machine",
+        on_demand=True,
+        tasks=("keep",),
+    ),
+    Function(
         name="clock",
         help="confirm today's date after the clock has leapt",
         service="p2pmed.node.admin.clocks:Clocks",
@@ -174,7 +183,18 @@ read and write files of its machine, or say who may open records.
 
 
 ENGINE: Final = frozenset(
-    {"backups", "clock", "evidence", "itself", "mesh", "nearby", "roots", "rows", "storage"}
+    {
+        "backups",
+        "clock",
+        "drives",
+        "evidence",
+        "itself",
+        "mesh",
+        "nearby",
+        "roots",
+        "rows",
+        "storage",
+    }
 )
 """The services that a node without medicine has, by attribute."""
 

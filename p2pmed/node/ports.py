@@ -20,6 +20,7 @@ if TYPE_CHECKING:
     from p2pmed.node.access.pages import Pages
     from p2pmed.node.access.sessions import Sessions
     from p2pmed.node.access.tokens import Tokens
+    from p2pmed.node.admin.findings import Findings
     from p2pmed.node.admin.neighbours import Neighbours
     from p2pmed.node.application import Application
     from p2pmed.node.home.updates.service import Updates
@@ -36,6 +37,7 @@ class Machine(Writing, Protocol):
     has_medicine: bool
     sessions: Sessions
     neighbours: Neighbours
+    findings: Findings
 
     if TYPE_CHECKING:  # these are there only for a function that names them in its ``needs``
         attachments: Attachments

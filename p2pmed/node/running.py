@@ -12,7 +12,6 @@ from p2pmed.errors import LocalProtocolError, P2pmedError
 from p2pmed.node.admin.known_roots import keep_retirements
 from p2pmed.node.application import Task
 from p2pmed.node.applications import log_failure
-from p2pmed.node.home.daily_backup import keep_backing_up
 from p2pmed.node.home.repair import MARK
 from p2pmed.node.home.retention import keep_pruning
 
@@ -44,7 +43,6 @@ def _tasks(node: Node) -> Iterator[Task]:
         yield from application.tasks(node)
     yield from node.services.hooks("tasks", (*node.services.built_in, *node.functions))
     yield partial(keep_pruning, node)
-    yield partial(keep_backing_up, folder)
     yield partial(keep_retirements, node, folder)
 
 

@@ -34,6 +34,7 @@ from p2pmed.errors import ConfigError, LocalProtocolError
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.medical import Demographics, PatientName
 from p2pmed.medical.record.shredding import ShredReason
+from p2pmed.node.home import rotation
 from p2pmed.node.node import open_node
 from p2pmed.storage.shelf import held_in
 from p2pmed.testing.homes import PASSPHRASE, local_network
@@ -142,8 +143,8 @@ async def test_a_seat_comes_back_from_a_bucket_that_tells_nothing(run, access, t
             assert node.desk.files_only_here() == 6
             await eventually(lambda: (home / "backed-up").exists(), "the first backup")
             entries, keys = secrets_of(node)
-        old = await asyncio.to_thread(seats.back_up, store, home, 0)
-        opened, copy = b"".join(store.opened(old.name(seat))), raw_copy(store)
+        old = await asyncio.to_thread(rotation.add, seats.SeatBackups(store, home))
+        opened, copy = b"".join(store.opened(old.name)), raw_copy(store)
         raw = b"".join(name.encode() + content for name, content in copy.items())
         assert keys
         assert all(each in opened for each in (kept, *keys, *entries))
@@ -169,7 +170,7 @@ async def test_a_seat_comes_back_from_a_bucket_that_tells_nothing(run, access, t
         await eventually(lambda: len(store.sizes(f"{seat}/files")) == 5, "deleted there")
         await eventually(lambda: all(b.erasures for b in seats.backups_of(store, seat)), "replaced")
     for backup in seats.backups_of(store, seat) or [None]:
-        opened = b"".join(store.opened(backup.name(seat)))
+        opened = b"".join(store.opened(backup.name))
         assert {key for key in keys if key not in opened} == gone
     forget = ("store", "forget", file, again.name, "--yes")
     assert "may still run" in (await run(*forget))["error"]
@@ -187,7 +188,9 @@ async def test_a_full_bucket_costs_time_and_versions_are_named(run, seaweed, tmp
             # What `s3.bucket.quota.enforce` does, without its wait for the volumes' next report.
             shell(seaweed, f"fs.configure -locationPrefix=/buckets/{name}/ -readOnly -apply")
             link, content = await attach(node, patient, tmp_path)
-            await eventually(lambda: [*store_keeping.noted_troubles(home)], "a noted cause")
+            await eventually(
+                lambda: "attachments_wait" in str(node.findings.now()), "a noted cause"
+            )
             told = await doctor(run, home)
             assert "fail attachments wait" in told
             assert "may be full" in told
@@ -197,7 +200,9 @@ async def test_a_full_bucket_costs_time_and_versions_are_named(run, seaweed, tmp
             assert not node.desk.files.pressed
             shell(seaweed, f"fs.configure -locationPrefix=/buckets/{name}/ -delete -apply")
             await eventually(lambda: link.file in marks_in(home)[0], "uploaded after all")
-            await eventually(lambda: not [*store_keeping.noted_troubles(home)], "no trouble")
+            await eventually(
+                lambda: "attachments_wait" not in str(node.findings.now()), "no trouble"
+            )
             await eventually(lambda: node.desk.files.room == 1024 * 1024, "room again")
         shell(seaweed, f"s3.bucket.versioning -name {name} -enable")
         assert "fail the bucket keeps versions" in await doctor(run, home)
@@ -509,7 +514,7 @@ async def test_a_seat_mends_its_backup_and_can_leave_the_store(run, access, tmp_
         [listed] = (await run("store", "list", file))["seats"]
         assert listed["backups"] == [first.made]
         seats.probe(store, home)
-        spoil(store, first.name(seat))
+        spoil(store, first.name)
         failed = await run("store", "restore", file, home.name, tmp_path / "again")
         assert f"the backup of {first.made} is damaged" in failed["error"]
 
@@ -531,23 +536,29 @@ async def test_a_seat_mends_its_backup_and_can_leave_the_store(run, access, tmp_
 
 
 async def test_damaged_rows_do_not_push_the_last_whole_backup_out(run, access, tmp_path):
-    """However many days the damage lasts; without damage only the newest three stay."""
+    """Not for days, nor by an erasure; the backup of 0.3.0 with a date far ahead goes first."""
     async with seat_home(run, access, tmp_path / "file") as home:
-        store, seat = seats.store_of(home), seats.seat_of(home)
-        async with open_node(home, passphrase=PASSPHRASE):
-            await eventually(lambda: (home / "backed-up").exists(), "the first backup")
-        erasures = seats.backups_of(store, seat)[0].erasures
+        target = seats.SeatBackups(store := seats.store_of(home), home)
+        async with open_node(home, passphrase=PASSPHRASE, network=False):
+            pass
+        store.seal(f"{seats.seat_of(home)}/backups/4000000000000-0", [b"?"], 1)
 
-        def day():
-            seats.thin_out(store, home, made := seats.back_up(store, home, erasures))
-            return made
+        def day(erasures=0):
+            (home / "backed-up").unlink(missing_ok=True)
+            return rotation.renew(target, erasures)[-1]
 
-        whole = [day() for _ in range(seats.KEPT)]
-        assert seats.backups_of(store, seat) == whole
+        whole = [day() for _ in range(rotation.KEPT)]
+        assert target.backups() == whole
         with closing(sqlite3.connect(home / "node.db")) as connection, connection:
             connection.execute("UPDATE bulk SET sum = sum + 1")
-        damaged = [day() for _ in range(seats.KEPT + 1)]
-        assert seats.backups_of(store, seat) == [whole[-1], *damaged[1:]]
+        damaged = [day() for _ in range(rotation.KEPT + 1)]
+        assert target.backups() == [whole[-1], *damaged[1:]]
+        after_erasure = day(7)
+        assert target.backups() == [whole[-1], after_erasure]
+        with closing(sqlite3.connect(home / "node.db")) as connection, connection:
+            connection.execute("UPDATE bulk SET sum = sum - 1")
+        repaired = day(7)
+        assert target.backups() == [after_erasure, repaired]
 
 
 async def test_a_backup_that_is_damaged_while_the_seat_runs(run, access, tmp_path):
@@ -559,7 +570,7 @@ async def test_a_backup_that_is_damaged_while_the_seat_runs(run, access, tmp_pat
             keeper = store_keeping.Keeper(node, home)
             await keeper.back_up()
             [first] = seats.backups_of(store, seat)
-            spoil(store, first.name(seat))
+            spoil(store, first.name)
             assert f"fail the backup of {first.made} is damaged" in await doctor(run, home)
             assert seats.damaged_backups(store, seat, 60) == ([first], True)
             keeper._read_at = 0.0  # the hour is over

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shutil
 import sqlite3
 from contextlib import closing
 from pathlib import Path
@@ -10,19 +11,22 @@ from pathlib import Path
 import pytest
 
 from p2pmed.cli import main
-from p2pmed.errors import ConfigError
+from p2pmed.errors import ConfigError, DiskFull
 from p2pmed.ledger.stubs import Why, make_stub
-from p2pmed.node.home import daily_backup
+from p2pmed.medical import Demographics, PatientName
+from p2pmed.node.home import backup, daily_backup, rotation
 from p2pmed.node.home.backup import SUFFIX, backed_up, restore_home
 from p2pmed.node.home.config import Config
-from p2pmed.node.home.daily_backup import KEPT, daily_file, daily_name, renew
+from p2pmed.node.home.daily_backup import Drive, begin_daily
 from p2pmed.node.home.practice import enrol_to_practise
+from p2pmed.node.home.rotation import KEPT
 from p2pmed.node.home.setup import init_home
 from p2pmed.node.node import open_node
 from p2pmed.storage.schema import checksum
 from p2pmed.testing.homes import until
 from p2pmed.world import Space
 
+CONFIG = Config(host="127.0.0.1", port=0, discovery=False)
 PASSPHRASE = "for these tests only"
 
 
@@ -49,90 +53,145 @@ def stick(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return mounted
 
 
-def test_a_stick_is_found_again_each_day(home: Path, stick: Path) -> None:
-    """Only one that had a backup before; it keeps the newest few, and they can be restored."""
-    assert renew(home, due_s=0) == []
-    first = daily_file(home, stick)
-    first.touch()
-    assert renew(home) == []  # not due yet
-    others = [stick / first.name.replace("-daily-2", f"-daily-1{day}") for day in range(4)]
-    for old in others:
-        old.touch()
-        os.utime(old, (1, 1))
-    first.unlink()
-    (made,) = renew(home)
-    left = sorted(stick.iterdir())
-    assert len(left) == KEPT
-    assert made == left[-1]
+@pytest.fixture
+def day(home: Path, stick: Path, monkeypatch: pytest.MonkeyPatch):
+    """Let a day pass and run the routine; the names on the stick, the oldest first."""
+    now = [rotation._now_ms()]
+    monkeypatch.setattr(rotation, "_now_ms", lambda: now[0])
+
+    def passed(days: int = 1) -> list[str]:
+        now[0] += days * 86_400_000
+        rotation.renew(drive := Drive(home, stick))
+        return [each.name.rpartition("-n")[2].removesuffix(SUFFIX) for each in drive.backups()]
+
+    return passed
+
+
+def sql(file: Path, statement: str, *values: object) -> None:
+    with closing(sqlite3.connect(file)) as connection, connection:
+        connection.execute(statement, values)
+
+
+def numbered(stick: Path, number: int) -> Path:
+    [file] = stick.glob(f"*-n{number}{SUFFIX}")
+    return file
+
+
+def test_the_newest_few_stay_whatever_the_clock_says(home: Path, stick: Path, day) -> None:
+    """One of 0.3.0, without a counter, goes first; other files are left alone."""
+    old = Path(begin_daily(home, stick)["file"])
+    old.rename(str(old).replace("-daily-20", "-daily-21").replace("-n1.", "."))
+    (mine := old.with_stem(f"{old.stem} keep")).touch()
+    assert day(9_000)[1:] == ["1"]
+    assert day(0)[1:] == ["1"], "not due"
+    assert day(-9_000)[1:] == ["1", "2"]
+    assert day() == ["1", "2", "3"]
+    assert day() == ["2", "3", "4"]
+    assert mine.exists()
     assert (backed_up(home) or "").startswith("20")
-    restore_home(made, home.parent / "restored")
+    restore_home(numbered(stick, 4), home.parent / "restored")
 
 
-def test_damaged_backups_do_not_push_the_last_whole_one_out(home: Path, stick: Path) -> None:
-    """However many days the damage lasts."""
-    with closing(sqlite3.connect(home / "node.db")) as connection, connection:
-        connection.execute("UPDATE bulk SET sum = sum + 1")
-    today = daily_file(home, stick)
-    names = [today.stem.replace("-daily-2", f"-daily-1{day}") for day in range(5)]
-    whole = [today.with_stem(name) for name in names[:2]]
-    damaged = [today.with_stem(f"{name}-damaged") for name in names[2:]]
-    for old in whole + damaged:
-        old.touch()
-    (made,) = renew(home, due_s=0)
-    assert made.stem.endswith("-damaged")
-    assert sorted(stick.iterdir()) == [whole[1], *damaged[1:], made]
+def test_damaged_backups_do_not_push_the_last_whole_one_out(home: Path, stick: Path, day) -> None:
+    """However many days the damage lasts, and though the last with a good name has rotted."""
+    day(), day()
+    sql(numbered(stick, 2), "UPDATE bulk SET sum = sum + 1")
+    sql(home / "node.db", "UPDATE bulk SET sum = sum + 1")
+    for _ in range(KEPT + 1):
+        left = day()
+    assert left == ["1", "4-damaged", "5-damaged", "6-damaged"]
 
 
-def test_a_backup_that_awaits_an_entry_is_not_whole(home: Path, stick: Path) -> None:
+def test_a_backup_that_lacks_an_entry_is_not_whole(home: Path, day) -> None:
     """The stub of a damaged entry has a right checksum; that of a pruned one is no loss."""
-    daily_file(home, stick).touch()
-    for why, is_whole in ((Why.PRUNED, True), (Why.AWAITED, False)):
-        key, stub = bytes([255]) * 12, make_stub(bytes(32), why)
-        with closing(sqlite3.connect(home / "node.db")) as connection, connection:
-            connection.execute("DELETE FROM bulk WHERE key = ?", (key,))
-            connection.execute(
-                "INSERT INTO bulk (space, key, value, sum) VALUES (?, ?, ?, ?)",
-                (int(Space.ENTRY), key, stub, checksum(Space.ENTRY, key, stub)),
-            )
-        (made,) = renew(home, due_s=0)
-        assert made.stem.endswith("-damaged") is not is_whole
+    key, replace = bytes(12), "INSERT OR REPLACE INTO bulk VALUES (2, ?, ?, ?)"
+    for why, name in ((Why.PRUNED, "1"), (Why.AWAITED, "2-damaged")):
+        stub = make_stub(bytes(32), why)
+        sql(home / "node.db", replace, key, stub, checksum(Space.ENTRY, key, stub))
+        assert day()[-1] == name
+    sql(home / "node.db", "DELETE FROM bulk WHERE space = 2 AND key = ?", key)
+    assert day()[-1] == "3-damaged"
 
 
-def test_backups_from_a_wrong_clock_push_no_later_one_out(home: Path, stick: Path) -> None:
-    """Nor do they make every look due; they are the first to go."""
-    ahead = [stick / f"{daily_name(home)}2135-01-0{day}-080000{SUFFIX}" for day in (1, 2)]
-    for file in ahead:
-        file.touch()
-        os.utime(file, (2**32 - 1, 2**32 - 1))
-    made = renew(home)
-    assert renew(home) == []
-    for _ in range(KEPT - 1):
-        made += renew(home, due_s=0)
-    assert sorted(stick.iterdir()) == made
+def test_a_spoilt_newest_backup_is_replaced_at_once(stick: Path, day) -> None:
+    day(), day()
+    os.truncate(numbered(stick, 2), 5_000)
+    assert day(0) == ["1", "3"]
 
 
-async def test_a_running_node_does_it(
+def test_a_full_stick_never_gives_up_its_last_whole_backup(stick: Path, day, monkeypatch) -> None:
+    """With room for two it rotates two; with room for one it keeps that, and fails."""
+
+    def refuse(folder: Path, size: int) -> None:
+        if len(list(folder.iterdir())) >= room:
+            raise DiskFull("no room")
+
+    day(), day(), day()
+    monkeypatch.setattr(backup, "_refuse_if_short", refuse)
+    room = 2
+    assert day() == ["3", "4"]
+    os.truncate(numbered(stick, 4), 5_000)
+    room = 1
+    with pytest.raises(DiskFull):
+        day()
+    assert list(stick.iterdir()) == [numbered(stick, 3)]
+
+
+def test_nothing_is_deleted_before_the_new_backup_is_there(home: Path, stick: Path, day) -> None:
+    day(), day(), day()
+    (home / "p2pmed.toml").unlink()
+    with pytest.raises(ConfigError):
+        day()
+    assert len(list(stick.iterdir())) == KEPT
+
+
+async def test_a_running_node_does_it_and_tells_of_failures(
     home: Path, stick: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Whoever plugs the stick in need not do anything else."""
+    """Only to a stick that has had one; whoever plugs it in need not do anything else."""
     monkeypatch.setattr(daily_backup, "LOOK_S", 0.05)
-    old = daily_file(home, stick).with_name(
-        daily_file(home, stick).name.replace("daily-2", "daily-1")
-    )
-    old.touch()
-    os.utime(old, (1, 1))
-    config = Config(host="127.0.0.1", port=0, discovery=False)
-    async with open_node(home, passphrase=PASSPHRASE, config=config) as node:
-        await until(lambda: node.status()["backed_up"], "a backup", seconds=60)
+    monkeypatch.setattr(daily_backup, "RETRY_S", 0)
+    async with open_node(home, passphrase=PASSPHRASE, config=CONFIG) as node:
+        await node.service("drives").look()
+        assert not list(stick.iterdir())
+        with pytest.raises(ConfigError, match="name one of these: STICK"):
+            await node.service("drives").add("OTHER")
+        assert (await node.service("drives").add())["renewed"]
+        (key := stick / "p2pmed-authority-01234567").mkdir()
+        tomorrow = rotation._now_ms() + 86_400_000
+        monkeypatch.setattr(rotation, "_now_ms", lambda: tomorrow)
+        await until(node.findings.now, "a finding", seconds=60)
+        [found] = node.findings.now()
+        assert (found.code, "STICK failed" in found.says) == ("backup_failed", True)
+        key.rmdir()
+        await until(lambda: not node.findings.now(), "its end", seconds=60)
     assert len(list(stick.iterdir())) == 2
+
+
+async def test_a_restore_from_an_older_backup_loses_nothing_of_a_newer(home, stick) -> None:
+    """The restored home, under another name, takes the entries before the file is rotated away."""
+    older = Path(begin_daily(home, stick)["file"])
+    async with open_node(home, passphrase=PASSPHRASE, network=False) as node:
+        patient, name = node.patients.new_pseudonym(), PatientName(family="Hla", given=("Aung",))
+        await node.patients.register(Demographics(patient=patient, names=(name,)))
+        written = [entry.id for entry in node.desk.logs.about(patient)]
+    begin_daily(home, stick)
+    shutil.rmtree(home)
+    restore_home(older, again := home.with_name("again"))
+    async with open_node(again, passphrase=PASSPHRASE, config=CONFIG) as node:
+        assert written
+        assert not any(map(node.find, written))
+        await node.service("drives").look()
+        assert all(map(node.find, written))
+    assert numbered(stick, 3).name.startswith("again-")
 
 
 def test_the_laptops_own_disk_is_refused(home: Path, tmp_path: Path) -> None:
     """Also by a path where a stick usually is: the folder of one that is not plugged in."""
     with pytest.raises(ConfigError, match="same disk"):
-        daily_file(home, tmp_path)
+        begin_daily(home, tmp_path)
     with pytest.raises(ConfigError, match="no folder"):
-        daily_file(home, tmp_path / "nothing")
+        begin_daily(home, tmp_path / "nothing")
 
 
 def test_the_stick_with_the_root_key_is_refused(home: Path, stick: Path) -> None:
@@ -141,7 +200,7 @@ def test_the_stick_with_the_root_key_is_refused(home: Path, stick: Path) -> None
     (stick / "backups").mkdir()
     for folder in (stick, stick / "backups"):
         with pytest.raises(ConfigError, match="has the network's key"):
-            daily_file(home, folder)
+            begin_daily(home, folder)
 
 
 def test_no_renewal_is_promised_for_a_stick_that_is_not_looked_for(

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from p2pmed.node.admin.mesh_status import mesh_status
 from p2pmed.node.admin.mesh_words import waits_told
 from p2pmed.node.core.county import COUNTY_ROLES
-from p2pmed.node.core.findings import Facts, Finding, Level, facts_of, judge, village_limit
+from p2pmed.node.core.findings import Facts, Finding, facts_of, judge, village_limit
 from p2pmed.node.home.at_rest import with_machine
 from p2pmed.node.joining.settling import own_village
 from p2pmed.sentences import say
@@ -78,9 +78,3 @@ class Findings:
                     "let it meet its village's first laptop; if that is lost: `p2pmed mesh found`"
                 )
             yield Finding("mesh", "no_ledger", "warn", says, do)
-
-
-def failure(check: str, code: str, what: str, error: Exception, level: Level = "fail") -> Finding:
-    """The finding for a task that ``error`` has stopped; ``what`` says what is left undone."""
-    hint = getattr(error, "hint", "") or say("it is tried again by itself")
-    return Finding(check, code, level, say("{0}: {1}", what, error), hint)

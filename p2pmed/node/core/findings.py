@@ -309,6 +309,12 @@ def village_limit(count: int, most: int, turned_away: list[bytes]) -> Iterator[F
     yield Finding("villages", "villages_limit", "fail" if count >= most else "warn", says, do)
 
 
+def failure(check: str, code: str, what: str, error: Exception) -> Finding:
+    """The finding for a task that ``error`` has stopped; ``what`` says what is left undone."""
+    hint = getattr(error, "hint", "") or say("it is tried again by itself")
+    return Finding(check, code, "fail", say("{0}: {1}", what, error), hint)
+
+
 def _common_ms(facts: Facts) -> int:
     """The time by this machine and its neighbours together: one clock may be years off."""
     return facts.now_ms if facts.neighbours_ms is None else facts.neighbours_ms

@@ -35,7 +35,6 @@ Blocking; whoever has an event loop runs it in a thread.
 
 from __future__ import annotations
 
-import logging
 import os
 import shutil
 import sqlite3
@@ -47,8 +46,9 @@ from pathlib import Path
 from typing import Any, Final
 
 from p2pmed.aio.clock import SystemClock
-from p2pmed.errors import ConfigError, DiskFull, StorageError
+from p2pmed.errors import ConfigError, DecodeError, DiskFull, StorageError
 from p2pmed.functions.hooks import load
+from p2pmed.ledger.lane import LaneRow
 from p2pmed.ledger.stubs import Why, make_stub
 from p2pmed.node.access.endings import carry_over
 from p2pmed.node.access.recovery import TOLD
@@ -83,9 +83,8 @@ from p2pmed.storage.schema import (
     storage_error,
 )
 from p2pmed.storage.system import PRIVATELY, hold
+from p2pmed.wire import codec
 from p2pmed.world import Space
-
-log = logging.getLogger("p2pmed.node")
 
 SUFFIX: Final = ".p2pmed-backup"
 ROOM_SPARE_BYTES: Final = 16 * 1024 * 1024
@@ -190,8 +189,6 @@ def copy_home(
     finally:
         with suppress(OSError):
             temporary.unlink()
-    if damaged and not stopped:  # the node's own backups have nobody else to tell
-        log.warning("damaged rows in the backup %s: %d; run `p2pmed verify`", path, damaged)
     return {
         "file": str(path),
         "bytes": size,
@@ -210,6 +207,16 @@ def lacks_nothing(answer: Mapping[str, Any]) -> bool:
     sends the entry again. On a lone device none ever does.
     """
     return not (answer.get("damaged_rows") or answer.get("missing_entries"))
+
+
+def is_whole(file: Path) -> bool:
+    """Read the backup ``file`` to its end; whether it can be restored and lacks nothing."""
+    try:
+        _check_backup(file)
+        with closing(open_backup(file)) as backup:
+            return not (rotten_rows(backup) or _awaited(backup))
+    except (sqlite3.Error, ConfigError, StorageError):
+        return False
 
 
 def _library(home: Path) -> str:
@@ -297,12 +304,21 @@ def _copy(
         add(target)
         target.execute("COMMIT")
         _refuse_damaged(target)
-        awaited = make_stub(b"", Why.AWAITED)
-        (missing,) = target.execute(
-            "SELECT count(*) FROM bulk WHERE space = ? AND substr(value, 1, ?) = ?",
-            (int(Space.ENTRY), len(awaited), awaited),
-        ).fetchone()
-        return rotten_rows(target), missing
+        return rotten_rows(target), _awaited(target)
+
+
+def _awaited(backup: sqlite3.Connection) -> int:
+    """How many entries its logs should have, and have not: awaited, or without any row."""
+    stub, entry = make_stub(b"", Why.AWAITED), int(Space.ENTRY)
+    rows, awaited = backup.execute(
+        "SELECT count(*), total(substr(value, 1, ?) = ?) FROM bulk WHERE space = ?",
+        (len(stub), stub, entry),
+    ).fetchone()
+    expected = 0
+    for (raw,) in backup.execute("SELECT value FROM kv WHERE space = ?", (int(Space.LANE),)):
+        with suppress(DecodeError, TypeError):  # it counts as a damaged row
+            expected += codec.decode(raw, LaneRow).next_seq
+    return int(awaited) + max(0, expected - int(rows))
 
 
 def _flush(path: Path) -> None:
@@ -323,13 +339,13 @@ def _sqlite(doing: str, written: Path | None = None) -> Iterator[None]:
         raise (refused or storage_error(error, doing)) from error
 
 
-def _is_whole(connection: sqlite3.Connection) -> bool:
+def _is_sound(connection: sqlite3.Connection) -> bool:
     rows = connection.execute("PRAGMA integrity_check(1)").fetchall()
     return [row[0] for row in rows] == ["ok"]
 
 
 def _refuse_damaged(connection: sqlite3.Connection) -> None:
-    if not _is_whole(connection):
+    if not _is_sound(connection):
         raise StorageError(
             "the database is damaged", hint="run `p2pmed verify`; an older backup may be whole"
         )
@@ -353,7 +369,7 @@ def restore_home(source: Path, home: Path, *, end_tokens: bool = False) -> dict[
     try:
         with _sqlite("reading the backup"):
             files = _check_backup(source)
-            with closing(_open_backup(source)) as backup:
+            with closing(open_backup(source)) as backup:
                 damaged = rotten_rows(backup)
     except StorageError as error:
         if isinstance(error.__cause__, sqlite3.DatabaseError):  # not the disk of this home
@@ -420,15 +436,16 @@ def _end_rights(home: Path, *, end_tokens: bool) -> dict[str, list[str]]:
 
 def _library_of(source: Path) -> str:
     """Empty if an older program made the backup: what was loaded then is not known."""
-    with closing(_open_backup(source)) as backup:
+    with closing(open_backup(source)) as backup:
         row = backup.execute("SELECT content FROM home_file WHERE name = ?", (LIBRARY,)).fetchone()
     return row[0] if row and isinstance(row[0], str) else ""
 
 
-def _open_backup(source: Path) -> sqlite3.Connection:
+def open_backup(source: Path) -> sqlite3.Connection:
+    """A read-only connection to a backup, for one thread at a time."""
     # Immutable: a stick may be write-protected, and nobody writes a backup.
     uri = f"{source.absolute().as_uri()}?mode=ro&immutable=1"
-    connection = sqlite3.connect(uri, uri=True, isolation_level=None)
+    connection = sqlite3.connect(uri, uri=True, isolation_level=None, check_same_thread=False)
     connection.execute("PRAGMA query_only = 1")
     connection.execute("PRAGMA trusted_schema = 0")
     connection.execute("PRAGMA cell_size_check = 1")
@@ -438,13 +455,13 @@ def _open_backup(source: Path) -> sqlite3.Connection:
 def _check_backup(source: Path) -> dict[str, bytes]:
     """The small files of a backup that is whole. Raises ``ConfigError`` or ``StorageError``."""
     try:
-        with closing(_open_backup(source)) as connection:
+        with closing(open_backup(source)) as connection:
             if connection.execute("PRAGMA application_id").fetchone()[0] != APPLICATION_ID:
                 raise ConfigError(say("{0} is not a backup of a p2pmed home", source))
             version = connection.execute("PRAGMA user_version").fetchone()[0]
             if version > SCHEMA_VERSION:
                 raise StorageError("the backup is of a newer program", hint="use that program")
-            if not _is_whole(connection):
+            if not _is_sound(connection):
                 raise StorageError("the backup is damaged", hint=_COPY_AGAIN)
             _check_tables(connection, source)
             return _read_files(connection, source)
@@ -476,7 +493,7 @@ def _read_files(connection: sqlite3.Connection, source: Path) -> dict[str, bytes
 def _put_back(source: Path, database: Path) -> int:
     """The database, and the attachments that came with it; how many."""
     with (
-        closing(_open_backup(source)) as backup,
+        closing(open_backup(source)) as backup,
         closing(sqlite3.connect(database, isolation_level=None)) as target,
     ):
         backup.backup(target, pages=-1)

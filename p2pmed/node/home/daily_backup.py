@@ -1,137 +1,236 @@
-"""A backup each day to every stick that has had one, whenever it is plugged in.
+"""Daily backups to USB drives: to each that has had one, whenever it is plugged in.
 
-The sign on a stick is the backup itself: whoever deletes it there has ended it, and no setting
-names a path that another stick has tomorrow. The file's name holds the device, so that sticks of
-two clinics whose homes are called alike are told apart.
+The sign on a drive is the backup itself: whoever deletes the files there has ended it, and no
+setting names a path that another drive has tomorrow. A file's name holds the device, so drives of
+two clinics are told apart, and a home that was restored under another name finds its own.
 
 Rule: never to the disk that the home lies on, which is lost with the laptop.
-Rule: backups are ordered by a counter in their names, never by a clock that may have been wrong.
-Rule: backups with damaged rows never push the last whole one off a stick.
+``rotation.py`` says when a backup is made and which are deleted.
 """
 
 from __future__ import annotations
 
 import asyncio
-import logging
+import os
 import re
 import time
-from collections.abc import Mapping
-from glob import escape
+from collections.abc import Callable, Mapping
+from contextlib import AbstractContextManager, nullcontext, suppress
+from datetime import UTC, datetime
+from functools import partial
 from pathlib import Path
-from typing import Any, Final
+from typing import TYPE_CHECKING, Annotated, Any, Final
 
 from p2pmed.aio.threads import in_thread
-from p2pmed.errors import ConfigError, P2pmedError
+from p2pmed.errors import ConfigError, DiskFull, P2pmedError
+from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ADMINISTRATOR
 from p2pmed.identity.credentials import open_credential
 from p2pmed.identity.keys import short_id
 from p2pmed.identity.manifest import open_manifest
-from p2pmed.node.home.backup import SUFFIX, copy_home, lacks_nothing
+from p2pmed.node.admin import words
+from p2pmed.node.core.damage import damaged_places
+from p2pmed.node.core.findings import failure
+from p2pmed.node.home import rotation
+from p2pmed.node.home.backup import SUFFIX, copy_home, is_whole, lacks_nothing
+from p2pmed.node.home.rotation import COUNTER, Backup, TargetFull
+from p2pmed.node.home.salvage import salvage
 from p2pmed.node.home.setup import read_chain
-from p2pmed.sentences import say
+from p2pmed.sentences import joined, say
 from p2pmed.storage.disks import mount_of, share_a_disk, sticks
+from p2pmed.storage.files import open_passphrase
 from p2pmed.storage.home import HomeFile, read_home
 
-log = logging.getLogger("p2pmed.node")
+if TYPE_CHECKING:
+    from p2pmed.node.ports import Operator
 
-LOOK_S: Final = 300
-DUE_S: Final = 20 * 3_600
-"""So that a clinic which opens a little earlier each day misses none."""
-KEPT: Final = 3
-"""On each stick."""
-DAMAGED: Final = "-damaged"
-"""How the name of a daily backup with damaged rows ends, before the suffix."""
+LOOK_S: Final = 15.0
+RETRY_S: Final = 300.0
+"""After a failure, unless the drive is plugged in again."""
 PLUG: Final = "plug the stick in, open it once, and see with `df -h` where it is"
 ROOT_FOLDER: Final = "p2pmed-authority-"
 """How the name of a folder with a network's root key begins on a stick."""
+_DAY: Final = "%Y-%m-%d-%H%M%S"
+_NAME: Final = re.compile(rf".*-daily-(?P<day>[-\d]+){COUNTER}{re.escape(SUFFIX)}")
 
 
-def daily_name(home: Path) -> str:
-    """How the names of this home's daily backups begin."""
-    _, network = open_manifest(read_home(home, HomeFile.MANIFEST))
-    device = open_credential(read_chain(home)[-1], network_id=network).subject
-    return f"{home.resolve().name}-{short_id(device)[:9]}-daily-"
+class Drive:
+    """A mounted drive as a ``rotation.Target``; ``copy`` writes the home to a new file."""
+
+    def __init__(
+        self, home: Path, mount: Path, copy: Callable[[Path], dict[str, Any]] | None = None
+    ) -> None:
+        self.home, self.mount = home, mount
+        self.answer: Mapping[str, Any] = {}
+        """What ``p2pmed backup`` says about the last backup that was written."""
+        self._copy = copy or partial(copy_home, home)
+        _, network = open_manifest(read_home(home, HomeFile.MANIFEST))
+        device = open_credential(read_chain(home)[-1], network_id=network).subject
+        self._sign = f"-{short_id(device)[:9]}-daily-"
+
+    def backups(self) -> list[Backup]:
+        found = (_named(file.name) for file in self.mount.glob(f"*{self._sign}*{SUFFIX}"))
+        return sorted(filter(None, found))
+
+    def write(self, planned: Backup) -> Backup:
+        refuse_as_drive(self.home, self.mount)
+        day = datetime.fromtimestamp(planned.made_ms / 1_000, UTC).strftime(_DAY)
+        begins = f"{self.home.resolve().name}{self._sign}{day}"
+        file = self.mount / f"{begins}{planned.ending}{SUFFIX}"
+        try:
+            answer = self._copy(file)
+        except DiskFull as error:
+            raise TargetFull(error.sentence, hint="free some room on it, or take another") from None
+        made = planned._replace(damaged=not lacks_nothing(answer))
+        file = file.rename(self.mount / f"{begins}{made.ending}{SUFFIX}")
+        self.answer = answer | {
+            "file": str(file),
+            "same_disk": False,
+            "daily": True,
+            "sealed": not open_passphrase(self.home),
+            "renewed": is_looked_for(file),
+        }
+        return made._replace(name=file.name)
+
+    def opens(self, backup: Backup) -> bool:
+        return backup.damaged or is_whole(self.mount / backup.name)
+
+    def as_file(self, backup: Backup) -> AbstractContextManager[Path | None]:
+        return nullcontext(self.mount / backup.name)
+
+    def delete(self, backup: Backup) -> None:
+        (self.mount / backup.name).unlink(missing_ok=True)
 
 
-def daily_file(home: Path, folder: Path) -> Path:
-    """The new file on the stick that ``folder`` is on.
-
-    Raises ``ConfigError`` if that is none, or has a network's root key: a stick for backups stays
-    in a machine that listens.
-    """
-    if not folder.is_dir():
-        raise ConfigError(say("no folder {0}", folder), hint=PLUG)
-    stick = mount_of(folder)
-    if share_a_disk(stick, home):
-        raise ConfigError(say("{0} is on the same disk as the home", folder), hint=PLUG)
-    if any(any(each.glob(f"{ROOT_FOLDER}*")) for each in (folder, stick)):
-        raise ConfigError(
-            say("{0} has the network's key", folder),
-            hint="lock that stick away, and take another for backups",
-        )
-    day = time.strftime("%Y-%m-%d-%H%M%S", time.gmtime())
-    begins = daily_name(home)
-    number = 1 + max(map(_number, _backups_on(stick, begins)), default=0)
-    return stick / f"{begins}{day}-n{number}{SUFFIX}"
-
-
-def _number(file: Path) -> int:
-    """A backup's counter; 0 for one of version 0.3.0 or earlier, which had none."""
-    found = re.search(rf"-n(\d+)({DAMAGED})?$", file.stem)
-    return int(found[1]) if found else 0
-
-
-def _backups_on(stick: Path, begins: str) -> list[Path]:
-    """The daily backups whose names begin so, the oldest first."""
-    found = stick.glob(f"{escape(begins)}*{SUFFIX}")
-    return sorted(found, key=lambda file: (_number(file), file.name))
+def _named(name: str) -> Backup | None:
+    """The daily backup of this file name; ``None`` for any other file, which is left alone."""
+    if name.startswith("._") or not (found := _NAME.fullmatch(name)):  # macOS writes such twins
+        return None
+    made_ms = 0
+    with suppress(ValueError):
+        made_ms = int(datetime.strptime(found["day"], _DAY).replace(tzinfo=UTC).timestamp() * 1_000)
+    return Backup(int(found["number"] or 0), made_ms, damaged=bool(found["damaged"]), name=name)
 
 
 def backups_in(folder: Path) -> list[Path]:
     """The backups of any device in a folder, the best to restore first: whole, then newest."""
-    return sorted(
-        folder.glob(f"*{SUFFIX}"),
-        key=lambda file: (not file.stem.endswith(DAMAGED), _number(file), file.name),
-        reverse=True,
-    )
+
+    def rank(file: Path) -> tuple[bool, int, str]:
+        daily = _named(file.name)
+        return not (daily and daily.damaged), daily.number if daily else 0, file.name
+
+    files = (file for file in folder.glob(f"*{SUFFIX}") if not file.name.startswith("._"))
+    return sorted(files, key=rank, reverse=True)
+
+
+def refuse_as_drive(home: Path, folder: Path) -> None:
+    """Raises ``ConfigError`` unless the drive that ``folder`` is on may take backups.
+
+    One with a network's root key may not: a drive for backups stays in a machine that listens.
+    """
+    if not folder.is_dir():
+        raise ConfigError(say("no folder {0}", folder), hint=PLUG)
+    mount = mount_of(folder)
+    if share_a_disk(mount, home):
+        raise ConfigError(say("{0} is on the same disk as the home", folder), hint=PLUG)
+    if any(any(each.glob(f"{ROOT_FOLDER}*")) for each in (folder, mount)):
+        raise ConfigError(
+            say("{0} has the network's key", folder),
+            hint="lock that stick away, and take another for backups",
+        )
+
+
+def begin_daily(
+    home: Path, folder: Path, copy: Callable[[Path], dict[str, Any]] | None = None
+) -> dict[str, Any]:
+    """Back up to the drive that ``folder`` is on, which then gets one each day; the answer.
+
+    Blocking. Raises as ``refuse_as_drive`` and ``copy_home``.
+    """
+    refuse_as_drive(home, folder)
+    rotation.add(drive := Drive(home, mount_of(folder), copy))
+    return dict(drive.answer)
 
 
 def is_looked_for(file: Path) -> bool:
-    """Whether ``renew`` finds the stick of this daily file where it is mounted now."""
+    """Whether a running node finds the drive of this daily file where it is mounted now."""
     return file.parent in sticks()
 
 
-def marked(file: Path, answer: Mapping[str, Any]) -> Path:
-    """Rename a new daily backup if its ``answer`` says that it is not whole; the file's path."""
-    if lacks_nothing(answer):
-        return file
-    return file.rename(file.with_stem(file.stem + DAMAGED))
+class Drives:
+    """``node.service("drives")``: daily backups to USB drives."""
+
+    def __init__(self, node: Operator) -> None:
+        self._node = node
+        self._turn = asyncio.Lock()
+        self._seen: dict[Path, tuple[list[Backup], list[bytes]]] = {}
+        """By drive: its backups and this node's damaged entries, when it was last attended to."""
+        self._retry_at: dict[Path, float] = {}
+
+    @act(ADMINISTRATOR, example="", words=words.backed_up, does="Save")
+    async def add(
+        self,
+        drive: Annotated[str, Says(help="its name; needed only if several are plugged in")] = "",
+    ) -> dict[str, Any]:
+        """Back up to a USB drive, now and each day that it is plugged in."""
+        home = self._node.sessions.folder
+        async with self._turn:
+            mount = await in_thread(_choose, home, drive)
+            answer = await in_thread(begin_daily, home, mount)
+            self._retry_at.pop(mount, None)
+            self._node.findings.report(f"drive {mount}", None)
+        return answer
+
+    async def keep(self) -> None:
+        """Internal: attend to the drives as long as the node runs."""
+        while True:
+            await asyncio.sleep(LOOK_S)
+            await self.look()
+
+    async def look(self) -> None:
+        """Internal: attend to each drive that is plugged in; one that fails holds up no other."""
+        async with self._turn:
+            mounts = await in_thread(sticks)
+            for gone in {*self._seen, *self._retry_at}.difference(mounts):
+                self._seen.pop(gone, None)
+                self._retry_at.pop(gone, None)
+                self._node.findings.report(f"drive {gone}", None)
+            for mount in mounts:
+                if time.monotonic() >= self._retry_at.get(mount, 0):
+                    found = None
+                    try:
+                        await self._attend(mount)
+                    except (P2pmedError, OSError) as error:
+                        self._retry_at[mount] = time.monotonic() + RETRY_S
+                        what = say("the backup to the drive {0} failed", mount.name)
+                        found = failure("backup", "backup_failed", what, error)
+                    self._node.findings.report(f"drive {mount}", found)
+
+    async def _attend(self, mount: Path) -> None:
+        drive = await in_thread(Drive, self._node.sessions.folder, mount)
+        if not (backups := await in_thread(drive.backups)):
+            return
+        disk = self._node.inner.world.disk
+        if self._seen.get(mount) != (backups, damaged_places(disk)):
+            await salvage(self._node, drive, backups)
+        elif rotation.is_fresh(backups[-1]):
+            return
+        damaged = damaged_places(disk)
+        await in_thread(rotation.renew, drive)
+        self._seen[mount] = await in_thread(drive.backups), damaged
 
 
-def renew(home: Path, *, due_s: float = DUE_S) -> list[Path]:
-    """Back ``home`` up to each stick whose newest daily backup is due; the new files.
-
-    The caller holds the home's lock. Blocking. One stick that fails keeps no other from its turn.
-    """
-    begins, made = daily_name(home), []
-    for stick in sticks():
-        try:
-            kept = _backups_on(stick, begins)
-            # Apart in either direction: a laptop whose clock went back must not wait for years.
-            if kept and abs(time.time() - kept[-1].stat().st_mtime) >= due_s:
-                whole = [old for old in kept if not old.stem.endswith(DAMAGED)]
-                for old in kept[: 1 - KEPT]:
-                    if old not in whole[-1:]:
-                        old.unlink()
-                file = daily_file(home, stick)
-                made.append(marked(file, copy_home(home, file)))
-        except (P2pmedError, OSError) as error:
-            log.warning("no backup to %s: %s", stick, error)
-    return made
-
-
-async def keep_backing_up(home: Path) -> None:
-    """Look for sticks as long as the node runs."""
-    while True:
-        await asyncio.sleep(LOOK_S)
-        for file in await in_thread(renew, home):
-            log.info("backed up to %s", file)
+def _choose(home: Path, name: str) -> Path:
+    """The plugged-in drive of this name or path, or the only one. Raises ``ConfigError``."""
+    mounts = [each for each in dict.fromkeys(sticks()) if os.access(each, os.W_OK)]
+    mounts = [each for each in mounts if each.is_dir() and not share_a_disk(each, home)]
+    if not mounts:
+        raise ConfigError(
+            "no USB drive is plugged in", hint="plug one in, open it once, and try again"
+        )
+    named = [each for each in mounts if not name or name in (each.name, str(each))]
+    if len(named) != 1:
+        raise ConfigError(
+            say("drive: name one of these: {0}", joined(", ", (each.name for each in mounts)))
+        )
+    return named[0]

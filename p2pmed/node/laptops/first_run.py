@@ -10,6 +10,7 @@ import os
 from collections.abc import Sequence
 from datetime import date
 from enum import StrEnum
+from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
@@ -22,7 +23,7 @@ from p2pmed.node.access.recovery import tell_words
 from p2pmed.node.home import setup, staff_files
 from p2pmed.node.home.backup import back_up_stopped, restore_home
 from p2pmed.node.home.config import Config
-from p2pmed.node.home.daily_backup import daily_file
+from p2pmed.node.home.daily_backup import begin_daily, refuse_as_drive
 from p2pmed.node.home.envelope import first_envelope
 from p2pmed.node.joining import settling
 from p2pmed.node.joining.folders import building, delete, is_vacant
@@ -192,14 +193,15 @@ class FirstRun:
 
     async def back_up(self, stick: Path) -> None:
         """Write the first backup to a stick, which then gets one each day."""
-        file = daily_file(self.home, stick)
+        refuse_as_drive(self.home, stick)
         async with open_node(self.home, passphrase=self.passphrase, network=False) as node:
             village = settling.own_village(self.home)
             if village and village.founder == node.key and node.ledger is None:
                 await node.found_mesh(name=village.name)
-        await in_thread(back_up_stopped, self.home, file)
+        copy = partial(back_up_stopped, self.home)
+        made = await in_thread(begin_daily, self.home, stick, copy)
         self.passed(Step.BACKUP)
-        self.backup = file
+        self.backup = Path(made["file"])
 
     async def finish(self, *, starter: bool) -> None:
         """Adopt the starter set, or not; the home is then an ordinary one."""
