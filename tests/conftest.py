@@ -68,7 +68,7 @@ if "TMPDIR" not in os.environ and MEMORY.is_dir():
 settings.register_profile("p2pmed", deadline=None)
 settings.load_profile("p2pmed")
 
-SEEDS_S = float(os.environ.get("P2PMED_SEEDS_S", "60"))
+SEEDS_S = float(os.environ.get("P2PMED_SEEDS_S", "20"))
 PROCESSES = int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1"))
 
 

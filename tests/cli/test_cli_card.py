@@ -10,10 +10,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from published import DATA
 
-DATA = Path(
-    os.environ.get("P2PMED_DATA") or Path(__file__).resolve().parents[3] / "shared" / "data"
-)
 CARDS = DATA / "smart-health-cards"
 ENVIRONMENT = {
     **os.environ,

@@ -3,21 +3,18 @@
 from __future__ import annotations
 
 import json
-import os
 import sys
 from pathlib import Path
 from typing import Any
 
 import pytest
+from published import DATA
 
 from p2pmed.cli import main
 from p2pmed.medical.patient.summaries.ips_profile import profile_faults
 from p2pmed.node.home.setup import create_network, init_home, self_enrol
 
 PASSPHRASE = "for these tests only"
-DATA = Path(
-    os.environ.get("P2PMED_DATA") or Path(__file__).resolve().parents[3] / "shared" / "data"
-)
 CARDS = DATA / "smart-health-cards"
 
 

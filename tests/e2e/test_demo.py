@@ -14,10 +14,10 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from published import DATA
 
 from p2pmed.cli.demo.morning import WAITING
 
-DATA = Path(os.environ.get("P2PMED_DATA") or Path(__file__).parents[3] / "shared" / "data")
 SECONDS = 280
 
 

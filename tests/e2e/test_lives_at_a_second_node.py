@@ -1,17 +1,14 @@
-"""Whole lives cross a network: imported at one node, replicated, granted, equal at another.
-
-The data is found through ``P2PMED_DATA`` or in ``shared/data`` beside the checkout.
-"""
+"""Whole lives cross a network: imported at one node, replicated, granted, equal at another."""
 
 from __future__ import annotations
 
-import os
 import shutil
 import time
 from pathlib import Path
 from typing import Any
 
 import pytest
+from published import DATA
 
 from p2pmed.errors import Denied
 from p2pmed.medical.fhir.resources import canonical_json, gunzip_bounded
@@ -20,9 +17,6 @@ from p2pmed.node.node import Node
 from p2pmed.node.operations import Arguments, operations
 from p2pmed.testing.homes import local_network, until
 
-DATA = Path(
-    os.environ.get("P2PMED_DATA") or Path(__file__).resolve().parents[3] / "shared" / "data"
-)
 LIVES = DATA / "synthea-r4" / "patients"
 
 pytestmark = pytest.mark.skipif(

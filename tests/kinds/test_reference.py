@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+from functools import cache
 from pathlib import Path
 
 import msgspec
@@ -19,6 +20,7 @@ from transaction_types import page
 REGISTRY = Registry(kinds())
 
 
+@cache
 def sections() -> dict[str, str]:
     parts = page().split("\n## ")[1:]
     return {part.splitlines()[0].strip("`"): part for part in parts}

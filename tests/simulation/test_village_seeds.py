@@ -1,6 +1,6 @@
 """Whole nodes of a five-node village, by seed: nothing diverges, nothing acknowledged is lost.
 
-As many as fit in the ordinary run, twenty at least, the engines in turn; twice as many with
+As many as fit in the ordinary run, ten at least, the engines in turn; four times as many with
 ``tox -e slow``, and a thousand in ``tox -e simulation``.
 """
 
@@ -29,7 +29,7 @@ FOUND = (90000028, 90000086)
 
 
 @pytest.mark.timeout(600)
-@pytest.mark.parametrize("part", first(PARTS // 2, range(PARTS)))
+@pytest.mark.parametrize("part", first(PARTS // 4, range(PARTS)))
 def test_a_village_keeps_its_promises(
     part: int,
     seeds_that_fit: Callable[..., Iterator[int]],

@@ -1,17 +1,14 @@
-"""Real documents: split, sealed, opened and joined, they are equal to what came in.
-
-The data is found through ``P2PMED_DATA`` or in ``shared/data`` beside the checkout.
-"""
+"""Real documents: split, sealed, opened and joined, they are equal to what came in."""
 
 from __future__ import annotations
 
 import json
-import os
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 import pytest
+from published import DATA
 
 from p2pmed.errors import InvalidTransaction
 from p2pmed.medical.fhir.resources import (
@@ -26,9 +23,6 @@ from p2pmed.medical.record.keyring import KeyRing
 from p2pmed.medical.record.records import Place, open_record, seal_record
 from p2pmed.wire import codec
 
-DATA = Path(
-    os.environ.get("P2PMED_DATA") or Path(__file__).resolve().parents[4] / "shared" / "data"
-)
 WRONG = {"Questionnaire-qs1.json": r"^item\[0\]\.item\[0\]\.linkId: missing$"}
 """Examples without an element that R4 requires."""
 PATIENT = b"\x01" * 16

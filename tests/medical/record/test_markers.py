@@ -6,7 +6,6 @@ import base64
 import functools
 import json
 import logging
-import os
 import socket
 from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager
@@ -20,6 +19,7 @@ import pytest
 from carrying import PIN, Phone
 from homes import PASSPHRASE
 from markers import MARKER, Planter, acts, in_files, is_text, on_pages, over_http
+from published import DATA
 from running_trial import running_trial
 from toy_bank import Bank
 
@@ -88,9 +88,6 @@ whose slips name no patient and so outlast an erasure."""
 CHEAP = {"opslimit": keystore.FAST_OPSLIMIT, "memlimit_bytes": keystore.FAST_MEMLIMIT_BYTES}
 WHO = ("patient.register", "patient.correct", "card.enrol", "roster.add")
 """Their files hold names, which are never closed."""
-DATA = Path(
-    os.environ.get("P2PMED_DATA") or Path(__file__).resolve().parents[4] / "shared" / "data"
-)
 
 
 async def at_home(planter: Planter, clinic: Any) -> None:

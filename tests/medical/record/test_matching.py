@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import gzip
 import json
-import os
 import random
-from pathlib import Path
 from typing import Any
 
 import pytest
+from published import DATA
 
 from p2pmed.bench.people import villagers
 from p2pmed.errors import DecodeError
@@ -29,10 +28,6 @@ from p2pmed.medical.record.names import name_words
 from p2pmed.medical.record.terms import person_of_resource
 from p2pmed.testing.clock import SimEntropy
 from p2pmed.values import replace
-
-DATA = Path(
-    os.environ.get("P2PMED_DATA") or Path(__file__).resolve().parents[4] / "shared" / "data"
-)
 
 
 def key(name: bytes = b"linkage") -> CategoryKey:

@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import gzip
 import json
-import os
-from pathlib import Path
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
+from published import DATA
 
 from p2pmed.medical.record.names import (
     birth_variants,
@@ -25,10 +24,6 @@ from p2pmed.medical.record.names import (
     whole_sounds,
 )
 from p2pmed.medical.record.romanise import pinyin
-
-DATA = Path(
-    os.environ.get("P2PMED_DATA") or Path(__file__).resolve().parents[4] / "shared" / "data"
-)
 
 ONE_NAME = (
     (

@@ -4,15 +4,14 @@ from __future__ import annotations
 
 import gzip
 import json
-import os
 import re
 from datetime import date, timedelta
 from decimal import Decimal
 from html import unescape
-from pathlib import Path
 from typing import Any
 
 import pytest
+from published import DATA
 
 from p2pmed.medical import (
     AllergyIntolerance,
@@ -27,9 +26,6 @@ from p2pmed.medical.exchange.fhir_files.importing import Importer
 from p2pmed.medical.exchange.fhir_files.sources import find_files
 from p2pmed.medical.patient.importing.persons import Answers
 
-DATA = Path(
-    os.environ.get("P2PMED_DATA") or Path(__file__).resolve().parents[4] / "shared" / "data"
-)
 RED_DOT = (
     "iVBORw0KGgoAAAANSUhEUgAAAAUAAAAFCAYAAACNbyblAAAAHElEQVQI12P4//8/w38GIAXDIBKE0DHxgljNBAAO9TXL0Y4OHw"
     "AAAABJRU5ErkJggg=="

@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from published import DATA
 
 from p2pmed.errors import ConfigError
 from p2pmed.functions.calendars import Calendar
@@ -21,7 +22,7 @@ CLOCK = Clock(date(2026, 7, 1), Calendar.GREGORIAN, "+06:30")
 CORE = "http://hl7.org/fhir/StructureDefinition/"
 SDC = "http://hl7.org/fhir/uv/sdc/StructureDefinition/"
 OWN = Path(__file__).parents[4] / "p2pmed/medical/care/forms/own"
-SAMPLES = Path(__file__).parents[5] / "shared/data/hl7-fhir-r4-examples/Questionnaire"
+SAMPLES = DATA / "hl7-fhir-r4-examples/Questionnaire"
 
 
 def form(*items: dict[str, Any], **more: Any) -> Questionnaire:
@@ -285,7 +286,7 @@ def test_the_due_date_is_280_days_after_the_last_period() -> None:
     assert answered(found, danger=["None", "Fits"]).faults()
 
 
-@pytest.mark.skipif(not SAMPLES.exists(), reason="needs the examples of the FHIR specification")
+@pytest.mark.skipif(not SAMPLES.exists(), reason="no hl7-fhir-r4-examples; set P2PMED_DATA")
 def test_the_specification_s_examples_are_forms() -> None:
     """Those with an address are taken, and nothing of them is left out in silence."""
     taken = []

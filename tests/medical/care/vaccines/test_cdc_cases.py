@@ -2,25 +2,21 @@
 
 244 of 254 agree in all: each dose's verdict, whether the series is complete, and the number, first
 possible day and due day of the next dose. The others are named here with the reason.
-The data is found through ``P2PMED_DATA`` or in ``shared/data`` beside the checkout.
 """
 
 from __future__ import annotations
 
 import json
-import os
 from datetime import date
 from pathlib import Path
 from typing import Any, Final
 
 import pytest
+from published import DATA
 
 from p2pmed.medical.care.vaccines.engine import Shot, Standing, Verdict, standings
 from p2pmed.medical.care.vaccines.table_file import read_schedule
 
-DATA = Path(
-    os.environ.get("P2PMED_DATA") or Path(__file__).resolve().parents[5] / "shared" / "data"
-)
 CASES = DATA / "vaccine-cases" / "cases.jsonl"
 OTHERS: Final = {
     "both may be given on one day, and today is not over: the CDC names the day after it": (

@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-import os
 from datetime import timedelta
-from pathlib import Path
 
 import pytest
+from published import DATA
 
 from p2pmed.errors import ConfigError
 from p2pmed.medical import Demographics, PatientName
@@ -15,9 +14,6 @@ from p2pmed.medical.care.visits.growth import GrowthTables, read_table, z_score
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.patient.chart import Age
 
-DATA = Path(
-    os.environ.get("P2PMED_DATA") or Path(__file__).resolve().parents[5] / "shared" / "data"
-)
 FOLDER = DATA / "who-growth"
 
 pytestmark = pytest.mark.skipif(not FOLDER.is_dir(), reason="no growth tables; set P2PMED_DATA")

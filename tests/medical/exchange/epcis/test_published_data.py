@@ -1,16 +1,13 @@
-"""What others published: OpenEPCIS' documents, GS1's schema, and the vectors of event hash ids.
-
-The data is found through ``P2PMED_DATA`` or in ``shared/data`` beside the checkout.
-"""
+"""What others published: OpenEPCIS' documents, GS1's schema, and the vectors of event hash ids."""
 
 from __future__ import annotations
 
-import os
 from itertools import chain
 from pathlib import Path
 from typing import Any
 
 import pytest
+from published import DATA
 
 from p2pmed.medical.exchange.epcis.documents import (
     as_json,
@@ -23,9 +20,6 @@ from p2pmed.medical.exchange.epcis.members import Fault
 from p2pmed.medical.exchange.epcis.schema import check_document, check_event
 from p2pmed.medical.exchange.epcis.to_xml import xml_document
 
-DATA = Path(
-    os.environ.get("P2PMED_DATA") or Path(__file__).resolve().parents[5] / "shared" / "data"
-)
 FILES = sorted(each for each in (DATA / "openepcis").rglob("*.*") if each.is_file())
 VECTORS = sorted((DATA / "epcis-event-hash").glob("*.hashes"))
 TOLERATED = {

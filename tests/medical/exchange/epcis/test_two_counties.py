@@ -3,16 +3,12 @@
 from __future__ import annotations
 
 import json
-import os
-from pathlib import Path
 
 import pytest
+from published import DATA
 
 from p2pmed.medical import Demographics, PatientName
 
-DATA = Path(
-    os.environ.get("P2PMED_DATA") or Path(__file__).resolve().parents[5] / "shared" / "data"
-)
 FILE = DATA / "openepcis/derived/GS1_US_Pharma_Example_2_2_1_1.epcis20.json"
 PACK, PALLET = "urn:epc:id:sgtin:030001.0012345.11", "urn:epc:id:sscc:030001.41234567890"
 CASE = "urn:epc:id:sgtin:030001.1012345"

@@ -18,12 +18,10 @@ from aiohttp import web
 from epcis_events import document, event
 from hypothesis import HealthCheck, Phase, given, settings
 from hypothesis import strategies as st
+from published import DATA
 from schemathesis.generation import GenerationMode
 from schemathesis.specs.openapi.checks import positive_data_acceptance
 
-DATA = Path(
-    os.environ.get("P2PMED_DATA") or Path(__file__).resolve().parents[5] / "shared" / "data"
-)
 FILE = DATA / "gs1-epcis" / "openapi.json"
 EXAMPLES = int(os.environ.get("P2PMED_EXAMPLES", "1"))
 """Questions to each operation."""

@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 import json
-import os
-from pathlib import Path
 from typing import Any
 
 import pytest
 from epcis_events import CONTEXT, event
 from epcis_events import document as document_of
+from published import DATA
 
 from p2pmed.medical import Demographics, PatientName
 from p2pmed.medical.exchange.epcis import service
@@ -18,9 +17,6 @@ from p2pmed.medical.exchange.epcis.members import Fault
 from p2pmed.node.node import Node
 from p2pmed.testing import local_network, until
 
-DATA = Path(
-    os.environ.get("P2PMED_DATA") or Path(__file__).resolve().parents[5] / "shared" / "data"
-)
 FILE = DATA / "openepcis/1.2/EPCIS/XML/Capture/Documents/GS1_US_Pharma_Example_2_2_1_1.xml"
 PACK = ("00300010123455", "11")
 PALLET = "00403000112345678901"

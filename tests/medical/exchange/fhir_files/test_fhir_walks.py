@@ -6,12 +6,12 @@ import asyncio
 import base64
 import gzip
 import json
-import os
 import random
 from pathlib import Path
 from typing import Any
 
 import pytest
+from published import DATA
 
 from p2pmed.errors import ConfigError, Denied, StorageError
 from p2pmed.medical.exchange.fhir_files import writing
@@ -381,11 +381,6 @@ async def test_paths_and_folders_that_cannot_be_are_refused(
     ):
         with pytest.raises(ConfigError, match=sentence):
             await ask(node, operation, **values)
-
-
-DATA = Path(
-    os.environ.get("P2PMED_DATA") or Path(__file__).resolve().parents[5] / "shared" / "data"
-)
 
 
 @pytest.mark.skipif(

@@ -5,14 +5,14 @@ from __future__ import annotations
 import asyncio
 import gzip
 import json
-from pathlib import Path
 from typing import Any
 
 import pytest
+from published import DATA
 
 from p2pmed.medical.exchange.fhir_server.writing import Writing
 
-SYNTHEA = Path(__file__).parents[5] / "shared/data/synthea-r4/patients"
+SYNTHEA = DATA / "synthea-r4/patients"
 RESULT = {"resourceType": "Observation", "status": "final", "code": {"text": "weight"}}
 
 
@@ -239,7 +239,7 @@ async def test_a_transaction_is_written_whole_or_not_at_all(fhir: Any) -> None:
     assert [each["response"]["status"] for each in told["entry"]] == ["201", "400", "201"]
 
 
-@pytest.mark.skipif(not SYNTHEA.exists(), reason="no synthetic patients here")
+@pytest.mark.skipif(not SYNTHEA.exists(), reason="no synthea-r4 sample data; set P2PMED_DATA")
 async def test_a_whole_life_goes_in_at_once(fhir: Any) -> None:
     """Every reference between its resources leads to one of this server."""
     smallest = min(SYNTHEA.glob("*.gz"), key=lambda path: path.stat().st_size)

@@ -5,16 +5,15 @@ from __future__ import annotations
 import gzip
 import io
 import json
-import os
 from pathlib import Path
 from typing import Any
 
 import pytest
+from published import DATA
 
 from p2pmed.medical.fhir.labels import as_written
 from p2pmed.medical.record.access.refiled import refilings
 
-DATA = Path(os.environ.get("P2PMED_DATA") or Path(__file__).parents[5] / "shared" / "data")
 LIVES = sorted(
     (DATA / "synthea-r4" / "patients").glob("*.gz"), key=lambda path: path.stat().st_size
 )
@@ -65,7 +64,7 @@ async def comes_back(fhir: Any, path: Path) -> None:
         assert bare(back) == bare(renamed(entry["resource"], names)), (path.name, place)
 
 
-@pytest.mark.skipif(not LIVES, reason="no synthetic patients here")
+@pytest.mark.skipif(not LIVES, reason="no synthea-r4 sample data; set P2PMED_DATA")
 async def test_two_lives_of_one_clinic_come_out_as_they_went_in(fhir: Any) -> None:
     """Every resource, with every digit; each refers to the clinic that came with it."""
     for path in LIVES[9:11]:

@@ -1,29 +1,22 @@
-"""Cards that others signed, read with public keys only: the published vectors and forgeries.
-
-The vectors are found through ``P2PMED_DATA`` or in ``shared/data`` beside the checkout.
-"""
+"""Cards that others signed, read with public keys only: the published vectors and forgeries."""
 
 from __future__ import annotations
 
 import base64
 import json
-import os
 import zlib
 from datetime import UTC, datetime
-from pathlib import Path
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
+from published import DATA
 
 from p2pmed.errors import ConfigError, CredentialError, DecodeError
 from p2pmed.medical.exchange.health_cards import Issuers, read_card, read_certificate, read_jwks
 from p2pmed.medical.exchange.health_cards.card import CARD_BYTES_MAX, inflated
 from p2pmed.medical.fhir.resources import read_resource
 
-DATA = Path(
-    os.environ.get("P2PMED_DATA") or Path(__file__).resolve().parents[5] / "shared" / "data"
-)
 SMART, DCC = DATA / "smart-health-cards", DATA / "eu-dcc-testdata"
 needs_data = pytest.mark.skipif(
     not SMART.is_dir() or not DCC.is_dir(), reason="no sample cards; set P2PMED_DATA"

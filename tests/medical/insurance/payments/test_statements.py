@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import os
 import re
 from decimal import Decimal
-from pathlib import Path
 from xml.etree import ElementTree
 
 import pytest
+from published import DATA
 from toy_bank import Bank
 
 from p2pmed.aio.workbooks import table_text
@@ -19,9 +18,6 @@ from p2pmed.functions.typed_dates import DateOrder
 from p2pmed.medical.insurance.payments.service import read_statements
 from p2pmed.medical.insurance.payments.statements import tags
 
-DATA = Path(
-    os.environ.get("P2PMED_DATA") or Path(__file__).resolve().parents[5] / "shared" / "data"
-)
 SAMPLES = DATA / "camt053"
 needs_samples = pytest.mark.skipif(not SAMPLES.is_dir(), reason="no camt053; set P2PMED_DATA")
 BANK = Bank(lines=[(20_000, 123_456, "In"), (20_001, -1_000, "Out"), (20_001, -1_000, "Out")])

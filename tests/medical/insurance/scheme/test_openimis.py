@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-import os
-from pathlib import Path
 from typing import Any
 
 import pytest
+from published import DATA
 
 from p2pmed.errors import ConfigError
 from p2pmed.medical.insurance.scheme import words
@@ -14,8 +13,7 @@ from p2pmed.medical.insurance.scheme.openimis import TABLES, Export
 from p2pmed.medical.insurance.scheme.policies import premium
 from p2pmed.medical.insurance.scheme.terms import Item, Terms, packed, unpacked
 
-SHARED = Path(__file__).resolve().parents[5] / "shared" / "data"
-DEMO = Path(os.environ.get("P2PMED_DATA") or SHARED) / "openimis-demo"
+DEMO = DATA / "openimis-demo"
 pytestmark = pytest.mark.skipif(not DEMO.is_dir(), reason="no openimis-demo; set P2PMED_DATA")
 
 

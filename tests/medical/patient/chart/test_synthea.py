@@ -1,25 +1,20 @@
 """The chart of each Synthea patient against a reading of the file by code of this test alone.
 
-The reading uses plain JSON and Synthea's own conventions, and nothing of the program. The data is
-found through ``P2PMED_DATA`` or in ``shared/data`` beside the checkout.
+The reading uses plain JSON and Synthea's own conventions, and nothing of the program.
 """
 
 from __future__ import annotations
 
 import gzip
 import json
-import os
 import random
 from datetime import date, timedelta
-from pathlib import Path
 
 import pytest
+from published import DATA
 
 from p2pmed.medical.patient.chart import chart_of
 
-DATA = Path(
-    os.environ.get("P2PMED_DATA") or Path(__file__).resolve().parents[5] / "shared" / "data"
-)
 FILES = sorted((DATA / "synthea-r4" / "patients").glob("*.json.gz"))
 EXPORTED = date(2021, 4, 30)
 PREGNANCY = "72892002"

@@ -1,12 +1,8 @@
-"""Summaries of real nodes: what came in is in them, the same bytes twice, on paper, and signed.
-
-The data is found through ``P2PMED_DATA`` or in ``shared/data`` beside the checkout.
-"""
+"""Summaries of real nodes: what came in is in them, the same bytes twice, on paper, and signed."""
 
 from __future__ import annotations
 
 import json
-import os
 import re
 import shutil
 import subprocess
@@ -16,6 +12,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from published import DATA
 
 from p2pmed.errors import ConfigError, DecodeError, InvalidTransaction
 from p2pmed.medical import (
@@ -40,9 +37,6 @@ from p2pmed.node.node import Node
 from p2pmed.node.operations import Arguments, operations
 from p2pmed.testing.homes import local_network
 
-DATA = Path(
-    os.environ.get("P2PMED_DATA") or Path(__file__).resolve().parents[5] / "shared" / "data"
-)
 NASTY = '<script>alert(1)</script>&\x07 "quoted" \u202e'
 
 

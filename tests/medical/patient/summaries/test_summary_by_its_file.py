@@ -1,29 +1,25 @@
 """Each patient's summary against what the imported file says, read by code of this test alone.
 
 Nothing here uses the program's own reading of FHIR: the file is plain JSON, and what a line must
-say is put together from it by hand. The data is found through ``P2PMED_DATA`` or in
-``shared/data`` beside the checkout.
+say is put together from it by hand.
 """
 
 from __future__ import annotations
 
 import gzip
 import json
-import os
 from collections import Counter, defaultdict
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 import pytest
+from published import DATA
 
 from p2pmed.medical.patient.summaries.ips_profile import profile_faults
 from p2pmed.node.operations import Arguments, operations
 from p2pmed.testing.homes import local_network
 
-DATA = Path(
-    os.environ.get("P2PMED_DATA") or Path(__file__).resolve().parents[5] / "shared" / "data"
-)
 FILES = sorted((DATA / "synthea-r4" / "patients").glob("*.json.gz"), key=lambda p: p.stat().st_size)
 SHOWN_MAX, OF_EACH = 100, 3
 UNITS = {"h": "hours", "d": "days", "wk": "weeks", "mo": "months"}

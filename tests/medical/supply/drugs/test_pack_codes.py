@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import os
 import re
 from datetime import date, timedelta
-from pathlib import Path
 
 import pytest
+from published import DATA
 
 from p2pmed.errors import ConfigError, InvalidTransaction
 from p2pmed.functions.calendars import Calendar
@@ -21,9 +20,6 @@ from p2pmed.medical.supply.drugs.codes import (
 )
 
 GTIN = "09506000134352"
-DATA = Path(
-    os.environ.get("P2PMED_DATA") or Path(__file__).resolve().parents[5] / "shared" / "data"
-)
 EVENTS = DATA / "openepcis"
 MARCH_31 = (date(2027, 3, 31) - date(1970, 1, 1)).days
 WHOLE = PackCode(gtin=GTIN, serial="A0001", lot="L1", expiry=MARCH_31)
