@@ -124,6 +124,8 @@ def unit_text(home: Path, *, program: str, user: str, secret: Path | None) -> st
         f'ReadWritePaths="{quoted}"',
         "# Sticks, for the daily backup.",
         f"ReadWritePaths={' '.join(f'-{place}' for place in STICKS)}",
+        "# Gammu's spool, for text messages.",
+        "ReadWritePaths=-/var/spool/gammu",
         "PrivateTmp=yes",
         "",
         "[Install]",

@@ -72,6 +72,8 @@ class ModemStatus(Value, kw_only=True):
     """In the last three days."""
     unsorted: int
     """Messages that came, and are in no record."""
+    no_headers: bool = False
+    """Whether the daemon saved the last message in a format that hides missing parts."""
     urgent: int = 0
     """Of those, how many may be urgent; 0 while the node is locked."""
 

@@ -41,6 +41,9 @@ WAITING_MAX: Final = 1_000
 DELAYED_DAYS: Final = 14
 """A network keeps a message no longer: an older date is a wrong clock's."""
 
+NO_HEADERS: Final = b"sms without headers"
+"""Row of ``Space.LOCAL``: the format of the last message hides missing parts."""
+
 
 class Inbox:
     """The messages that are in no record yet."""
@@ -72,6 +75,7 @@ class Inbox:
             key = self._occasions.key(parts[0].name, message.text)
             desk.disk.stage(Space.LOCAL, IN + key, self.sealed(codec.encode(message)))
         if arrived:
+            desk.disk.stage(Space.LOCAL, NO_HEADERS, None if spool.has_headers else b"\1")
             await desk.flush()
             await asyncio.to_thread(spool.delete, *(e for _, parts in arrived for e in parts))
 

@@ -30,7 +30,7 @@ from p2pmed.medical.care.messages.answers import (
     WhyCall,
 )
 from p2pmed.medical.care.messages.due import MUST_SPEAK, Agreed, Due, Occasions
-from p2pmed.medical.care.messages.inbox import Inbox
+from p2pmed.medical.care.messages.inbox import NO_HEADERS, Inbox
 from p2pmed.medical.care.messages.resources import TEXTED
 from p2pmed.medical.care.messages.rows import Fate, Modem, fate_row, fates, modem_of
 from p2pmed.medical.care.messages.spool import STAGED, Spool
@@ -109,7 +109,11 @@ class Messages:
             raise ConfigError("one answer is needed", hint="a folder or --off")
         named = str(await asyncio.to_thread(Path(folder).absolute)) if folder else ""
         if named and (unusable := Spool(named).unusable()):
-            hint = "install gammu-smsd, and add this user to the group gammu"
+            hint = (
+                say("a service needs ReadWritePaths={0}: add it with `systemctl edit`", named)
+                if Spool(named).is_read_only()
+                else "install gammu-smsd, and add this user to the group gammu"
+            )
             raise ConfigError(say("cannot read and write {0}", unusable), hint=hint)
         if not 0 <= from_hour < until_hour <= 24:
             raise ConfigError("these hours leave no time to send")
@@ -131,6 +135,7 @@ class Messages:
         return ModemStatus(
             folder=modem.folder if modem else "",
             hours=(modem.from_hour, modem.until_hour) if modem else (0, 0),
+            no_headers=bool(self._node.desk.disk.get(Space.LOCAL, NO_HEADERS)),
             unusable=Spool(modem.folder).unusable() or modem.folder * self._is_failing
             if modem
             else "",

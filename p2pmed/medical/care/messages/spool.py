@@ -28,6 +28,11 @@ SETTLED_MS: Final = 1_000
 PARTS_MAX: Final = 50
 GAP: Final = " [?] "
 """Stands for a part that is missing, so that the rest is not taken for the whole message."""
+FILE_BYTES_MAX: Final = 2**17
+"""A part takes about 1 kB in the format ``detail``."""
+_DETAIL: Final = b"; This file format was designed for Gammu"
+_FULL_PARTS: Final = (66, 67, 152, 153)
+"""Characters in a part that is not the last, in UCS-2 and in 7 bits, after either header."""
 _OURS: Final = re.compile(r"(\.?)OUTC_[+\d]+_p2pmed([0-9a-f]{20})\.txt")
 _CAME: Final = re.compile(r"IN(\d{8}_\d{6})_(\d+)_(.*)_(\d+)\.\w+")
 
@@ -48,12 +53,20 @@ class Spool:
 
     def __init__(self, folder: str) -> None:
         self._folder = Path(folder)
+        self.has_headers: bool | None = None
+        """Whether the last message of ``arrived`` said which parts it has; ``None`` before one."""
 
     def unusable(self) -> str:
         """The first of its folders that is missing, or in which we may not write."""
         paths = (self._folder / each for each in FOLDERS)
         bad = (e for e in paths if not (os.access(e, os.R_OK | os.W_OK | os.X_OK) and e.is_dir()))
         return str(next(bad, ""))
+
+    def is_read_only(self) -> bool:
+        """Whether its file system is mounted read-only for this process, as systemd can do."""
+        with contextlib.suppress(OSError, AttributeError):  # Windows has no ``statvfs``
+            return bool(os.statvfs(self._folder).f_flag & os.ST_RDONLY)
+        return False
 
     def stage(self, key: bytes, number: str, text: str) -> None:
         """Write a message that is not sent yet; in UTF-16, which no locale of the daemon spoils."""
@@ -125,7 +138,12 @@ class Spool:
             if not 0 <= now_ms - written_ms < SETTLED_MS:
                 match = _CAME.fullmatch(parts[0].name)
                 sent, sender = (match[1], _storable(match[3][:40])) if match else ("", "")
-                text = _storable(_joined(parts)[:CHARS_MAX])
+                files = [_contents(each) for each in parts]
+                self.has_headers = files[0].startswith(_DETAIL)
+                whole = _detailed(files[0]) if self.has_headers else _joined(parts, files)
+                # A character may be cut in two between parts.
+                whole = whole.encode("utf-16", "surrogatepass").decode("utf-16", "replace")
+                text = _storable(whole[:CHARS_MAX])
                 yield Arrived(sender=sender, sent=sent, came_ms=written_ms, text=text), parts
 
 
@@ -138,20 +156,59 @@ def _part(path: Path) -> int:
     return int(match[4]) if match else 0
 
 
-def _joined(parts: list[Path]) -> str:
-    """A character may be cut in two between parts."""
-    text, expected = "", 0
-    for path in parts:
-        text += GAP * (_part(path) != expected) + _text(path)
-        expected = _part(path) + 1
-    return text.encode("utf-16", "surrogatepass").decode("utf-16", "replace")
-
-
-def _text(path: Path) -> str:
-    if path.suffix == ".bin":
-        return ""
+def _contents(path: Path) -> bytes:
     with path.open("rb") as file:
-        raw = file.read(4 * CHARS_MAX)
+        return file.read(FILE_BYTES_MAX)
+
+
+def _detailed(raw: bytes) -> str:
+    """The text of a file in the format ``detail``, with ``GAP`` wherever parts are missing.
+
+    It has a section for each part that came: see gammu-smsbackup(5).
+    """
+    parts, total = dict[int, str](), 1
+    for section in re.split(rb"(?m)^\[SMSBackup\d+\]", raw)[1:]:
+        fields = dict(re.findall(rb"(?m)^(\w+) = ([^\r\n]*)", section))
+        if fields.get(b"Coding") == b"8bit":
+            return ""
+        try:
+            number, count = _numbering(bytes.fromhex(fields.get(b"UDH", b"").decode()))
+            lines = (value for key, value in fields.items() if re.fullmatch(rb"Text\d+", key))
+            text = bytes.fromhex(b"".join(lines).decode()).decode("utf-16-be", "surrogatepass")
+        except ValueError:
+            number, count, text = len(parts) + 1, 1, GAP
+        is_cut = b"Coding" not in fields  # it follows the text
+        if parts.setdefault(number, text + GAP * is_cut) != text + GAP * is_cut:
+            parts[number] += GAP + text
+        total = max(total, number, count)
+    texts = (parts.get(at, GAP * (at == 1 or at - 1 in parts)) for at in range(1, total + 1))
+    return "".join(texts).replace("\0", "")
+
+
+def _numbering(header: bytes) -> tuple[int, int]:
+    """Which part this is, and of how many: 3GPP TS 23.040, 9.2.3.24.1 and 9.2.3.24.8."""
+    at = 1
+    while at + 1 < len(header):
+        element, value = header[at], header[at + 2 : at + 2 + header[at + 1]]
+        if (element, len(value)) in ((0, 3), (8, 4)) and 0 < value[-1] <= value[-2]:
+            return value[-1], value[-2]
+        at += 2 + header[at + 1]
+    return 1, 1
+
+
+def _joined(parts: list[Path], files: list[bytes]) -> str:
+    """The text of a message without headers. The daemon numbers the parts that came, so only
+    a missing end shows: by a last part that is full.
+    """
+    text, last, expected = "", "", 0
+    for path, raw in zip(parts, files, strict=True):
+        last = "" if path.suffix == ".bin" else _text(raw)
+        text += GAP * (_part(path) != expected) + last
+        expected = _part(path) + 1
+    return text + GAP * (len(last) in _FULL_PARTS)
+
+
+def _text(raw: bytes) -> str:
     is_wide = raw.startswith((codecs.BOM_UTF16_BE, codecs.BOM_UTF16_LE))
     if is_wide:
         text = raw[: len(raw) // 2 * 2].decode("utf-16", "surrogatepass") + GAP * (len(raw) % 2)

@@ -19,6 +19,7 @@ OCCASIONS: Final = {
     "reading": say("A reading from home is late"),
     "vaccine": say("Late for a vaccine"),
 }
+NO_HEADERS = say("Half a message can pass for a whole one. Set inboxformat = detail for Gammu.")
 URGENT: Final = say("This message may be urgent: call now")
 WHY: Final = {
     "no-modem": "",
@@ -66,6 +67,7 @@ def status(answer: Mapping[str, Any]) -> list[str]:
         if answer["folder"]
         else say("There is no modem: reminders are a list to call."),
         *([say("cannot read and write {0}", answer["unusable"])] if answer["unusable"] else []),
+        *([NO_HEADERS] if answer.get("no_headers") else []),
         *([URGENT] if answer.get("urgent") else []),
         say("with the modem: {0}; failed: {1}; waiting for a person: {2}", *counts),
     ]

@@ -16,6 +16,7 @@ from window import PASSPHRASE
 
 from p2pmed import Config, open_node
 from p2pmed.functions.finding import day_text
+from p2pmed.medical.care.messages.spool import FOLDERS, GAP, Spool
 from p2pmed.medical.care.messages.texts import Occasion, Tongue, text_for
 from p2pmed.testing.homes import until
 from p2pmed.web.server import serve_http
@@ -30,7 +31,9 @@ connection = none
 device = {0}/modem
 [smsd]
 service = files
-inboxformat = unicode
+inboxformat = detail
+multiparttimeout = 1
+receivefrequency = 1
 logfile = {0}/smsd.log
 debuglevel = 1
 commtimeout = 1
@@ -67,6 +70,27 @@ def reaches_the_modem(folder, sender, text):
     subprocess.run(
         ["gammu", "-c", folder / "smsdrc", *saved], env=UTF8, check=True, capture_output=True
     )
+
+
+@pytest.mark.parametrize(
+    ("lost", "text"),
+    [((), "{0}{1}{2}"), ((0, 1), "{gap}{2}"), ((1,), "{0}{gap}|{gap}{2}"), ((2,), "{0}{1}{gap}")],
+)
+async def test_a_missing_part_shows_wherever_it_was(tmp_path, lost, text):
+    """The daemon hands over what came once it has waited, and numbers only those parts."""
+    parts = ["My mother has".ljust(67, "."), "and I have".ljust(67, "."), "BP 150/95"]
+    for each in ("modem", *(f"spool/{name}" for name in FOLDERS)):
+        (tmp_path / each).mkdir(parents=True)
+    (tmp_path / "smsdrc").write_text(SETTINGS.format(tmp_path))
+    reaches_the_modem(tmp_path, "0005550111", "".join(parts))
+    saved = sorted(tmp_path.glob("modem/sms/1/*"))
+    for at in lost:
+        saved[at].unlink()
+    async with daemon(tmp_path):
+        await until(lambda: not any(tmp_path.glob("modem/sms/1/*")), "the daemon")
+    spool = Spool(str(tmp_path / "spool"))
+    assert "|".join(each.text for each, _ in spool.arrived(0)) == text.format(*parts, gap=GAP)
+    assert spool.has_headers
 
 
 async def test_reminders_leave_once_and_a_reading_raises_an_alarm_on_today(make_home, tmp_path):

@@ -542,6 +542,7 @@ async def test_a_number_that_may_be_anothers_files_nothing(opened_at, tmp_path):
     await texts.receive()
     found = [(e.text, e.urgent, e.doubted) for e in (await texts.unsorted()).messages]
     assert found == [("BP 190/120", True, True), ("BP 130/80", False, False)]
+    assert texts.status().no_headers
     assert "[?] 150/95" in [each.text for each in (await node.visits.today()).asked]
     assert not (await node.monitoring.show(mei)).readings
 
