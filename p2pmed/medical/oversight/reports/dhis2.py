@@ -11,6 +11,7 @@ from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 from urllib.parse import urlsplit
+from urllib.request import getproxies, proxy_bypass
 
 import msgspec
 
@@ -41,6 +42,8 @@ CALENDARS: Final = {
 }
 _UID: Final = re.compile(r"[A-Za-z][A-Za-z0-9]{10}")
 _VALUES: Final = "dataValueSets"
+_WITHOUT_ZERO: Final = "valueType:in:[INTEGER_POSITIVE,INTEGER_NEGATIVE]"
+"""DHIS2 checks a value's type before it passes over zeros (``DataValueSetImportValidator``)."""
 
 IDS: Final = Sheet(
     columns=("name", "id", "combo"),
@@ -121,9 +124,9 @@ async def server_at(address: str, token: str) -> AsyncIterator[Server]:
         raise ConfigError(say("server: write its address as https://dhis.example.org"))
     if not re.fullmatch(r"[!-~]+", token):
         raise _refused()
-    headers = {"Authorization": f"ApiToken {token}", "Accept": "application/json"}
-    async with ClientSession(headers=headers, timeout=ClientTimeout(total=WAIT_S)) as session:
-        yield Server(session, address.rstrip("/").removesuffix("/api"))
+    proxy = None if is_local or proxy_bypass(url.netloc) else getproxies().get("https")
+    async with ClientSession(timeout=ClientTimeout(total=WAIT_S)) as session:
+        yield Server(session, address.rstrip("/").removesuffix("/api"), token, proxy)
 
 
 def _refused() -> Denied:
@@ -133,26 +136,46 @@ def _refused() -> Denied:
 class Server:
     """One DHIS2 instance."""
 
-    def __init__(self, session: ClientSession, address: str) -> None:
+    def __init__(self, session: ClientSession, address: str, token: str, proxy: str | None) -> None:
         self._session, self._address = session, address
+        # Not the session's headers: aiohttp would send those to the proxy too.
+        self._headers = {"Authorization": f"ApiToken {token}", "Accept": "application/json"}
+        self._proxy = proxy if not proxy or "://" in proxy else f"http://{proxy}"
 
     async def _ask(self, path: str, body: Json | None = None, **query: str) -> Json:
-        from aiohttp import ClientError
+        from aiohttp import ClientError, ClientHttpProxyError, ClientProxyConnectionError
 
         method, url, raw = "POST" if body else "GET", f"{self._address}/api/{path}", bytearray()
         try:
             async with self._session.request(
-                method, url, json=body, params=query, allow_redirects=False
+                method,
+                url,
+                json=body,
+                params=query,
+                headers=self._headers,
+                proxy=self._proxy,
+                allow_redirects=False,
             ) as answer:
                 async for chunk in answer.content.iter_any():
                     raw += chunk
                     if len(raw) > ANSWER_BYTES_MAX:
                         break
-            if answer.status in (401, 403):
+            if answer.status == 401:
                 raise _refused()
+            if answer.status == 403:
+                why = await by_size(len(raw), _message, raw) or "HTTP 403"
+                raise Denied(
+                    say("DHIS2 does not allow this: {0}", why),
+                    hint="ask its administrator for the right to enter this data set",
+                )
             if answer.status in ((200, 409) if body else (200,)):
                 return await by_size(len(raw), read_answer, raw)
             fault = f"HTTP {answer.status} {await by_size(len(raw), _message, raw)}".strip()
+        except (ClientHttpProxyError, ClientProxyConnectionError) as error:
+            raise ConfigError(
+                say("the proxy did not connect: {0}", getattr(error, "status", "no answer")),
+                hint="check HTTPS_PROXY and NO_PROXY where the node runs",
+            ) from None
         except (ClientError, TimeoutError) as error:
             fault = type(error).__name__
         raise _unusable(fault)
@@ -176,12 +199,25 @@ class Server:
         asked = {name: value for name, value in values.items() if name != "dataValues"}
         return await in_thread(differing_in, await self._ask(_VALUES, **asked), values)
 
+    async def _without_refused_zeros(self, values: Json) -> Json:
+        """``values`` without the zeros of elements whose type has no zero."""
+        query = {"fields": "id", "filter": _WITHOUT_ZERO, "paging": "false"}
+        found = _objects(await self._ask("dataElements", None, **query), "dataElements")
+        strict = {str(each.get("id")) for each in found}
+        kept = (
+            e for e in values["dataValues"] if e["value"] != "0" or e["dataElement"] not in strict
+        )
+        return values | {"dataValues": list(kept)}
+
     async def deliver(self, place: str, values: Json, *, dry_run: bool, whole: bool) -> Delivery:
         """A dry run; then the values, read back; last, if all agree and are ``whole``, the mark."""
-        notes = await self._import(_VALUES, values, dryRun="true")
+        sent, notes = values, await self._import(_VALUES, values, dryRun="true")
+        if notes and any(each["value"] == "0" for each in values["dataValues"]):
+            sent = await self._without_refused_zeros(values)
+            notes = notes if sent == values else await self._import(_VALUES, sent, dryRun="true")
         if notes or dry_run:
             return Delivery(place=place, state="refused" if notes else "ready", notes=tuple(notes))
-        notes = await self._import(_VALUES, values)
+        notes = await self._import(_VALUES, sent)
         differing = await self._differing(values)
         if stale := [value | {"value": held} for value, held in differing if value["value"] == "0"]:
             gone = values | {"dataValues": stale}

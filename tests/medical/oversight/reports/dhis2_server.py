@@ -38,6 +38,7 @@ class StandIn:
         self.values, self.complete, self.calls, self.exchanges = {}, [], [], []
         self.calendar, self.token = "iso8601", TOKEN
         self.locked, self.loses, self.may_read = False, False, True
+        self.positive, self.forbids = set(), False
 
     async def answer(self, request):
         name, query = request.match_info["name"], dict(request.query)
@@ -45,6 +46,11 @@ class StandIn:
         assert body is None or request.content_type == "application/json"
         if request.headers.get("Authorization") != f"ApiToken {self.token}":
             code, said = message(401, "ERROR", "the token has expired")
+        elif self.forbids and body:
+            code, said = message(403, "ERROR", "Access is denied")
+        elif name == "dataElements":
+            assert "INTEGER_POSITIVE" in query["filter"]
+            return web.json_response({name: [{"id": each} for each in sorted(self.positive)]})
         elif name == "system/info":
             code, said = 200, {"calendar": self.calendar}
         else:
@@ -79,6 +85,8 @@ class StandIn:
     def _conflict(self, value):
         if (element := value["dataElement"]) not in ELEMENTS:
             return {"errorCode": "E7610", "object": element, "value": "no such data element"}
+        if value["value"] == "0" and element in self.positive:
+            return {"errorCode": "E7619", "object": element, "value": "value_not_positive_integer"}
         if self.locked:
             return {
                 "errorCode": "E7640",

@@ -1,0 +1,59 @@
+"""What DHIS2 refuses, and the way to it through a proxy."""
+
+from __future__ import annotations
+
+import asyncio
+
+import pytest
+
+from p2pmed.errors import ConfigError, Denied
+from p2pmed.medical.oversight.reports.dhis2 import server_at
+from tests.medical.oversight.reports.dhis2_server import ELEMENTS, TOKEN, dhis2
+
+MALARIA, MEASLES = sorted(ELEMENTS)
+
+
+async def deliver(address, malaria, measles):
+    counts = {MALARIA: malaria, MEASLES: measles}
+    listed = [{"dataElement": element, "value": str(count)} for element, count in counts.items()]
+    values = {"dataSet": "pBOMPrpg1QX", "period": "202703", "orgUnit": "DiszpKrYNg8"}
+    async with server_at(address, TOKEN) as there:
+        return await there.deliver("mu", values | {"dataValues": listed}, dry_run=False, whole=True)
+
+
+async def test_a_zero_is_left_out_where_only_positive_numbers_are_taken():
+    """The other values arrive, and a number that was corrected to 0 is deleted."""
+    async with dhis2() as (server, address):
+        server.positive = ELEMENTS
+        for measles, held in ((0, ["1"]), (2, ["1", "2"]), (0, ["1"])):
+            assert (await deliver(address, 1, measles)).state == "complete"
+            assert sorted(server.values.values()) == held
+        server.locked = True
+        assert (await deliver(address, 1, 0)).notes == ("202703: the period is locked",)
+
+
+async def test_a_missing_right_is_no_expired_token():
+    async with dhis2() as (server, address):
+        server.forbids = True
+        with pytest.raises(Denied, match="does not allow this: Access is denied"):
+            await deliver(address, 1, 1)
+
+
+async def test_the_proxy_is_asked_for_a_tunnel_and_gets_no_token(monkeypatch):
+    """A server on this machine is reached without it."""
+    asked = []
+
+    async def refuse(reader, writer):
+        asked.append((await reader.readuntil(b"\r\n\r\n")).decode())
+        writer.write(b"HTTP/1.1 407 Who are you\r\nContent-Length: 0\r\n\r\n")
+        writer.close()
+
+    async with await asyncio.start_server(refuse, "127.0.0.1") as proxy, dhis2() as (_, address):
+        monkeypatch.setenv("https_proxy", f"127.0.0.1:{proxy.sockets[0].getsockname()[1]}")
+        monkeypatch.setenv("no_proxy", "")
+        assert (await deliver(address, 1, 1)).state == "complete"
+        with pytest.raises(ConfigError, match="the proxy did not connect: 407"):
+            await deliver(secure := address.replace("http:", "https:"), 1, 1)
+    [request] = asked
+    assert request.startswith(f"CONNECT {secure.removeprefix('https://')} ")
+    assert TOKEN not in request
