@@ -256,6 +256,14 @@ class PackTrace(Value, kw_only=True):
 # --- packs and patients --------------------------------------------------------------------
 
 
+class HeldPack(Value, kw_only=True):
+    """A pack's transaction that counts on this device, and that no ledger has judged yet."""
+
+    id: bytes
+    """As ``trace`` shows it until it enters the log, where it gets another."""
+    level: str = "stored"
+
+
 class HandedOut(Written, kw_only=True):
     """A pack that was handed to a patient."""
 
@@ -273,6 +281,8 @@ class HandedOut(Written, kw_only=True):
     unchecked: tuple[str, ...]
     """What could not be compared, and what to ask the patient."""
     at_fault: tuple[PackAtFault, ...]
+    held_back: HeldPack | None = None
+    """If set, ``receipt`` is that of the entry in the patient's record, and not the pack's."""
 
 
 class HandedPack(Value, kw_only=True):

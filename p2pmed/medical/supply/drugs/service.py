@@ -29,6 +29,7 @@ from p2pmed.medical.supply.drugs import dispensed, words
 from p2pmed.medical.supply.drugs.alerting import Alerts
 from p2pmed.medical.supply.drugs.answers import (
     HandedOut,
+    HeldPack,
     LotTrace,
     PackAtFault,
     PackTrace,
@@ -397,13 +398,13 @@ class Drugs:
         somebody has to look first: at the pack's lot, or at an allergy (``Against``).
 
         A pack that leaves a warning in the record enters the log when the day is over; the receipt
-        is then that of its entry in the record.
+        is then that of its entry in the record, and ``held_back`` has the pack's id and level.
         """
         if card is not None and card.patient != patient:
             raise ConfigError("that card is another patient's")
         code = read_code(self._desk, gtin, serial=serial or "", lot=lot, needed=("serial",))
         part = self._part(code, product_of(self._desk.state(), code.gtin), quantity, full)
-        records, receipt = Together(self._node, patient), None
+        records, receipt, held = Together(self._node, patient), None, None
         with with_card(self._node, card):
             # An announcement naming the patient beside the pack would tell everybody who got it.
             dead = await self._node.charts.died(patient, unnamed=True)
@@ -415,9 +416,11 @@ class Drugs:
                 with suppress(Denied, ConfigError):  # closed here, or refused: as any other pack
                     records.add(warning)
                     if dispensed.hold_back(self._node, records, handing):
+                        held = HeldPack(id=self._desk.held_back.among(records.local)[-1].id)
                         receipt = (await records.write())[-1]
         pack, body = Pack(gtin=code.gtin, serial=code.serial), handing.body
         if receipt is None:
+            held = None
             receipt = await self._desk.submit(body, patient=handing.subject)
             if records and receipt.verdict.applied:  # under older rules, which name the patient
                 await records.write()
@@ -432,6 +435,7 @@ class Drugs:
             against=judged.against if judged else (),
             unchecked=unchecked,
             at_fault=self._at_fault(receipt, [pack]),
+            held_back=held,
         )
 
     async def hand_out(

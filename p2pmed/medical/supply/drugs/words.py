@@ -66,6 +66,9 @@ def written(answer: Mapping[str, Any]) -> list[str]:
         head.append(say("CAREFUL: past the expiry date; the ledger refuses to have it handed out"))
     if not answer.get("in_record", True):
         head.append(say("not in the patient's record: the patient's card opens it here (--card)"))
+    if held := answer.get("held_back"):
+        text = say("the pack ({0}) is stored here, and enters the log after today", held["id"][:12])
+        head += [text, say("what follows is about the entry in the patient's record")]
     head += [say("in the open pack: {0}", answer["left"])] if answer.get("left") and applied else []
     head += [say("CAREFUL: {0}", say(each)) for each in answer.get("against", ())]
     head += [say("not checked: {0}", say(each)) for each in answer.get("unchecked", ()) if applied]
