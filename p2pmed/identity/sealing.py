@@ -99,6 +99,18 @@ def box_public(secret: bytes | BoxSecret) -> bytes:
     return bindings.crypto_scalarmult_base(secret)
 
 
+def agree(secret: bytes, other: bytes, purpose: bytes) -> bytes:
+    """A key (32 bytes) for ``purpose`` that the holders of two X25519 keys both derive.
+
+    Raises ``Denied`` if ``other`` is no usable public key.
+    """
+    try:
+        shared = bindings.crypto_scalarmult(secret, other)
+    except RuntimeError:
+        raise Denied("the grantee's encryption key is not a usable one") from None
+    return hmac.digest(shared, b"p2pmed/1 agree" + purpose, "sha256")
+
+
 def box_id(public: bytes) -> bytes:
     """16 bytes that name an X25519 public key: the first half of its BLAKE2b-256."""
     return hash_bytes(public)[:BOX_ID_BYTES]

@@ -3,15 +3,16 @@
 Rule of this file: whoever is read in one search has something in common, a name or a diagnosis, and
 an entry for each would tell it to every member. So ``audit.search`` tells of all at once by *tags*:
 one for each key that opens records, which its patient finds and others cannot tell from the random
-ones that fill up. Implements ``spec/reads.md``, clauses 8 to 10.
+ones that fill up. Further tags carry short *notes*, each for the holder of one key.
+Implements ``spec/reads.md``, clauses 8 to 10.
 """
 
 from __future__ import annotations
 
 import hmac
 from collections import Counter
-from collections.abc import Sequence
-from typing import Annotated, Any, Final
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Annotated, Any, Final, TypeAlias
 
 import msgspec
 
@@ -32,6 +33,11 @@ TAG_BYTES: Final = 8
 STEP: Final = 64
 """Tags are filled up to a multiple: how common a name is stays untold."""
 DAY_MS: Final = 86_400_000
+NOTE_STEP: Final = 4
+"""Bytes of a note in one tag; the other four find the tag."""
+
+Note: TypeAlias = tuple[bytes, bytes]
+"""A key of the entry's day, and what its holder is told: a multiple of ``NOTE_STEP`` bytes."""
 
 
 class AuditSearch(Wire):
@@ -57,15 +63,24 @@ def _tag(of_day: bytes, nonce: bytes) -> bytes:
 
 
 def make_search(
-    keys: Sequence[CategoryKey], *, purpose: str, now_ms: int, entropy: Entropy
+    keys: Sequence[CategoryKey],
+    *,
+    purpose: str,
+    now_ms: int,
+    entropy: Entropy,
+    notes: Iterable[Note] = (),
 ) -> AuditSearch:
     """The announcement of records by the ``keys`` that open them."""
     day = max(0, now_ms) // DAY_MS
     of_day = {key.key_id: day_key(key, day) for key in {e.key_id: e for e in keys}.values()}
-    return search_of([of_day[e.key_id] for e in keys], purpose=purpose, day=day, entropy=entropy)
+    return search_of(
+        [of_day[e.key_id] for e in keys], purpose=purpose, day=day, entropy=entropy, notes=notes
+    )
 
 
-def search_of(of_day: Sequence[bytes], *, purpose: str, day: int, entropy: Entropy) -> AuditSearch:
+def search_of(
+    of_day: Sequence[bytes], *, purpose: str, day: int, entropy: Entropy, notes: Iterable[Note] = ()
+) -> AuditSearch:
     """The same, from what ``day_key`` gave for each key."""
     nonce = entropy.token(16)
     counts = Counter(of_day)  # the same tag for each record would tell how many a patient has
@@ -74,6 +89,9 @@ def search_of(of_day: Sequence[bytes], *, purpose: str, day: int, entropy: Entro
         if count > 1:
             start, mask = _counting(key, nonce)
             tags.append(start + (min(count, 0xFFFF) ^ mask).to_bytes(TAG_BYTES - len(start), "big"))
+    for key, note in notes:
+        pieces = (note[at : at + NOTE_STEP] for at in range(0, len(note), NOTE_STEP))
+        tags += map(_masked, _note_masks(key, nonce), pieces)
     tags += [entropy.token(TAG_BYTES) for _ in range(-len(tags) % STEP)]
     return AuditSearch(purpose=purpose, day=day, nonce=nonce, tags=b"".join(sorted(tags)))
 
@@ -82,6 +100,24 @@ def _counting(of_day: bytes, nonce: bytes) -> tuple[bytes, int]:
     """How the tag begins that says the number of records, and what hides that number."""
     tag = _tag(of_day, nonce + b"count")
     return tag[:-2], int.from_bytes(tag[-2:], "big")
+
+
+def _note_masks(key: bytes, nonce: bytes) -> Iterator[bytes]:
+    return (_tag(key, nonce + b"note" + bytes([number])) for number in range(256))
+
+
+def _masked(mask: bytes, piece: bytes) -> bytes:
+    return (int.from_bytes(mask) ^ int.from_bytes(piece)).to_bytes(TAG_BYTES)
+
+
+def note_for(body: AuditSearch, key: bytes) -> bytes:
+    """The note for the holder of ``key``; empty if there is none."""
+    note = b""
+    for mask in _note_masks(key, body.nonce):
+        if not (tag := _find(body, mask[:-NOTE_STEP])):
+            break
+        note += _masked(mask, tag)[-NOTE_STEP:]
+    return note
 
 
 def _find(body: AuditSearch, start: bytes) -> bytes:

@@ -21,6 +21,7 @@ class ReadRow(Discreet, kw_only=True):
     purpose: str
     grants: tuple[bytes, ...]
     records: int
+    """How many were opened; 0 if the audit entry does not tell this device."""
     categories: tuple[Category, ...] | None
     """``None`` if the patient's key is not here, or the asker's role reads no records."""
     program: str = ""

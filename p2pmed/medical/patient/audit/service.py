@@ -69,7 +69,7 @@ class ReadEvent(Discreet, kw_only=True):
     purpose: str
     grants: tuple[bytes, ...]
     count: int
-    """Of a search, as others see it: 0."""
+    """0 if the entry does not tell this device the number."""
     records: tuple[tuple[Category, bytes], ...] | None
     """Category and id of each; ``None`` unless the patient's own key is here. Of a search, the
     categories that were opened, without ids.
@@ -222,7 +222,9 @@ class Audit:
             if told:
                 found = tuple((each, b"") for each in sorted(told))
                 count = sum(how_many(body, key) for _, key in of_day[body.day])
-                yield replace(self._search(entry, body, patient, found), count=count)
+                by = self._reader.notes.grants_in(body, patient, [e for _, e in of_day[body.day]])
+                event = self._search(entry, body, patient, found)
+                yield replace(event, count=count, grants=tuple(by))
 
     def _search(
         self,
@@ -271,7 +273,9 @@ class Audit:
                     if isinstance(body, AuditRead):
                         yield self._event(entry, body, {})
                     elif isinstance(body, AuditSearch):
-                        yield self._search(entry, body, b"", None)
+                        opened = self._reader.notes.opened_in(body, entry.author)
+                        for patient, count in opened or [(b"", 0)]:
+                            yield replace(self._search(entry, body, patient, None), count=count)
 
     def _patients_own(self, patient: bytes) -> dict[bytes, bytes | BoxSecret]:
         held: dict[bytes, bytes | BoxSecret] = dict(self._node.opener.secrets(patient))

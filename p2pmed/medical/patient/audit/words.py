@@ -46,6 +46,6 @@ def _visit(readings: Sequence[Mapping[str, Any]]) -> tuple[str, ...]:
         first["device"],
         _reader(first),
         first["purpose"],
-        say("{0}{1}", most, times),
+        say("{0}{1}", most or "?", times),
         joined(", ", categories) if categories else say("sealed to the patient"),
     )

@@ -23,7 +23,7 @@ from collections.abc import (
     Iterator,
     Sequence,
 )
-from functools import partial
+from functools import cached_property, partial
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.aio.threads import MANY
@@ -32,6 +32,7 @@ from p2pmed.errors import DecodeError, Denied, LocalProtocolError, P2pmedError
 from p2pmed.functions.deciding import DECISION, Decision, decision
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.record.access.reading_notes import TAGS_MAX, ReadingNotes
 from p2pmed.medical.record.access.request import Audited, request, requesting
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.keyring import Category, CategoryKey, KeyRing
@@ -68,6 +69,8 @@ Decision.current_task = asyncio.current_task
 Batch = dict[bytes, list[tuple[Category, bytes]]]
 """Category and id of records by their patient."""
 
+_TAGS_FOR_KEYS: Final = SEARCHED_MAX - TAGS_MAX
+
 
 class Reader:
     """``node.reader``: audits, decrypts and filters patients' records."""
@@ -78,6 +81,11 @@ class Reader:
         self._listed: dict[tuple[object, bytes, Category], None] = {}
         """Viewer, patient and category of what ``listed`` has audited."""
         self._pending: set[asyncio.Task[None]] = set()
+
+    @cached_property
+    def notes(self) -> ReadingNotes:
+        """What audit entries without a pseudonym tell the patient and supervisors."""
+        return ReadingNotes(self._node)
 
     # --- plaintext --------------------------------------------------------------------------
 
@@ -448,7 +456,7 @@ class Reader:
         """
         desk, purpose = self._node.desk, Purpose.UPKEEP
         day, keys = max(0, desk.clock.wall_ms()) // DAY_MS, list[bytes]()
-        batch, drafts = Batch(), list[Draft]()
+        batch, drafts, counts = Batch(), list[Draft](), list[int]()
         for ring, entries in records:
             await pause()
             patient = ring.patient
@@ -460,10 +468,14 @@ class Reader:
                     drafts += self._drafts({patient: told}, purpose, b"")
                 else:
                     keys += [day_key(key, day) for key in own if key]
+                    counts += Counter(kind for kind, _ in told).values()
                 batch[patient] = [(category, entry.id) for category, entry in entries]
-        for at in range(0, len(keys), SEARCHED_MAX):
-            some = keys[at : at + SEARCHED_MAX]
-            body = search_of(some, purpose=purpose.value, day=day, entropy=desk.entropy)
+        for at in range(0, len(keys), _TAGS_FOR_KEYS):
+            some = keys[at : at + _TAGS_FOR_KEYS]
+            notes = self.notes.for_supervisors(sum(counts[at : at + _TAGS_FOR_KEYS]), day)
+            body = search_of(
+                some, purpose=purpose.value, day=day, entropy=desk.entropy, notes=notes
+            )
             drafts.append(Draft(body=body, subject=SEARCHES))
         async with self._open(batch, drafts):
             await pause()
@@ -476,20 +488,22 @@ class Reader:
         return any(self._key(patient, category) is None for category in dict(rows))
 
     def _search_drafts(self, batch: Batch, apart: Batch, purpose: Purpose) -> Iterator[Draft]:
-        searches, tags = list[list[CategoryKey]](), SEARCHED_MAX
+        searches, tags = list[dict[bytes, list[CategoryKey]]](), _TAGS_FOR_KEYS
         for patient, rows in batch.items():
             for category, count in Counter(each for each, _ in rows).items():
                 if patient not in apart and (key := self._key(patient, category)):
                     tags += min(count, 2)
-                    if tags > SEARCHED_MAX:
-                        searches, tags = [*searches, []], min(count, 2)
-                    searches[-1] += [key] * count
-        for keys in searches:
+                    if tags > _TAGS_FOR_KEYS:
+                        searches, tags = [*searches, {}], min(count, 2)
+                    searches[-1].setdefault(patient, []).extend([key] * count)
+        for opened in searches:
+            now_ms = self._node.desk.clock.wall_ms()
             body = make_search(
-                keys,
+                [key for keys in opened.values() for key in keys],
                 purpose=self._purpose_now(purpose).value,
-                now_ms=self._node.desk.clock.wall_ms(),
+                now_ms=now_ms,
                 entropy=self._node.desk.entropy,
+                notes=self.notes.of(opened, max(0, now_ms) // DAY_MS),
             )
             yield Draft(body=body, subject=SEARCHES)
 

@@ -90,6 +90,7 @@ class VaultCore:
             m.Derive: self._derive,
             m.Mac: self._mac,
             m.Unwrap: self._unwrap,
+            m.Agree: self._agree,
             m.OpenFacility: self._open_facility,
             m.MakeFacility: self._make_facility,
             m.Lend: self._lend,
@@ -297,6 +298,9 @@ class VaultCore:
             raise DecodeError("a wrap's context that is no short list")
         box = self._box(ask.box)
         return m.Data(sealing.unwrap(box, ask.wrapped, domain=ask.domain, context=context))
+
+    def _agree(self, ask: m.Agree) -> m.Answer:
+        return m.Data(sealing.agree(self._box(ask.box), ask.other, ask.purpose))
 
     def _open_facility(self, ask: m.OpenFacility) -> m.Answer:
         context = (ask.network, ask.place, str(ask.epoch))

@@ -184,6 +184,10 @@ class Vault:
         plain = [str(part) if isinstance(part, str) else part for part in context]
         return self._put(m.Unwrap(box, wrapped, domain, cbor.encode(plain)), m.Data).data
 
+    def agree(self, box: bytes, other: bytes, purpose: bytes) -> bytes:
+        """As ``sealing.agree``, by a box here. Raises ``Denied``."""
+        return self._put(m.Agree(box, other, purpose), m.Data).data
+
     def kept(self, publics: Iterable[bytes]) -> dict[bytes, KeptBox]:
         """Boxes by ``box_id``, for those of ``publics`` that are here."""
         return {box_id(public): KeptBox(self, public) for public in publics}

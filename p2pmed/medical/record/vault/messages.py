@@ -216,6 +216,14 @@ class ForgetPerson(Wire, tag=22):
     """Whoever opened the vault has left: their own keys go, the device's stay for colleagues."""
 
 
+class Agree(Wire, tag=23):
+    """A key that only a box here and the holder of ``other`` can derive, for one ``purpose``."""
+
+    box: Bytes16
+    other: Bytes32
+    purpose: Long
+
+
 class Begun(Wire, tag=32):
     """Whose session it is."""
 
@@ -280,5 +288,6 @@ Ask: TypeAlias = (
     | GivePartials
     | DropKeys
     | ForgetPerson
+    | Agree
 )
 Answer: TypeAlias = Begun | Rows | Data | Many | Failed

@@ -195,3 +195,27 @@ async def test_one_piece_of_work_audits_a_record_once_for_each_purpose(shared: A
         await asyncio.create_task(county.people.known(patient))
     await county.charts.read(patient)
     assert counts() == [41, 41, 1, 41]
+
+
+async def test_a_reading_without_a_pseudonym_tells_patient_reader_and_supervisor(opened_at, meet):
+    """As a command reads. The entry names nobody, and a neighbour learns nothing from it."""
+    clinic, county = await opened_at("clinic"), await opened_at("county", "county", "shan")
+    hospital = await opened_at("hospital", "hospital", "shan/town")
+    patient = await registered(clinic)
+    grant = await clinic.consent.grant(patient, hospital.keys.box_public)
+    for _ in range(2):
+        await clinic.patients.add(NOTE, patient=patient)
+    for one, other in ((county, hospital), (clinic, hospital)):
+        await meet(one, other)
+    with hospital.reads.unnamed():
+        await hospital.patients.timeline(patient)
+    for other in (clinic, county):
+        await meet(hospital, other)
+    [told] = [each for each in clinic.reads.of(patient) if each.author == hospital.key]
+    assert (told.grants, told.count) == ((grant.id,), 3)
+    entry = clinic.find(told.entry)
+    assert entry.envelope.subject == SEARCHES
+    assert patient[:4] not in entry.raw
+    for node in (hospital, county):
+        assert [(e.patient, e.count) for e in node.reads.by(hospital.key)] == [(patient, 3)]
+    assert clinic.reader.notes.opened_in(clinic.body(entry), hospital.key) == []
