@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     from p2pmed.functions.desk import Desk
     from p2pmed.functions.function import Function, Says, act
     from p2pmed.functions.hooks import Erased, Link, Result, TimelineSource
+    from p2pmed.functions.local import LocalTable
     from p2pmed.functions.views import OpenedRecord, View
     from p2pmed.sentences import say
     from p2pmed.values import Value
@@ -26,6 +27,7 @@ __all__ = [
     "Erased",
     "Function",
     "Link",
+    "LocalTable",
     "OpenedRecord",
     "Patient",
     "Result",

@@ -376,8 +376,10 @@ class Function(Value, kw_only=True):
     """A ``TimelineSource`` that shows its transactions in patients' timelines."""
     views: tuple[str, ...] = ()
     """Its ``View`` objects: SQL tables that the node derives from records or from the state."""
+    local: tuple[str, ...] = ()
+    """Its ``LocalTable`` objects, which the node clears when a patient's data is erased."""
     erase: str = ""
-    """A function that is given an ``Erased``, and deletes what was kept outside the ledger."""
+    """A function that is given an ``Erased``, and deletes what was kept elsewhere, as in files."""
     unfinished: str = ""
     """A function that is given the ``Desk``, and lists what its place must do before it closes."""
     undone: str = ""

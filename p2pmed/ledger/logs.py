@@ -22,12 +22,13 @@ from __future__ import annotations
 from bisect import bisect_left, insort
 from collections import OrderedDict
 from collections.abc import Collection, Iterable, Iterator, Sequence
+from contextlib import contextmanager, suppress
 from itertools import takewhile
 from typing import Final
 
-from p2pmed.errors import LocalProtocolError, StorageError
+from p2pmed.errors import LocalProtocolError, RottenRow, StorageError
 from p2pmed.ledger.lane import Lane, LaneRow, cut_back, fork_key, place_of, rows_of
-from p2pmed.ledger.stubs import stub_id
+from p2pmed.ledger.stubs import Why, stub_id, stub_why
 from p2pmed.ledger.transaction import Entry, LaneKey, open_entry
 from p2pmed.limits import BLOCK_BYTES_MAX, INCARNATIONS_MAX, LANES_MAX
 from p2pmed.wire import codec
@@ -64,6 +65,7 @@ class Logs:
         self._cached_at: dict[bytes, bytes] = {}
         """Place to id, of the entries in the cache."""
         self._cached_bytes = 0
+        self._missing: set[bytes] | None = None
         self._logs_of: dict[bytes, int] = {}
         """How many logs an author has here."""
         self.wanted: dict[tuple[LaneKey, int, bytes], None] = {}
@@ -263,18 +265,69 @@ class Logs:
         )
 
     def about(self, subject: bytes) -> Iterator[Entry]:
-        """Entries about one patient, log by log."""
-        start, end = subject + b"\x00" * 12, subject + b"\xff" * 13
-        while True:
-            rows = self._disk.scan(Space.SUBJECT, start, end, limit=512)
-            for key, _ in rows:
-                lane = self._numbers[int.from_bytes(key[16:20], "big")]
-                entry = self._decoded(lane, int.from_bytes(key[20:], "big"))
-                if entry is not None:
-                    yield entry
-            if len(rows) < 512:
-                return
-            start = rows[-1][0] + b"\x00"
+        """Entries about one patient, log by log; damaged ones are passed over (``intact``)."""
+        return filter(None, map(self.intact, self.places_about(subject)))
+
+    def places_about(self, subject: bytes, *, strict: bool = False) -> Iterator[bytes]:
+        """Where a patient's entries stand. A damaged row of the index is noted as missing, or
+        with ``strict`` raises ``RottenRow``.
+        """
+        start, last = subject + b"\x00" * 12, subject + b"\xff" * 13
+        end = last
+        while start < last:
+            try:
+                rows = self._disk.scan(Space.SUBJECT, start, end, limit=512)
+            except RottenRow as rotten:
+                if strict:
+                    raise
+                self._note_missing(rotten.key[len(subject) :])
+                end = rotten.key if start <= rotten.key < end else start
+                continue
+            yield from (key[len(subject) :] for key, _ in rows)
+            if len(rows) == 512:
+                start = rows[-1][0] + b"\x00"
+            else:
+                start, end = end + b"\x00", last
+
+    def intact(self, place: bytes) -> Entry | None:
+        """The entry at a ``place_of``; ``None`` if it was pruned, is damaged or is awaited.
+
+        For readers of records, to whom one bad row must not hide the others. The last two cases
+        are told to ``noting_missing``.
+        """
+        lane, seq = (
+            self._numbers[int.from_bytes(place[:4], "big")],
+            int.from_bytes(place[4:], "big"),
+        )
+        if seq >= lane.next_seq:
+            return None
+        with suppress(RottenRow):
+            entry = self._decoded(lane, seq)
+            if entry is not None or stub_why(self._raw(lane, seq)) is not Why.AWAITED:
+                return entry
+        self._note_missing(place)
+        return None
+
+    def find_intact(self, entry_id: bytes) -> Entry | None:
+        """As ``find``, but a damaged entry is not here, as it will be while it is fetched again."""
+        try:
+            return self.find(entry_id)
+        except RottenRow as rotten:
+            self._note_missing(rotten.key)
+            return None
+
+    @contextmanager
+    def noting_missing(self, places: set[bytes]) -> Iterator[None]:
+        """Add to ``places`` what reading passes over within the block, which must not await."""
+        outer, self._missing = self._missing, places
+        try:
+            yield
+        finally:
+            self._missing = outer
+
+    def _note_missing(self, place: bytes) -> None:
+        if self._missing is not None:
+            self._missing.add(place)
 
     def writing_about(self, subject: bytes) -> Iterator[LaneKey]:
         """The logs that have entries about one patient; none for an empty ``subject``."""

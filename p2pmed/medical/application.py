@@ -98,7 +98,7 @@ class Medicine(Application):
         return medical_rules(
             partial(forget, (*all_functions(), *functions)),
             lambda patient: self._node is None or self._node.views.erase(patient),
-            partial(forget, functions) if any(each.erase for each in functions) else None,
+            partial(forget, functions) if any(e.erase or e.local for e in functions) else None,
         )
 
     def attach(self, node: Node) -> None:

@@ -84,8 +84,8 @@ class NodeDesk:
         return self._node.inner.replica.logs
 
     def about(self, patient: bytes) -> Iterator[Entry]:
-        """A patient's transactions, log by log, without the parts of long records."""
-        return self._node.inner.replica.subjects.about(patient)
+        """A patient's transactions, log by log, without damaged ones and records' parts."""
+        return self._node.inner.replica.subjects.about(patient, strict=False)
 
     async def find_parts(self, patient: bytes) -> None:
         """Prepare ``about`` in small steps, so that a long record does not make it block."""

@@ -569,8 +569,8 @@ class Node(MedicalServices):
         return self.inner.replica.registry.meaning(verdict)
 
     def find(self, entry_id: bytes) -> Entry | None:
-        """A transaction by its id, or ``None`` if it is not here."""
-        return self.inner.replica.logs.find(entry_id)
+        """A transaction by its id, or ``None`` if it is not here or is damaged."""
+        return self.inner.replica.logs.find_intact(entry_id)
 
     def urgent(self) -> list[Entry]:
         """Urgent transactions that were delivered early, before their author's preceding ones.

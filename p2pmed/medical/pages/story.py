@@ -11,12 +11,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from datetime import date
 from itertools import groupby
-from typing import Any, Final
+from typing import Final
 
 from p2pmed.aio.receipts import Receipt
 from p2pmed.aio.turns import give_way
 from p2pmed.kinds.fields import DAY_MS
-from p2pmed.medical.exchange.resources.record import retractions
 from p2pmed.medical.fhir.display import Described
 from p2pmed.medical.fhir.display.standing import stands_in_summary
 from p2pmed.medical.fhir.resources import occurred_day
@@ -26,7 +25,6 @@ from p2pmed.medical.pages.person import Person
 from p2pmed.medical.pages.pictures import Picture, pictures
 from p2pmed.medical.patient.timelines.service import TimelineItem
 from p2pmed.medical.record.keyring import Category
-from p2pmed.medical.record.records import RecordAmend
 from p2pmed.medical.record.timeline import Mark
 from p2pmed.node.node import Node
 from p2pmed.values import Discreet, Value
@@ -120,7 +118,7 @@ def told(person: Person) -> list[TimelineItem]:
     """Entries that are open here, the newest first; what was corrected is told with what took its
     place.
     """
-    replaced = {item.supersedes for item in person.items if item.id in person.said}
+    replaced = {item.replaces for item in person.items if item.id in person.said}
     found = [
         item
         for item in person.items
@@ -159,8 +157,8 @@ async def long_story(node: Node, person: Person, chosen: Iterable[TimelineItem])
 
 def _happenings(node: Node, person: Person, chosen: Iterable[TimelineItem]) -> Iterator[Happening]:
     items = {item.id: item for item in person.items}
-    withdrawn, staff = dict(_withdrawn(node, person)), _staff(node)
-    return (_happening(node, person, items, item, withdrawn.get(item.id), staff) for item in chosen)
+    staff = _staff(node)
+    return (_happening(node, person, items, item, staff) for item in chosen)
 
 
 def _happening(
@@ -168,16 +166,13 @@ def _happening(
     person: Person,
     items: Mapping[bytes, TimelineItem],
     item: TimelineItem,
-    withdrawn: Withdrawn | None,
     staff: Mapping[bytes, str],
 ) -> Happening:
     described, members = person.said[item.id]
     receipt = node.receipt(item.id)
-    body: Any = node.body(receipt.entry)
     device = node.desk.describe(item.author).name or item.author.hex()[:8]
     author = staff.get(receipt.entry.envelope.actor)
-    before = tuple(_before(person, items, item))
-    reason = body.reason if isinstance(body, RecordAmend) else ""
+    before, reason = tuple(_before(person, items, item)), item.reason if item.replaces else ""
     if reason in STEPS and all(_says(described, each) for each in before):
         before, reason = (), ""
     return Happening(
@@ -189,7 +184,7 @@ def _happening(
         never=not stands_in_summary(members) and bool(NEVER.intersection(described.marks)),
         before=before,
         reason=reason.replace("-", " "),
-        withdrawn=withdrawn,
+        withdrawn=_withdrawn(node, item),
         marks=item.marks,
         refusal=node.meaning(item.refusal) if item.refusal else "",
         by=f"{author}, {device}" if author else device,
@@ -209,20 +204,20 @@ def _before(
 ) -> Iterator[Described]:
     """Earlier versions that are open here."""
     seen = {item.id}
-    earlier = items.get(item.supersedes)
+    earlier = items.get(item.replaces)
     while earlier is not None and earlier.id not in seen:
         seen.add(earlier.id)
         if earlier.id in person.said:
             yield person.said[earlier.id][0]
-        earlier = items.get(earlier.supersedes)
+        earlier = items.get(earlier.replaces)
 
 
-def _withdrawn(node: Node, person: Person) -> Iterator[tuple[bytes, Withdrawn]]:
-    for patient in node.linking.person(person.patient):
-        for record, (entry, reason) in retractions(node, patient, person.items).items():
-            by = node.desk.describe(entry.author).name or entry.author.hex()[:8]
-            day_ms = entry.envelope.hlc >> 16
-            yield record, Withdrawn(reason=reason.replace("-", " "), day_ms=day_ms, by=by)
+def _withdrawn(node: Node, item: TimelineItem) -> Withdrawn | None:
+    if item.withdrawal is None or (entry := node.find(item.withdrawal.id)) is None:
+        return None
+    by = node.desk.describe(entry.author).name or entry.author.hex()[:8]
+    reason = item.withdrawal.reason.replace("-", " ")
+    return Withdrawn(reason=reason, day_ms=entry.envelope.hlc >> 16, by=by)
 
 
 def _staff(node: Node) -> dict[bytes, str]:

@@ -20,7 +20,6 @@ NOTED: Final = b"part of "
 """Empty row of ``Space.LOCAL``, before the pseudonym and the id of a part."""
 AT_ONCE: Final = 32
 """Parts that are read before other tasks get their turn: about 6 ms."""
-ROWS_AT_ONCE: Final = 512
 KNOWN_MAX: Final = 1 << 18
 """Places that are remembered: 16 GiB of parts."""
 
@@ -38,13 +37,15 @@ class Subjects:
         """Record on the disk that this entry is a part, in the commit that stores it."""
         self._disk.stage(Space.LOCAL, NOTED + part.envelope.subject + part.id, b"")
 
-    def about(self, subject: bytes) -> Iterator[Entry]:
-        """As ``Logs.about``, without parts."""
-        return filter(None, map(self._entry, self._rows(subject)))
+    def about(self, subject: bytes, *, strict: bool = True) -> Iterator[Entry]:
+        """As ``Logs.about``, without parts. ``strict`` raises ``RottenRow`` at a damaged entry:
+        an erasure must not pass over one that may still hold its key.
+        """
+        return filter(None, (self._entry(row, strict) for row in self._rows(subject, strict)))
 
     def parts(self, subject: bytes) -> Iterator[Entry]:
         """The parts of a patient's long records. The logs may change during the iteration."""
-        for row in self._rows(subject):
+        for row in self._rows(subject, strict=True):
             entry = self.logs.entry(*self._place(row))
             if entry is not None and entry.kind == PART and entry.envelope.subject == subject:
                 yield entry
@@ -59,22 +60,17 @@ class Subjects:
                     self._entry(row)
                 yield
 
-    def _rows(self, subject: bytes) -> Iterator[bytes]:
-        start, end = subject + bytes(12), subject + b"\xff" * 13
-        while rows := self._disk.scan(Space.SUBJECT, start, end, limit=ROWS_AT_ONCE):
-            yield from (key for key, _ in rows)
-            if len(rows) < ROWS_AT_ONCE:
-                return
-            start = rows[-1][0] + b"\x00"
+    def _rows(self, subject: bytes, strict: bool = False) -> Iterator[bytes]:
+        return (subject + place for place in self.logs.places_about(subject, strict=strict))
 
-    def _entry(self, row: bytes) -> Entry | None:
-        """The entry that a row of the index names; ``None`` for a part or a stub."""
+    def _entry(self, row: bytes, strict: bool = False) -> Entry | None:
+        """The entry that a row of the index names; ``None`` for a part, a stub or damage."""
         log, seq = self._place(row)
         lane = self.logs.lane(log)
         is_forked = lane is not None and lane.frozen  # another branch may take the place
         if row in self._parts and not is_forked:
             return None
-        entry = self.logs.entry(log, seq)
+        entry = self.logs.entry(log, seq) if strict else self.logs.intact(row[16:])
         if entry is None or entry.kind != PART:
             return entry
         if len(self._parts) >= KNOWN_MAX:

@@ -167,7 +167,7 @@ class Drafts:
         """The keys of the drafts that sending this form finishes; ``None``: it was not read."""
         store = self._node.visits.unfinished
         if shared is not None:
-            return [FORMS + self._patient(request, {}) + shared]
+            return [FORMS.prefix + self._patient(request, {}) + shared]
         if typed is None:
             found = store.forms(self._of(person) + self._address(request))
         else:  # the button that was pressed is not part of a draft
@@ -175,7 +175,7 @@ class Drafts:
             names = {self._name(request, each, person) for each in (typed, unpressed)}
             patient = self._patient(request, typed)
             found = [each for each in store.forms(DRAFT, patient) if each[1] in names]
-        return [FORMS + patient + name for patient, name in found]
+        return [FORMS.prefix + patient + name for patient, name in found]
 
     def count(self) -> int:
         """How many drafts this person has."""

@@ -220,11 +220,20 @@ async def test_a_withdrawal_that_the_ledger_refused_strikes_nothing_out() -> Non
         await until(lambda: mu.find(refused.id), "the attempt at Mu")
         await mu.catch_up()
         assert mu.receipt(refused.id).verdict.code == "not_the_author"
+        await mu.consent.grant(patient, nan.keys.box_public)
+        await until(lambda: nan.opener.grants(patient), "the grant at Nan")
+        other = AllergyIntolerance(patient=patient, substance="latex")
+        amended = await nan.patients.amend(allergy.id, other, reason="mixed-up")
+        await until(lambda: mu.find(amended.id), "the amendment at Mu")
+        items = {each.id: each for each in await mu.timelines.of(patient)}
+        assert (items[amended.id].refusal, items[amended.id].replaces) == ("not_the_author", b"")
+        assert items[allergy.id].withdrawal is None
         async with signed_in(mu) as clinic:
             _, _, found = await clinic.post("/find", who="Sun")
             at = re.search(r'href="(/p/[^/"]+)', found)[1]
             page = await clinic.get(at)
-            assert "sulfa" in page
+            assert "sulfa" in page.partition('class="log"')[2]
+            assert not re.search(r"<(s|del)\b", page)
             assert "Withdrawn by" not in page
             await mu.patients.retract(allergy.id, reason="typo")
             page = await clinic.get(at)

@@ -25,7 +25,6 @@ from p2pmed.medical.supply.drugs.views import recalled_lots
 from p2pmed.medical.supply.stockbook import is_held, own_place
 from p2pmed.values import Discreet, replace
 from p2pmed.wire.hashing import digest
-from p2pmed.world import Space
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
@@ -187,7 +186,7 @@ class Occasions:
         for each in dict.fromkeys((patient, *names)):
             key = self.key(each, occasion.value, which)
             name, same = (_name(e, occasion, which) for e in (each, names[0]))
-            row = self._node.desk.disk.get(Space.LOCAL, OUT + each + key)
+            row = OUT.get(self._node.desk.disk, each + key)
             fate = self.recorded(name)
             if row and fate is not Fate.CALLED:  # the computer with the modem knows best
                 fate = Fate(row[0])

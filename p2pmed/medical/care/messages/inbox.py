@@ -151,7 +151,7 @@ class Inbox:
                     continue
             number = dialled(message.sender).encode()
             for patient in senders:
-                desk.disk.stage(Space.LOCAL, NUMBER + patient, self.sealed(number))
+                NUMBER.put(desk.disk, patient, self.sealed(number))
             await desk.flush()
             if number and await self._may_be_urgent(message, senders):
                 self.urgent.add(key)

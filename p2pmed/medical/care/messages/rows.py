@@ -21,16 +21,17 @@ from hashlib import blake2b
 from typing import Final
 
 from p2pmed.functions.hooks import Erased
+from p2pmed.functions.local import LocalTable
 from p2pmed.medical.care.messages.spool import Spool
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
-from p2pmed.world import Disk, Space, rows_under
+from p2pmed.world import Disk, Space
 
 MODEM: Final = b"sms.m"
-OUT: Final = b"sms.o"
+OUT: Final = LocalTable(b"sms.o", erased="patient")
 IN: Final = b"sms.i"
 HEEDED: Final = b"sms.w"
-NUMBER: Final = b"sms.n"
+NUMBER: Final = LocalTable(b"sms.n", erased="patient")
 ERASED: Final = b"sms.x"
 KEY_BYTES: Final = 10
 
@@ -67,12 +68,12 @@ def fate_row(fate: Fate, now_ms: int) -> bytes:
 
 def fates(disk: Disk) -> Iterator[tuple[bytes, bytes, Fate, int]]:
     """Patient, key, fate and time of every reminder that is remembered."""
-    for rest, raw in list(rows_under(disk, Space.LOCAL, OUT)):
+    for rest, raw in list(OUT.rows(disk)):
         yield rest[:-KEY_BYTES], rest[-KEY_BYTES:], Fate(raw[0]), int.from_bytes(raw[1:])
 
 
 def erase(erased: Erased) -> None:
-    """Delete the patient's files in the spool, and their rows.
+    """Delete the patient's files in the spool.
 
     What came from the patient is wrapped, and the node may be locked: the service deletes it as
     soon as somebody is signed in.
@@ -80,12 +81,9 @@ def erase(erased: Erased) -> None:
     if not erased.wholly:
         return
     disk, patient = erased.disk, erased.patient
-    keys = [key for key, _ in rows_under(disk, Space.LOCAL, OUT + patient)]
+    keys = [key for key, _ in OUT.rows(disk, patient)]
     if keys and (modem := modem_of(disk)):
         spool = Spool(modem.folder)
         spool.delete(*(path for key, (_, path) in spool.ours().items() if key in keys))
-    for key in keys:
-        disk.stage(Space.LOCAL, OUT + patient + key, None)
-    if number := disk.get(Space.LOCAL, NUMBER + patient):
+    if number := NUMBER.get(disk, patient):
         disk.stage(Space.LOCAL, ERASED + blake2b(number, digest_size=KEY_BYTES).digest(), number)
-        disk.stage(Space.LOCAL, NUMBER + patient, None)

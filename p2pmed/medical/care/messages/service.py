@@ -252,7 +252,7 @@ class Messages:
         try:
             await self._note(due, Fate.QUEUED, text)
         except (Denied, InvalidTransaction):  # the record has closed: it stays on the list to call
-            await self._set(rows.OUT + due.patient + due.key, self._row(Fate.FAILED))
+            await self._set(rows.OUT.prefix + due.patient + due.key, self._row(Fate.FAILED))
             return False
         return True
 
@@ -285,7 +285,7 @@ class Messages:
                 row = self._row(end)
             elif since > now - KEPT_MS:
                 continue
-            desk.disk.stage(Space.LOCAL, rows.OUT + patient + key, row)
+            rows.OUT.put(desk.disk, patient + key, row)
             is_changed = True
         if is_changed:
             await desk.flush()
@@ -316,7 +316,7 @@ class Messages:
         return text_for(due.occasion, language, sender="" if is_private(name) else name, day=day)
 
     async def _note(self, due: Due, fate: Fate, text: str) -> None:
-        key, row = rows.OUT + due.patient + due.key, self._row(fate)
+        key, row = rows.OUT.prefix + due.patient + due.key, self._row(fate)
         if due.occasion in NAMELESS:
             await self._set(key, row)
             return
@@ -426,7 +426,7 @@ class Messages:
             raise ConfigError("the patient has no such telephone number", hint=hint)
         written = Together(self._node, patient)
         written.add(fhir.consent(self._now(patient), chosen[0], language))
-        written.local.append((rows.NUMBER + patient, self._inbox.sealed(chosen[0].encode())))
+        written.local.append((rows.NUMBER.prefix + patient, self._inbox.sealed(chosen[0].encode())))
         [receipt] = await written.write()
         self._last_round = (0, 0)
         return receipt

@@ -15,16 +15,17 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import ConfigError
+from p2pmed.functions.local import LocalTable
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.care.prescriptions.bodies import TAG_BYTES, PrescriptionEnd, PrescriptionVoid
 from p2pmed.medical.care.prescriptions.finding import Found, opened, void_tag
 from p2pmed.values import Discreet
-from p2pmed.world import Space, rows_under
+from p2pmed.world import Space
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
 
-PREFIX: Final = b"voided."
+VOIDED_HERE: Final = LocalTable(b"voided.", erased="never")
 TAGS: Final = 8
 """In each transaction, so that its size does not tell how many prescriptions there were."""
 WATCHED_DAYS: Final = 366
@@ -52,7 +53,10 @@ def voiding(node: Records, patient: bytes, found: Sequence[Found], reason: str) 
     return Voiding(
         drafts=tuple(Draft(body=body, subject=patient) for body in bodies),
         rows=tuple(
-            (PREFIX + each.id, b"".join((each.id, *(given for given, _ in each.facts.given))))
+            (
+                VOIDED_HERE.prefix + each.id,
+                b"".join((each.id, *(given for given, _ in each.facts.given))),
+            )
             for each in found
         ),
     )
@@ -61,9 +65,9 @@ def voiding(node: Records, patient: bytes, found: Sequence[Found], reason: str) 
 async def report_given(node: Records) -> None:
     """End in public what was given after it was voided, which opens the discrepancy."""
     desk = node.desk
-    for name, known in list(rows_under(desk.disk, Space.LOCAL, PREFIX)):
+    for name, known in list(VOIDED_HERE.rows(desk.disk)):
         with suppress(ConfigError):  # it is not here yet, as after a restore
-            found, row = opened(desk, name), (PREFIX + name, None)
+            found, row = opened(desk, name), (VOIDED_HERE.prefix + name, None)
             refs = tuple(known[at : at + 32] for at in range(0, len(known), 32))
             if found.facts.ended and any(each not in refs for each, _ in found.facts.given):
                 _, end = found.facts.ended[0]

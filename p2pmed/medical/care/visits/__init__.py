@@ -34,11 +34,14 @@ FUNCTION: Final = Function(
         "timelines",
     ),
     views=("p2pmed.medical.care.visits.agenda:DAYS",),
-    erase="p2pmed.medical.care.visits.agenda:erase",
     pages=(
         "p2pmed.medical.care.visits.pages:add_visit",
         "p2pmed.medical.care.visits.move_pages:add_move",
         "p2pmed.medical.care.visits.saved_pages:add_saved_visit",
         "p2pmed.medical.care.visits.withheld_pages:add_withheld",
+    ),
+    local=(
+        "p2pmed.medical.care.visits.unfinished:FORMS",
+        "p2pmed.medical.care.visits.unfinished:UNNAMED",
     ),
 )

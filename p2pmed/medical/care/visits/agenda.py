@@ -14,11 +14,9 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 
 from p2pmed.aio.turns import give_way
-from p2pmed.functions.hooks import Erased
 from p2pmed.functions.views import OpenedRecord, View
 from p2pmed.medical.care.visits.facts import DATED, Fact, What, facts_of, has_facts, kept
 from p2pmed.medical.care.visits.lists import LONG_DAYS, Row, expected_for, last_plan, rows_of
-from p2pmed.medical.care.visits.unfinished import FORMS, NOBODY, WITHHELD
 from p2pmed.medical.fhir.display.codes import concept_text
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.secrecy import choosing, secret_in
@@ -27,7 +25,6 @@ from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.links import person_of
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.mesh.membership import member
-from p2pmed.world import Space, rows_under
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
@@ -190,17 +187,3 @@ class Agenda:
         facts = self.facts(sorted(patient for (patient,) in planned))
         why = {patient: expected_for(each, day) for patient, each in facts.items()}
         return {patient: text for patient, text in why.items() if text is not None}
-
-
-def erase(erased: Erased) -> None:
-    """Delete the unfinished forms of an erased patient; what waits for the card, only if the whole
-    record is erased.
-    """
-    if not erased.losing_keys:
-        return
-    disk = erased.disk
-    for rest, _ in list(rows_under(disk, Space.LOCAL, FORMS + erased.patient)):
-        if erased.wholly or not rest.startswith(WITHHELD):
-            disk.stage(Space.LOCAL, FORMS + erased.patient + rest, None)
-    for rest, _ in list(rows_under(disk, Space.LOCAL, FORMS + NOBODY)):  # any may name the patient
-        disk.stage(Space.LOCAL, FORMS + NOBODY + rest, None)

@@ -13,20 +13,22 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
+from p2pmed.functions.local import LocalTable
 from p2pmed.medical.record.envelope import Envelope
-from p2pmed.world import Space, rows_under
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
 
 Fields = Mapping[str, Sequence[str]]
-FORMS: Final = b"form."
 WITHHELD: Final = b"withheld"
 """How the forms of ``withheld.py`` begin; random bytes follow."""
 DOMAIN: Final = "unfinished form"
 PATIENT_BYTES: Final = 16
 NOBODY: Final = bytes(PATIENT_BYTES)
 """In place of the patient, for a form whose address names none."""
+FORMS: Final = LocalTable(b"form.", erased="entry", spared=WITHHELD)
+UNNAMED: Final = LocalTable(FORMS.prefix + NOBODY, erased="all")
+"""Those of ``FORMS`` that may be about anybody."""
 KEPT_MS: Final = 7 * 86_400_000
 """What nobody has finished in a week is over."""
 
@@ -47,7 +49,7 @@ class Unfinished:
 
     async def drop(self, patient: bytes, form: bytes = b"") -> None:
         """It is finished, or not wanted any more."""
-        if self._node.desk.disk.get(Space.LOCAL, FORMS + patient + form) is not None:
+        if FORMS.get(self._node.desk.disk, patient + form) is not None:
             await self._set(patient + form, None)
 
     def forget(self, begins: bytes, *, older_ms: int = 0) -> None:
@@ -55,29 +57,29 @@ class Unfinished:
         next write.
         """
         disk, now = self._node.desk.disk, self._node.desk.clock.wall_ms()
-        for key, raw in list(rows_under(disk, Space.LOCAL, FORMS)):
+        for key, raw in list(FORMS.rows(disk)):
             is_old = abs(now - int.from_bytes(raw[:8], "big")) >= older_ms
             if is_old and key[PATIENT_BYTES:].startswith(begins):
-                disk.stage(Space.LOCAL, FORMS + key, None)
+                FORMS.put(disk, key, None)
 
     def all(self) -> dict[bytes, int]:
         """When the visit of each patient was kept, the newest first."""
         since = self._node.desk.clock.wall_ms() - KEPT_MS
-        rows = rows_under(self._node.desk.disk, Space.LOCAL, FORMS)
+        rows = FORMS.rows(self._node.desk.disk)
         found = {patient: int.from_bytes(raw[:8], "big") for patient, raw in rows}
         ordered = sorted(found.items(), key=lambda pair: (-pair[1], pair[0]))
         return {one: kept for one, kept in ordered if kept >= since and len(one) == PATIENT_BYTES}
 
     def forms(self, begins: bytes, patient: bytes = b"") -> list[tuple[bytes, bytes]]:
         """Patient and name of each form with the prefix ``begins``, oldest first, of any age."""
-        rows = rows_under(self._node.desk.disk, Space.LOCAL, FORMS + patient)
+        rows = FORMS.rows(self._node.desk.disk, patient)
         keys = [key for _, key in sorted((raw[:8], patient + rest) for rest, raw in rows)]
         named = [(key[:PATIENT_BYTES], key[PATIENT_BYTES:]) for key in keys]
         return [(one, form) for one, form in named if form.startswith(begins)]
 
     def fields(self, patient: bytes, form: bytes = b"") -> Fields:
         """What was typed; empty if nothing was, or another device's key is needed."""
-        raw = self._node.desk.disk.get(Space.LOCAL, FORMS + patient + form)
+        raw = FORMS.get(self._node.desk.disk, patient + form)
         if raw is None:
             return {}
         envelope = Envelope(DOMAIN, (self._node.network, patient + form))
@@ -85,5 +87,5 @@ class Unfinished:
         return msgspec.json.decode(typed, type=dict[str, list[str]]) if typed else {}
 
     async def _set(self, key: bytes, value: bytes | None) -> None:
-        self._node.desk.disk.stage(Space.LOCAL, FORMS + key, value)
+        FORMS.put(self._node.desk.disk, key, value)
         await self._node.desk.flush()

@@ -157,7 +157,7 @@ class WholeVisits:
             return Whole(visit=visit, parts=(), stays=())
         standing = [e for e in opened.items if e.id in opened.said and GONE.isdisjoint(e.marks)]
         name, planned = _visit_named(opened, visit.id), self._next_date(opened, visit)
-        before = {each.id: each.supersedes for each in opened.items}
+        before = {each.id: each.replaces for each in opened.items}
         parts = [
             each
             for each in standing
@@ -216,7 +216,7 @@ class WholeVisits:
 
     def is_own(self, opened: Opened, item: TimelineItem) -> bool:
         """Whether a record is current, and all its versions were written at this facility."""
-        before = {each.id: each.supersedes for each in opened.items}
+        before = {each.id: each.replaces for each in opened.items}
         return GONE.isdisjoint(item.marks) and self._all_ours(list(_versions(before, item.id)))
 
     def _all_ours(self, versions: Sequence[bytes]) -> bool:

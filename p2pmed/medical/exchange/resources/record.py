@@ -11,11 +11,10 @@ from collections.abc import Iterable, Sequence
 from enum import IntEnum
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.fhir.rest.given import as_withdrawn
 from p2pmed.medical.fhir.versions import is_withdrawn
 from p2pmed.medical.patient.importing.journal import Journal, journal_key
-from p2pmed.medical.record.records import RecordRetract, first_version
+from p2pmed.medical.record.records import first_version
 from p2pmed.medical.record.timeline import Mark
 from p2pmed.values import Discreet
 
@@ -84,31 +83,8 @@ def chains(node: Records, items: Iterable[TimelineItem]) -> dict[bytes, list[Tim
     return found
 
 
-def retractions(
-    node: Records, patient: bytes, items: Iterable[TimelineItem]
-) -> dict[bytes, tuple[Entry, str]]:
-    """For each of ``items`` that is retracted: the entry that did it, and its reason.
-
-    The timeline decides what is retracted, so an attempt that the ledger refused changes nothing.
-    """
-    retracted = {item.id: item for item in items if item.retracted}
-    found = {
-        item.id: (by, item.withdrawal.reason)
-        for item in retracted.values()
-        if item.withdrawal and (by := node.find(item.withdrawal.id))
-    }
-    attempts = [each for each in node.desk.about(patient) if each.kind == "record.retract"]
-    attempts.sort(key=lambda e: (not node.receipt(e.id).verdict.applied, e.envelope.hlc, e.id))
-    for entry in attempts:
-        body = node.body(entry)
-        if isinstance(body, RecordRetract) and body.record in retracted:
-            found.setdefault(body.record, (entry, body.reason))
-    return found
-
-
 def held(node: Records, patient: bytes, items: Sequence[TimelineItem]) -> list[Held]:
     """The resources of a record; of amendments made apart the last, which is marked."""
-    taken = retractions(node, patient, items) if any(item.retracted for item in items) else {}
     found = []
     for first, versions in chains(node, items).items():
         standing = [item for item in versions if not item.retracted and not item.superseded]
@@ -118,10 +94,12 @@ def held(node: Records, patient: bytes, items: Sequence[TimelineItem]) -> list[H
         raw = item.resource or b""
         how, version, updated = How.HOLDS, item.id, item.recorded_ms
         if not standing:
-            entry, reason = taken[item.id]
+            by = item.withdrawal  # ``None`` while the retraction itself is not here
+            entry, reason = by and node.find(by.id), by.reason if by else ""
             says_so = as_withdrawn(b"{}", item.kind) is not None  # the type alone decides
             how = How.WITHDRAWN if says_so and not is_deletion(reason) else How.DELETED
-            version, updated = entry.id, entry.envelope.hlc >> 16
+            if entry:
+                version, updated = entry.id, entry.envelope.hlc >> 16
         elif b"entered-in-error" in raw and is_withdrawn(raw):
             how = How.WITHDRAWN
         found.append(

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.aio.turns import give_way
 from p2pmed.errors import Denied
+from p2pmed.functions.local import LocalTable
 from p2pmed.identity.sealing import box_id
 from p2pmed.medical.oversight.closure.holdings import Readership, keys_of
 from p2pmed.medical.record.category_keys import EVERY_CATEGORY
@@ -20,12 +21,11 @@ from p2pmed.medical.record.keyring import Category, KeyRing
 from p2pmed.medical.record.policy import SENSITIVE, Audience
 from p2pmed.medical.record.sealed import Sealed
 from p2pmed.mesh.membership import member
-from p2pmed.world import Space
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
 
-WITHHELD: Final = b"closure withheld "
+WITHHELD: Final = LocalTable(b"closure withheld ", erased="patient")
 """Before the pseudonym, in a row of this device alone."""
 
 
@@ -70,7 +70,7 @@ async def sort_patients(node: Records, leaving: Collection[bytes], to: bytes) ->
             found.closed.append(patient)
         ended = [each for each in every if each.row.revoked and each.row.grantee in theirs]
         if wanted and (
-            node.desk.disk.get(Space.LOCAL, WITHHELD + patient) is not None
+            WITHHELD.get(node.desk.disk, patient) is not None
             or not all(readership.came_with_referral(patient, each) for each in ended)
         ):
             found.objecting += 1

@@ -53,7 +53,6 @@ from p2pmed.mesh.seats import STANDING, nodes_of
 from p2pmed.sentences import say
 from p2pmed.values import asdict
 from p2pmed.wire.codec import Wire
-from p2pmed.world import Space
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
@@ -150,7 +149,7 @@ class Closure:
 
         It holds on this device, and takes nothing back that was handed over already.
         """
-        self._desk.disk.stage(Space.LOCAL, WITHHELD + patient, None if undo else b"\x01")
+        WITHHELD.put(self._desk.disk, patient, None if undo else b"\x01")
         await self._desk.flush()
         return Withheld(patient=patient, withheld=not undo)
 

@@ -24,6 +24,7 @@ from p2pmed.functions.asked import Patient, People, ReaderKey
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import day_text, find_one, moment_text
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.local import LocalTable
 from p2pmed.functions.roles import ANYBODY, CARE, DESK
 from p2pmed.identity import sealing
 from p2pmed.identity.credentials import covers
@@ -91,13 +92,12 @@ from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.mesh.membership import member
 from p2pmed.values import Discreet
 from p2pmed.wire.typed_codes import read_digits
-from p2pmed.world import Space
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
 
 
-TRIES: Final = b"card.tries"
+TRIES: Final = LocalTable(b"card.tries", erased="never")
 """In ``Space.LOCAL``, before a card's id: PINs since the right one (1), and the last's time (8)."""
 TRIES_MAX: Final = 10
 """After so many wrong PINs a card has one try a day: whoever guesses shuts nobody out for good."""
@@ -255,21 +255,21 @@ class Cards:
         secret = await asyncio.to_thread(card_secret_key, scanned.card, pin, issue.pin)
         hand = self._hand(scanned.card, issue, secret)
         if is_guess:
-            self._node.desk.disk.stage(Space.LOCAL, TRIES + scanned.card.card, None)
+            TRIES.put(self._node.desk.disk, scanned.card.card, None)
             await self._node.desk.flush()
         return hand
 
     async def _count_try(self, card: bytes) -> None:
         """Count a PIN on the disk before it is looked at. Raises ``Denied`` after too many."""
         desk = self._node.desk
-        raw, now = desk.disk.get(Space.LOCAL, TRIES + card) or bytes(9), desk.clock.wall_ms()
+        raw, now = TRIES.get(desk.disk, card) or bytes(9), desk.clock.wall_ms()
         if raw[0] >= TRIES_MAX and abs(now - int.from_bytes(raw[1:], "big")) < DAY_MS:
             raise Denied(
                 "too many wrong PINs: this card opens nothing here for a day",
                 hint="two custodians can make a new one",
             )
         row = bytes([min(raw[0] + 1, TRIES_MAX)]) + max(0, now).to_bytes(8, "big")
-        desk.disk.stage(Space.LOCAL, TRIES + card, row)
+        TRIES.put(desk.disk, card, row)
         await desk.flush()
 
     def issue_of(self, row: CardRow) -> CardIssue:

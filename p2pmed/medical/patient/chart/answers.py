@@ -64,3 +64,5 @@ class PatientChart(Discreet, kw_only=True):
     ask_outcome: bool = False
     """Whether a pregnancy must be over, and nothing says how it ended."""
     relatives: tuple[Relative, ...] = ()
+    missing: int = 0
+    """Entries that are damaged on this device: any list may then lack something."""

@@ -52,9 +52,16 @@ class Opened(Discreet, kw_only=True):
     items: tuple[TimelineItem, ...]
     said: Said
     """By record that is open here: what it says, and its members."""
+    missing: int = 0
+    """Entries that are damaged on this device, and not among ``items``."""
 
     @property
     def closed(self) -> bool:
+        """Whether this reader lacks something: no list may then say that there is none."""
+        return bool(self.missing) or self.has_closed
+
+    @property
+    def has_closed(self) -> bool:
         """Whether something is closed to this reader."""
         return any(each.resource is None and Mark.ERASED not in each.marks for each in self.items)
 
@@ -100,7 +107,8 @@ class Charts:
             problems=_list(chart.problems),
             medicines=_list(chart.medicines, taken=True),
             relatives=chart.relatives,
-            closed=opened.closed,
+            closed=opened.has_closed,
+            missing=opened.missing,
         )
 
     async def read(
@@ -123,6 +131,7 @@ class Charts:
                 registration=await node.people.details(patient) or b"{}",
                 died=await self.died(patient),
                 items=tuple(items),
+                missing=node.timelines.missing(patient),
                 said=await by_count(len(items), Said, references, items, day),
             )
 

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from p2pmed.functions.columns import death, sex
+from p2pmed.medical.patient.timelines.words import missing
 from p2pmed.sentences import joined, say
 
 
@@ -38,6 +39,7 @@ def chart(answer: Mapping[str, Any]) -> list[str]:
         lines.append(
             say("mother: {0}", other) if each["role"] == "mother" else say("child: {0}", other)
         )
+    lines += missing(answer)
     return lines + ([say("Some records are closed here: ask the patient.")] * answer["closed"])
 
 

@@ -141,7 +141,9 @@ class Summaries:
     async def _assembled(
         self, patient: bytes, items: Sequence[TimelineItem], made_ms: int | None = None
     ) -> Summary:
-        closed = sum(item.resource is None for item in items)
+        closed = sum(each.resource is None for each in items) + self._node.timelines.missing(
+            patient
+        )
         opened = {item.id: item.resource for item in items}
         people = self._node.people
         known = await people.assembled(patient, opened)

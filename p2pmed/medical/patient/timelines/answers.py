@@ -49,6 +49,8 @@ class Timeline(Discreet, kw_only=True):
     """So many were pruned here; others keep them."""
     awaited: bool
     """Whether older ones are still being fetched."""
+    missing: int = 0
+    """So many are damaged on this device, and left out until a peer has sent them again."""
 
 
 class ShownRecord(Discreet, kw_only=True):

@@ -6,11 +6,12 @@ that was itself withdrawn later was in force until that came.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, Final
 
+from p2pmed.functions.hooks import Withdrawal
 from p2pmed.medical.record.dispute_rows import disputes_of
-from p2pmed.medical.record.records import RecordAmend, RecordRetract, record_row
+from p2pmed.medical.record.records import RecordAmend, record_row
 from p2pmed.medical.record.timeline import Mark
 from p2pmed.values import replace
 
@@ -18,7 +19,6 @@ if TYPE_CHECKING:
     from p2pmed.medical.patient.timelines.service import TimelineItem
     from p2pmed.medical.ports import Records
 
-ENDING: Final = frozenset({"record.amend", "record.retract"})
 LATER: Final = frozenset({Mark.RETRACTED, Mark.SUPERSEDED, Mark.CONFLICT, Mark.DISPUTED})
 """What somebody else's entry makes of a record."""
 
@@ -26,10 +26,16 @@ LATER: Final = frozenset({Mark.RETRACTED, Mark.SUPERSEDED, Mark.CONFLICT, Mark.D
 class Then:
     """One person's record, under all ``names``, as it was known at ``known_ms``."""
 
-    def __init__(self, node: Records, names: Iterable[bytes], known_ms: int) -> None:
+    def __init__(
+        self,
+        node: Records,
+        names: Iterable[bytes],
+        known_ms: int,
+        withdrawals: Mapping[bytes, Withdrawal],
+    ) -> None:
         self._node = node
         self._known_ms = known_ms
-        self._retracted: set[bytes] = set()
+        self._retracted = {record for record, by in withdrawals.items() if self._had(by.id)}
         self._amended: dict[bytes, list[bytes]] = {}
         """Versions by the record whose place they took."""
         self._people: dict[bytes, bool] = {}
@@ -42,11 +48,9 @@ class Then:
     def _look_at(self, patient: bytes) -> None:
         node, state = self._node, self._node.state()
         for entry in node.desk.about(patient):
-            if entry.kind in ENDING and self._had(entry.id):
+            if entry.kind == "record.amend" and self._had(entry.id):
                 body = node.body(entry)
-                if isinstance(body, RecordRetract):
-                    self._retracted.add(body.record)
-                elif isinstance(body, RecordAmend) and record_row(state, entry.id) is not None:
+                if isinstance(body, RecordAmend) and record_row(state, entry.id) is not None:
                     self._amended.setdefault(body.supersedes, []).append(entry.id)
         life = [each.id for each, _ in node.people.versions(patient) if self._had(each.id)]
         standing = [each for each in life if each not in self._retracted]
@@ -67,12 +71,10 @@ class Then:
     def item(self, item: TimelineItem) -> TimelineItem:
         """``item``, which had come, with the marks that it had."""
         is_person = item.id in self._people
-        rivals = [] if is_person else self._versions(item.supersedes)
+        rivals = [] if is_person else self._versions(item.replaces)
         disputes = tuple(filter(self._had, item.disputes))
         marks = {
-            Mark.RETRACTED: self._had(item.withdrawal.id)
-            if item.withdrawal
-            else item.retracted and item.id in self._retracted,
+            Mark.RETRACTED: item.withdrawal is not None and self._had(item.withdrawal.id),
             Mark.SUPERSEDED: self._people[item.id] if is_person else bool(self._versions(item.id)),
             Mark.CONFLICT: item.id in rivals and len(rivals) > 1,
             Mark.DISPUTED: any(not self._had(self._disputes[each]) for each in disputes),
@@ -80,6 +82,7 @@ class Then:
         return replace(
             item,
             retracted=marks[Mark.RETRACTED],
+            withdrawal=item.withdrawal if marks[Mark.RETRACTED] else None,
             superseded=marks[Mark.SUPERSEDED],
             marks=tuple(each for each in Mark if marks.get(each, each in item.marks)),
             rivals=tuple(each for each in rivals if each != item.id) if len(rivals) > 1 else (),

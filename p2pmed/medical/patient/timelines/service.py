@@ -13,6 +13,7 @@ from __future__ import annotations
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from contextlib import nullcontext
 from dataclasses import dataclass, field
+from itertools import islice
 from typing import TYPE_CHECKING, Annotated, Any, Final
 
 from p2pmed.aio.threads import MANY, by_count
@@ -43,7 +44,7 @@ from p2pmed.medical.record.keyring import KeyRing
 from p2pmed.medical.record.links import person_of
 from p2pmed.medical.record.lived import has_happened
 from p2pmed.medical.record.policy import SENSITIVE
-from p2pmed.medical.record.records import RecordAmend, record_row
+from p2pmed.medical.record.records import RecordAmend, RecordRetract, record_row
 from p2pmed.medical.record.timeline import Mark, causal_order, is_ahead, is_late, rivals_of
 from p2pmed.medical.record.typed_reading import as_typed
 from p2pmed.mesh.competence import flag_of
@@ -90,7 +91,11 @@ class TimelineItem(Discreet, kw_only=True):
     refusal: str = ""
     """Name of the ``Rejection``, or of what was lacking in who did it; usually empty."""
     withdrawal: Withdrawal | None = None
-    """Of what is ``retracted`` by another transaction than a ``record.retract``."""
+    """Of what is ``retracted``: the transaction that did it, and why."""
+    replaces: bytes = b""
+    """As ``supersedes``, but empty if the ledger did not apply the amendment."""
+    reason: str = ""
+    """Of an amendment: why it was made."""
     open_part: bytes = b""
     """What everybody must know of it even if it is closed, as FHIR JSON; usually empty."""
 
@@ -114,6 +119,14 @@ class Timelines:
         self._node = node
         self.apart = Apart(node)
         self._kinds = (RECORDS | self.apart.kinds) - self.apart.nameless
+        self._missing: dict[bytes, int] = {}
+
+    def missing(self, patient: bytes) -> int:
+        """How many of a person's entries ``of`` has just left out, because they are damaged here.
+
+        While there is one, nothing may say that the record is complete, or that it lacks something.
+        """
+        return sum(self._missing.get(each, 0) for each in person_of(self._node.state(), patient))
 
     async def of(
         self,
@@ -164,7 +177,7 @@ class Timelines:
         async with reader.to_show(own_keys, purpose=purpose) if purpose else nullcontext():
             items = await self._items(entries, names, story)
         if known_ms is not None:
-            items = list(map(Then(self._node, names, known_ms).item, items))
+            items = list(map(Then(self._node, names, known_ms, story.withdrawals).item, items))
         told = {name for entry in entries for name in first_writings(self._node, entry)}
         return [i for i in items if i.id not in told and (bundles or "/" not in i.kind)]
 
@@ -209,7 +222,7 @@ class Timelines:
         self, entries: Sequence[Entry], names: Sequence[bytes], story: _Story
     ) -> list[TimelineItem]:
         state = self._node.state()
-        readers = {name: _Reader(self._node, state, name, story.returned) for name in names}
+        readers = {name: _Items(self._node, state, name, story) for name in names}
         items = []
         for start in range(0, len(entries), ENTRIES_A_SLICE):
             if start:
@@ -235,15 +248,22 @@ class Timelines:
             for lane in logs
             if lane.frozen
         }
-        for entry in self.apart.entries(patient):
-            story.entries.append(entry)
-            story.packs[entry.id] = patient
+        missing, about, named = set[bytes](), self._node.desk.about(patient), list[Entry]()
+        with logs.noting_missing(missing):
+            for entry in self.apart.entries(patient):
+                story.entries.append(entry)
+                story.packs[entry.id] = patient
+        while True:
+            with logs.noting_missing(missing):
+                named += (some := list(islice(about, MANY)))
+            if len(some) < MANY:
+                break
+            yield
+        self._missing.pop(patient, None)
+        self._missing |= {patient: len(missing)} if missing else {}
+        story.withdrawals |= withdrawals(self._node, named)
         known = set()
-        for number, entry in enumerate(self._node.desk.about(patient), 1):
-            if not number % MANY:
-                yield
-            if entry.kind not in self._kinds:
-                continue
+        for entry in (each for each in named if each.kind in self._kinds):
             known.add(entry.id)
             story.entries.append(entry)
             lane = logs.lane(entry.lane) if entry.lane in forked else None
@@ -277,7 +297,7 @@ class Timelines:
         found = await self.of(
             patient, as_of_ms=as_of_ms, known_ms=known_ms, person=True, bundles=True
         )
-        absent = node.desk.gaps.about(patient)
+        absent, missing = node.desk.gaps.about(patient), self.missing(patient)
         await give_way()
         told = await describe_items(node, found, today(node).isoformat())
         items = [item for item in found if "/" not in item.kind]
@@ -311,7 +331,8 @@ class Timelines:
             records=tuple(rows[max(0, len(rows) - limit) :]),
             of=len(rows),
             closed=closed,
-            absent=absent,
+            absent=max(0, absent - missing),
+            missing=missing,
             awaited=bool(node.desk.gaps.holes),
         )
 
@@ -364,15 +385,14 @@ class _Story:
     """What this device may open by other keys than the record's, by the entry that has it."""
     packs: dict[bytes, bytes] = field(default_factory=dict)
     """The patient, by an entry about a medicine: its envelope names nobody."""
+    withdrawals: dict[bytes, Withdrawal] = field(default_factory=dict)
 
 
-class _Reader:
+class _Items:
     """One patient's entries made into items: keys, rows and disputes looked up once."""
 
-    def __init__(
-        self, node: Records, state: Readable, patient: bytes, returned: Mapping[bytes, Result]
-    ) -> None:
-        self._returned = returned
+    def __init__(self, node: Records, state: Readable, patient: bytes, story: _Story) -> None:
+        self._returned, self._withdrawals = story.returned, story.withdrawals
         self._now_ms = node.desk.now_ms()
         self._node = node
         self._state = state
@@ -409,7 +429,7 @@ class _Reader:
             bool(row and row.superseded_by and rivals_of(self._state, entry.id)) and not corrects
         )
         flag, result = flag_of(self._state, entry.id), self._returned.get(entry.id)
-        withdrawal = result.withdrawal if result else None
+        withdrawal = result.withdrawal if result else self._withdrawals.get(entry.id)
         marks = {
             Mark.PROVISIONAL: not final and not forked,
             Mark.LATE: is_late(occurred, recorded) and kind != "Patient",
@@ -445,6 +465,8 @@ class _Reader:
             disputes=tuple(self._disputes.get(entry.id, ())),
             refusal=refusal or (flag.reason if flag is not None else ""),
             withdrawal=withdrawal,
+            replaces=target if row else b"",
+            reason=body.reason if isinstance(body, RecordAmend) else "",
             open_part=result.open_part if result else b"",
         )
 
@@ -477,6 +499,21 @@ class _Reader:
         if opened is None:
             return "", None, None
         return opened.type, opened.resource, opened.occurred_ms
+
+
+def withdrawals(node: Records, entries: Iterable[Entry]) -> dict[bytes, Withdrawal]:
+    """By record, the one of ``entries`` that retracted it. The state says which are retracted, so
+    an attempt that the ledger refused changes nothing.
+    """
+    state, found = node.state(), dict[bytes, Withdrawal]()
+    attempts = [each for each in entries if each.kind == "record.retract"]
+    attempts.sort(key=lambda e: (not node.receipt(e.id).verdict.applied, e.envelope.hlc, e.id))
+    for entry in attempts:
+        body = node.body(entry)
+        row = record_row(state, body.record) if isinstance(body, RecordRetract) else None
+        if isinstance(body, RecordRetract) and row is not None and row.retracted:
+            found.setdefault(body.record, Withdrawal(id=entry.id, reason=body.reason))
+    return found
 
 
 def _set(marks: Iterable[tuple[Mark, bool]]) -> tuple[Mark, ...]:

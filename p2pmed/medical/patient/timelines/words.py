@@ -30,10 +30,17 @@ def timeline(answer: Mapping[str, Any]) -> list[str]:
                 "transactions were pruned here; others keep them",
             )
         )
+    closed += missing(answer)
     if answer["awaited"]:
         closed.append(say("older records are still being fetched: this may not be all"))
     dead = [say("this patient {0}", death(answer))] if death(answer) else []
     return [*dead, *columns(rows, empty=say("no records")), *closed]
+
+
+def missing(answer: Mapping[str, Any]) -> list[str]:
+    """A warning, if damaged entries were left out."""
+    count = answer.get("missing", 0)
+    return [say("CAREFUL: not complete, entries damaged on this device: {0}", count)] * bool(count)
 
 
 def _marked(row: Mapping[str, Any]) -> str:

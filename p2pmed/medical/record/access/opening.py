@@ -20,9 +20,20 @@ from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Sequenc
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Literal
 
+import msgspec
+
 from p2pmed.aio.threads import LONG_BYTES, by_size, in_thread
 from p2pmed.aio.turns import give_way
-from p2pmed.errors import DecodeError, Denied, InvalidTransaction, LocalProtocolError, Locked
+from p2pmed.errors import (
+    DecodeError,
+    Denied,
+    InvalidTransaction,
+    LocalProtocolError,
+    Locked,
+    RottenRow,
+    StorageError,
+)
+from p2pmed.functions.local import LocalTable
 from p2pmed.identity.sealing import box_id, box_public
 from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import Entry
@@ -71,6 +82,10 @@ PARTS_AT_ONCE: Final = 16
 REFILED: Final = "refiled"
 """The reason of an amendment that closes or opens a record."""
 Stamp = tuple[object, ...]
+SPARE_KEYS: Final = LocalTable(b"spare keys.", erased="patient")
+"""By patient and transaction: a copy of the keys that it wraps to this device, still wrapped.
+Without it one damaged registration or grant would close all of a record."""
+_SPARE: Final = msgspec.msgpack.Decoder(list[tuple[bytes, bytes, str]])
 
 
 async def parsed(raw: bytes, path: str = "record") -> Any:
@@ -350,9 +365,7 @@ class Opener:
         secrets: dict[bytes, KeptBox | KeptTogether] = dict(self.secrets(ring.patient))
         secrets.update(self.glass.keys(ring.patient))
         for name in entries:
-            entry = self._node.find(name)
-            wraps = wraps_in(self._node.body(entry)) if entry else []
-            for grantee, wrapped, purpose in wraps:
+            for grantee, wrapped, purpose in self._wraps(ring.patient, name):
                 if grantee not in grantees or grantee not in secrets:
                     continue
                 self._tell("keys", ring.patient, name)
@@ -361,6 +374,21 @@ class Opener:
                     opened = self.open_ring(secrets[grantee], wrapped, ring.patient, purpose)
                     ring = ring.joined(opened)
         return ring
+
+    def _wraps(self, patient: bytes, name: bytes) -> list[tuple[bytes, bytes, str]]:
+        """The wrapped keys in a transaction; those for this device also if it is damaged here."""
+        disk, entry = self._node.desk.disk, self._node.find(name)
+        with contextlib.suppress(RottenRow):
+            if entry is None:
+                return _SPARE.decode(raw) if (raw := SPARE_KEYS.get(disk, patient + name)) else []
+        wraps = wraps_in(self._node.body(entry)) if entry else []
+        own = {**self._node.sessions.boxes(), **self._facility[1]}
+        spare = [each for each in wraps if each[0] in own]
+        with contextlib.suppress(StorageError):  # a full disk must not keep a record closed
+            is_new = spare and running_task() and SPARE_KEYS.get(disk, patient + name) is None
+            if is_new and not is_erased(self._node.state(), patient):
+                SPARE_KEYS.put(disk, patient + name, msgspec.msgpack.encode(spare))
+        return wraps
 
     def leave(self, patient: bytes) -> tuple[tuple[bytes, ...], Purpose | None]:
         """The grants that let this device read a patient's record now, and the purpose if they

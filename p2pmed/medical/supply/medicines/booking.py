@@ -16,6 +16,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING, Final, TypeAlias
 
+from p2pmed.functions.local import LocalTable
 from p2pmed.kinds.fields import Code, Day
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.record.telling import Told
@@ -42,13 +43,13 @@ from p2pmed.medical.supply.stockbook.rows import COUNTS, goods_key
 from p2pmed.sentences import error_text, say
 from p2pmed.wire import codec
 from p2pmed.wire.codec import OptionalId, Wire
-from p2pmed.world import Space, rows_under
+from p2pmed.world import Space
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
 
-PREFIX: Final = b"med.out"
-BACK: Final = b"med.back"
+UNBOOKED: Final = LocalTable(b"med.out", erased="never")
+BACK: Final = LocalTable(b"med.back", erased="never")
 BACK_DAYS: Final = 90
 """So long the other computer may take to book it."""
 NUMBER_BYTES: Final = 12
@@ -87,7 +88,7 @@ class LooseGoods:
         return End(place=own_place(self._node.desk), kind=Kept.STORE)
 
     def _rows(self) -> list[tuple[bytes, _Waiting]]:
-        rows = rows_under(self._node.desk.disk, Space.LOCAL, PREFIX)
+        rows = UNBOOKED.rows(self._node.desk.disk)
         return [(number, codec.decode(raw, _Waiting)) for number, raw in rows]
 
     def waiting(self) -> Taken:
@@ -157,7 +158,9 @@ class LooseGoods:
         parts = (_Part(lot, count, self._last_count(source, item, lot)) for lot, count in lots)
         is_told = patient and desk.readers_at(source.place)
         told = tell_place(desk, patient, source.place) if is_told else ()
-        return PREFIX + number, codec.encode(_Waiting(day, item, source, tuple(parts), told))
+        return UNBOOKED.prefix + number, codec.encode(
+            _Waiting(day, item, source, tuple(parts), told)
+        )
 
     def _last_count(self, source: End, item: str, lot: str) -> bytes:
         count = COUNTS.get(self._node.state(), goods_key(source, item, lot))
@@ -171,7 +174,7 @@ class LooseGoods:
             await self._node.catch_up()
             booked = self._booked(min(row.day for _, row in due)) if due else set()
             for number, row in due:
-                gone = [(PREFIX + number, None)]
+                gone = [(UNBOOKED.prefix + number, None)]
                 if number.hex() in booked:  # a backup has brought it back
                     self._node.desk.disk.stage(Space.LOCAL, *gone[0])
                     await self._node.desk.flush()
@@ -218,25 +221,25 @@ class LooseGoods:
         """
         desk = self._node.desk
         async with self._writing:
-            if desk.disk.get(Space.LOCAL, PREFIX + number) is not None:
-                desk.disk.stage(Space.LOCAL, PREFIX + number, None)
+            if UNBOOKED.get(desk.disk, number) is not None:
+                UNBOOKED.put(desk.disk, number, None)
                 await desk.flush()
                 return
             if not await self._undo({number}) and is_unique and is_behind(desk):
-                desk.disk.stage(Space.LOCAL, BACK + number, desk.days.this_day().to_bytes(4, "big"))
+                BACK.put(desk.disk, number, desk.days.this_day().to_bytes(4, "big"))
                 await desk.flush()
 
     async def catch_up(self) -> None:
         """Undo what was taken back here before the computer that gave it had booked it."""
         desk = self._node.desk
         async with self._writing:
-            owed = dict(rows_under(desk.disk, Space.LOCAL, BACK))
+            owed = dict(BACK.rows(desk.disk))
             since = desk.days.this_day() - 2 * BACK_DAYS
             booked = await self._undo(owed.keys(), since) if owed else set()
             for number, day in owed.items():
                 is_old = desk.days.this_day() - int.from_bytes(day, "big") > BACK_DAYS
                 if number in booked or is_old:
-                    desk.disk.stage(Space.LOCAL, BACK + number, None)
+                    BACK.put(desk.disk, number, None)
 
     async def _undo(self, numbers: Iterable[bytes], since: int = 0) -> set[bytes]:
         """Undo their entries; those of them that the book has."""

@@ -32,6 +32,7 @@ NEAR_WEEKS: Final = 4
 ASK: Final = "Ask: has any medicine ever made you ill?"
 DIED: Final = "The record says that this person has died."
 CLOSED: Final = f"Some records are closed to this place. {ASK}"
+MISSING: Final = f"Some records are damaged on this device. {ASK}"
 ON_THE_CARD: Final = "Record a vaccine on the vaccination card: only there it counts."
 HOW_OLD: Final = "How old is the patient? The most for a child is lower."
 COMPARE: Final = "ask, and compare"
@@ -109,7 +110,7 @@ def check(order: Order, known: Known, tables: Mapping[str, Substance]) -> Checke
     unchecked = list(map(str, uncompared))
     found = [*_never(order, known, own, tables), *allergic, *_to_ask(uncompared)]
     found += [Finding(level=Level.STOP, text=DIED)] if known.died else []
-    unchecked += [CLOSED] if known.closed else []
+    unchecked += [CLOSED] * known.closed + [MISSING] * known.missing
     if order.is_vaccine:
         return _of_vaccine(order, known, found, unchecked)
     if not own:

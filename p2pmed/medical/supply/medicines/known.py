@@ -106,10 +106,14 @@ class Known(Discreet, kw_only=True):
     """Of the pregnancy."""
     died: bool = False
     closed: bool = False
+    missing: bool = False
+    """Entries of the record are damaged on this device."""
     """Whether some records do not open here."""
 
 
-def known_of(chart: Chart, records: Iterable[Source], today: date, *, closed: bool) -> Known:
+def known_of(
+    chart: Chart, records: Iterable[Source], today: date, *, closed: bool, missing: bool = False
+) -> Known:
     """What ``chart`` says for the gate; of its ``records`` only the kidneys' value is read here."""
     barred = chart.must_not_have
     allergies, taken = list[Allergy](), list[Taken]()
@@ -148,6 +152,7 @@ def known_of(chart: Chart, records: Iterable[Source], today: date, *, closed: bo
         weeks=chart.pregnancy.weeks,
         died=chart.death is State.KNOWN,
         closed=closed,
+        missing=missing,
     )
 
 

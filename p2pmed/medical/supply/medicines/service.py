@@ -566,9 +566,9 @@ class Medicines:
         node = self._node
         with node.reader.nameless():
             opened = opened or await node.charts.open(patient)
-        closed, records = opened.closed or opened.registration == b"{}", opened.records
+        closed, records = opened.has_closed or opened.registration == b"{}", opened.records
         chart = await node.charts.build(opened, day=day, unwritten=extra)
-        whole = known_of(chart, records, day, closed=closed)
+        whole = known_of(chart, records, day, closed=closed, missing=bool(opened.missing))
         lists = chart.must_not_have, chart.medicines
         used = {item.record for each in lists for item in each.items}
         used |= {item.record for item in chart.medicines.past if item.ended is Ended.ALLERGY}
@@ -592,7 +592,7 @@ class Medicines:
         ]
         opened = replace(opened, items=tuple(public))
         chart = await node.charts.build(opened, day=day, unwritten=told)
-        shared = known_of(chart, opened.records, day, closed=closed)
+        shared = known_of(chart, opened.records, day, closed=closed, missing=bool(opened.missing))
         if not node.desk.reads_records():  # a pharmacist learns what is barred, and not why
             bare = (
                 e if e in shared.allergies else replace(e, reaction="") for e in whole.allergies

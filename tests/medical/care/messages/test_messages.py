@@ -22,7 +22,6 @@ from p2pmed.medical.care.visits.privacy import is_private
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.record.category_keys import Category
 from p2pmed.medical.supply.medicines.quantities import Unit
-from p2pmed.world import Space, rows_under
 from tests.medical.care.monitoring.test_monitoring import ago, person
 from tests.medical.patient.erasure.test_erasure import answered
 from tests.medical.test_who_got_what import entries
@@ -182,8 +181,8 @@ async def test_a_reminder_leaves_once_by_consent_and_else_is_on_the_list(opened_
     assert not any("HIV" in each or "Mei" in each for each in sent)
     await texts.exchange()
     assert not [each for each in spool.rglob("*") if each.is_file()]
-    for key, _ in list(rows_under(node.desk.disk, Space.LOCAL, OUT)):
-        node.desk.disk.stage(Space.LOCAL, OUT + key, None)
+    for key, _ in list(OUT.rows(node.desk.disk)):
+        OUT.put(node.desk.disk, key, None)
     assert (await texts.exchange()).handed_over == 0
     assert [(each.name, each.why) for each in (await texts.due()).people] == [("Li", "no-consent")]
     assert not (await texts.called(li, Occasion.VISIT)).people

@@ -1,0 +1,53 @@
+"""Tables that one device keeps for itself, outside the ledger, and what erasure does to them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import TYPE_CHECKING, Literal
+
+from p2pmed.values import Value
+from p2pmed.world import Disk, Space, rows_under
+
+if TYPE_CHECKING:
+    from p2pmed.functions.hooks import Erased
+
+
+class LocalTable(Value):
+    """Rows of bytes in this device's database; ``Function.local`` declares it.
+
+    ``erased`` says when the node deletes rows, in the commit of an erasure:
+
+    * ``patient``: keys begin with a pseudonym, and go when that patient's whole record does;
+    * ``entry``: such keys go as soon as any entry of that patient does;
+    * ``all``: any row may tell of anybody, so every erasure empties the table;
+    * ``never``: it holds nothing of a patient.
+    """
+
+    prefix: bytes
+    """Begins the key of each row in the database, which all functions share: ``b"beds.diet."``."""
+    erased: Literal["patient", "entry", "all", "never"]
+    spared: bytes = b""
+    """With ``entry``: rows whose key has this after the pseudonym go only with the whole record."""
+
+    def get(self, disk: Disk, key: bytes = b"") -> bytes | None:
+        """One row, or ``None``."""
+        return disk.get(Space.LOCAL, self.prefix + key)
+
+    def put(self, disk: Disk, key: bytes, value: bytes | None) -> None:
+        """Set a row, or delete it with ``None``; it is durable with the node's next commit."""
+        disk.stage(Space.LOCAL, self.prefix + key, value)
+
+    def rows(self, disk: Disk, start: bytes = b"") -> Iterator[tuple[bytes, bytes]]:
+        """The rows whose keys begin with ``start``, in order; each key is given without it."""
+        return rows_under(disk, Space.LOCAL, self.prefix + start)
+
+    def erase(self, erased: Erased) -> None:
+        """Delete the rows that go with an erasure."""
+        some = bool(erased.losing_keys)  # none when an erasure is only told again
+        due = {"patient": erased.wholly, "entry": erased.wholly or some, "all": some}
+        if not due.get(self.erased):
+            return
+        start = b"" if self.erased == "all" else erased.patient
+        for rest, _ in list(self.rows(erased.disk, start)):
+            if erased.wholly or not self.spared or not rest.startswith(self.spared):
+                self.put(erased.disk, start + rest, None)
