@@ -32,12 +32,11 @@ def add(commands: Any) -> None:
     )
     parser.add_argument(
         "--role",
-        default=Role.DEVICE.value,
         choices=[role.value for role in Role if role is not Role.AUTHORITY],
-        help="of those who join; a device runs without medicine",
+        help="of those who join; a device, the default, runs without medicine",
     )
     parser.add_argument("--place", default="", help="catchment, such as county/village")
-    add_flag(parser, "--close", "let nobody else join, or nobody at --place; members stay")
+    add_flag(parser, "--close", "close all, or those of --role and --place; members stay")
 
 
 def _invite(parsed: argparse.Namespace) -> int:
@@ -48,20 +47,21 @@ def _invite(parsed: argparse.Namespace) -> int:
 
     if parsed.close:
         return _close(parsed)
+    role = parsed.role or Role.DEVICE.value
     is_new = not (parsed.home / AUTHORITY_FILE).is_file() and is_vacant(parsed.home)
     if is_new:
-        has_none = parsed.role == Role.DEVICE and not parsed.passphrase_file
+        has_none = role == Role.DEVICE and not parsed.passphrase_file
     else:
         has_none = bool(open_passphrase(parsed.home))
     passphrase = None if has_none else passphrase_of(parsed, confirm=is_new)
-    text = invite(parsed.home, role=parsed.role, place=parsed.place, passphrase=passphrase)
+    text = invite(parsed.home, role=role, place=parsed.place, passphrase=passphrase)
     return show(parsed, {"invitation": text}, lines=lambda answer: [text])
 
 
 def _close(parsed: argparse.Namespace) -> int:
     from p2pmed.node.joining.invitations import closed, closing
 
-    for body in closing(parsed.home, parsed.place or None):
+    for body in closing(parsed.home, parsed.place or None, parsed.role):
         fields = {
             "subject": f"hex:{body.subject.hex()}",
             "serial": f"hex:{body.serial.hex()}",

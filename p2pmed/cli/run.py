@@ -80,6 +80,14 @@ async def _pages(node: Node) -> AsyncIterator[tuple[Site | None, int]]:
         yield served
 
 
+@asynccontextmanager
+async def _adopted_pages(node: Node) -> AsyncIterator[None]:
+    """The pages of a county's home in an adopted village, on a port of their own."""
+    async with _pages(node) as (_, web):
+        print(f"{node.sessions.folder}: {ready_line(node.port, web)}", file=sys.stderr, flush=True)
+        yield
+
+
 def ready_line(port: int, web: int, *, is_practice: bool = False, why_locked: str = "") -> str:
     """What a person reads once the node runs; ``web`` is the port of its pages, or 0."""
     pages = (
@@ -132,7 +140,7 @@ async def serve(
     ):
         if node.has_medicine:
             node.updates.on_restart = again.set
-        ports["web"] = web
+        ports["web"], node.inner.adoptions.around = web, _adopted_pages
         note(home, Standing.RUNS)
         locked = node.has_medicine and not node.sessions.unlocked
         ready = {"ready": True, "device": node.key.hex(), "port": node.port, "locked": locked}

@@ -176,6 +176,9 @@ class Medicine(Application):
 
         add_pages(site)
 
+    def notices(self) -> Iterable[str]:
+        return "drug.recall", "medicine.recall", "device.recall"
+
     def names_in(self, body: Wire | None) -> Iterable[str]:
         from p2pmed.medical.oversight.discrepancies.service import things_named
 

@@ -109,6 +109,10 @@ class Application:
     def pages(self, site: Site) -> None:
         """Add pages, and what they share, before those of the program's functions."""
 
+    def notices(self) -> Iterable[str]:
+        """Transaction types, such as recalls, that a county repeats in the villages it adopted."""
+        return ()
+
     def names_in(self, body: Wire | None) -> Iterable[str]:
         """The things that a transaction names, for ``p2pmed show``."""
         return ()

@@ -20,11 +20,15 @@ from p2pmed.sentences import say
 from p2pmed.world import World
 
 if TYPE_CHECKING:
+    from p2pmed.node.joining.adoption import Adoptions
     from p2pmed.node.node import Node
 
 
 class Inner:
     """Internal: sends a node's commands to its protocol core, and awaits the replies."""
+
+    adoptions: Adoptions
+    """Set by ``open_node``."""
 
     def __init__(
         self, node: Node, shell_of: Callable[[Node], Shell], replica: Replica, world: World

@@ -20,7 +20,7 @@ from collections.abc import (
     Sequence,
 )
 from contextlib import asynccontextmanager, suppress
-from functools import cached_property
+from functools import cached_property, partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal, TypeVar, cast
 
@@ -60,6 +60,7 @@ from p2pmed.node.home.config import DEFAULT_PORT, Config
 from p2pmed.node.home.kinds import has_medicine
 from p2pmed.node.home.setup import load_keys
 from p2pmed.node.inner import Inner
+from p2pmed.node.joining.adoption import Adoptions
 from p2pmed.node.kept_state import keep_state
 from p2pmed.node.long_submissions import Submissions
 from p2pmed.node.news import Happening
@@ -387,15 +388,17 @@ class Node(MedicalServices):
             self._machines[machine] = bind(self, machine, self._allowance)
         return cast("M", self._machines[machine])
 
-    async def close_invitation(self, place: str | None = None) -> Receipt:
-        """Close this node's invitations, or those for ``place``: members stay, nobody else joins.
+    async def close_invitation(
+        self, *, place: str | None = None, role: str | None = None
+    ) -> Receipt:
+        """Close this node's invitations, or those for ``place`` and ``role``; members stay.
 
         Raises ``ConfigError`` if it has no open invitation.
         """
         from p2pmed.node.joining.invitations import closed, closing
 
         home = self.sessions.folder
-        for revocation in closing(home, place):
+        for revocation in closing(home, place, role):
             receipt = await self.submit(revocation)
             closed(home, revocation)
         return receipt
@@ -705,6 +708,8 @@ async def open_node(
                 return Node(parts, declared, apart=apart, idle_s=idle_s)
 
         node = await assembled(make, opened, folder, keys, kinds, declared, config, given)
+        alike = partial(open_node, unlock=unlock, apart=apart, idle_s=idle_s)
+        node.inner.adoptions = Adoptions(node, passphrase, alike)
         if app is not None:
             node.inner.shell.links.attach(app)
         try:

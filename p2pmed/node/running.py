@@ -30,6 +30,8 @@ async def running(
         await stack.enter_async_context(_in_background(node, tasks))
         for application in node.applications:
             await stack.enter_async_context(application.running(node))
+        if network:
+            await stack.enter_async_context(node.inner.adoptions.running())
         if commands and network:
             from p2pmed.web.control import serve_embedded
 

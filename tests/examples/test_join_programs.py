@@ -19,6 +19,7 @@ from zipfile import ZipFile
 import pytest
 
 from p2pmed.testing.namespaces import Lan, lan, why_not
+from tests.test_extras import WITHOUT
 
 ROOT = Path(__file__).parents[2]
 FOLDER = ROOT / "examples" / "join"
@@ -46,6 +47,29 @@ def wheel(tmp_path_factory: pytest.TempPathFactory) -> Path:
     with ZipFile(next(folder.glob("*.whl"))) as built:
         built.extractall(folder)
     return folder
+
+
+def test_the_mission_in_thirty_lines(wheel: Path, tmp_path: Path) -> None:
+    """From the wheel, without extras, in an empty folder; its nodes meet by mDNS on loopback."""
+    program = ROOT / "examples" / "villages_and_county.py"
+    assert len(program.read_text(encoding="utf-8").splitlines()) <= 30
+    run = f"import p2pmed, runpy; print(p2pmed.__file__); runpy.run_path({str(program)!r})"
+    done = subprocess.run(
+        [sys.executable, "-W", "error", "-c", WITHOUT + run],
+        cwd=tmp_path,
+        env={"PYTHONPATH": str(wheel)},
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+    assert (done.returncode, done.stderr) == (0, "")
+    where, *said = done.stdout.splitlines()
+    assert Path(where).is_relative_to(wheel)
+    assert said == [
+        "in the village: final",
+        "with the county: anchored",
+        "['Wang', 'Blood pressure: upper 128 mmHg; lower 82 mmHg', 'Headache']",
+    ]
 
 
 class Village:
@@ -184,6 +208,22 @@ async def test_two_clinics(village: Village) -> None:
         assert mu == tam
         assert len(mu) == visits
         await kill(*both)
+
+
+@slow
+async def test_villages_and_their_county(village: Village) -> None:
+    """Two clinics begin in one ledger while the county is away; it comes, anchors and reads."""
+    invite = ("-m", "p2pmed", "invite", "new", "--role")
+    await village.said("new", *invite, "county", "--place", "shan")
+    invitation = await village.said("new", *invite, "clinic", "--place", "shan/mu")
+    clinics = [await village.run("village.py", host, invitation) for host in HOSTS[:2]]
+    assert [await line(each) for each in clinics] == ["final", "final"]
+    ours = await village.until("mu", lambda status: len(status["seats"]) == 2, "mesh", "status")
+    await village.until("tam", lambda status: status["ledger"] == ours["ledger"], "status")
+    county = await village.run("county.py", "new")
+    assert [await line(each) for each in clinics] == ["anchored", "anchored"]
+    for _ in clinics:
+        assert await line(county) == "Blood pressure: upper 128 mmHg; lower 82 mmHg"
 
 
 @slow

@@ -10,6 +10,7 @@ from p2pmed.functions.answers import Written
 from p2pmed.values import Value
 
 __all__ = [
+    "Adopted",
     "Founded",
     "HomeLedgerNow",
     "Joined",
@@ -30,6 +31,15 @@ class MeshEngine(StrEnum):
     """Some of its seats may lie."""
     RAFT = "raft"
     """None does."""
+
+
+class Adopted(Value, kw_only=True):
+    """A village that a county adopted."""
+
+    name: str
+    """Its key in ``node.mesh.adopted``."""
+    home: str
+    """The county's data folder in that village's network."""
 
 
 class Founded(Value, kw_only=True):

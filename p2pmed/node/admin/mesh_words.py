@@ -95,6 +95,11 @@ def moved(answer: Mapping[str, Any]) -> list[str]:
     return lines
 
 
+def adopted(answer: Mapping[str, Any]) -> list[str]:
+    """Where the county works with an adopted village."""
+    return [say("adopted; for this village's records and bundles, use --home {0}", answer["home"])]
+
+
 def recovered(answer: Mapping[str, Any]) -> list[str]:
     """The successor, and where the same command is still needed."""
     lines = [say("the mesh goes on in the ledger {0}", answer["ledger"][:12])]
@@ -130,6 +135,8 @@ def villages(answer: Mapping[str, Any]) -> list[str]:
                 row["executed"],
             )
         )
+        if row.get("adopted"):
+            rows.append(say("  in a network of its own, adopted as {0}", row["adopted"]))
         if row.get("merged_into"):
             rows.append(say("  merged into {0}", row["merged_into"][:12]))
         elif row.get("older_rules"):

@@ -6,6 +6,7 @@ A change is one transaction: one that is refused stands in the log like any othe
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Mapping
 from typing import TYPE_CHECKING, Annotated, Any, Final, Protocol, TypeAlias
 
 from p2pmed.aio.receipts import Receipt
@@ -28,6 +29,7 @@ from p2pmed.node.admin import merges
 from p2pmed.node.admin import mesh_words as words
 from p2pmed.node.admin.lost_quorum import recover
 from p2pmed.node.admin.mesh_answers import (
+    Adopted,
     Founded,
     HomeLedgerNow,
     Joined,
@@ -47,6 +49,7 @@ from p2pmed.wire.typed_codes import is_same_code, read_hex
 
 if TYPE_CHECKING:
     from p2pmed.node.core.home_ledger import HomeLedger
+    from p2pmed.node.node import Node
     from p2pmed.node.ports import Operator
 
 __all__ = ["MeshEngine", "Meshes"]
@@ -238,7 +241,33 @@ class Meshes:
 
         Lists each village's ledger with the county's progress in processing its blocks.
         """
-        return Villages(tuple(self._node.inner.replica.anchoring.village_progress()))
+        rows = self._node.inner.replica.anchoring.village_progress()
+        for name, node in self.adopted.items():
+            progress = node.inner.replica.anchoring.village_progress()
+            rows += [{**row, "adopted": name} for row in progress]
+        return Villages(tuple(rows))
+
+    @act(ADMINISTRATOR, example="mu.invitation", words=words.adopted, does="Start")
+    async def adopt(
+        self,
+        invitation: Annotated[
+            str, Says(help="of `invite --role county` in the village", form="text", limit=16_384)
+        ],
+        *,
+        name: Annotated[str, Says(help="of its folder in `adopted`", limit=24)] = "",
+        port: Annotated[int, Says(help="for a village that dials the county", limit=65_535)] = 0,
+    ) -> Adopted:
+        """Become the county of a village that began a network of its own.
+
+        The county gets a second home in that network, which runs whenever this node does.
+        """
+        home = await self._node.inner.adoptions.adopt(invitation, name, port)
+        return Adopted(name=home.name, home=str(home))
+
+    @property
+    def adopted(self) -> Mapping[str, Node]:
+        """The county's running nodes in the villages that it adopted, by name."""
+        return dict(self._node.inner.adoptions.nodes)
 
     @act(ANYBODY, name="show", command="status", words=words.status)
     def status(self) -> dict[str, Any]:

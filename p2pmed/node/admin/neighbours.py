@@ -16,6 +16,7 @@ from collections.abc import AsyncGenerator, Mapping
 from typing import TYPE_CHECKING, Final, TypeAlias
 
 from p2pmed.engine import Instant
+from p2pmed.identity.credentials import sort_roles
 from p2pmed.mesh.membership import member
 from p2pmed.node.core.events import Alarm
 from p2pmed.values import Mutable, Value
@@ -145,13 +146,17 @@ class Neighbours:
             )
         return found
 
-    async def first(self) -> Neighbour:
-        """Wait until a peer is connected and its log is here; returns the longest connected."""
+    async def first(self, *, role: str = "") -> Neighbour:
+        """Wait until a peer is connected and its log is here; returns the longest connected.
+
+        With ``role``, such as ``"county"``, only a peer whose credential has that role counts.
+        """
+        wanted = set(sort_roles([role] if role else []))
         node = self._node
         while True:
             node.inner.refuse_if_stopped()
             for peer in self.now():
-                if member(node.state(), peer.device) is not None:
+                if wanted <= set(peer.roles) and member(node.state(), peer.device) is not None:
                     return peer
             await asyncio.wait({node.inner.shell.stopped}, timeout=LOOK_S / 5)
 

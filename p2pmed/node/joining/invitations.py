@@ -30,7 +30,7 @@ from p2pmed.identity.revocation import (
     may_revoke,
 )
 from p2pmed.mesh.membership import member_of, standing
-from p2pmed.node.home.config import Config
+from p2pmed.node.home.config import Config, write_config
 from p2pmed.node.home.setup import (
     AUTHORITY_FILE,
     DAY_MS,
@@ -55,6 +55,7 @@ from p2pmed.storage.files import (
     read_file,
     replace_file,
 )
+from p2pmed.storage.home import HomeFile, write_home
 from p2pmed.values import Discreet
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes32, Wire
@@ -220,17 +221,18 @@ def _keep(home: Path, kept: Sequence[_Open]) -> None:
     (home / OPEN_1).unlink(missing_ok=True)
 
 
-def closing(home: Path, place: str | None = None) -> list[Revocation]:
-    """The transactions that close the open invitations, or those for ``place``.
+def closing(home: Path, place: str | None, role: str | None) -> list[Revocation]:
+    """The transactions that close the open invitations, or those for ``place`` and ``role``.
 
     Raises ``ConfigError`` if there is none, or one that this device may not revoke.
     """
     own, found = own_credential(home), []
     for each in _open_ones(home):
-        if each.credential is None or place in (None, each.credential.place):
-            if each.credential and not may_revoke(_standing(own), _standing(each.credential)):
+        terms = each.credential
+        if terms is None or (place in (None, terms.place) and role in (None, terms.delegate[0])):
+            if terms and not may_revoke(_standing(own), _standing(terms)):
                 raise ConfigError(
-                    say("this device may not close the invitation for {0}", each.credential.place),
+                    say("this device may not close the invitation for {0}", terms.place),
                     hint=say(
                         "at a device that supervises it: {0}", f"p2pmed revoke {each.key.hex()}"
                     ),
@@ -260,8 +262,18 @@ def passphrase_for(home: Path, given: str | None) -> str:
     return words
 
 
-def newcomer_home(home: Path, invitation: Invitation, name: str, passphrase: str | None) -> None:
-    """Make and enrol a home by an invitation. Blocking; if it fails, nothing is left."""
+def newcomer_home(
+    home: Path,
+    invitation: Invitation,
+    name: str,
+    passphrase: str | None,
+    *,
+    config: Config | None = None,
+) -> None:
+    """Make and enrol a home by an invitation. Blocking; if it fails, nothing is left.
+
+    It is marked as ``JOINING``, unless it gets a ``config`` with which to run at any later time.
+    """
     own = invitation.credential
     if SystemClock().wall_ms() not in range(own.not_before, own.not_after):
         raise ConfigError(
@@ -271,8 +283,11 @@ def newcomer_home(home: Path, invitation: Invitation, name: str, passphrase: str
     place = f"{own.place}/{name}" if own.place and Role.COUNTY not in own.roles else own.place
     with building(home) as new:
         _enrolled(new, invitation.issuer, name, own.delegate, place, passphrase)
+        if config is None:
+            replace_file(new / JOINING, b"")
+        else:
+            write_home(new, HomeFile.CONFIG, write_config(config).encode())
         belong(new, village_at(own.place, invitation.founder))
-        replace_file(new / JOINING, b"")
 
 
 def village_at(place: str, founder: bytes) -> Village:

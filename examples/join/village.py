@@ -1,0 +1,34 @@
+"""A village's clinic: it records a visit at once, and grants it to the county when that comes.
+
+    p2pmed invite shan --role county --place shan
+    p2pmed invite shan --role clinic --place shan/mu > invitation.txt
+    python village.py east "$(cat invitation.txt)"
+
+Run it on each laptop of the village, and county.py at the county. P2PMED_PASSPHRASE holds the
+device's passphrase.
+"""
+
+import asyncio
+import os
+import sys
+
+import p2pmed
+from p2pmed.medical import Demographics, PatientName
+
+
+async def main(folder: str, invitation: str) -> None:
+    words = os.environ["P2PMED_PASSPHRASE"]
+    async with p2pmed.join(folder, invitation, seats=2, passphrase=words) as node:
+        who = Demographics(patient=node.patients.new_pseudonym(), names=(PatientName(text="Wang"),))
+        patient, _ = await node.patients.register(who)
+        visit = await node.visits.record(patient, upper="128", lower="82")
+        await visit.receipt.final()
+        print(visit.receipt.level)
+        county = await node.neighbours.first(role="county")
+        await node.consent.grant(patient, county.box_key)
+        await visit.receipt.anchored()
+        print(visit.receipt.level)
+        await node.ended()
+
+
+asyncio.run(main(*sys.argv[1:]))

@@ -1,0 +1,230 @@
+"""Villages and their county by ``invite`` and ``join``: founding, merging, recovery, adoption."""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import AsyncExitStack
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+import p2pmed
+from p2pmed.cli import main
+from p2pmed.medical import Commission, Demographics, Dispense, PatientName, Recall
+from p2pmed.node.admin import lost_quorum
+from p2pmed.node.home import setup
+from p2pmed.node.joining import invitations, joining
+from p2pmed.testing import PASSPHRASE, until
+
+GTIN = "09506000134352"
+EXPIRY_DAY = 40_000
+
+
+class Beds(p2pmed.Machine[str]):
+    @p2pmed.command
+    def take(self, bed: str, who: str) -> str:
+        return self.rows.setdefault(bed, who)
+
+
+@pytest.fixture(autouse=True)
+def quick(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Folders are named relative to ``tmp_path``, and keys are sealed at the lowest cost."""
+    seal = setup.seal_secret
+    for module in (setup, invitations):
+        monkeypatch.setattr(module, "seal_secret", lambda *given, **_: seal(*given[:2], True))
+    monkeypatch.setattr(setup, "USUAL", setup.CHEAP)
+    monkeypatch.setattr(lost_quorum, "LISTEN_S", 0)
+    monkeypatch.setenv("P2PMED_PASSPHRASE", PASSPHRASE)
+    monkeypatch.chdir(tmp_path)
+
+
+def invite(folder: str, role: str, place: str = "") -> str:
+    return p2pmed.invite(folder, role=role, place=place, passphrase=PASSPHRASE)
+
+
+def joined(
+    folder: str, text: str | None = None, *machines: Any, near: Any = (), **more: Any
+) -> Any:
+    """Without peers it founds at once; with them it listens for as long as a test may last."""
+    mesh = p2pmed.MeshPolicy(quiet_ms=600_000 if near else 0)
+    config = p2pmed.Config(host="127.0.0.1", port=0, discovery=False, mesh=mesh)
+    peers = [f"127.0.0.1:{node.port}" for node in near]
+    more.setdefault("passphrase", PASSPHRASE)
+    return p2pmed.join(folder, text, *machines, config=config, peers=peers, **more)
+
+
+def meet(node: p2pmed.Node, *others: p2pmed.Node) -> None:
+    for other in others:
+        node.dial(f"127.0.0.1:{other.port}")
+
+
+async def visit(node: p2pmed.Node) -> tuple[bytes, p2pmed.Receipt]:
+    who = Demographics(patient=node.patients.new_pseudonym(), names=(PatientName(text="Wang"),))
+    patient, _ = await node.patients.register(who)
+    receipt = (await node.visits.record(patient, upper="128", lower="82")).receipt
+    await receipt.final(timeout=90)
+    return patient, receipt
+
+
+async def texts(node: p2pmed.Node, patient: bytes) -> str:
+    return " ".join(each.text for each in (await node.timelines.by_date(patient)).records)
+
+
+async def command(*words: str) -> int:
+    return await asyncio.to_thread(main, list(words))
+
+
+def seats(node: p2pmed.Node) -> int:
+    return len(node.mesh.status()["seats"])
+
+
+async def test_laptops_that_founded_apart_form_one_mesh_for_each_village() -> None:
+    """Three of one village merge, also with another role; a second village stays apart, and the
+    county anchors what each wrote alone. Machines and topics there are unknown to the county.
+    """
+    invite("shan", "county", "shan")
+    mu, tam = invite("shan", "clinic", "shan/mu"), invite("shan", "clinic", "shan/tam")
+    homes = {"a": mu, "b": mu, "c": invite("shan", "pharmacy", "shan/mu"), "t": tam}
+    async with AsyncExitStack() as stack:
+        a, b, c, t = [
+            await stack.enter_async_context(joined(name, text, Beds, topics=True, seats=3))
+            for name, text in homes.items()
+        ]
+        assert len({node.ledger for node in (a, b, c, t)}) == 4
+        first, apart = a.ledger, t.ledger
+        assert await b.machine(Beds).take("B1", "Wang") == "Wang"
+        await t.topic("news").publish(b"")
+        written = [(await visit(node))[1] for node in (b, t)]
+        meet(c, a, b, t), meet(b, a)
+        await until(
+            lambda: all(n.ledger == first and seats(n) == 3 for n in (a, b, c)),
+            "one mesh",
+            seconds=120,
+        )
+        assert t.ledger == apart
+        assert await c.machine(Beds).take("B1", "Li") == "Wang"
+        written.append((await visit(a))[1])
+        async with joined("d", mu, Beds, topics=True, near=[t, c]) as late:
+            assert late.ledger == first
+        county = await stack.enter_async_context(joined("shan"))
+        meet(county, a, t)
+        for receipt in written:
+            await receipt.anchored(timeout=120)
+
+
+async def test_a_county_anchors_a_village_by_bundles() -> None:
+    """They never meet. An authority's folder invites both."""
+    p2pmed.create_network("authority", "Shan", PASSPHRASE)
+    async with (
+        joined("mu", invite("authority", "clinic", "shan/mu")) as mu,
+        joined("shan", invite("authority", "county", "shan")) as county,
+    ):
+        _, receipt = await visit(mu)
+        await carry(mu, county)
+        await until(
+            lambda: county.mesh.villages().villages[0]["executed"], "the anchor", seconds=90
+        )
+        await carry(county, mu)
+        await receipt.anchored(timeout=90)
+
+
+async def carry(source: p2pmed.Node, target: p2pmed.Node) -> None:
+    stick = Path(source.key.hex())
+    await source.service("bundles").export(stick)
+    await target.service("bundles").take_in(stick)
+
+
+async def test_a_county_closes_one_villages_invitation(monkeypatch: pytest.MonkeyPatch) -> None:
+    """A refused laptop founds nothing; the other village's invitation goes on."""
+    monkeypatch.setattr(joining, "REFUSED_S", 0)
+    invite("shan", "county", "shan")
+    mu, tam = invite("shan", "clinic", "shan/mu"), invite("shan", "clinic", "shan/tam")
+    for place in ("", "shan", "elsewhere/mu"):
+        with pytest.raises(p2pmed.ConfigError, match="needs a place within 'shan'"):
+            invite("shan", "clinic", place)
+    async with joined("shan") as county:
+        await (await county.close_invitation(place="shan/mu")).final(timeout=90)
+        with pytest.raises(p2pmed.CredentialError, match="closed"):
+            await joined("mu", mu, near=[county]).__aenter__()
+    assert not Path("mu").exists()
+    assert invite("shan", "clinic", "shan/tam") == tam
+    assert invite("shan", "clinic", "shan/mu") != mu
+
+
+@pytest.mark.parametrize(("engine", "wanted"), [("raft", 3), ("bft", 1)])
+async def test_one_call_recovers_a_lost_quorum(engine: str, wanted: int) -> None:
+    """Two of three seats are lost, or the only one. A follower and a newcomer come along, and so
+    does a lost seat that returns after all.
+    """
+    text, options = p2pmed.invite("a"), {"engine": engine, "seats": wanted, "passphrase": None}
+    async with AsyncExitStack() as stack:
+        lost = await stack.enter_async_context(AsyncExitStack())
+        nodes: list[p2pmed.Node] = []
+        for name, life in zip("abcd", (lost, lost, stack, stack), strict=True):
+            nodes.append(
+                await life.enter_async_context(joined(name, text, Beds, near=nodes, **options))
+            )
+            await until(lambda: seats(nodes[-1]) == min(len(nodes), wanted), "a seat", seconds=90)
+        a, _, c, d = nodes
+        with pytest.raises(p2pmed.LocalProtocolError, match="has its quorum"):
+            await a.mesh.recover()
+        await c.machine(Beds).take("B1", "Wang")
+        await lost.aclose()
+        await until(lambda: len(c.neighbours.now()) == len(d.neighbours.now()) == 1, "the loss")
+        recovered = await c.mesh.recover()
+        assert (recovered.founded, recovered.others) == (True, ())
+        await until(lambda: d.ledger == recovered.ledger, "the follower", seconds=90)
+        assert not (await d.mesh.recover()).founded
+        for node in (c, d):
+            assert await node.machine(Beds).take("B1", "Li") == "Wang"
+        for name in "eb":
+            async with joined(name, text, Beds, near=[c, d], **options) as node:
+                await until(
+                    lambda node=node: name == "e" or node.ledger == c.ledger, "b", seconds=90
+                )
+                assert node.ledger == recovered.ledger
+                assert await node.machine(Beds).take(name, name) == name
+
+
+@pytest.mark.parametrize("place", ["", "shan"])
+async def test_a_county_adopts_a_village_that_began_alone(place: str) -> None:
+    """Its past is anchored and verifies, its patients and stock stay, the hospital reads what it
+    is granted, and the county's recall reaches it, once. Its authority has no say in the county.
+    """
+    invite("mu", "clinic", place), invite("shan", "county", "shan")
+    async with joined("mu") as mu:
+        patient, past = await visit(mu)
+        packs = Commission(gtin=GTIN, lot="L", expiry=EXPIRY_DAY, serials=("1", "2"), maker=mu.key)
+        await mu.submit(packs)
+        spent = await mu.submit(Dispense(gtin=GTIN, serial="1"), patient=patient)
+        assert (await spent.final(timeout=90)).verdict.applied
+        async with joined("shan") as county:
+            with pytest.raises(p2pmed.ConfigError, match="not for a county"):
+                await county.mesh.adopt(invite("mu", "clinic", place))
+            adopted = await county.mesh.adopt(invite("mu", "county"))
+            assert await county.mesh.adopt(invite("mu", "county")) == adopted
+            hospital = county.mesh.adopted["mu"]
+            meet(mu, hospital)
+            await past.anchored(timeout=90), await spent.anchored(timeout=90)
+            assert "128" not in await texts(hospital, patient)
+            await (await mu.consent.grant(patient, hospital.box_key)).anchored(timeout=90)
+            assert "upper 128 mmHg" in await texts(hospital, patient)
+            assert [row["adopted"] for row in county.mesh.villages().villages] == ["mu"]
+            assert county.find(past.id) is None
+            await mu.close_invitation(role="county")
+            await county.submit(Recall(gtin=GTIN, lot="L", reason="contaminated"))
+            await until(
+                lambda: [each for each in mu.alarms if each.kind == "recall"], "it", seconds=90
+            )
+            refused = await mu.submit(Dispense(gtin=GTIN, serial="2"), patient=patient)
+            assert (await refused.final(timeout=90)).verdict.code == "lot_recalled"
+            written = hospital.status()["own_next"]
+        async with joined("shan") as county:
+            meet(mu, county.mesh.adopted["mu"])
+            await (await visit(mu))[1].anchored(timeout=90)
+            logs, hospital = mu.desk.logs, county.mesh.adopted["mu"]
+            own = hospital.inner.replica.own.key
+            assert not list(logs.of_kinds(own, written, logs.next_seq(own), ["drug.recall"]))
+    for home in ("mu", adopted.home):
+        assert await command("verify", "--home", home) == 0
