@@ -62,7 +62,7 @@ __all__ = [
 
 PLACES: Final = 3
 """Of the code, innermost last, that a log line names."""
-_FIELD: Final = re.compile(r"([a-z][a-z0-9_]*): ")
+_FIELD: Final = re.compile(r"([a-z]\w*|\w+[.\[][\w.\[\]]+): ")
 
 
 class P2pmedError(Exception):

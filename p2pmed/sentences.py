@@ -150,7 +150,9 @@ def field_and_fault(error: BaseException) -> tuple[str, str]:
     match to_parts(sentence_of(error)):
         case ["{0}: {1}", str(field), fault]:
             return field, error_text(from_parts(fault))
-    return str(error).partition(": ")[0], sentence_of(error)
+        case [str(english), str(field), *_] if english.startswith("{0}: "):
+            return field, sentence_of(error)
+    return getattr(error, "field", ""), sentence_of(error)
 
 
 def _carried(value: object) -> object:

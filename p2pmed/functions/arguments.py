@@ -6,7 +6,7 @@ import json
 from collections.abc import Mapping
 from typing import Any, Final
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.sentences import say
 from p2pmed.wire.typed_codes import read_hex
 
@@ -22,13 +22,13 @@ def count_values(raw: bytes) -> int:
 def read_values(raw: bytes) -> dict[str, Any]:
     """What was asked, as it came. Raises ``ConfigError``."""
     if count_values(raw) > VALUES_MAX:
-        raise ConfigError(say("more than {0} values", VALUES_MAX), hint="send it in parts")
+        raise Invalid(say("more than {0} values", VALUES_MAX), hint="send it in parts")
     try:
         values = json.loads(raw)
     except (ValueError, RecursionError):
-        raise ConfigError("the arguments are not JSON") from None
+        raise Invalid("the arguments are not JSON") from None
     if not isinstance(values, dict):
-        raise ConfigError("the arguments are a JSON object")
+        raise Invalid("the arguments are a JSON object")
     return values
 
 
@@ -51,7 +51,9 @@ class Arguments:
         if value is default and default is not _MISSING:
             return default  # type: ignore[no-any-return]
         if not isinstance(value, str) or len(value) > limit:
-            raise ConfigError(say("{0}: a text of at most {1} characters is needed", name, limit))
+            raise Invalid(
+                say("{0}: a text of at most {1} characters is needed", name, limit), code="too-long"
+            )
         return value
 
     def number(self, name: str, default: Any = _MISSING, *, low: int = 0, high: int = 2**53) -> int:
@@ -60,14 +62,17 @@ class Arguments:
         if value is default and default is not _MISSING:
             return default  # type: ignore[no-any-return]
         if isinstance(value, bool) or not isinstance(value, int) or not low <= value <= high:
-            raise ConfigError(say("{0}: a whole number from {1} to {2} is needed", name, low, high))
+            raise Invalid(
+                say("{0}: a whole number from {1} to {2} is needed", name, low, high),
+                code="not-a-number",
+            )
         return value
 
     def numbers(self, name: str, *, count_max: int, high: int) -> list[int]:
         """A list of whole numbers in ``0..high``; a page sends each as a line of digits."""
         value = self._take(name, [])
         if not isinstance(value, list) or len(value) > count_max:
-            raise ConfigError(say("{0}: a list of at most {1} numbers is needed", name, count_max))
+            raise Invalid(say("{0}: a list of at most {1} numbers is needed", name, count_max))
         read = (
             int(e) if isinstance(e, str) and e.isdecimal() and len(e) < 20 else e for e in value
         )
@@ -77,7 +82,7 @@ class Arguments:
         """True or false."""
         value = self._take(name, default)
         if not isinstance(value, bool):
-            raise ConfigError(say("{0}: true or false is needed", name))
+            raise Invalid(say("{0}: true or false is needed", name))
         return value
 
     def key(self, name: str, default: Any = _MISSING, *, size: int = 32) -> bytes:
@@ -90,7 +95,7 @@ class Arguments:
         except ValueError:
             found = b""
         if len(found) != size:
-            raise ConfigError(
+            raise Invalid(
                 say("{0}: {1} bytes in hex ({2} digits) are needed", name, size, 2 * size)
             )
         return found
@@ -100,16 +105,16 @@ class Arguments:
         value = self._take(name, [])
         fits = isinstance(value, list) and len(value) <= count_max
         if not fits or not all(isinstance(item, str) for item in value):
-            raise ConfigError(say("{0}: a list of at most {1} texts is needed", name, count_max))
+            raise Invalid(say("{0}: a list of at most {1} texts is needed", name, count_max))
         return list(value)
 
     def paths(self, name: str, *, count_max: int = 1_000) -> list[str]:
         """Files on the node's machine, by absolute paths; refused to whoever is not there."""
         given = self.texts(name, count_max=count_max)
         if given and not self._local:
-            raise ConfigError(say("{0}: files are named on the node's own machine only", name))
+            raise Invalid(say("{0}: files are named on the node's own machine only", name))
         if not all(text.startswith("/") for text in given):
-            raise ConfigError(say("{0}: absolute paths are needed", name))
+            raise Invalid(say("{0}: absolute paths are needed", name))
         return given
 
     def path(self, name: str) -> str:
@@ -125,7 +130,7 @@ class Arguments:
         """A JSON object."""
         value = self._take(name, _MISSING)
         if not isinstance(value, dict):
-            raise ConfigError(say("{0}: a JSON object is needed", name))
+            raise Invalid(say("{0}: a JSON object is needed", name))
         return value
 
     def _take(self, name: str, default: Any) -> Any:
@@ -133,5 +138,5 @@ class Arguments:
         if value is None and default is not _MISSING:
             return default
         if value is _MISSING or value is None:
-            raise ConfigError(say("{0} is needed", name))
+            raise Invalid(say("{0} is needed", name), code="required")
         return value

@@ -7,7 +7,7 @@ import unicodedata
 from collections.abc import Sequence
 from typing import Annotated, Any, Final, TypeAlias
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import calendar_day, moment_ms
 from p2pmed.functions.function import Says
@@ -57,9 +57,9 @@ def reason_code(text: str) -> str:
     """``typed 39 for 37`` as the code ``typed-39-for-37``."""
     code = re.sub(r"[^a-z0-9]+", "-", text.casefold()).strip("-")
     if any(unicodedata.category(each) == "Cc" and not each.isspace() for each in text):
-        raise ConfigError("this text has control codes", hint="type it again")
+        raise Invalid("this text has control codes", hint="type it again")
     if not CODE.fullmatch(code):
-        raise ConfigError(
+        raise Invalid(
             "a reason is one to four plain words, such as typing-error",
             hint="it begins with a letter, everybody can read it, and it names no patient",
         )
@@ -85,7 +85,7 @@ def _facility(desk: Desk, text: str) -> str:
 def _leave_end(desk: Desk, text: str) -> int:
     until = moment_ms(desk.days, text, "until", end_of_day=True)
     if until <= desk.now_ms():
-        raise ConfigError("until: that is over already", hint="leave it out for no end")
+        raise Invalid("until: that is over already", hint="leave it out for no end")
     return until
 
 

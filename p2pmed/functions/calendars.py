@@ -18,7 +18,7 @@ from datetime import UTC, date, datetime, timedelta
 from enum import StrEnum
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.errors import ConfigError, InvalidTransaction
+from p2pmed.errors import ConfigError, Invalid, InvalidTransaction
 from p2pmed.sentences import joined, say
 
 if TYPE_CHECKING:
@@ -225,9 +225,10 @@ def lived_date(
         written = "-".join([f"{parts[0]:04}", *(f"{part:02}" for part in parts[1:])])
         if question := asked_about(found or written, today, what, parts=parts):
             raise question
-    raise ConfigError(
+    raise Invalid(
         say("{0}: not a date", what),
         hint="write 1985-03-12, 1985-03, 1985 or unknown, or give an age",
+        code="not-a-date",
     )
 
 
@@ -261,7 +262,7 @@ def asked_about(
         if ahead
         else say("{0}: {1} is more than {2} years ago", what, day, LIFE_YEARS)
     )
-    return ConfigError(why, hint=joined("; ", hints) or "compare the year")
+    return Invalid(why, hint=joined("; ", hints) or "compare the year")
 
 
 def _others(parts: Parts | None, today: date) -> Iterator[tuple[Calendar, str]]:
@@ -283,7 +284,7 @@ def age_date(text: str, today: date) -> str:
     unit = _AGE_UNITS.get(match[2].lower() or "y", "") if match else ""
     count = int(match[1]) if match else 0
     if not unit or (unit == "y" and count > LIFE_YEARS):
-        raise ConfigError("age: not an age", hint="write 35 for years, or 8m for months")
+        raise Invalid("age: not an age", hint="write 35 for years, or 8m for months")
     days = {"y": 365.25, "m": 30.44, "w": 7, "d": 1}[unit]
     middle = today - timedelta(days=int((count + (0.5 if unit in "ym" else 0)) * days))
     return middle.isoformat()[: {"y": 4, "d": 10}.get(unit, 7)]

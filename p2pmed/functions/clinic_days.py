@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from datetime import UTC, date, datetime, timedelta
 from typing import TYPE_CHECKING
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.functions.calendars import EPOCH, Calendar
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.sentences import error_text, say
@@ -67,7 +67,7 @@ class ClinicDays:
     def must_be_sure(self) -> None:
         """Raises ``ConfigError`` while today's date is in doubt."""
         if doubt := next(doubts_of_today(self._node), ""):
-            raise ConfigError(doubt, hint="set the date and time of whichever is wrong")
+            raise Invalid(doubt, hint="set the date and time of whichever is wrong")
 
     def begins_ms(self, day: int) -> int:
         """When a day begins."""

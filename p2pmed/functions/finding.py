@@ -12,7 +12,7 @@ from typing import Any, Final, TypeVar
 
 import msgspec
 
-from p2pmed.errors import ConfigError, InvalidTransaction
+from p2pmed.errors import Invalid, InvalidTransaction, NotFound
 from p2pmed.functions.calendars import EPOCH, occurred_ms, typed_date
 from p2pmed.functions.columns import moment_text
 from p2pmed.functions.desk import Days, Desk
@@ -47,16 +47,14 @@ def find_one(found: Iterable[bytes], text: str, what: str, hint: str) -> bytes:
     """The one of ``found`` whose hex digits begin with ``text``. Raises ``ConfigError``."""
     wanted = read_hex(text)
     if len(wanted) < DIGITS_MIN or not set(wanted) <= set("0123456789abcdef"):
-        raise ConfigError(
+        raise Invalid(
             say("{0}: at least {1} digits of its number are needed", what, DIGITS_MIN), hint=hint
         )
     matching = [item for item in found if item.hex().startswith(wanted)]
     if len(matching) != 1:
         template = f"{{0}} {several(what)} have a number that begins with {{1}}"
-        raise ConfigError(
-            say(template, len(matching), wanted[:64]),
-            hint=hint,
-        )
+        said = say(template, len(matching), wanted[:64])
+        raise Invalid(said, hint=hint, code="ambiguous") if matching else NotFound(said, hint=hint)
     return matching[0]
 
 
@@ -83,7 +81,9 @@ def calendar_day(days: Days, text: str, name: str) -> int:
     """
     found = typed_date(text, days.calendar, EPOCH + timedelta(days=days.this_day()), name)
     if len(found) != len("2027-03-31"):
-        raise ConfigError(say("{0}: not a whole date", name), hint="write it as 2027-03-31")
+        raise Invalid(
+            say("{0}: not a whole date", name), hint="write it as 2027-03-31", code="not-a-date"
+        )
     return (date.fromisoformat(found) - EPOCH).days
 
 
@@ -104,9 +104,10 @@ def moment_ms(days: Days, text: str, name: str, *, end_of_day: bool = False) -> 
     try:
         return occurred_ms(text, name)
     except InvalidTransaction:
-        raise ConfigError(
+        raise Invalid(
             say("{0}: not a date", name),
             hint="write 2027-03-31, 2027-03-31 08:00, or 08:00 for today",
+            code="not-a-date",
         ) from None
 
 

@@ -37,7 +37,7 @@ from functools import cache, wraps
 from importlib import import_module
 from typing import TYPE_CHECKING, Any, Final, Literal, TypeAlias, TypeVar, cast
 
-from p2pmed.errors import P2pmedError
+from p2pmed.errors import ConfigError, InvalidTransaction
 from p2pmed.functions.answers import Json, Written, Wrote, schema
 from p2pmed.functions.arguments import Arguments
 from p2pmed.functions.columns import answer_lines, field_lines, verdict_lines
@@ -291,7 +291,7 @@ class Act(_Said, kw_only=True):
         for each in self.parameters:
             try:
                 given[each.argument] = await each.take(desk, arguments, given)
-            except P2pmedError as error:
+            except (ConfigError, InvalidTransaction) as error:
                 error.field = each.name
                 raise
         if self.progress:

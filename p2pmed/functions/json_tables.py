@@ -12,7 +12,7 @@ from fractions import Fraction
 from math import isfinite
 from typing import Any
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.functions.typed_numbers import typed_number
 from p2pmed.sentences import say
 
@@ -23,10 +23,10 @@ class Fields:
     def __init__(self, row: object, allowed: Collection[str], where: str) -> None:
         hint = say("it may have {0}", ", ".join(sorted(allowed)))
         if not isinstance(row, Mapping):
-            raise ConfigError(say("{0}: it is no object", where), hint=hint)
+            raise Invalid(say("{0}: it is no object", where), hint=hint)
         strange = sorted(set(row) - set(allowed))
         if strange:
-            raise ConfigError(say("{0}: nothing is called {1}", where, repr(strange[0])), hint=hint)
+            raise Invalid(say("{0}: nothing is called {1}", where, repr(strange[0])), hint=hint)
         self._row: Mapping[str, Any] = {name: v for name, v in row.items() if v is not None}
         self.where = where
 
@@ -46,7 +46,7 @@ class Fields:
         """True or false, also as 1 or 0; false if it is left out."""
         value = self._row.get(name, False)
         if value not in (True, False):
-            raise ConfigError(say("{0}: {1} is true or false, without quotes", self.where, name))
+            raise Invalid(say("{0}: {1} is true or false, without quotes", self.where, name))
         return bool(value)
 
     def number(self, name: str, times: int = 1) -> int:
@@ -57,7 +57,7 @@ class Fields:
         elif type(value) is int or (isinstance(value, float) and isfinite(value)):
             found = Fraction(str(value))
         if found is None or found < 0 or (found * times).denominator != 1:
-            raise ConfigError(say("{0}: {1} is no number", self.where, name))
+            raise Invalid(say("{0}: {1} is no number", self.where, name))
         return int(found * times)
 
     def rows(self, name: str, allowed: Collection[str]) -> list[Fields]:
@@ -66,7 +66,7 @@ class Fields:
         codes = [each.text("code").strip().lower() for each in found if each.has("code")]
         for code, count in Counter(codes).items():
             if count > 1:
-                raise ConfigError(say("{0}: {1} stands twice", self.where, repr(code)))
+                raise Invalid(say("{0}: {1} stands twice", self.where, repr(code)))
         return found
 
     def _name(self, row: object) -> str:
@@ -75,13 +75,13 @@ class Fields:
 
     def _text(self, value: object, name: str) -> str:
         if not isinstance(value, str) and type(value) is not int:
-            raise ConfigError(say("{0}: {1} is no text", self.where, name))
+            raise Invalid(say("{0}: {1} is no text", self.where, name))
         return str(value)
 
     def _list(self, name: str) -> list[Any]:
         found = self._row.get(name) or []
         if not isinstance(found, list | tuple):
-            raise ConfigError(
+            raise Invalid(
                 say("{0}: {1} is no list", self.where, name), hint='write it as ["a", "b"]'
             )
         return list(found)

@@ -9,7 +9,7 @@ from enum import Enum, IntEnum
 from types import NoneType, UnionType
 from typing import TYPE_CHECKING, Annotated, Any, Literal, TypeAlias
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.functions.answers import Json, schema, written_choice
 from p2pmed.functions.arguments import Arguments
 from p2pmed.functions.desk import Desk
@@ -138,7 +138,7 @@ class Parameter(Value, kw_only=True):
         if self.many:
             given = self._listed(arguments)
             if self.needed and not given:
-                raise ConfigError(say("{0}: at least one is needed", self.name))
+                raise Invalid(say("{0}: at least one is needed", self.name), code="required")
             return tuple([await self._found(desk, each, *whose) for each in given])
         blank = self.says.find is not None or self.says.form == "card"
         if not self.needed and arguments.is_left_out(self.name, blank=blank):
@@ -189,7 +189,7 @@ class Parameter(Value, kw_only=True):
         signed_for = arguments.texts("person_roles", count_max=most) if roles else files
         if not len(files) == len(passphrases) == len(signed_for):
             what = "a key file, a role and a passphrase" if roles else "a key file and a passphrase"
-            raise ConfigError(say("{0}: each person needs {1}", self.name, what))
+            raise Invalid(say("{0}: each person needs {1}", self.name, what))
         chosen = [_chosen(roles, each, "role") for each in signed_for] if roles else []
         people = [
             await desk.person(file, passphrase)
@@ -283,8 +283,10 @@ def _chosen(choices: type[Enum] | Mapping[str, Any], given: str, what: str) -> A
             if written_choice(each) == given:
                 return each
     if given not in known:
-        raise ConfigError(
-            say("{0}: no such choice", what), hint=say("one of {0}", ", ".join(known))
+        raise Invalid(
+            say("{0}: no such choice", what),
+            hint=say("one of {0}", ", ".join(known)),
+            code="no-such-choice",
         )
     return known[given]
 

@@ -14,7 +14,7 @@ from datetime import datetime, time, timedelta
 from decimal import Decimal
 from typing import Any, Final
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import ConfigError, Invalid
 from p2pmed.sentences import say
 from p2pmed.wire.saved_text import saved_text
 
@@ -40,7 +40,7 @@ def csv_text(raw: bytes, what: str) -> str:
 
 def unreadable(what: str) -> ConfigError:
     """The refusal of a file that holds no table."""
-    return ConfigError(
+    return Invalid(
         say("{0} cannot be read as a table", what), hint="save it as .xlsx, or as CSV in UTF-8"
     )
 
@@ -90,15 +90,15 @@ def read_json(text: str, what: str) -> Any:
     def once(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
         twice = [key for key, count in Counter(key for key, _ in pairs).items() if count > 1]
         if twice:
-            raise ConfigError(say("{0}: {1} stands twice", what, repr(twice[0][:40])))
+            raise Invalid(say("{0}: {1} stands twice", what, repr(twice[0][:40])))
         return dict(pairs)
 
     try:
         return json.loads(text, object_pairs_hook=once)
     except json.JSONDecodeError as error:
-        raise ConfigError(
+        raise Invalid(
             say("{0}: not JSON at line {1}, column {2}", what, error.lineno, error.colno),
             hint="look for a comma, quote or bracket that is missing or too much",
         ) from None
     except (ValueError, RecursionError):
-        raise ConfigError(say("{0}: not JSON", what)) from None
+        raise Invalid(say("{0}: not JSON", what)) from None

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from io import BytesIO, StringIO
 from typing import Final, TypeAlias
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.extras import Extra
 from p2pmed.sentences import say
 
@@ -22,7 +22,7 @@ _SIGNS: Final = tuple("=+-@＝＋－＠")
 def file_of(table: Cells, ending: str) -> bytes:
     """Raises ``ConfigError`` unless ``ending`` is ``csv`` or ``xlsx``."""
     if ending not in TYPES:
-        raise ConfigError(say("file: its name must end in .csv or .xlsx"))
+        raise Invalid(say("file: its name must end in .csv or .xlsx"))
     if ending == "xlsx":
         return _workbook(table)
     text = StringIO()

@@ -15,7 +15,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from io import BytesIO, StringIO
 from typing import Any, Final, TypeAlias, TypeVar
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import ConfigError, Invalid
 from p2pmed.extras import Extra
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.table_files import LeftOut, Table, find_table
@@ -116,7 +116,7 @@ def from_sheet(table: Mapping[str, Any], sheet: Sheet) -> tuple[Mapping[str, Any
     found = sheet.find(table["csv"])
     for name in filter(_OF_LIMITS.search, found.left_out.columns):
         hint = say("it may have {0}", ", ".join(sheet.columns))
-        raise ConfigError(say("table: nothing is called {0}", repr(name)), hint=hint)
+        raise Invalid(say("table: nothing is called {0}", repr(name)), hint=hint)
     lines = [
         (where, {name: _value(sheet, name, cell, where) for name, cell in row.items() if cell})
         for where, row in found.rows
@@ -139,7 +139,7 @@ def read_sheet(
         where = _line_of(str(error), sheet, table["csv"]) if left_out else ""
         if not where:
             raise
-        raise ConfigError(say("{0}: {1}", where, error), hint=error.hint) from None
+        raise Invalid(say("{0}: {1}", where, error), hint=error.hint) from None
 
 
 def _line_of(refusal: str, sheet: Sheet, text: str) -> str:
@@ -166,9 +166,7 @@ def add_once(whole: dict[str, Any], cells: Mapping[str, Any], where: str) -> Non
     """Add what several lines of one code may repeat. Raises ``ConfigError`` if they differ."""
     for name, value in cells.items():
         if whole.setdefault(name, value) != value:
-            raise ConfigError(
-                say("{0}: {1} differs from an earlier line of this code", where, name)
-            )
+            raise Invalid(say("{0}: {1} differs from an earlier line of this code", where, name))
 
 
 def _value(sheet: Sheet, name: str, cell: str, where: str) -> Any:
@@ -176,10 +174,10 @@ def _value(sheet: Sheet, name: str, cell: str, where: str) -> Any:
         return [each.strip() for each in _BETWEEN_ITEMS.split(cell) if each.strip()]
     if name in sheet.flags:
         if cell.lower() not in _FLAGS:
-            raise ConfigError(say("{0}: {1} is yes or no", where, name))
+            raise Invalid(say("{0}: {1} is yes or no", where, name))
         return _FLAGS[cell.lower()]
     if name in sheet.counts:
         if (count := whole_number(cell, where)) is None:
-            raise ConfigError(say("{0}: {1} is no number", where, name))
+            raise Invalid(say("{0}: {1} is no number", where, name))
         return count
     return cell

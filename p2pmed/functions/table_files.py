@@ -17,10 +17,10 @@ from string import ascii_letters, digits
 from typing import Any, Final, TypeAlias
 from unicodedata import normalize
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.functions.saved_tables import NEXT_SHEET
 from p2pmed.functions.typed_dates import decided_dates
-from p2pmed.sentences import say
+from p2pmed.sentences import say, say_check
 from p2pmed.values import Value
 
 SEPARATORS: Final = "\t;|,"
@@ -78,9 +78,11 @@ def left_out_lines(answer: Mapping[str, Any]) -> list[str]:
     if left.get("date"):
         lines.append(say("by the table's other dates, {0} was read as {1}", *left["date"]))
     if left.get("columns"):
-        lines.append(say("CAREFUL: columns that were not read: {0}", ", ".join(left["columns"])))
+        lines.append(
+            say_check("CAREFUL: columns that were not read: {0}", ", ".join(left["columns"]))
+        )
     if left.get("sheets"):
-        lines.append(say("CAREFUL: other sheets that were not read: {0}", left["sheets"]))
+        lines.append(say_check("CAREFUL: other sheets that were not read: {0}", left["sheets"]))
     return lines
 
 
@@ -101,9 +103,7 @@ def lines_of(text: str, separator: str, *, singly: bool = False) -> Iterator[Lin
                 if cells:
                     yield before + reader.line_num, cells
         except csv.Error as error:
-            raise ConfigError(
-                say("table: line {0}: {1}", before + reader.line_num, error)
-            ) from None
+            raise Invalid(say("table: line {0}: {1}", before + reader.line_num, error)) from None
 
 
 def read_table(
@@ -125,7 +125,7 @@ def find_table(
     sheets = [(_head(sheet, needed), sheet) for sheet in re.split(NEXT_SHEET[:-1] + r"\r?\n", text)]
     (count, start, separator), sheet = max(sheets, key=lambda each: each[0][0])
     if count == len(needed) and sum(head[0] == count for head, _ in sheets) > 1:
-        raise ConfigError("table: several sheets have such a table", hint="keep one in a copy")
+        raise Invalid("table: several sheets have such a table", hint="keep one in a copy")
     lines = list(lines_of(sheet, separator))
     head = next((cells for number, cells in lines if number >= start), [])
     names, rows, unread = _names(head, columns, needed), [], []
@@ -133,9 +133,9 @@ def find_table(
     for number, cells in [line for line in lines if line[0] >= start][1:]:
         where = f"table: line {number}"
         if len(cells) > len(names):
-            raise ConfigError(say("{0}: more columns than the table's head", where), hint=_COMMA)
+            raise Invalid(say("{0}: more columns than the table's head", where), hint=_COMMA)
         if _CONTROL.search("".join(cells)):
-            raise ConfigError(say("{0}: there is a character in it that nobody can read", where))
+            raise Invalid(say("{0}: there is a character in it that nobody can read", where))
         row = dict.fromkeys(columns, "") | dict(zip(names, cells, strict=False))
         is_total = TOTAL.fullmatch(next(filter(None, cells)))
         if cells in (head, ["```"]) or (is_total and not re.search(r"\d", row[needed[0]])):
@@ -186,16 +186,16 @@ def _names(cells: Sequence[str], columns: Sequence[str], needed: Sequence[str]) 
     absent = [name for name in columns if name not in names]
     for name in needed:
         if name in absent:
-            raise ConfigError(say("table: no column {0}", repr(name)), hint=hint)
+            raise Invalid(say("table: no column {0}", repr(name)), hint=hint)
     for name in names:
         if name in columns and names.count(name) > 1:
-            raise ConfigError(say("table: {0} stands twice", repr(name)), hint=hint)
+            raise Invalid(say("table: {0} stands twice", repr(name)), hint=hint)
         is_near = get_close_matches(name, absent, cutoff=0.75) or {*name.split("_")} & {*absent}
         if name not in columns and is_near:
-            raise ConfigError(say("table: nothing is called {0}", repr(name)), hint=hint)
+            raise Invalid(say("table: nothing is called {0}", repr(name)), hint=hint)
         for meant, others in _OTHER_NAMES.items():
             if meant in absent and name not in columns and re.search(others, name):
-                raise ConfigError(
+                raise Invalid(
                     say("table: is the column {0} meant as {1}?", repr(name), repr(meant)),
                     hint="rename it, or delete it",
                 )

@@ -13,7 +13,7 @@ from functools import lru_cache
 from typing import Final, TypeAlias
 from unicodedata import combining, normalize
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.sentences import say
 from p2pmed.values import Value
 from p2pmed.wire.keyboards import plainly
@@ -123,9 +123,10 @@ def date_parts(text: str, what: str) -> Parts | None:
         return None
     if len(found) > 1:
         one, other = ("{:04}-{:02}-{:02}".format(*each) for each in found)
-        raise ConfigError(
+        raise Invalid(
             say("{0}: is {1} the day {2}, or {3}?", what, text.strip(), one, other),
             hint="write the year first",
+            code="ambiguous",
         )
     return found[0]
 

@@ -13,7 +13,7 @@ from fractions import Fraction
 from typing import Final
 from unicodedata import category
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.functions.columns import DECIMALS
 from p2pmed.sentences import say
 from p2pmed.wire.keyboards import plainly
@@ -87,7 +87,7 @@ def typed_number(text: str, what: str, mark: str = "") -> Fraction | None:
     """The number in ``text``, or ``None``. Raises ``ConfigError`` if it could be two."""
     found = number_meanings(text, mark)
     if len(found) > 1:
-        raise ConfigError(
+        raise Invalid(
             say(
                 "{0}: is {1} the number {2}, or {3}?",
                 what,
@@ -96,6 +96,7 @@ def typed_number(text: str, what: str, mark: str = "") -> Fraction | None:
                 found[1],
             ),
             hint="write thousands without a mark, and decimals with fewer or more than 3 digits",
+            code="ambiguous",
         )
     return found[0] if found else None
 
@@ -115,7 +116,7 @@ def count_or_all(text: str) -> int:
         return 0
     found = whole_number(text, "quantity")
     if not found:
-        raise ConfigError("how many?", hint="write a whole number from 1")
+        raise Invalid("how many?", hint="write a whole number from 1")
     return found
 
 
@@ -125,7 +126,7 @@ def minor_units(text: str, currency: str, where: str = "amount", mark: str = "")
     Raises ``ConfigError`` for what could be two amounts.
     """
     if not re.fullmatch(r"[A-Z]{3}", currency):
-        raise ConfigError(say("{0}: a currency has three letters, such as CNY", where))
+        raise Invalid(say("{0}: a currency has three letters, such as CNY", where))
     decimals = DECIMALS.get(currency, 2)
     if decimals == len("000"):  # as dinars are always written
         mark = mark or "." * ("." in text)
@@ -133,9 +134,9 @@ def minor_units(text: str, currency: str, where: str = "amount", mark: str = "")
         mark = ""
     number = typed_number(text, where, mark)
     if number is None or not 0 <= (amount := number * 10**decimals) <= AMOUNT_MAX:
-        raise ConfigError(
+        raise Invalid(
             say("{0}: {1} is no amount", where, repr(text[:20])), hint="write it as 1250.00"
         )
     if amount.denominator != 1:
-        raise ConfigError(say("{0}: {1} has {2} digits after the point", where, currency, decimals))
+        raise Invalid(say("{0}: {1} has {2} digits after the point", where, currency, decimals))
     return int(amount)

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Protocol, TypeAlias
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.values import Discreet, Value
 
 if TYPE_CHECKING:
@@ -102,9 +102,8 @@ class View(Value, kw_only=True, eq=False):
         is_paired = (self.source is None) == (self.state is None)
         is_paired &= bool(self.kinds) == bool(self.transaction)
         if sum(map(bool, forms)) != 1 or not is_paired or (self.summary and not self.record):
-            raise ConfigError(
-                "a view needs exactly one mapping",
-                hint="see `help(p2pmed.functions.View)`",
+            raise Invalid(
+                "a view needs exactly one mapping", hint="see `help(p2pmed.functions.View)`"
             )
 
 

@@ -122,12 +122,14 @@ def open_keystore(raw: bytes, passphrase: str, *, exact: bool = False) -> bytes:
         raise ConfigError(
             "the keystore file is damaged, not a keystore, or of an unknown version or cost",
             hint="restore it from the backup, or enrol this device again",
+            code="damaged",
         ) from None
     associated = codec.encode(file.header)
     if file.checksum != digest("keystore", associated + file.sealed):
         raise ConfigError(
             "the keystore file is damaged",
             hint="restore it from the backup, or enrol this device again",
+            code="damaged",
         )
     for words in [passphrase] if exact else spellings(passphrase, PASSPHRASE_CHARS_MAX):
         key = _key(words, file.header)

@@ -8,7 +8,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.errors import ConfigError, LocalProtocolError
+from p2pmed.errors import ConfigError, LocalProtocolError, NotFound
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import DIGITS_MIN, find_one
 from p2pmed.identity.keys import short_id
@@ -69,9 +69,7 @@ def find_device(desk: Desk, text: str) -> bytes:
         )
     digits = read_hex(wanted)
     if len(digits) < DIGITS_MIN or not set(digits) <= set("0123456789abcdef"):
-        raise ConfigError(
-            say("no member is called {0}", repr(wanted[:64])), hint="see `p2pmed peers`"
-        )
+        raise NotFound(say("no member is called {0}", repr(wanted[:64])), hint="see `p2pmed peers`")
     return find_one((key for key, _ in members), wanted, "device", "see `p2pmed peers`")
 
 

@@ -16,7 +16,7 @@ from contextlib import AsyncExitStack, suppress
 from functools import cache, partial
 from typing import Any, Final, TypeAlias
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import NotFound
 from p2pmed.functions.answers import Written, plain
 from p2pmed.functions.arguments import Arguments
 from p2pmed.functions.function import Act, Function
@@ -47,7 +47,9 @@ def operation_of(node: Node, name: str) -> Operation:
         return partial(carry_out, *found)
     if not node.has_medicine:
         raise no_medicine()
-    raise ConfigError("no such operation", hint="the running node may be older")
+    raise NotFound(
+        "no such operation", hint="the running node may be older", code="unknown-operation"
+    )
 
 
 def operations_of(function: Function) -> Iterator[tuple[str, Operation]]:

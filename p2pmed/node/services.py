@@ -7,7 +7,7 @@ from functools import partial
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any, Final
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import NotFound
 from p2pmed.functions.function import Function
 from p2pmed.node.contexts import context_class
 from p2pmed.node.functions import all_functions, not_offered
@@ -59,7 +59,7 @@ class Services:
             return self.of(needed)
         if is_built_in and hasattr(self._node, name):  # a part of the node, such as ``events``
             return getattr(self._node, name)
-        raise ConfigError(
+        raise NotFound(
             say("no function has a service called {0}", repr(name)), hint=function.service
         )
 
@@ -79,7 +79,7 @@ class Services:
                 return found
             commands = [each for each in self._named.values() if each.name == name]
             if len(set(commands)) != 1:
-                raise ConfigError(say("no function has a service called {0}", repr(name)))
+                raise NotFound(say("no function has a service called {0}", repr(name)))
             function = commands[0]
         if function not in self._node.functions and not self._is_offered(function):
             raise not_offered(function.name)

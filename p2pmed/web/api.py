@@ -20,7 +20,7 @@ from typing import Any, Final
 
 from aiohttp import web
 
-from p2pmed.errors import ConfigError, P2pmedError, from_system
+from p2pmed.errors import Invalid, P2pmedError, from_system
 from p2pmed.functions.arguments import read_values
 from p2pmed.functions.function import Act
 from p2pmed.node.access.tokens import EVENTS, Token
@@ -114,9 +114,10 @@ def _refuse_unknown(act: Act, values: dict[str, Any]) -> None:
     """
     known = {*act.request()["properties"], WAIT}
     if strange := values.keys() - known:
-        raise ConfigError(
+        raise Invalid(
             say("no argument of {0} is called {1}", act.operation, min(strange)[:64]),
             hint=say("there are: {0}", ", ".join(sorted(known))),
+            code="unknown-argument",
         )
 
 

@@ -12,7 +12,7 @@ from typing import Annotated, Final
 
 import msgspec
 
-from p2pmed.errors import ConfigError, DecodeError
+from p2pmed.errors import DecodeError, Invalid
 from p2pmed.wire import cbor, codec
 from p2pmed.wire.codec import Count
 
@@ -40,7 +40,7 @@ def read_event_id(text: str, logs: Iterable[bytes]) -> bytes:
         told = codec.convert(cbor.decode(urlsafe_b64decode(text)), list[tuple[Name, Count]])
         rows = [(lane, seq) for name, seq in told for (lane,) in [names[name]]]
     except (ValueError, KeyError, DecodeError):
-        raise ConfigError("Last-Event-ID: no id of an event of this node") from None
+        raise Invalid("Last-Event-ID: no id of an event of this node") from None
     return cbor.encode([[lane, seq] for lane, seq in rows])
 
 

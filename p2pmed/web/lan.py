@@ -16,7 +16,7 @@ from typing import Final
 
 from aiohttp import web
 
-from p2pmed.errors import ConfigError, P2pmedError
+from p2pmed.errors import ConfigError, Conflict, P2pmedError
 from p2pmed.node.access.pages import Shared
 from p2pmed.node.access.tls import SERVER_DAYS, certify, install
 from p2pmed.node.node import Node
@@ -115,7 +115,7 @@ class Lan:
         try:
             self._listening = await asyncio.start_server(self._take, host, port)
         except OSError as error:
-            raise ConfigError(
+            raise Conflict(
                 say("port {0} is not free for the pages: {1}", port, error.strerror),
                 hint="choose another: `p2pmed pages share --port 7444`",
             ) from None

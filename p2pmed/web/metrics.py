@@ -17,7 +17,7 @@ from typing import Final
 from aiohttp import web
 
 from p2pmed.aio.http_log import HTTP_LOG
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Conflict
 from p2pmed.node.node import Node
 from p2pmed.sentences import say
 from p2pmed.storage.files import read_file, replace_file
@@ -50,7 +50,7 @@ async def serve_metrics(node: Node, home: Path, port: int) -> AsyncIterator[int]
         try:
             await site.start()
         except OSError:
-            raise ConfigError(
+            raise Conflict(
                 say("another program already listens on {0}:{1}", HOST, port),
                 hint="choose another port for `metrics` in p2pmed.toml",
             ) from None

@@ -15,6 +15,9 @@ _PROBLEM: Final = {
         "status": {"type": "integer"},
         "title": {"type": "string", "description": "one sentence for a person"},
         "detail": {"type": "string", "description": "what to do next"},
+        "class": {"type": "string", "description": "such as invalid, not-found or conflict"},
+        "code": {"type": "string", "description": "the cause; it stays when the words change"},
+        "field": {"type": "string", "description": "the argument at fault, or empty"},
     },
     "required": ["type", "status", "title", "detail"],
 }

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Final
 from aiohttp import web
 
 from p2pmed.aio.http_log import HTTP_LOG
-from p2pmed.errors import ConfigError, places_of
+from p2pmed.errors import ConfigError, Conflict, places_of
 from p2pmed.extras import Extra
 from p2pmed.node.functions import no_medicine
 from p2pmed.node.node import Node
@@ -215,7 +215,7 @@ async def _listen(runner: web.AppRunner, port: int) -> int:
                 ) from None
             continue
         return int(runner.addresses[0][1])
-    raise ConfigError(
+    raise Conflict(
         say("all ports from {0} to {1} are taken on {2}", port, port + PORTS_TRIED - 1, HOST),
         hint="choose another for `web` in p2pmed.toml",
     )

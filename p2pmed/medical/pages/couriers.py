@@ -13,7 +13,7 @@ from typing import Any, Final
 from aiohttp import web
 
 from p2pmed.aio.threads import in_thread
-from p2pmed.errors import ConfigError
+from p2pmed.errors import ConfigError, NotFound
 from p2pmed.functions.roles import ANYBODY
 from p2pmed.medical.exchange.couriers.answers import TakenParcels
 from p2pmed.medical.exchange.couriers.service import (
@@ -88,7 +88,7 @@ class _Pages:
     async def _take_handed(self) -> TakenParcels:
         handed, self._handed = self._handed, []
         if not handed:
-            raise ConfigError("no parcel has come", hint="choose its file, or use the code")
+            raise NotFound("no parcel has come", hint="choose its file, or use the code")
         with TemporaryDirectory(prefix="p2pmed-") as folder:
             for number, content in enumerate(handed, 1):
                 await in_thread(Path(folder, f"{number}{SUFFIX}").write_bytes, content)

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Conflict, Invalid
 from p2pmed.medical.care.visits.answers import Corrected
 from p2pmed.medical.care.visits.resources import readings_of
 from p2pmed.medical.care.visits.usual import Measurement, usual
@@ -43,7 +43,7 @@ async def correct(node: Node, item: TimelineItem, form: Mapping[str, str]) -> Co
     """Put another number in the place of one. Raises ``ConfigError``."""
     name, value = form.get("name", ""), form.get("value", "").strip()
     if not value or name not in {each.name for each in usual().measurements}:
-        raise ConfigError("no number was typed", hint="type the right one")
+        raise Invalid("no number was typed", hint="type the right one")
     numbers: Any = {name: value}
     return await node.visits.correct(item.id, sure="sure" in form, **numbers)
 
@@ -53,7 +53,7 @@ async def take_back(node: Node, item: TimelineItem, reason: str) -> None:
     ``ConfigError``.
     """
     if reason not in REASONS:
-        raise ConfigError("why was it an error?", hint="choose a reason")
+        raise Invalid("why was it an error?", hint="choose a reason")
     if item.kind == "Encounter":
         receipt = (await node.visits.withdraw(item.id, reason=reason)).receipt
     elif item.kind == HANDED_OUT and item.resource:
@@ -62,7 +62,7 @@ async def take_back(node: Node, item: TimelineItem, reason: str) -> None:
     else:
         receipt = await node.patients.take_back(item.patient, item.id, reason=reason)
     if not receipt.verdict.applied:
-        raise ConfigError(receipt.meaning)
+        raise Conflict(receipt.meaning, code="refused")
 
 
 async def objections_to(node: Node, item: TimelineItem) -> list[Dispute]:
@@ -77,4 +77,4 @@ async def answer_objections(node: Node, item: TimelineItem, words: str) -> None:
         if each.is_open:
             receipt = await node.disputes.answer(each.id, words)
             if not receipt.verdict.applied:
-                raise ConfigError(receipt.meaning)
+                raise Conflict(receipt.meaning, code="refused")

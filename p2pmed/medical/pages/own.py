@@ -17,7 +17,7 @@ import segno
 from aiohttp import web
 from markupsafe import Markup
 
-from p2pmed.errors import ConfigError, DecodeError, Denied, P2pmedError
+from p2pmed.errors import DecodeError, Denied, Invalid, P2pmedError
 from p2pmed.identity.sealing import box_id
 from p2pmed.medical.care.referrals.pages import places_of
 from p2pmed.medical.insurance.scheme.answers import Covered
@@ -185,7 +185,7 @@ async def opened_card(node: Node, card: str, pin: str) -> Hand:
     try:
         return await node.cards.open(card, pin=pin)
     except DecodeError:
-        raise ConfigError("that is no card", hint="scan the square code on your card") from None
+        raise Invalid("that is no card", hint="scan the square code on your card") from None
 
 
 async def _do(site: Site, hand: Hand, form: dict[str, str]) -> None:
@@ -206,10 +206,10 @@ async def _do(site: Site, hand: Hand, form: dict[str, str]) -> None:
             await node.consent.revoke(patient, site.handles.patient(form.get("grant", "")))
         case "allow":
             if not form.get("place"):
-                raise ConfigError("who may see it?", hint="choose a clinic or a hospital")
+                raise Invalid("who may see it?", hint="choose a clinic or a hospital")
             parts = [each for each in PARTS if f"part {each}" in form]
             if "some" in form and not parts:
-                raise ConfigError("what may they see?", hint="tick at least one part")
+                raise Invalid("what may they see?", hint="tick at least one part")
             chosen = (Category.DEMOGRAPHICS, *parts) if "some" in form else EVERY_CATEGORY
             days = DAYS.get(form.get("days", ""), 0)
             until = node.desk.days.begins_ms(node.desk.days.this_day() + days + 1) if days else 0

@@ -15,7 +15,7 @@ from aiohttp import web
 
 from p2pmed.aio.threads import in_thread
 from p2pmed.aio.workbooks import table_text
-from p2pmed.errors import ConfigError, InvalidTransaction
+from p2pmed.errors import Invalid, InvalidTransaction
 from p2pmed.medical.patient.attachments.photographs import opened_photo
 from p2pmed.medical.supply.drugs.elements import GTIN, elements_of
 from p2pmed.sentences import say
@@ -82,7 +82,7 @@ def read_photo(raw: bytes) -> str:
     products = {gtin for text in texts if not _RETAIL.fullmatch(text) for gtin in _gtins(text)}
     texts = {text for text in texts if text.zfill(GTIN_DIGITS) not in products}
     if len(texts) != 1:
-        raise ConfigError(
+        raise Invalid(
             say("{0} codes are on the photograph", len(texts)) if texts else "no code was found",
             hint="photograph one code, close and in good light, until it fills half the picture",
         )

@@ -8,7 +8,13 @@ from typing import Any, Final
 from aiohttp import web
 
 from p2pmed.aio.threads import by_count
-from p2pmed.errors import ConfigError, DecodeError, Denied, LocalProtocolError, P2pmedError
+from p2pmed.errors import (
+    Conflict,
+    DecodeError,
+    Denied,
+    LocalProtocolError,
+    P2pmedError,
+)
 from p2pmed.medical.care.certificates.papers import PREFIX
 from p2pmed.medical.care.visits.numbers import Question
 from p2pmed.medical.clinic_time import today
@@ -161,7 +167,7 @@ async def _mended(site: Site, request: web.Request) -> web.StreamResponse:
             await answer_objections(site.node, item, form.get("answer", ""))
             raise web.HTTPSeeOther(request.path)
         if not may_mend(site.node, person, item):
-            raise ConfigError("this entry is not to be changed here", hint="ask who wrote it")
+            raise Conflict("this entry is not to be changed here", hint="ask who wrote it")
         if "error" in (form.get("entered"), form.get("act")):
             await take_back(site.node, item, form.get("reason", ""))
             if item.kind == "Encounter" and any(_left(site, person, item)):

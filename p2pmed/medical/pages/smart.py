@@ -7,7 +7,7 @@ from urllib.parse import urlsplit
 
 from aiohttp import web
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.medical.exchange.fhir_server.smart import AUTHORIZE, EXCHANGE, Smart, read_launch
 from p2pmed.medical.pages.people import rows_of, search
 from p2pmed.web.pages.site import Site
@@ -30,7 +30,7 @@ def add_smart(site: Site, app: web.Application) -> None:
             raise web.HTTPSeeOther(smart.allow(launch, patient))
         typed = str(form.get("who", "")).strip()
         if not typed:
-            raise ConfigError("whom may it read?", hint="type a name, a card or a telephone")
+            raise Invalid("whom may it read?", hint="type a name, a card or a telephone")
         kind = "name" if any(map(str.isalpha, typed)) else "number"
         answer = await search(site.node, **{kind: typed})
         rows = await rows_of(site, [(one.patient, one.demographics) for one in answer.patients])

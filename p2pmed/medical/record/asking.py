@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.medical.record.beginnings import asked_beginnings, begins
 from p2pmed.medical.record.blind_index import Field
 from p2pmed.medical.record.names import (
@@ -66,12 +66,12 @@ class PersonQuery(Discreet, kw_only=True):
     def of(cls, *, name: str, birth: str, number: str, phone: str) -> PersonQuery:
         """Raises ``ConfigError`` if nothing is asked for, or not as it can be."""
         if max(len(name), len(birth), len(number), len(phone)) > NAME_CHARS_MAX:
-            raise ConfigError(say("more than {0} characters to search for", NAME_CHARS_MAX))
+            raise Invalid(say("more than {0} characters to search for", NAME_CHARS_MAX))
         births = birth_variants(birth.strip())
         if birth.strip() and not births:
-            raise ConfigError("birth: a date is needed", hint="as 1985-03-12")
+            raise Invalid("birth: a date is needed", hint="as 1985-03-12")
         if phone.strip() and not _phones(phone):
-            raise ConfigError("phone: a telephone number has digits")
+            raise Invalid("phone: a telephone number has digits")
         asked = cls(
             name=name_words(name),
             otherwise=divided_words(name) or undivided_words(name),
@@ -81,7 +81,7 @@ class PersonQuery(Discreet, kw_only=True):
             phones=_phones(phone),
         )
         if not (asked.name or births or asked.number or asked.phones):
-            raise ConfigError("nothing to search for", hint="give a name, a date or a number")
+            raise Invalid("nothing to search for", hint="give a name, a date or a number")
         return asked
 
     @property

@@ -13,7 +13,7 @@ from typing import Any, Final
 
 import msgspec
 
-from p2pmed.errors import ConfigError, InvalidTransaction
+from p2pmed.errors import Invalid, InvalidTransaction
 from p2pmed.functions.calendars import CLOCK_HINT, asked_about
 from p2pmed.medical.fhir.json import parse, typed
 from p2pmed.medical.fhir.resources import occurred_ms
@@ -65,7 +65,7 @@ def check_lived(raw: bytes, *, today: date, now_ms: int, path: str = "") -> None
             if occurred_ms(text, what) <= now_ms + SKEW_MS:
                 question = asked_about(text, max(today, there), what)
             elif there == today:
-                question = ConfigError(
+                question = Invalid(
                     say("{0}: {1} o'clock is still to come", what, text[11:16]), hint=CLOCK_HINT
                 )
         if question is not None:

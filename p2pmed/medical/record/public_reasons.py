@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from typing import Annotated, Final, TypeAlias
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.functions.asked import reason_code
 from p2pmed.functions.function import Says
 from p2pmed.medical.fhir.category import Category
@@ -42,7 +42,7 @@ def secret_in_reason(code: str) -> Category | None:
 def public_reason(code: str) -> str:
     """``code`` itself. Raises ``ConfigError`` if it names a secret, since it cannot be sealed."""
     if code and secret_in_reason(code):
-        raise ConfigError(
+        raise Invalid(
             "every member can read this reason, and it names a secret",
             hint="give a reason such as entered-in-error, and write the rest into the record",
         )

@@ -17,7 +17,7 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.functions.finding import moment_text
 from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.sentences import say
@@ -95,4 +95,4 @@ class Arrivals:
         since = self.since_ms()
         if moment_ms < since:
             when = f"only since {moment_text(since)}" if since < self._now() else "not yet"
-            raise ConfigError(say("known_at: this computer notes when entries come, {0}", when))
+            raise Invalid(say("known_at: this computer notes when entries come, {0}", when))

@@ -28,7 +28,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.aio.hardening import slept_s
 from p2pmed.aio.turns import give_way
-from p2pmed.errors import ConfigError, Locked
+from p2pmed.errors import ConfigError, Conflict, Locked
 from p2pmed.identity.persons import Countersignature
 from p2pmed.identity.staff import StaffFile
 from p2pmed.identity.stretching import USUAL, Cost
@@ -555,7 +555,7 @@ class Sessions:
         home, vault = self.folder, self.own_vault
         old, _ = files.file_of(home, name)
         if old.person == self.person:
-            raise ConfigError("that is who is unlocked", hint="use `p2pmed staff passwd`")
+            raise Conflict("that is who is unlocked", hint="use `p2pmed staff passwd`")
         raw = await asyncio.to_thread(
             vault.add_staff,
             old.name,
@@ -582,9 +582,7 @@ class Sessions:
         home = self.folder
         file, _ = files.file_of(home, name)
         if all(each.name in (files.ENVELOPE, file.name) for each in self.staff()):
-            raise ConfigError(
-                "the last staff member cannot be removed", hint="add another one first"
-            )
+            raise Conflict("the last staff member cannot be removed", hint="add another one first")
         self.expel(file.person)
         self.endings.note(file.person)
         return file.person

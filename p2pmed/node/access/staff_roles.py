@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from p2pmed.errors import ConfigError, Denied, StorageError
+from p2pmed.errors import Conflict, Denied, StorageError
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, StaffRole, StaffRoles
 from p2pmed.node.functions import act_named, all_functions
 from p2pmed.node.home import staff_files
@@ -59,6 +59,7 @@ def require_role(sessions: Sessions, needed: Collection[StaffRole]) -> None:
         raise Denied(
             say("this needs one of these roles: {0}", names),
             hint="ask a colleague; an administrator gives roles with `p2pmed staff role`",
+            code="staff-role",
         )
 
 
@@ -93,4 +94,4 @@ def must_keep_one(home: Path, without: str) -> None:
     roles = roles_at(home)
     names = {file.name for file, _ in staff_files.every_staff(home)} - {staff_files.ENVELOPE}
     if not any(StaffRole.ADMINISTRATOR in roles.get(name, ANYBODY) for name in names - {without}):
-        raise ConfigError("no administrator would be left", hint="add another one first")
+        raise Conflict("no administrator would be left", hint="add another one first")

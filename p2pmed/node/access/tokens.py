@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
 import msgspec
 
-from p2pmed.errors import ConfigError, Denied, StorageError
+from p2pmed.errors import ConfigError, Conflict, Denied, NotFound, StorageError
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
 from p2pmed.identity.stretching import CHARS_MAX
@@ -179,9 +179,9 @@ class Tokens:
         """Create an HTTP access token from Python; unlike ``make``, it asks for no PIN."""
         kept, may = self._kept(), may or ("*",)
         if not name.strip() or any(row.name == name for row in kept):
-            raise ConfigError("a token of that name is there already, or it has no name")
+            raise Conflict("a token of that name is there already, or it has no name")
         if len(kept) >= TOKENS_MAX:
-            raise ConfigError(
+            raise Conflict(
                 say("there are {0} tokens", TOKENS_MAX), hint="revoke one that is not used"
             )
         self._check_acts(may)
@@ -232,7 +232,7 @@ class Tokens:
         kept = self._kept()
         rest = [row for row in kept if row.name != name]
         if len(rest) == len(kept):
-            raise ConfigError("no token of that name", hint="see `p2pmed token list`")
+            raise NotFound("no token of that name", hint="see `p2pmed token list`")
         self._keep(rest)
         for row in kept:
             if row.name == name:
@@ -358,7 +358,7 @@ class Tokens:
         }
         for name in may:
             if not any(fnmatchcase(each, name) for each in known):
-                raise ConfigError(
+                raise NotFound(
                     say("no act over HTTP is called {0}", name[:64]),
                     hint="GET /v1/openapi.json lists them; 'claim.*' names all of a function",
                 )

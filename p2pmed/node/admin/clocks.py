@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import date, datetime, timedelta
 from typing import TYPE_CHECKING, Annotated, Any, Final
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import ConfigError, Conflict
 from p2pmed.functions.asked import Day
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.function import Says, act
@@ -123,7 +123,7 @@ class Clocks:
             except TimeoutError:
                 break
             if not verdict.applied:
-                raise ConfigError(say(node.meaning(verdict.code)))
+                raise Conflict(say(node.meaning(verdict.code)), code="refused")
             if not self._status().ledger_ahead:
                 break
         return self._status(missing)

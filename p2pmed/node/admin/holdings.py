@@ -9,7 +9,7 @@ from p2pmed.functions.columns import verdict_lines
 from p2pmed.functions.desk import Device
 from p2pmed.mesh.county import closed_into
 from p2pmed.mesh.seats import is_barred, nodes_of
-from p2pmed.sentences import say
+from p2pmed.sentences import say, say_check
 from p2pmed.values import Moment, Value
 
 if TYPE_CHECKING:
@@ -76,7 +76,7 @@ def _seat_line(seat: Mapping[str, Any]) -> str:
     if not others:
         return say("it has the only seat of the mesh {0}, which ends with it", mesh)
     if others < quorum:
-        return say("CAREFUL: the mesh {0} has no quorum without its seat", mesh)
+        return say_check("CAREFUL: the mesh {0} has no quorum without its seat", mesh)
     return say(
         "it has a seat in the mesh {0}, which needs {1} of the other {2}", mesh, quorum, others
     )
@@ -85,12 +85,16 @@ def _seat_line(seat: Mapping[str, Any]) -> str:
 def holdings_lines(answer: Mapping[str, Any]) -> list[str]:
     """What only the device holds, and what cannot be known."""
     sentences = {
-        "patients": say("CAREFUL: patients whom no other clinic reads: {0}", answer["patients"]),
-        "packs": say("CAREFUL: packs on its shelf: {0}", answer["packs"]),
+        "patients": say_check(
+            "CAREFUL: patients whom no other clinic reads: {0}", answer["patients"]
+        ),
+        "packs": say_check("CAREFUL: packs on its shelf: {0}", answer["packs"]),
         "packs_sent": say("packs that were sent, and not received yet: {0}", answer["packs_sent"]),
-        "lots": say("CAREFUL: lots of loose goods at its place: {0}", answer["lots"]),
+        "lots": say_check("CAREFUL: lots of loose goods at its place: {0}", answer["lots"]),
         "claims": say("open claims, which the insurer still settles: {0}", answer["claims"]),
-        "not_here": say("CAREFUL: its entries that are not here yet: {0}", answer["not_here"]),
+        "not_here": say_check(
+            "CAREFUL: its entries that are not here yet: {0}", answer["not_here"]
+        ),
         "shared_patients": say(
             "not known here: whether only it reads closed entries of further patients: {0}",
             answer["shared_patients"],
@@ -99,7 +103,7 @@ def holdings_lines(answer: Mapping[str, Any]) -> list[str]:
     lines = [text for name, text in sentences.items() if answer[name]]
     if answer["holder"]["name"] is None:
         lines.append(
-            say(
+            say_check(
                 "CAREFUL: no member has this key. A gateway's revocation holds only from its "
                 "issuer or the authority: see the view `gateways`"
             )

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
 import msgspec
 
-from p2pmed.errors import ConfigError, LocalProtocolError
+from p2pmed.errors import ConfigError, LocalProtocolError, NotFound
 from p2pmed.functions.answers import Written, outcome
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.function import Says, act
@@ -218,7 +218,7 @@ class Itself:
         """Write any registered transaction."""
         known = self._node.inner.replica.registry.find(kind, version)
         if known is None:
-            raise ConfigError(say("no transaction type {0} is registered here", repr(kind)))
+            raise NotFound(say("no transaction type {0} is registered here", repr(kind)))
         try:
             body = msgspec.convert(_by_position(fields, known.body), known.body, dec_hook=_refuse)
         except msgspec.ValidationError as error:

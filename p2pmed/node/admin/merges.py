@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
-from p2pmed.errors import ConfigError, LocalProtocolError
+from p2pmed.errors import ConfigError, Conflict, LocalProtocolError
 from p2pmed.mesh.county import closed_into
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.merging import ADMIT, MeshAdmit, MeshClose, Predecessor, admissions, awaited
@@ -113,7 +113,7 @@ def must_be_admitted(replica: Replica, home: HomeLedger, target: bytes, *, close
 def must_not_have_admitted(replica: Replica, home: HomeLedger, other: bytes) -> None:
     """Raises ``ConfigError`` if ``other`` waits for this mesh: neither could then merge."""
     if is_admitted(replica, home, other, closes=True):
-        raise ConfigError(
+        raise Conflict(
             say("{0} has agreed to take in this mesh already", name_of(replica, other)),
             hint=say("join it: {0}", f"p2pmed mesh merge {other.hex()[:8]}"),
         )

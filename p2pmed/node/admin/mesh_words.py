@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from p2pmed.functions.columns import when
-from p2pmed.sentences import joined, say, say_count
+from p2pmed.sentences import joined, say, say_check, say_count
 
 
 def waits_told(answer: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
@@ -22,7 +22,7 @@ def waits_told(answer: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
             )
     if types := answer.get("waiting_types"):
         yield (
-            say(
+            say_check(
                 "entries wait for newer rules and do not count yet: {0}",
                 ", ".join(f"{name} ({count})" for name, count in types.items()),
             ),

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from p2pmed.functions.columns import columns, same_disk_lines, size_text, verdict_lines
-from p2pmed.sentences import joined, say, say_code, say_count
+from p2pmed.sentences import joined, say, say_check, say_code, say_count
 
 NAMED_MAX: Final = 5
 """Members below a root key that are named."""
@@ -85,7 +85,7 @@ def imported(answer: Mapping[str, Any]) -> list[str]:
         )
     if answer.get("left_open"):
         lines.append(
-            say(
+            say_check(
                 "CHECK: patients whose details name a secret, open to all who read the record: "
                 "{0}; see `p2pmed patient exposed`",
                 answer["left_open"],
@@ -93,7 +93,7 @@ def imported(answer: Mapping[str, Any]) -> list[str]:
         )
     if answer.get("still_pregnant"):
         lines.append(
-            say(
+            say_check(
                 "CHECK: open entries that still speak of a pregnancy whose end is closed: {0}; "
                 "see `p2pmed patient exposed`",
                 answer["still_pregnant"],

@@ -152,7 +152,7 @@ def _keystore(home: Path, findings: Findings) -> None:
         # An empty passphrase is refused after the file's own checks and before any cost.
         open_keystore(raw, "")
     except ConfigError as error:
-        if "keystore" in str(error):
+        if error.code == "damaged":
             findings.add("keystore", str(error), do=DO_HOME)
 
 

@@ -46,7 +46,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from p2pmed.aio.clock import SystemClock
-from p2pmed.errors import ConfigError, DecodeError, DiskFull, StorageError
+from p2pmed.errors import ConfigError, DecodeError, DiskFull, NotFound, StorageError
 from p2pmed.functions.hooks import load
 from p2pmed.ledger.lane import LaneRow
 from p2pmed.ledger.stubs import Why, make_stub
@@ -130,7 +130,7 @@ def backed_up(home: Path) -> str | None:
 def is_running(home: Path) -> bool:
     """Whether some process holds the home's lock. Raises ``ConfigError`` if there is no home."""
     if not home.is_dir():
-        raise ConfigError(say("no home at {0}", home), hint="make a home with: p2pmed init")
+        raise NotFound(say("no home at {0}", home), hint="make a home with: p2pmed init")
     try:
         handle = os.open(home / "lock", os.O_RDONLY | PRIVATELY)
     except OSError:
@@ -230,7 +230,7 @@ def _small_files(home: Path) -> dict[str, bytes]:
     for name in HomeFile:
         content = read_file(home / name)
         if content is None:
-            raise ConfigError(say("no {0} in {1}", name, home), hint="is this an enrolled home?")
+            raise NotFound(say("no {0} in {1}", name, home), hint="is this an enrolled home?")
         found[str(name)] = content
     found[STAFF] = pack_staff(home)
     more = {name: read_file(home / name) for name in SOMETIMES}
@@ -365,7 +365,7 @@ def restore_home(source: Path, home: Path, *, end_tokens: bool = False) -> dict[
     ``end_tokens``, all tokens do. The answer names them, and those that are valid again.
     """
     if not source.is_file():
-        raise ConfigError(say("no backup at {0}", source))
+        raise NotFound(say("no backup at {0}", source))
     try:
         with _sqlite("reading the backup"):
             files = _check_backup(source)

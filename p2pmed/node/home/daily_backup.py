@@ -22,7 +22,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any, Final
 
 from p2pmed.aio.threads import in_thread
-from p2pmed.errors import ConfigError, DiskFull, P2pmedError
+from p2pmed.errors import ConfigError, Conflict, DiskFull, NotFound, P2pmedError
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import ADMINISTRATOR
 from p2pmed.identity.credentials import open_credential
@@ -129,12 +129,12 @@ def refuse_as_drive(home: Path, folder: Path) -> None:
     One with a network's root key may not: a drive for backups stays in a machine that listens.
     """
     if not folder.is_dir():
-        raise ConfigError(say("no folder {0}", folder), hint=PLUG)
+        raise NotFound(say("no folder {0}", folder), hint=PLUG)
     mount = mount_of(folder)
     if share_a_disk(mount, home):
         raise ConfigError(say("{0} is on the same disk as the home", folder), hint=PLUG)
     if any(any(each.glob(f"{ROOT_FOLDER}*")) for each in (folder, mount)):
-        raise ConfigError(
+        raise Conflict(
             say("{0} has the network's key", folder),
             hint="lock that stick away, and take another for backups",
         )

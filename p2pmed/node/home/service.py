@@ -15,7 +15,7 @@ import sys
 from pathlib import Path
 from typing import Final
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import ConfigError, NotFound
 from p2pmed.node.home.config import read_config
 from p2pmed.node.home.firewall import open_firewall
 from p2pmed.node.home.updates.installing import base_folder
@@ -82,7 +82,7 @@ def remove(home: Path) -> str:
     name = _name(home.resolve())
     unit = UNITS / f"{name}.service"
     if not unit.exists():
-        raise ConfigError("no service runs that home", hint="see `systemctl list-units 'p2pmed*'`")
+        raise NotFound("no service runs that home", hint="see `systemctl list-units 'p2pmed*'`")
     subprocess.run(["systemctl", "disable", "--now", name], capture_output=True, check=False)
     unit.unlink()
     (SECRETS / f"{name}.passphrase").unlink(missing_ok=True)

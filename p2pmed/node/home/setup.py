@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Final
 
 from p2pmed.aio.clock import SystemClock, SystemEntropy
-from p2pmed.errors import ConfigError, CredentialError, DecodeError
+from p2pmed.errors import ConfigError, CredentialError, DecodeError, NotFound
 from p2pmed.identity.authority import Issuer
 from p2pmed.identity.credentials import Credential, Role, Validity
 from p2pmed.identity.enrolment import (
@@ -148,7 +148,7 @@ def request_text(folder: Path) -> str:
     """The request that ``init_home`` left in the home."""
     raw = read_file(folder / "request.txt")
     if raw is None:
-        raise ConfigError(
+        raise NotFound(
             say("no request in {0}", folder), hint="make a home with `p2pmed init` first"
         )
     return raw.decode("utf-8", "replace")

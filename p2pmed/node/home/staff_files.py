@@ -20,7 +20,7 @@ from typing import Annotated, Final
 import msgspec
 
 from p2pmed.engine import Entropy
-from p2pmed.errors import ConfigError, DecodeError, Locked
+from p2pmed.errors import ConfigError, Conflict, DecodeError, Locked, NotFound
 from p2pmed.identity.staff import STAFF_BYTES_MAX, StaffFile, make_staff, read_staff
 from p2pmed.identity.stretching import USUAL, Cost
 from p2pmed.sentences import say
@@ -77,7 +77,7 @@ def pepper_of(home: Path) -> bytes:
     """The device's pepper (32 bytes). Raises ``ConfigError`` if it is gone."""
     raw = read_file(home / FOLDER / PEPPER)
     if raw is None or len(raw) != 32:
-        raise ConfigError(
+        raise NotFound(
             say("no pepper in {0}", home / FOLDER),
             hint="restore a backup; without one, treat the device as lost",
         )
@@ -117,7 +117,7 @@ def file_of(home: Path, name: str) -> tuple[StaffFile, bytes]:
         )
     names = ", ".join(file.name for file, _ in people)
     if not fits:
-        raise ConfigError("no such staff member on this device", hint=say("there are: {0}", names))
+        raise NotFound("no such staff member on this device", hint=say("there are: {0}", names))
     raise ConfigError(
         "which staff member?",
         hint=say("add a name to the command (to `unlock` with --as): {0}", names),
@@ -138,9 +138,9 @@ def keep_staff(home: Path, raw: bytes, *, former: bytes = b"") -> StaffFile:
     own = (file.person, former)
     others = [each for each, _ in every_staff(home) if each.person not in own]
     if len(others) >= STAFF_MAX:
-        raise ConfigError(say("{0} staff members on one device are the most", STAFF_MAX))
+        raise Conflict(say("{0} staff members on one device are the most", STAFF_MAX))
     if any(each.name == file.name for each in others):
-        raise ConfigError("a staff member of that name is there already")
+        raise Conflict("a staff member of that name is there already")
     replace_file(_path(home, file.person, SUFFIX), raw)
     if former:
         remove_staff(home, former)
@@ -151,7 +151,7 @@ def remove_staff(home: Path, person: bytes) -> None:
     """Take a person's file away. Raises ``ConfigError`` if it is the last one."""
     known = [file.person for file, _ in every_staff(home)]
     if known == [person]:
-        raise ConfigError("the last staff member cannot be removed", hint="add another one first")
+        raise Conflict("the last staff member cannot be removed", hint="add another one first")
     _path(home, person, SUFFIX).unlink(missing_ok=True)
     _path(home, person, TRIES_SUFFIX).unlink(missing_ok=True)
 

@@ -13,7 +13,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Final
 
-from p2pmed.errors import ConfigError, InUse
+from p2pmed.errors import Conflict, InUse
 from p2pmed.sentences import say
 from p2pmed.storage.files import FOLDER_MODE, disk_error, flush_folder
 from p2pmed.storage.home import HomeFile, lock_home
@@ -29,7 +29,7 @@ def is_vacant(home: Path) -> bool:
     if (home / HomeFile.KEYSTORE).exists():
         return False
     if home.exists() and not (home / SITE).is_dir() and (not home.is_dir() or _contents(home)):
-        raise ConfigError(say("{0} is there already", home), hint="choose another folder")
+        raise Conflict(say("{0} is there already", home), hint="choose another folder")
     return True
 
 
@@ -43,7 +43,7 @@ def building(home: Path) -> Iterator[Path]:
             home.chmod(FOLDER_MODE)
         with lock_home(home):
             if not is_vacant(home):
-                raise ConfigError(say("{0} is there already", home), hint="choose another folder")
+                raise Conflict(say("{0} is there already", home), hint="choose another folder")
             _clear(home)
             try:
                 new.parent.mkdir(mode=FOLDER_MODE)

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from p2pmed.aio.threads import in_thread
-from p2pmed.errors import ConfigError
+from p2pmed.errors import ConfigError, Conflict
 from p2pmed.identity.credentials import Role
 from p2pmed.identity.enrolment import Request, request_from_text
 from p2pmed.node.access.endings import carry_over
@@ -182,7 +182,7 @@ class FirstRun:
     def words_written(self) -> None:
         """Go on, unless a second ``p2pmed start`` has made another envelope since ``words``."""
         if self._is_replaced():
-            raise ConfigError(
+            raise Conflict(
                 "another window has replaced the words for a forgotten passphrase",
                 hint="close it, and write down these",
             )

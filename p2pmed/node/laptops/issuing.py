@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Final
 
 from p2pmed.aio.clock import SystemClock, SystemEntropy
-from p2pmed.errors import ConfigError, Locked, P2pmedError
+from p2pmed.errors import ConfigError, Conflict, Locked, NotFound, P2pmedError
 from p2pmed.identity.authority import Issuer
 from p2pmed.identity.credentials import Credential, Role, Validity, open_credential
 from p2pmed.identity.enrolment import make_request, open_request, request_from_text, request_to_text
@@ -101,7 +101,7 @@ def enrol_as_granted(home: Path, answer: str, passphrase: str) -> Credential:
 def must_be_a_stick(folder: Path, home: Path) -> None:
     """Raises ``ConfigError`` unless ``folder`` is on another disk than ``home``."""
     if not folder.is_dir():
-        raise ConfigError(say("no folder {0}", folder), hint=PLUG)
+        raise NotFound(say("no folder {0}", folder), hint=PLUG)
     if share_a_disk(folder, home):
         raise ConfigError(say("{0} is on the same disk as the home", folder), hint=PLUG)
 
@@ -119,7 +119,7 @@ def create_issuing_key(
     if {Role.COUNTY, Role.AUTHORITY}.isdisjoint(own.roles):
         raise ConfigError("only a county or an authority adds laptops")
     if public_half(home):
-        raise ConfigError("this home has an issuing key", hint="`p2pmed laptops revoke` ends it")
+        raise Conflict("this home has an issuing key", hint="`p2pmed laptops revoke` ends it")
     _check_clerk(home, clerk)
     with lock_home(home):
         root = setup.load_issuer(Path(authority), passphrase)

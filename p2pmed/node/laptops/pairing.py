@@ -16,7 +16,7 @@ from p2pmed.aio import pairing as sockets
 from p2pmed.aio.clock import SystemClock, SystemEntropy
 from p2pmed.aio.threads import in_thread
 from p2pmed.discovery.records import format_address, parse_address
-from p2pmed.errors import ConfigError, CredentialError, RemoteProtocolError
+from p2pmed.errors import ConfigError, Conflict, CredentialError, RemoteProtocolError
 from p2pmed.identity.credentials import Credential
 from p2pmed.identity.enrolment import request_bytes
 from p2pmed.identity.manifest import open_manifest
@@ -84,7 +84,7 @@ class Pairing:
 
 def ended() -> ConfigError:
     """Why a code comes too late."""
-    return ConfigError("this enrolment has ended, and nothing was changed", hint="ask again")
+    return Conflict("this enrolment has ended, and nothing was changed", hint="ask again")
 
 
 @asynccontextmanager
@@ -99,7 +99,7 @@ async def pair(
     """
     home = Path(folder)
     if (home / HomeFile.CHAIN).exists():
-        raise ConfigError(say("{0} is enrolled already", home))
+        raise Conflict(say("{0} is enrolled already", home))
     peer = format_address(*parse_address(address, default_port=DEFAULT_PORT)) if address else ""
     await in_thread(load_keys, home, passphrase)
     request = request_bytes(request_text(home))
@@ -139,7 +139,7 @@ async def _turn(
                 break
             await asyncio.sleep(AGAIN_S)
     if met is Reason.BUSY:
-        raise ConfigError("the county is busy with another laptop", hint="ask again")
+        raise Conflict("the county is busy with another laptop", hint="ask again")
     raise ConfigError(
         "no county is adding laptops on this network",
         hint="start that at the county, or type the address that it shows",

@@ -18,7 +18,7 @@ from p2pmed.aio.receipts import Receipt
 from p2pmed.aio.threads import in_thread
 from p2pmed.discovery.records import format_address
 from p2pmed.engine import Instant
-from p2pmed.errors import ConfigError, CredentialError, P2pmedError, RemoteProtocolError
+from p2pmed.errors import ConfigError, CredentialError, NotFound, P2pmedError, RemoteProtocolError
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
 from p2pmed.identity.authority import Issuer
@@ -125,7 +125,7 @@ class Laptops:
         """
         node = self._node
         if not node.inner.shell.links.is_started:
-            raise ConfigError("no node runs in that home", hint="start one with `p2pmed run`")
+            raise NotFound("no node runs in that home", hint="start one with `p2pmed run`")
         async with node.sessions.guesses.passphrase(issuing.FILE):
             issuer = await in_thread(issuing.open_key, node.sessions.folder, passphrase)
         assert issuer.credential is not None
@@ -184,7 +184,7 @@ class Laptops:
         window = self._open_window()
         exchange = window.current(_now()) if window else None
         if exchange is None or exchange.request is None or exchange.stage is not Stage.COMPARING:
-            raise ConfigError("no laptop waits for its code to be typed")
+            raise NotFound("no laptop waits for its code to be typed")
         if not set(exchange.request.roles) <= set(issuing.ROLES):
             exchange.end()
             raise ConfigError(

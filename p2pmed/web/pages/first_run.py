@@ -21,7 +21,7 @@ from aiohttp import web
 
 from p2pmed.aio.http_log import HTTP_LOG
 from p2pmed.aio.threads import in_thread
-from p2pmed.errors import ConfigError, Locked, P2pmedError, from_system
+from p2pmed.errors import ConfigError, Invalid, Locked, NotFound, P2pmedError, from_system
 from p2pmed.functions.calendars import Calendar
 from p2pmed.node.access.guesses import Guesses
 from p2pmed.node.home.daily_backup import DAMAGED, PLUG, backups_in, is_looked_for
@@ -231,7 +231,7 @@ class FirstRunPage:
                 )
             case Step.BACKUP, "save":
                 if not form.sticks():
-                    raise ConfigError("choose a stick")
+                    raise Invalid("choose a stick")
                 await run.back_up(form.sticks()[-1])
             case Step.WORDS, "written":
                 await in_thread(run.words_written)
@@ -278,15 +278,15 @@ class _Form:
 
     def new_passphrase(self) -> str:
         if self["passphrase"] != self["words_again"]:
-            raise ConfigError("the two differ, and nothing was changed", hint="type it once more")
+            raise Invalid("the two differ, and nothing was changed", hint="type it once more")
         if self["passphrase"] != self["passphrase"].strip():  # signing in would not take them
-            raise ConfigError("a passphrase cannot begin or end with a space")
+            raise Invalid("a passphrase cannot begin or end with a space")
         return self["passphrase"]
 
     def sticks(self) -> list[Path]:
         named = (*map(str, self._sent.getall("stick", [])), self["folder"].strip())
         if any("\0" in each for each in named):
-            raise ConfigError("choose a stick")
+            raise Invalid("choose a stick")
         return [Path(each).absolute() for each in dict.fromkeys(filter(None, named))]
 
 
@@ -318,9 +318,9 @@ def _chosen(home: Path, picked: str, named: str) -> Path:
     """The backup that was picked, or else the best one at the place that was typed."""
     found: list[Path] = [each["file"] for each in _backups(home, named)]
     if not found:
-        raise ConfigError("no backup was found", hint=PLUG)
+        raise NotFound("no backup was found", hint=PLUG)
     if Path(picked) not in found and not named.strip():
-        raise ConfigError("choose a backup")
+        raise Invalid("choose a backup")
     return Path(picked) if Path(picked) in found else found[0]
 
 

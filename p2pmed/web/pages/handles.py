@@ -31,6 +31,8 @@ _READ: Final = str.maketrans(LETTERS, "0123456789abcdef")
 class UnknownHandle(LocalProtocolError):
     """An address of an earlier sign-in, or a mistyped one."""
 
+    category = "not-found"
+
 
 class Handles:
     """Makes and reads handles for the person whom the task serves."""

@@ -9,7 +9,7 @@ from typing import Final
 
 from aiohttp import web
 
-from p2pmed.errors import ConfigError, P2pmedError
+from p2pmed.errors import Conflict, P2pmedError
 from p2pmed.node.laptops.issuing import no_key
 from p2pmed.web.pages.site import Site
 
@@ -71,7 +71,7 @@ class _Page:
 def _must_be_shown(asking: str, shown: object) -> None:
     """A page with a field does not reload, so the laptop that it names may have left."""
     if shown != asking:
-        raise ConfigError("another laptop asks now, and nothing was changed")
+        raise Conflict("another laptop asks now, and nothing was changed")
 
 
 def add_laptops(site: Site) -> None:

@@ -8,7 +8,7 @@ from typing import Final
 from aiohttp import web
 
 import p2pmed
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.functions.roles import ANYBODY
 from p2pmed.identity.roles import Role
 from p2pmed.medical.oversight.discrepancies.deciding import sentences
@@ -56,7 +56,7 @@ def add_mesh(site: Site) -> None:
         wanted = site.handles.patient(str(form.get("which", "")))
         ruling, reason = str(form.get("ruling", "")), str(form.get("reason", ""))
         if ruling not in tuple(Ruling) or reason not in REASONS:
-            raise ConfigError("what happened, and how do you know?", hint="choose one of each")
+            raise Invalid("what happened, and how do you know?", hint="choose one of each")
         answer = await site.node.contradictions.resolve(wanted, Ruling(ruling), reason)
         done = answer.receipt.verdict.code == "applied"
         lines = () if done else (say(answer.receipt.meaning),)
@@ -72,7 +72,7 @@ def add_mesh(site: Site) -> None:
             await mesh.move(other, patience_s=MOVE_S)
             return _merge_page(site, request, done=True)
         if step not in ("admit", "admit-devices", "merge"):
-            raise ConfigError("what shall happen?", hint="choose one")
+            raise Invalid("what shall happen?", hint="choose one")
         if step == "merge":
             answer = await mesh.merge(other)
         else:

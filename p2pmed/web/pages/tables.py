@@ -12,14 +12,14 @@ from aiohttp import web
 
 from p2pmed.aio.threads import by_size, in_thread
 from p2pmed.aio.workbooks import table_text
-from p2pmed.errors import ConfigError, P2pmedError
+from p2pmed.errors import Invalid, P2pmedError
 from p2pmed.extras import Extra
 from p2pmed.functions.arguments import Arguments
 from p2pmed.functions.function import Act, Parameter
 from p2pmed.functions.saved_tables import TABLE_BYTES_MAX, json_or_sheet
 from p2pmed.functions.sheet_tables import Sheet, template_csv, template_xlsx
 from p2pmed.functions.table_files import left_out_lines
-from p2pmed.sentences import say
+from p2pmed.sentences import say, say_check
 from p2pmed.values import asdict
 from p2pmed.web.pages.field_words import called
 from p2pmed.web.pages.site import Site
@@ -81,10 +81,10 @@ async def _preview(site: Site, request: web.Request) -> web.StreamResponse:
     read: dict[str, Any] = {}
     try:
         if not request.content_type.startswith("multipart/"):
-            raise ConfigError("choose a file")
+            raise Invalid("choose a file")
         files = [(name, raw) async for _, name, raw in parts(request, TABLE_BYTES_MAX) if name]
         if not files:
-            raise ConfigError("choose a file")
+            raise Invalid("choose a file")
         name, raw = files[0]
         desk, text = site.node.desk, await in_thread(table_text, raw, name)
         is_json = parameter.says.form == "json"
@@ -105,7 +105,9 @@ def _lines(sheet: Sheet, text: str) -> dict[str, Any]:
     rows = [(where.rpartition(" ")[2], row) for where, row in found.rows]
     told = left_out_lines({"left_out": asdict(found.left_out)})
     if unchanged := [number for number, row in rows if row in examples]:
-        told.append(say("CAREFUL: still the template's example: line {0}", ", ".join(unchanged)))
+        told.append(
+            say_check("CAREFUL: still the template's example: line {0}", ", ".join(unchanged))
+        )
     if len(rows) > SHOWN_MAX:
         told.append(say("only the first {0} lines are shown", SHOWN_MAX))
     head = [name for name in sheet.head if any(row[name] for _, row in rows)]

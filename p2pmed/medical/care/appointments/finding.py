@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from p2pmed.errors import ConfigError, DecodeError
+from p2pmed.errors import DecodeError, Invalid, NotFound
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import find_one
 from p2pmed.kinds.fields import DAY_MS
@@ -79,12 +79,10 @@ def scanned(desk: Desk, text: str) -> Slip:
     try:
         checked = parse_slip(text, network=desk.network)
     except DecodeError as error:
-        raise ConfigError(
-            say("slip: {0}", error), hint="scan it again, or type its number"
-        ) from None
+        raise Invalid(say("slip: {0}", error), hint="scan it again, or type its number") from None
     signer = member(desk.state(), checked.signer)
     if signer is None or signer.revoked:
-        raise ConfigError("slip: nobody known here has signed it", hint="ask its hospital")
+        raise NotFound("slip: nobody known here has signed it", hint="ask its hospital")
     return checked.slip
 
 

@@ -14,7 +14,7 @@ import segno
 from aiohttp import web
 from markupsafe import Markup
 
-from p2pmed.errors import ConfigError, P2pmedError
+from p2pmed.errors import ConfigError, Conflict, Invalid, P2pmedError
 from p2pmed.functions.roles import ANYBODY
 from p2pmed.medical.care.appointments.answers import Received
 from p2pmed.medical.pages.photos import posted
@@ -108,9 +108,9 @@ async def _decide(site: Site, form: Mapping[str, str]) -> Received | None:
         case "cancel":
             receipt = await appointments.cancel(booking, "cancelled-by-clinic")
         case _:
-            raise ConfigError("what happened?", hint="press one of the buttons")
+            raise Invalid("what happened?", hint="press one of the buttons")
     if not receipt.verdict.applied:
-        raise ConfigError(receipt.meaning)
+        raise Conflict(receipt.meaning, code="refused")
     return came
 
 
@@ -140,11 +140,11 @@ async def _book(site: Site, request: web.Request, form: dict[str, str]) -> web.S
     patient = site.handles.patient(request.match_info["handle"])
     free = {time.slot.hex(): time.slot for time in site.node.appointments.free().times}
     if form.get("slot") not in free:
-        raise ConfigError("this time is not free", hint="choose another one")
+        raise Conflict("this time is not free", hint="choose another one", code="taken")
     slot = free[form["slot"]]
     booked = await site.node.appointments.book(patient, slot, why=form.get("why", ""))
     if not booked.receipt.verdict.applied:
-        raise ConfigError(booked.receipt.meaning)
+        raise Conflict(booked.receipt.meaning, code="refused")
     code: Any = segno.make_qr(booked.code, error="m").svg_inline(scale=MODULE)
     return site.show(
         request,

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
 import msgspec
 
-from p2pmed.errors import ConfigError, Denied
+from p2pmed.errors import Conflict, Denied, Invalid
 from p2pmed.functions.asked import Day, DeviceKey, Patient, ReasonCode
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import built, find_row, own_place
@@ -98,7 +98,7 @@ def _minute(_: Desk, text: str) -> int:
     """``09:30``, ``9.30`` or ``2:30 pm`` as minutes of the day."""
     found = read_stamp(re.sub(r"(?<=\d)\.(?=\d)", ":", text.strip()))
     if found is None or found.date or found.zone_s is not None or found.second not in DAY_MINUTES:
-        raise ConfigError(
+        raise Invalid(
             say("at: {0} is no time of the day", repr(text[:20])), hint="write it as 09:30"
         )
     return found.second // 60
@@ -109,7 +109,7 @@ def _lasts(_: Desk, text: str) -> int:
     found = LASTS.fullmatch(text.strip().lower())
     minutes = int(found[1]) * MINUTES[found[2][0]] if found else 0
     if not 1 <= minutes <= MINUTES_MAX:
-        raise ConfigError("lasts: not from a minute to 90 days", hint="such as 20m, 2h or 3d")
+        raise Invalid("lasts: not from a minute to 90 days", hint="such as 20m, 2h or 3d")
     return minutes
 
 
@@ -160,11 +160,11 @@ class Appointments:
             for minute in sorted(at)
         ]
         if not 1 <= len(starts) <= SLOTS_MAX:
-            raise ConfigError(
+            raise Invalid(
                 say("{0} times at once: from 1 to {1} are possible", len(starts), SLOTS_MAX)
             )
         if starts[0] < self._desk.now_ms():
-            raise ConfigError("date: that is over already")
+            raise Invalid("date: that is over already")
         body = built(
             lambda: SlotOffer(
                 to=to,
@@ -240,13 +240,13 @@ class Appointments:
         row = self._row(slot, booking)
         here = own_place(self._desk)
         if row.place != here:
-            raise ConfigError(say("this appointment is at {0}, and not here", row.place))
+            raise Conflict(say("this appointment is at {0}, and not here", row.place))
         return slot, name
 
     def _row(self, slot: Slot, booking: str) -> SlotRow:
         if slot.row is None:  # a hospital has always given its own times itself
             where = scanned(self._desk, booking).place if PREFIX in booking.upper() else "elsewhere"
-            raise ConfigError(say("this appointment is at {0}, and not here", where))
+            raise Conflict(say("this appointment is at {0}, and not here", where))
         return slot.row
 
     def _standby(self, slot: Slot, name: bytes, row: SlotRow) -> str:
@@ -279,7 +279,7 @@ class Appointments:
         slot, name = self._at_desk(booking)
         row = self._row(slot, booking)
         if self._desk.now_ms() < row.start + LATE_MS:
-            raise ConfigError("this appointment began less than half an hour ago, or is to come")
+            raise Conflict("this appointment began less than half an hour ago, or is to come")
         return await self._note(slot.id, Note.MISSED, name)
 
     @act(ANYBODY, words=words.counted)
@@ -381,7 +381,7 @@ class Appointments:
         """Raises ``ConfigError`` with a sentence unless this device can book the time."""
         no = refused(find_slot(self._desk.state(), slot), self._desk.key)
         if no is not None:
-            raise ConfigError(no.meaning, hint="see `p2pmed appointment free`")
+            raise Conflict(no.meaning, hint="see `p2pmed appointment free`")
 
     async def _note(
         self, slot: bytes, what: Note, about: bytes = b"", *, reason: str = "as-planned"
@@ -407,7 +407,7 @@ class Appointments:
         kept for somebody else.
         """
         if slot in {each.id for each in free_slots(self._desk)[1]}:
-            raise ConfigError(
+            raise Conflict(
                 "this time is kept for a patient whose own was withdrawn",
                 hint="choose a later one; `p2pmed appointment list` says who waits",
             )
@@ -440,7 +440,7 @@ class Appointments:
         """
         slot, name = find_booking(self._desk, booking)
         if slot.row is None:
-            raise ConfigError("the hospital's time is not known here yet")
+            raise Invalid("the hospital's time is not known here yet")
         time = time_of(slot.id, slot.row)
         if self._shown(time) != time:  # its code holds the service too
             raise Denied("this slip names a closed service", hint="ask a nurse to print it")
@@ -464,7 +464,7 @@ class Appointments:
         found = find_slot(self._desk.state(), slot)
         assert found.row is not None  # ``_refuse`` has seen it
         if found.row.start <= self._desk.now_ms():
-            raise ConfigError("this time is over", hint="see `p2pmed appointment free`")
+            raise Conflict("this time is over", hint="see `p2pmed appointment free`")
         with self._node.reader.nameless():
             visitor = await self._visitor(patient, why)
         key = next(open_keys(self._node, patient, Category.GENERAL), None)
@@ -505,7 +505,11 @@ class Appointments:
             raise Denied("who this patient is is closed to this device", hint="scan the card")
         person = describe_person(raw, today(self._node).isoformat())
         if await self._node.charts.died(patient):
-            raise ConfigError("this patient has died", hint="if not, correct the record first")
+            raise Conflict(
+                "this patient has died",
+                hint="if not, correct the record first",
+                code="patient-died",
+            )
         telecom = msgspec.json.decode(raw).get("telecom") or ()
         phones = [each["value"] for each in telecom if each.get("system") == "phone"]
         return Visitor(

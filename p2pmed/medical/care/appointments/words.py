@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from p2pmed.functions.columns import columns, moment, verdict_lines
-from p2pmed.sentences import say, say_code, say_count
+from p2pmed.sentences import say, say_check, say_code, say_count
 
 SENTENCES: Final = {
     "withdrawn": "The hospital withdrew this time. Tell the patient, and choose the next one.",
@@ -85,7 +85,7 @@ def booked(answer: Mapping[str, Any]) -> list[str]:
     return [
         _time(answer["time"]),
         *([say("bring: {0}", bring)] if bring else []),
-        *(say("CHECK: {0}", say(each)) for each in answer["check"]),
+        *(say_check("CHECK: {0}", say(each)) for each in answer["check"]),
         say("print its slip: `p2pmed appointment slip {0}`", answer["id"][:8]),
         *verdict_lines(answer),
     ]

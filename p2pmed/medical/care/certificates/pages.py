@@ -6,7 +6,7 @@ from typing import Final
 
 from aiohttp import web
 
-from p2pmed.errors import ConfigError, InvalidTransaction
+from p2pmed.errors import ConfigError, Invalid, InvalidTransaction
 from p2pmed.medical.care.certificates.answers import Issued
 from p2pmed.medical.care.certificates.papers import Fitness
 from p2pmed.medical.care.certificates.service import NamesSecret
@@ -90,6 +90,6 @@ async def _issue(site: Site, patient: bytes, form: dict[str, str]) -> Issued:
         return await papers.died(patient, day, form["place"], reported=form["reported"], sure=sure)
     until = picked_day(form.get("until", ""))
     if until is None:
-        raise ConfigError("until which day, or fit for what?")
+        raise Invalid("until which day, or fit for what?")
     since = picked_day(form.get("since", ""))
     return await papers.sick(patient, until, since=since, light=bool(form["light"]))

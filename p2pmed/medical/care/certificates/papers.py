@@ -15,7 +15,7 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
-from p2pmed.errors import ConfigError, DecodeError
+from p2pmed.errors import DecodeError, Invalid, NotFound
 from p2pmed.functions.finding import day_text
 from p2pmed.functions.typed_dates import read_stamp
 from p2pmed.functions.typed_numbers import measured
@@ -106,12 +106,12 @@ Told = dict[str, Any]
 def sick_note(seen: int, first: int, last: int, *, light: bool) -> Told:
     """From which day until which. Raises ``ConfigError`` for days that no note may have."""
     if first < seen - BACKDATED_DAYS:
-        raise ConfigError(say("since: a note begins {0} days back at most", BACKDATED_DAYS))
+        raise Invalid(say("since: a note begins {0} days back at most", BACKDATED_DAYS))
     if last < first:
-        raise ConfigError("until: the last day is before the first one")
+        raise Invalid("until: the last day is before the first one")
     if last >= first + SICK_DAYS:
         latest = day_text(first + SICK_DAYS - 1)
-        raise ConfigError(
+        raise Invalid(
             "until: not within 90 days of the first one", hint=say("{0} at the latest", latest)
         )
     lines = ["Can do light work" if light else "Cannot work"]
@@ -122,14 +122,14 @@ def sick_note(seen: int, first: int, last: int, *, light: bool) -> Told:
 def fitness(seen: int, purpose: str, result: Fitness, limits: str = "") -> Told:
     """For one purpose, as it was asked. Raises ``ConfigError`` if there is none."""
     if not purpose.strip():
-        raise ConfigError("fit for what?", hint="such as school, or work in a kitchen")
+        raise Invalid("fit for what?", hint="such as school, or work in a kitchen")
     if limits.strip() and result is not Fitness.WITH_LIMITS:
-        raise ConfigError(
+        raise Invalid(
             "limits are written: the result cannot be simply fit, or not fit",
             hint="choose: fit, with limits; or empty the limits",
         )
     if not limits.strip() and result is Fitness.WITH_LIMITS:
-        raise ConfigError("what is not possible?", hint="write it into the limits")
+        raise Invalid("what is not possible?", hint="write it into the limits")
     found = {
         Fitness.FIT: "Fit",
         Fitness.WITH_LIMITS: f"Fit, but not for: {limits.strip()}",
@@ -145,7 +145,7 @@ def vaccination(immunization: Mapping[str, Any], day: int, number: int | None = 
     ``number``: which dose it is by now, in the place of what the record says; 0 prints none.
     """
     if immunization.get("status") != "completed" or not day:
-        raise ConfigError("that vaccination has no day, or was not given")
+        raise Invalid("that vaccination has no day, or was not given")
     maker, place = (immunization.get(name) for name in ("manufacturer", "location"))
     stated = (immunization.get("protocolApplied") or [{}])[0].get("doseNumberPositiveInt", "")
     said = {
@@ -168,7 +168,7 @@ def vaccination_card(doses: Iterable[tuple[str, str]], day: int) -> Told:
     for name, when in sorted(doses, key=lambda dose: dose[1]):
         days.setdefault(name, []).append(when)
     if not days:
-        raise ConfigError("no vaccination with a day is in this record")
+        raise NotFound("no vaccination with a day is in this record")
     lines, more = [""], 0
     parts = [
         (name, ", ".join(whens[at : at + DAYS_A_LINE]))
@@ -191,14 +191,14 @@ def vaccination_card(doses: Iterable[tuple[str, str]], day: int) -> Told:
 def check_birth(mother_born: str, day: int, *, hour: str, weight: str) -> None:
     """Raises ``ConfigError`` for a day, an hour or a weight that no birth has."""
     if mother_born and int(day_text(day)[:4]) - int(mother_born[:4]) < MOTHER_YEARS_MIN:
-        raise ConfigError(
+        raise Invalid(
             "day: the mother was not born yet, or a small child", hint="compare the two dates"
         )
     clock = read_stamp(re.sub(r"(?<=\d)[.h](?=\d\d)", ":", hour.strip()))
     if hour.strip() and (clock is None or clock.date or clock.second >= 86_400):
-        raise ConfigError("hour: that is no time of day", hint="such as 04:30")
+        raise Invalid("hour: that is no time of day", hint="such as 04:30")
     if weight.strip() and not NEWBORN_GRAMS[0] <= newborn_grams(weight) <= NEWBORN_GRAMS[1]:
-        raise ConfigError("weight: no newborn weighs that", hint="such as 3100 g")
+        raise Invalid("weight: no newborn weighs that", hint="such as 3100 g")
 
 
 def newborn_grams(weight: str) -> float:
@@ -217,7 +217,7 @@ def birth(
     It says nothing of the father, or of anybody's health. Raises ``ConfigError`` without a place.
     """
     if not place.strip():
-        raise ConfigError("place: where was the child born?")
+        raise Invalid("place: where was the child born?")
     when = f"Born on {day_text(day)}" + (f" at {at}" if at else "")
     said = {"Mother": mother, "Sex": sex, "Place": place, **more}
     lines = (when, *(f"{what}: {text}" for what, text in said.items() if text.strip()))
@@ -234,7 +234,7 @@ def birth(
 def death(day: int, *, sex: str, card: str, place: str, reported: str) -> Told:
     """A notification of a death, without its cause. Raises ``ConfigError`` without a place."""
     if not place.strip():
-        raise ConfigError("place: where did the person die?")
+        raise Invalid("place: where did the person die?")
     said = {"Sex": sex, "Card": card, "Place": place, "Reported by": reported}
     lines = (
         f"Died on {day_text(day)}",

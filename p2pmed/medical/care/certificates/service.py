@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Annotated, Any, TypeAlias
 
 from p2pmed.aio.receipts import Receipt
-from p2pmed.errors import ConfigError, DecodeError, Denied
+from p2pmed.errors import Conflict, DecodeError, Denied, Invalid
 from p2pmed.functions.asked import Day, Patient, Record
 from p2pmed.functions.calendars import asked_about
 from p2pmed.functions.finding import day_of, day_text
@@ -58,8 +58,10 @@ if TYPE_CHECKING:
 Sure: TypeAlias = Annotated[bool, Says(help="print it although it names a secret")]
 
 
-class NamesSecret(ConfigError):
+class NamesSecret(Invalid):
     """A text would tell a secret to the employer or registrar who gets the paper."""
+
+    code = "names-secret"
 
 
 class Certificates:
@@ -123,7 +125,7 @@ class Certificates:
         state = self._node.state()
         row = record_row(state, record)
         if row is None or row.retracted or rivals_of(state, record):
-            raise ConfigError(
+            raise Conflict(
                 "that vaccination was taken back or corrected",
                 hint="certify the one that stands: `p2pmed patient timeline`",
             )
@@ -179,7 +181,7 @@ class Certificates:
             died = Correction(died=day_text(day))
             await node.patients.correct(patient, died, reason="died")
         elif not day_text(day).startswith(known):
-            raise ConfigError(
+            raise Conflict(
                 say("day: by the record this person died on {0}", known),
                 hint="correct the record first, if that is wrong",
             )
@@ -276,7 +278,7 @@ class Certificates:
         The certificate's number is published in the ledger, so that every node knows it is void.
         """
         if not (reason := await self.withdrawal(record)):
-            raise ConfigError("that record is no certificate", hint="`p2pmed patient timeline`")
+            raise Invalid("that record is no certificate", hint="`p2pmed patient timeline`")
         return await self._node.patients.retract(record, reason=reason)
 
     async def withdrawal(self, record: bytes) -> str:
@@ -292,7 +294,7 @@ class Certificates:
         entry = self._node.find(record)
         opened = await self._node.patients.opened(entry)
         if entry is None or opened is None or opened[0] != kind:
-            raise ConfigError(say("that record is no {0}", kind), hint="`p2pmed patient timeline`")
+            raise Invalid(say("that record is no {0}", kind), hint="`p2pmed patient timeline`")
         return entry.envelope.subject, await parsed(opened[1])
 
 

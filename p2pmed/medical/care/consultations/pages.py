@@ -14,7 +14,7 @@ from typing import Final
 from aiohttp import web
 
 from p2pmed.aio.threads import by_size, in_thread
-from p2pmed.errors import ConfigError, Denied, P2pmedError
+from p2pmed.errors import Denied, Invalid, P2pmedError
 from p2pmed.functions.roles import CARE
 from p2pmed.kinds.roles import CARERS
 from p2pmed.medical.care.consultations.rules import Question
@@ -93,7 +93,7 @@ def add_consulting(site: Site) -> None:
             else:
                 words = form.texts.get("answer", "")
                 if not words:
-                    raise ConfigError("an answer has words", hint="write what you advise")
+                    raise Invalid("an answer has words", hint="write what you advise")
                 photos = await in_thread(_attached, form.files)
                 await site.node.consultations.reply(found.id, words, attachments=photos)
         except P2pmedError as error:
@@ -168,7 +168,7 @@ async def _sent(site: Site, request: web.Request, form: Upload) -> bytes:
     to, question = form.texts.get("to", ""), form.texts.get("question", "")
     known = _specialists(site.node)
     if to not in known or not question:
-        raise ConfigError("whom do you ask, and what?", hint="both are needed")
+        raise Invalid("whom do you ask, and what?", hint="both are needed")
     photos = await in_thread(_attached, form.files)
     patient = site.handles.patient(request.query.get("for", ""))
     reader = site.node.desk.reader
@@ -187,7 +187,7 @@ async def _sent(site: Site, request: web.Request, form: Upload) -> bytes:
 def _attached(files: list[bytes]) -> tuple[Attachment, ...]:
     """Photographs as they travel. Blocking. Raises ``ConfigError``."""
     if len(files) > PHOTOS_MAX:
-        raise ConfigError(say("at most {0} photographs go along", PHOTOS_MAX))
+        raise Invalid(say("at most {0} photographs go along", PHOTOS_MAX))
     return tuple(
         Attachment(name=f"photo-{number}.jpg", type="image/jpeg", content=_small(raw))
         for number, raw in enumerate(files, 1)
@@ -202,7 +202,7 @@ def _small(raw: bytes) -> bytes:
         photo.save(written, format="JPEG", quality=75)
         if written.tell() <= SHORT_BYTES_MAX:
             return written.getvalue()
-    raise ConfigError("a photograph does not get small enough", hint="take one with less in it")
+    raise Invalid("a photograph does not get small enough", hint="take one with less in it")
 
 
 def _find(site: Site, request: web.Request) -> Consultation:

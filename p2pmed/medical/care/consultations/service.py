@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias, cast
 import msgspec
 
 from p2pmed.aio.receipts import Receipt
-from p2pmed.errors import ConfigError, DecodeError, Denied, LocalProtocolError
+from p2pmed.errors import Conflict, DecodeError, Denied, Invalid, LocalProtocolError
 from p2pmed.functions.asked import Hidden, Patient, ReaderKey, Record, Until
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import find_one, moment_text
@@ -235,7 +235,7 @@ class Consultations:
         refuse_closed(found.row.closed, 0, 0)
         asked = asked_of(self._node.state(), consult, found.row)
         if box_id(specialist) in asked:
-            raise ConfigError("this specialist is asked already")
+            raise Conflict("this specialist is asked already")
         self._must_fit(len(asked), [specialist])
         body = self._invitation(found.patient, self._keys(consult), specialist, 0, [consult])
         return await self._about(consult, body, b"")
@@ -251,10 +251,10 @@ class Consultations:
 
     def _must_fit(self, asked: int, further: Sequence[bytes]) -> None:
         if asked + len(further) > SPECIALISTS_MAX:
-            raise ConfigError(say("at most {0} specialists are asked", SPECIALISTS_MAX))
+            raise Invalid(say("at most {0} specialists are asked", SPECIALISTS_MAX))
         if further and not self._node.desk.knows("consult.invite", 1):
             hint = "update the mesh, or ask each specialist in a consultation of their own"
-            raise ConfigError("this mesh's rules know one specialist for a consultation", hint=hint)
+            raise Invalid("this mesh's rules know one specialist for a consultation", hint=hint)
 
     def _invitation(
         self, patient: bytes, case: CaseKeys, specialist: bytes, at: int, ids: Sequence[bytes]
@@ -356,9 +356,9 @@ class Consultations:
         patient, consult = entry.envelope.subject, body.consult
         self._must_stand(consult)
         if answer in dict(withdrawals(node.state(), consult)):
-            raise ConfigError("this answer is withdrawn already")
+            raise Conflict("this answer is withdrawn already")
         if not words.strip():
-            raise ConfigError("an answer has words", hint="write what you advise")
+            raise Invalid("an answer has words", hint="write what you advise")
         node.desk.must_know([end := ConsultWithdraw(consult=consult, reply=answer)])
         told = Reply(words=words, attachments=())
         drafts = await self._replying(patient, consult, self._keys(consult), told, actor)

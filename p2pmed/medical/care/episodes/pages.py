@@ -8,7 +8,7 @@ from typing import Any
 
 from aiohttp import web
 
-from p2pmed.errors import ConfigError, P2pmedError
+from p2pmed.errors import Invalid, P2pmedError
 from p2pmed.medical.care.episodes.answers import EpisodeEnded
 from p2pmed.medical.care.episodes.resources import Loss
 from p2pmed.medical.clinic_time import today
@@ -62,7 +62,7 @@ async def _end(site: Site, patient: bytes, typed: Mapping[str, str]) -> EpisodeE
             return await episodes.change(patient, get("change"), get("to"), second=second, **told)
     day = picked_day(get("day"))
     if day is None:
-        raise ConfigError("that is no date", hint="write it as 2027-03-31")
+        raise Invalid("that is no date", hint="write it as 2027-03-31")
     if get("how") != "birth":
         return await episodes.loss(patient, day, choice(Loss, get("how")))
     child = await site.node.desk.patient(get("child")) if get("child") else None

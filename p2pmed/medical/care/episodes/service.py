@@ -9,7 +9,7 @@ from collections.abc import Callable, Sequence
 from datetime import date
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
-from p2pmed.errors import ConfigError, Denied, P2pmedError
+from p2pmed.errors import Conflict, Denied, Invalid, NotFound, P2pmedError
 from p2pmed.functions.asked import Day, Patient, When
 from p2pmed.functions.finding import day_text
 from p2pmed.functions.function import Says, act
@@ -102,7 +102,7 @@ class Episodes:
         opened = await node.charts.open(patient)
         found = await self._taken(opened, medicine)
         if not to or to in _names(found):
-            raise ConfigError(say("to: name the new medicine, or its new dose"))
+            raise Invalid(say("to: name the new medicine, or its new dose"))
         if any(each.resource.get("resourceType") == REQUEST for each in found):
             node.desk.require("prescription.issue")
         written, ends = await self._stopping(patient, opened, found, moment, why.strip())
@@ -183,7 +183,7 @@ class Episodes:
         """As FHIR writes it; a day that was typed without an hour stays a day."""
         days, now = self._node.desk.days, self._node.desk.now_ms()
         if at_ms is not None and at_ms > now:
-            raise ConfigError("at: that is still to come", hint="look at the machine's clock")
+            raise Invalid("at: that is still to come", hint="look at the machine's clock")
         text = local_time(at_ms or now)
         is_day = at_ms is not None and at_ms == days.begins_ms(days.begun(at_ms))
         return text[:10] if is_day else text
@@ -220,7 +220,7 @@ class Episodes:
         left = (*after.items, *(each for each in after.past if each.ended is Ended.ALLERGY))
         if {each.name for each in left} & {each.name for each in ends.values()}:
             hint = "compare the dates in `p2pmed chart show --json`"
-            raise ConfigError("the record has it on a later day than this end", hint=hint)
+            raise Conflict("the record has it on a later day than this end", hint=hint)
         for raw, item in ends.items():
             written.add(raw, about=item.record)
         return written
@@ -267,10 +267,10 @@ class Episodes:
             hint = "ask the patient for a grant"
             raise Denied("who this patient is is closed to this device", hint=hint)
         if day > self._node.desk.days.this_day():
-            raise ConfigError("day: that is still to come", hint="look at the machine's clock")
+            raise Invalid("day: that is still to come", hint="look at the machine's clock")
         if not could_bear(who["gender"], chart.age):
             hint = "is it the right patient? Sex and birth date can be corrected"
-            raise ConfigError("by sex and age this patient cannot be pregnant", hint=hint)
+            raise Invalid("by sex and age this patient cannot be pregnant", hint=hint)
         check_birth(who["birth_date"], day, hour="", weight=weight)
         return who["name"], chart
 
@@ -284,7 +284,7 @@ class Episodes:
         for other in (each.patient for each in chart.relatives if each.role == "child"):
             kin = describe_person(await node.people.details(other) or b"{}")
             if other == child or (not child and (kin["name"], kin["birth_date"]) == (name, born)):
-                raise ConfigError("this birth is recorded already", hint="give a twin another name")
+                raise Conflict("this birth is recorded already", hint="give a twin another name")
         if child is None:
             return name
         opened = await node.charts.open(child)
@@ -292,11 +292,11 @@ class Episodes:
         relatives = (await node.charts.build(opened)).relatives
         mothers = {each.patient for each in relatives if each.role == "mother"}
         if child in (mother, *hers) or not born.startswith(who["birth_date"]):
-            raise ConfigError(
+            raise Invalid(
                 "child: that patient was born on another day", hint="compare the two dates"
             )
         if mothers - {mother, *hers}:
-            raise ConfigError("child: that patient's record names another mother")
+            raise Invalid("child: that patient's record names another mother")
         return who["name"]
 
 
@@ -304,7 +304,7 @@ def _check_end(chart: Chart, day: int) -> None:
     """Raises ``ConfigError`` for a day before her last period: she would stay pregnant."""
     if chart.pregnancy.begun and day_text(day) < chart.pregnancy.begun.isoformat():
         hint = "compare the dates in `p2pmed chart show --json`"
-        raise ConfigError("the record has it on a later day than this end", hint=hint)
+        raise Conflict("the record has it on a later day than this end", hint=hint)
 
 
 def _named(items: Sequence[Item], words: str, same: Callable[[Item], str]) -> list[Item]:
@@ -314,9 +314,11 @@ def _named(items: Sequence[Item], words: str, same: Callable[[Item], str]) -> li
         each for each in items if wanted and f" {wanted}" in f" {each.name.casefold()}"
     ]
     if not found:
-        raise ConfigError("the chart has nothing of that name today", hint="`p2pmed chart show`")
+        raise NotFound("the chart has nothing of that name today", hint="`p2pmed chart show`")
     if len(set(map(same, found))) > 1:
-        raise ConfigError("the chart has several with these words", hint="give the whole name")
+        raise Invalid(
+            "the chart has several with these words", hint="give the whole name", code="ambiguous"
+        )
     return found
 
 

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from p2pmed.medical.patient.closing.words import still_pregnant
-from p2pmed.sentences import say
+from p2pmed.sentences import say, say_check
 
 
 def ended(answer: Mapping[str, Any]) -> list[str]:
@@ -17,7 +17,7 @@ def ended(answer: Mapping[str, Any]) -> list[str]:
         *(say("not checked: {0}", each) for each in answer["unchecked"]),
         *(say("prescription {0} was cancelled", each) for each in answer["cancelled"]),
         *(
-            say(
+            say_check(
                 "CAREFUL: prescription {0} can still be filled. Tell the place that wrote it.", each
             )
             for each in answer["still_open"]

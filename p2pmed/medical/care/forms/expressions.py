@@ -15,7 +15,7 @@ from decimal import Decimal
 from functools import lru_cache
 from typing import Any, Final
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import ConfigError, Invalid
 from p2pmed.medical.care.forms.operations import (
     SINGLE,
     TEXT_MAX,
@@ -96,7 +96,7 @@ class Budget:
 
 def too_many_steps(limit: int) -> ConfigError:
     """The refusal of a calculation that has used up ``limit`` steps."""
-    return ConfigError(say("it takes too many steps: the limit is {0}", limit))
+    return Invalid(say("it takes too many steps: the limit is {0}", limit))
 
 
 def names_in(expression: str, kind: str) -> frozenset[str]:
@@ -117,7 +117,7 @@ def check_expression(expression: str) -> None:
 def _check_functions(tree: Tree) -> None:
     for each in tree.every():
         if each.kind == "function" and len(each.parts) not in FUNCTIONS.get(each.name, ()):
-            raise ConfigError(say("{0}() is not calculated here", each.name[:64]))
+            raise Invalid(say("{0}() is not calculated here", each.name[:64]))
 
 
 def calculate(
@@ -140,7 +140,7 @@ def is_true_of(condition: Tree, focus: Any, budget: Budget) -> bool:
     """Whether a condition without variables holds of a value. Raises ``ConfigError``."""
 
     def variable(name: str) -> list[Found]:
-        raise ConfigError(say("%{0} is not known", name[:64]))
+        raise Invalid(say("%{0} is not known", name[:64]))
 
     _check_functions(condition)
     return bool(_truth(_values(_Run(variable, "", budget, None), condition, focus)))
@@ -152,9 +152,9 @@ def _values(run: _Run, tree: Tree, focus: Any) -> list[Found]:
     except ConfigError:
         raise
     except (RecursionError, ArithmeticError):
-        raise ConfigError(TOO_MUCH) from None
+        raise Invalid(TOO_MUCH) from None
     except Exception:  # the package has no errors of its own, and its texts quote answers
-        raise ConfigError("a value is of the wrong type") from None
+        raise Invalid("a value is of the wrong type") from None
 
 
 _Scope = Mapping[str, list[Found]]
@@ -167,7 +167,7 @@ def _all(values: Iterable[Any]) -> list[Found]:
 
 def _one(found: Sequence[Found]) -> Any:
     if len(found) > 1:
-        raise ConfigError("there are several values where one is needed")
+        raise Invalid("there are several values where one is needed")
     return found[0].data if found else None
 
 
@@ -191,7 +191,7 @@ def _is_a(found: Found, wanted: Tree) -> bool:
     type_ = found.type or plain.get(type(data)) or ("quantity" if amount_of(data) else "")
     type_ = type_ or (data.get("resourceType", "") if isinstance(data, dict) else "")
     if not type_:
-        raise ConfigError("a value is of the wrong type")
+        raise Invalid("a value is of the wrong type")
     return type_.casefold() == name
 
 
@@ -204,14 +204,14 @@ def _weights(found: Found) -> Iterator[Decimal]:
         return
     members = data if isinstance(data, dict) else {}
     if isinstance(data, Unknown):
-        raise ConfigError(NEEDS_UNKNOWN)
+        raise Invalid(NEEDS_UNKNOWN)
     for answer in members.get("answer", ()):
         yield from _weights(Found(answer))
     own = [each for each in members.get("extension", ()) if each["url"].endswith(SCORES)]
     if own:
         yield Decimal(own[0]["valueDecimal"])
     elif chosen is not None or found.type == "Coding":
-        raise ConfigError("the form does not say what a chosen answer counts for")
+        raise Invalid("the form does not say what a chosen answer counts for")
 
 
 class _Run:
@@ -259,12 +259,12 @@ class _Run:
         number = value.value if isinstance(value, Amount) else value
         if isinstance(value, str):
             if len(value) > TEXT_MAX:
-                raise ConfigError(say("a text grows too large: over {0} characters", TEXT_MAX))
+                raise Invalid(say("a text grows too large: over {0} characters", TEXT_MAX))
             self._pay(len(value) // 100)
         elif is_number(number):
             exact = Decimal(number)
             if not exact.is_finite() or abs(exact.adjusted()) > DIGITS_MAX:
-                raise ConfigError(say("a number grows too large: over {0} digits", DIGITS_MAX))
+                raise Invalid(say("a number grows too large: over {0} digits", DIGITS_MAX))
 
     def _member(self, one: Found, name: str) -> list[Found]:
         data = one.data
@@ -276,7 +276,7 @@ class _Run:
             )
             return [Found(parts[name])] if name in parts else []
         if name == "answer" and isinstance(data, Unknown) and data is not self._own:
-            raise ConfigError(NEEDS_UNKNOWN)
+            raise Invalid(NEEDS_UNKNOWN)
         if name == "QuestionnaireResponse":
             return self._variable("resource")
         if name not in data and name in _CHOICES:
@@ -576,10 +576,10 @@ class Tree(Value):
 def parsed(expression: str) -> Tree:
     """The tree of an expression. Raises ``ConfigError`` if it is not FHIRPath."""
     if len(expression) > LENGTH_MAX:
-        raise ConfigError(say("longer than {0} characters", LENGTH_MAX))
+        raise Invalid(say("longer than {0} characters", LENGTH_MAX))
     tree = _parsed(expression)
     if tree is None:
-        raise ConfigError(say("not FHIRPath: {0}", expression[:200]))
+        raise Invalid(say("not FHIRPath: {0}", expression[:200]))
     return tree
 
 

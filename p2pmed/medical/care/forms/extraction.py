@@ -14,7 +14,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from hashlib import sha256
 from typing import Any, Final
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import ConfigError, Invalid
 from p2pmed.medical.care.forms.filling import Asked, Filled
 from p2pmed.medical.care.forms.questionnaire import Extension, Item, Questionnaire
 from p2pmed.medical.care.forms.reading import Member, shown
@@ -231,7 +231,7 @@ def _place(made: dict[str, Any], kind: str, path: str, answers: Sequence[Member]
     for at, part in enumerate(parts):
         choices = spellings(owner, part.removesuffix("[x]"))
         if not choices:
-            raise ConfigError(say("{0} is no element of FHIR R4", path))
+            raise Invalid(say("{0} is no element of FHIR R4", path))
         field, type_, several = choices[0]
         if at < len(parts) - 1:
             inner: Any = here.setdefault(field, [{}] if several else {})
@@ -249,7 +249,7 @@ def _fitting(
         values = [_as(type_, *answer) for answer in answers]
         if None not in values:
             return field, values
-    raise ConfigError(say("{0}: the answer is of another type", path))
+    raise Invalid(say("{0}: the answer is of another type", path))
 
 
 def _as(type_: str, name: str, value: Any) -> Any:

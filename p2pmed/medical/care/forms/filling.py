@@ -17,7 +17,7 @@ from decimal import Decimal
 from itertools import islice
 from typing import Any, Final
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import ConfigError, Invalid
 from p2pmed.functions.calendars import Calendar
 from p2pmed.medical.care.forms.conditions import is_met
 from p2pmed.medical.care.forms.expressions import (
@@ -266,7 +266,7 @@ def _check_links(items: Sequence[Item], answers: Mapping[str, Any]) -> None:
         waiting += () if item.type == "group" and item.repeats else item.item
     for link in answers:
         if link not in known:
-            raise ConfigError(
+            raise Invalid(
                 say("{0} is no question of the form", repr(link[:64])),
                 hint="answers of a group that repeats go in a list under its linkId",
             )
@@ -284,7 +284,7 @@ def _asked(
     for item in items:
         page.made.append(prefix)
         if len(page.made) > ASKED_MAX:
-            raise ConfigError(
+            raise Invalid(
                 say("a form has at most {0} questions and groups, with all repeats", ASKED_MAX)
             )
         if item.type == "group" and item.repeats:
@@ -310,7 +310,7 @@ def _asked(
 def _times(item: Item, answered: Any) -> list[Mapping[str, Any]]:
     times = answered if isinstance(answered, list) else [answered or {}]
     if len(times) > REPEATS_MAX or not all(isinstance(each, Mapping) for each in times):
-        raise ConfigError(
+        raise Invalid(
             say("{0}: a list of at most {1} objects is needed", item.link_id, REPEATS_MAX)
         )
     return times or [{}]
@@ -352,7 +352,7 @@ def _written(value: Any) -> str:
     if isinstance(value, bool):
         return "yes" if value else "no"
     if not isinstance(value, str | int | float):
-        raise ConfigError("an answer is a text, a number, or true or false")
+        raise Invalid("an answer is a text, a number, or true or false")
     return str(value)
 
 
@@ -452,7 +452,7 @@ class _Calculation:
                 turned |= {id(each) for each, was in pairs if each.is_asked != was}
         turning = [each for each in self._every if id(each) in turned & self._given]
         if not turning:
-            raise ConfigError("the form's conditions and calculations turn in a circle")
+            raise Invalid("the form's conditions and calculations turn in a circle")
         for each in turning:
             each.is_contradicted = True
             for owner in _owners(each):
@@ -518,7 +518,7 @@ class _Calculation:
     def _told(self, error: ConfigError) -> str:
         """Why one calculation failed. Raises ``ConfigError`` if the form has used up its steps."""
         if self._budget.left < 0:
-            raise ConfigError(say("not calculated: {0}", error))
+            raise Invalid(say("not calculated: {0}", error))
         return error.sentence
 
     def _value(self, asked: Asked, expression: Expression) -> list[Found]:
@@ -574,7 +574,7 @@ class _Calculation:
             "ucum": "http://unitsofmeasure.org",
         }
         if name not in known:
-            raise ConfigError(say("%{0} is not known", name[:64]))
+            raise Invalid(say("%{0} is not known", name[:64]))
         return [Found(known[name])] if known[name] else []
 
     def _work_out(self, asked: Asked, expression: Expression) -> None:
@@ -586,9 +586,9 @@ class _Calculation:
         try:
             texts = [_as_typed(item, each.data) for each in self._value(asked, expression)]
             if len(texts) > (REPEATS_MAX if item.repeats else 1):
-                raise ConfigError("there are several values where one is needed")
+                raise Invalid("there are several values where one is needed")
             if texts and item.type in _NUMBERS and self._is_partial(asked, expression):
-                raise ConfigError(PARTLY)
+                raise Invalid(PARTLY)
             asked.is_void = not texts and self._is_all_weighed(expression)
             asked.answers = tuple(
                 read_answer(item, text, asked.offer.options, self._clock) for text in texts

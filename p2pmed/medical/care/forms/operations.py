@@ -14,7 +14,7 @@ from datetime import date, datetime, timedelta
 from decimal import ROUND_HALF_UP, Decimal
 from typing import Any, Final
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.values import Value
 
 TEXT_MAX: Final = 100_000
@@ -70,7 +70,7 @@ class Amount(Value):
         for sizes in _SIZES:
             if unit in sizes and self.unit in sizes:
                 return self.value * Decimal(sizes[self.unit]) / Decimal(sizes[unit])
-        raise ConfigError("the units do not fit each other")
+        raise Invalid("the units do not fit each other")
 
 
 def is_number(value: Any) -> bool:
@@ -115,9 +115,9 @@ def ordered(sign: str, left: Any, right: Any) -> list[bool]:
     if one and other:
         return [_ORDER[sign](one.value, other.within(one.unit))]
     if one or other:
-        raise ConfigError("the units do not fit each other")
+        raise Invalid("the units do not fit each other")
     if isinstance(left, dict) or isinstance(right, dict):
-        raise ConfigError(_WRONG)
+        raise Invalid(_WRONG)
     if (is_time(left) or is_time(right)) and (first := _day(left)) and (second := _day(right)):
         if type(first) is type(second):
             return [_ORDER[sign](first, second)]
@@ -156,7 +156,7 @@ def computed(sign: str, left: Any, right: Any) -> list[Any]:
         return [Amount(each, one.unit) for each in computed(sign, one.value, right)]
     if other and is_number(left) and sign == "*":
         return computed(sign, other, left)
-    raise ConfigError("the units do not fit each other" if one or other else _WRONG)
+    raise Invalid("the units do not fit each other" if one or other else _WRONG)
 
 
 def _later(sign: str, moment: Any, by: Amount) -> list[Any]:
@@ -192,13 +192,13 @@ def applied(name: str, value: Any, given: list[Any]) -> list[Any]:
             return [f"{amount.value:f} '{amount.unit}'"]
         return [str(value).lower() if isinstance(value, bool) else format(value, "f")]
     if isinstance(value, dict | Amount):
-        raise ConfigError(_WRONG)
+        raise Invalid(_WRONG)
     if name in ("round", "power", "ln"):
         if not all(map(is_number, (value, *given))):
-            raise ConfigError(_WRONG)
+            raise Invalid(_WRONG)
         return _real(name, Decimal(value), Decimal(given[0] if given else 0))
     if name == "replace" and (value.count(given[0]) * len(given[1]) > TEXT_MAX):
-        raise ConfigError("it takes too many steps, or its values grow too large")
+        raise Invalid("it takes too many steps, or its values grow too large")
     if name in ("toDate", "toDateTime", "toTime") and is_time(value):
         value = str(value)
     return _package(name, [value[:10] if name == "toDate" else value], *given)

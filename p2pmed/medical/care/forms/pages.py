@@ -15,7 +15,7 @@ import msgspec
 from aiohttp import web
 from multidict import MultiDict, MultiMapping
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import ConfigError, Invalid
 from p2pmed.functions.roles import ANYBODY
 from p2pmed.medical.care.forms.filling import ASKED_MAX, Asked, Filled
 from p2pmed.medical.care.forms.reading import shown
@@ -38,7 +38,7 @@ def add_forms(site: Site) -> None:
         async with sent(request) as form:
             file = form.files.get("file")
             if file is None:
-                raise ConfigError("choose a file first")
+                raise Invalid("choose a file first")
             found = await site.node.forms.take(file.read_bytes(), file.name)
         forms = (await site.node.forms.all()).forms
         return site.show(request, "forms.html", forms=forms, loaded=found)
@@ -97,7 +97,7 @@ def _mark(url: str) -> bytes:
 
 
 def _not_ours() -> ConfigError:
-    return ConfigError("that page is not ours", hint="open the form again")
+    return Invalid("that page is not ours", hint="open the form again")
 
 
 def _path(name: str) -> tuple[list[tuple[str, int]], str]:
@@ -115,14 +115,14 @@ def answers_of(fields: MultiMapping[Any]) -> dict[str, Any]:
     answers, room = dict[str, Any](), ASKED_MAX
     names = [name for name in dict.fromkeys(fields) if name.startswith("[")]
     if len(names) > ASKED_MAX:
-        raise ConfigError(
+        raise Invalid(
             say("a form has at most {0} questions and groups, with all repeats", ASKED_MAX)
         )
     for name in names:
         (groups, link), here = _path(name), answers
         for group, number in groups:
             if not 0 <= number < TIMES_MAX:
-                raise ConfigError(say("a group is repeated at most {0} times", TIMES_MAX))
+                raise Invalid(say("a group is repeated at most {0} times", TIMES_MAX))
             times = here.setdefault(group, [])
             room -= max(0, number + 1 - len(times))
             times += [{} for _ in range(number + 1 - len(times))]

@@ -12,7 +12,7 @@ from typing import Any
 
 import msgspec
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.medical.care.terminology import Coding
 from p2pmed.medical.fhir.json import typed
 from p2pmed.values import Value, field, replace
@@ -33,7 +33,7 @@ class Expression(_Element):
     def path(self) -> str:
         """Its text. Raises ``ConfigError`` if that is in another language."""
         if self.language != "text/fhirpath":
-            raise ConfigError("it is not in FHIRPath")
+            raise Invalid("it is not in FHIRPath")
         return self.expression
 
 

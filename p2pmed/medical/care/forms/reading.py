@@ -14,7 +14,7 @@ from typing import Any, Final
 
 import msgspec
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import ConfigError, Invalid
 from p2pmed.functions.calendars import Calendar, typed_date
 from p2pmed.functions.typed_dates import Stamp, read_stamp
 from p2pmed.functions.typed_numbers import measured
@@ -31,7 +31,7 @@ Member = tuple[str, Any]
 """The name under which FHIR keeps an answer, such as ``valueCoding``, and its value as JSON."""
 
 
-class Fault(ConfigError):
+class Fault(Invalid):
     """An answer that cannot be kept, with a sentence for the person who gave it."""
 
 

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
 import msgspec
 
-from p2pmed.errors import ConfigError, InvalidTransaction
+from p2pmed.errors import ConfigError, Invalid, InvalidTransaction, NotFound
 from p2pmed.functions.asked import Patient
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.desk import Rows
@@ -119,7 +119,7 @@ class Forms:
         package = await desk.by_size(size, open_package, raw, name)
         forms = [each for each in package.resources if each[0] == QUESTIONNAIRE]
         if not forms:
-            raise ConfigError(say("{0}: no Questionnaire is in it", name))
+            raise Invalid(say("{0}: no Questionnaire is in it", name))
         checked = (checked_form(raw, file) for _, file, raw in forms)
         made: tuple[Questionnaire, ...] = await desk.by_size(size, tuple, checked)
         has_codes = any(kind in CODES for kind, _, _ in package.resources)
@@ -176,7 +176,7 @@ class Forms:
         for form in _own().values():
             if name.casefold() in (form.url, form.title.casefold(), form.name.casefold()):
                 return form
-        raise ConfigError(say("no form is called {0}", name[:200]), hint="see `p2pmed forms list`")
+        raise NotFound(say("no form is called {0}", name[:200]), hint="see `p2pmed forms list`")
 
     async def _loaded(self) -> list[Questionnaire]:
         found = await self._node.desk.library.read(
@@ -253,14 +253,14 @@ class Forms:
             say("{0}: {1}", each.item.link_id, error_text(each.fault)) for each in filled.faults()
         ]
         if faults:
-            raise ConfigError(joined("; ", faults[:20]), hint="nothing was kept: put these right")
+            raise Invalid(joined("; ", faults[:20]), hint="nothing was kept: put these right")
         return await self.keep(filled, patient)
 
     async def keep(self, filled: Filled, patient: bytes) -> FilledIn:
         """Save a form's validated answers in the patient's record."""
         response = filled.response()
         if not response["item"]:
-            raise ConfigError("nothing was answered")
+            raise Invalid("nothing was answered")
         response |= {
             "id": self._node.desk.entropy.token(16).hex(),
             "subject": reference(patient),
@@ -382,7 +382,7 @@ def checked_form(raw: bytes, file: str) -> Questionnaire:
         form = form if form.url else _with_address(form, file)
     except (InvalidTransaction, ConfigError) as error:
         text = sentence_of(error) if str(error).startswith(file) else say("{0}: {1}", file, error)
-        raise ConfigError(text, hint=error.hint) from None
+        raise Invalid(text, hint=error.hint) from None
     return form
 
 

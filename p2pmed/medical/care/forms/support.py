@@ -10,7 +10,7 @@ from collections import Counter
 from collections.abc import Iterator, Mapping
 from typing import Final
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import ConfigError, Invalid
 from p2pmed.medical.care.forms.conditions import OPERATORS
 from p2pmed.medical.care.forms.expressions import check_expression, names_in
 from p2pmed.medical.care.forms.extraction import check_extraction, unused_definitions
@@ -64,37 +64,35 @@ def check_form(form: Questionnaire) -> None:
     """Raise ``ConfigError`` if answers to the form would not mean what its author meant."""
     every = list(form.every())
     if not every and not form.url:
-        raise ConfigError("the form has no url and no items")
+        raise Invalid("the form has no url and no items")
     size = sum(len(each.expression) for owner in (form, *every) for each in owner.expressions())
     if size > EXPRESSIONS_MAX:
-        raise ConfigError(
-            say("the form's expressions are longer than {0} characters", EXPRESSIONS_MAX)
-        )
+        raise Invalid(say("the form's expressions are longer than {0} characters", EXPRESSIONS_MAX))
     if len(every) > ITEMS_MAX:
-        raise ConfigError(say("the form has {0} items where {1} can be", len(every), ITEMS_MAX))
+        raise Invalid(say("the form has {0} items where {1} can be", len(every), ITEMS_MAX))
     links = Counter(item.link_id for item in every if item.type != "display")
     named = {item.link_id for item in every}  # texts take no answer, so they may share one
     for link, count in links.items():
         if not link or count > 1:
-            raise ConfigError(say("linkId {0}: each item needs one of its own", repr(link)))
+            raise Invalid(say("linkId {0}: each item needs one of its own", repr(link)))
     if form.modifier_extension or any(item.modifier_extension for item in every):
-        raise ConfigError("the form has a modifierExtension, which changes what it means")
+        raise Invalid("the form has a modifierExtension, which changes what it means")
     for item in every:
         if item.type not in TYPES and item.required:
-            raise ConfigError(
+            raise Invalid(
                 say("{0}: needs an answer of the type {1}, not made", item.link_id, item.type)
             )
         if len(item.enable_when) > 1 and item.enable_behavior not in ("all", "any"):
-            raise ConfigError(
+            raise Invalid(
                 say("{0}: enableBehavior must say whether all or any count", item.link_id)
             )
         for each in item.enable_when:
             if each.operator not in OPERATORS:
-                raise ConfigError(
+                raise Invalid(
                     say("{0}: no comparison is called {1}", item.link_id, repr(each.operator))
                 )
             if each.answer is None:
-                raise ConfigError(
+                raise Invalid(
                     say(
                         "{0}: compares {1} with nothing known here",
                         item.link_id,
@@ -102,7 +100,7 @@ def check_form(form: Questionnaire) -> None:
                     )
                 )
             if each.question not in named:
-                raise ConfigError(
+                raise Invalid(
                     say("{0}: depends on {1}, which is nowhere", item.link_id, repr(each.question))
                 )
 

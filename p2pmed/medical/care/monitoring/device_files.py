@@ -12,7 +12,7 @@ from collections.abc import Mapping, Sequence
 from itertools import pairwise
 from typing import Final
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import ConfigError, Invalid
 from p2pmed.functions.sheet_tables import Sheet
 from p2pmed.functions.table_files import Table, find_table, lines_of
 from p2pmed.functions.typed_numbers import measured
@@ -128,22 +128,20 @@ def read_device_file(text: str) -> Table:
     table = find_table(text, columns, SHEET.needed, SHEET.dates)
     _refuse_strangers(table, text.splitlines(), at)
     if "time" in units and "half" not in units and any(map(_HALF.search, text.splitlines())):
-        raise ConfigError(
+        raise Invalid(
             "table: AM or PM stands in a column that is not read", hint="call that column AM/PM"
         )
     if len(table.rows) > LINES_MAX:
-        raise ConfigError(
-            say("table: more than {0} lines", LINES_MAX), hint="export a shorter time"
-        )
+        raise Invalid(say("table: more than {0} lines", LINES_MAX), hint="export a shorter time")
     _refuse_split_numbers(text.splitlines(), at)
     _refuse_unknown_words(table)
     for where, row in table.rows:
         row["zone"] = _zone(row.get("zone", ""), units, where)
         if any(len(cell) > CELL_MAX for cell in row.values()):
-            raise ConfigError(say("{0}: a cell is too long for a reading", where))
+            raise Invalid(say("{0}: a cell is too long for a reading", where))
         kind = row.get("type", "").strip("-– ")
         if kind.casefold() not in _NOTHING and not _TYPES.fullmatch(kind):
-            raise ConfigError(
+            raise Invalid(
                 say("{0}: a reading of the type {1} is not understood", where, repr(kind)),
                 hint="in a copy, delete the line; or its type, if it is such a reading",
             )
@@ -172,9 +170,9 @@ def _with_notes(table: Table) -> Table:
             if cell.strip("-– ").casefold() not in (*_NOTHING, *_NO)
         )
         if len(row["note"]) > NOTE_MAX:
-            raise ConfigError(say("{0}: a cell is too long for a reading", where))
+            raise Invalid(say("{0}: a cell is too long for a reading", where))
         if row["note"] and not any(row[name] for name in NAMES):
-            raise ConfigError(
+            raise Invalid(
                 say("{0}: a note without a reading", where),
                 hint="read it, and delete the line in a copy",
             )
@@ -195,7 +193,7 @@ def _take_pair(row: dict[str, str], of_column: str, where: str) -> None:
 
 
 def _several(where: str, column: str) -> ConfigError:
-    return ConfigError(
+    return Invalid(
         say("{0}: the column {1} has a further reading", where, repr(column)),
         hint="in a copy, give each reading a line of its own",
     )
@@ -204,18 +202,18 @@ def _several(where: str, column: str) -> ConfigError:
 def _refuse_strangers(table: Table, lines: Sequence[str], head: int) -> None:
     """Numbers that are not this patient's, or whose unit stands where it is not read."""
     if len({row["user"] for _, row in table.rows if row.get("user")}) > 1:
-        raise ConfigError(
+        raise Invalid(
             "table: it has the readings of several people", hint="keep this patient’s in a copy"
         )
     for number, line in enumerate(lines[head + 1 :], head + 2):
         if _CONTROL.search(line):
-            raise ConfigError(
+            raise Invalid(
                 say("{0}: this is a test of the meter, and no reading", f"table: line {number}"),
                 hint="delete the line in a copy",
             )
     for name in filter(_OF_UNITS.search, table.left_out.columns):
         if not re.search("insulin|carb|胰岛素", name, re.IGNORECASE):
-            raise ConfigError(
+            raise Invalid(
                 say("table: nothing is called {0}", repr(name)),
                 hint="write each unit in its column’s name, as in Glucose (mg/dL)",
             )
@@ -238,7 +236,7 @@ def _refuse_unknown_words(table: Table) -> None:
             else:
                 is_known = bool(_FIGURE.fullmatch(cell) or _TYPES.fullmatch(cell))
             if not is_known:
-                raise ConfigError(
+                raise Invalid(
                     say("{0}: the column {1} is not understood", where, repr(name)),
                     hint="if it changes nothing about the readings, delete it in a copy",
                 )
@@ -249,7 +247,7 @@ def _zone(cell: str, units: Mapping[str, str], where: str) -> str:
     named = (units.get(each, "") for each in ("time", "date"))
     zone = cell or next((e for e in named if _A_ZONE.search(e)), "")
     if zone and not _CLEAR_ZONE.fullmatch(zone):
-        raise ConfigError(say("{0}: which time zone is this?", where), hint="write it as +06:30")
+        raise Invalid(say("{0}: which time zone is this?", where), hint="write it as +06:30")
     return zone
 
 
@@ -265,7 +263,7 @@ def _refuse_split_numbers(lines: Sequence[str], head: int) -> None:
         for number, cells in enumerate(rows[1:], head + 2):
             is_odd = len(cells) > len(names) or _OF_WORDS.match(beside)
             if is_odd and re.fullmatch(r" ?\d+,\d\d? ?", ",".join(cells[at : at + 2])):
-                raise ConfigError(
+                raise Invalid(
                     say("{0}: a comma may have split a number", f"table: line {number}"),
                     hint="write 3.9 for 3,9; a whole number as 3.0",
                 )

@@ -9,7 +9,7 @@ from aiohttp import web
 
 from p2pmed.aio.threads import in_thread
 from p2pmed.aio.workbooks import table_text
-from p2pmed.errors import ConfigError, P2pmedError
+from p2pmed.errors import Invalid, P2pmedError
 from p2pmed.functions.finding import day_text
 from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.kinds.fields import DAY_MS
@@ -84,13 +84,13 @@ async def _change(
     elif "measure" in typed:
         every = whole_number(typed.get("every", ""), "every")
         if every is None or every > 366:
-            raise ConfigError("how many?", hint="write a whole number from 1")
+            raise Invalid("how many?", hint="write a whole number from 1")
         measure, until = choice(Measure, typed["measure"]), picked_day(typed.get("until", ""))
         await monitoring.plan(patient, measure, every, until=until)
     elif "upload" in typed:
         text = None if len(raw) > 5 * CHARS_MAX else await in_thread(table_text, raw, "table")
         if text is None or len(text) > CHARS_MAX:
-            raise ConfigError("the file is too large", hint="export a shorter time")
+            raise Invalid("the file is too large", hint="export a shorter time")
         return await monitoring.upload(patient, text)
     else:
         numbers: dict[str, Any] = {each.value: typed.get(each, "")[:40] for each in Measure}

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 from p2pmed.aio.receipts import Receipt
 from p2pmed.aio.threads import by_count
 from p2pmed.aio.turns import give_way
-from p2pmed.errors import ConfigError, Denied
+from p2pmed.errors import Conflict, Denied, Invalid, NotFound
 from p2pmed.functions.asked import Day, Patient, Record
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import calendar_day, day_text, moment_ms
@@ -166,7 +166,7 @@ class Monitoring:
         patient, history = await self._of_reading(reading)
         files = {each.origin.file for each in history.readings if each.record == reading} - {""}
         if not files:
-            raise ConfigError("there is no reading in it", hint="`p2pmed monitoring show`")
+            raise Invalid("there is no reading in it", hint="`p2pmed monitoring show`")
         records = [each.record for each in history.readings if each.origin.file in files]
         records.sort(key=lambda each: each == reading)  # last, so that it can be named again
         for at in range(0, len(records), WRITTEN_MAX):
@@ -180,7 +180,7 @@ class Monitoring:
         days, when = self._node.desk.days, f"{row['date']} {row['time']}".strip()
         stamp = read_stamp(when)
         if not row["date"] or (stamp is not None and not stamp.date):
-            raise ConfigError(say("{0}: not a date", where))
+            raise Invalid(say("{0}: not a date", where), code="not-a-date")
         if stamp is None:
             at_ms = moment_ms(days, when, where)
             return at_ms if ":" in when else self._whole(calendar_day(days, when, where))
@@ -225,7 +225,7 @@ class Monitoring:
                 if number % LINES_AT_ONCE == 0:
                     await give_way()
             if not (new or known):
-                raise ConfigError("there is no reading in it", hint="give at least one number")
+                raise Invalid("there is no reading in it", hint="give at least one number")
             _refuse_a_missing_unit(new, history)
             receipts = []
             for each in filter(None, parts):
@@ -298,18 +298,18 @@ class Monitoring:
         # A device may put a pressure and its pulse into one record: the other one is kept.
         parts = [each for each in history.readings if each.record == reading]
         if not parts or not (value.strip() or at is not None):
-            raise ConfigError("there is no reading in it", hint="`p2pmed monitoring show`")
+            raise Invalid("there is no reading in it", hint="`p2pmed monitoring show`")
         is_pair = bool(re.search(r"\d ?/ ?\d", value))
         old = min(parts, key=lambda e: ((e.measure is Measure.PRESSURE) != is_pair, not e.doubted))
         if old.misdated and at is None:
-            raise ConfigError(ASK_WHEN, hint="correct its time too, or close the alarm")
+            raise Invalid(ASK_WHEN, hint="correct its time too, or close the alarm")
         at_ms = (old.at or self._whole(old.day)) if at is None else at
         sure, note = bool(value.strip()) or not old.doubted, old.origin.note
         typed = {old.measure.first: value.strip()} if value.strip() else old.typed
         line = Line(typed, at_ms, "" if needs_reading(note) else note)
         [(raw, taken)] = self._observations(patient, line, history, old.origin, sure=sure)
         if taken.doubted:
-            raise ConfigError(_question(taken, history) or "a number is needed")
+            raise Invalid(_question(taken, history) or "a number is needed")
         written = Together(self._node, patient)
         written.add(raw, instead=reading, reason="asked-again")
         for copy in dict.fromkeys(history.copies.get(reading, ())):  # else it takes its place
@@ -361,7 +361,7 @@ class Monitoring:
         covers = [r for e in alarms if e.reading.record == reading for r in e.covers]
         if not covers:
             hint = "a newer reading may have come: look at the list again"
-            raise ConfigError("no open alarm has this reading", hint=hint)
+            raise NotFound("no open alarm has this reading", hint=hint)
         written, about = Together(self._node, patient), self._now(patient)
         written.add(fhir.closing(about, covers, done, ""), about=reading)
         if note.strip():  # apart: a note that is closed must not keep the alarm open for others
@@ -379,12 +379,12 @@ class Monitoring:
     ) -> Receipt:
         """Agree how often a patient measures something; a reading that is late becomes a task."""
         if until is not None and until < self._node.desk.days.this_day():
-            raise ConfigError("until: that is over already", hint="leave it out for no end")
+            raise Invalid("until: that is over already", hint="leave it out for no end")
         await self._living(patient)
         about, plans = self._now(patient), (await self._history(patient)).plans
         before = [each for each in plans if each.measure is measure and each.mine]
         if every <= 0 and not before:
-            raise ConfigError("this place has no such plan for the patient")
+            raise NotFound("this place has no such plan for the patient")
         receipts = []
         for old in before:  # each under its own registration
             owner = self._owner(old.record)
@@ -498,7 +498,7 @@ class Monitoring:
     def _owner(self, record: bytes) -> bytes:
         entry = self._node.find(record)
         if entry is None or not entry.envelope.subject:
-            raise ConfigError("no open alarm has this reading", hint="`p2pmed monitoring alarms`")
+            raise NotFound("no open alarm has this reading", hint="`p2pmed monitoring alarms`")
         return entry.envelope.subject
 
     async def _of_reading(self, record: bytes) -> tuple[bytes, History]:
@@ -515,7 +515,11 @@ class Monitoring:
 
     async def _living(self, patient: bytes) -> Person:
         if await self._node.charts.died(patient):
-            raise ConfigError("this patient has died", hint="if not, correct the record first")
+            raise Conflict(
+                "this patient has died",
+                hint="if not, correct the record first",
+                code="patient-died",
+            )
         return await self._person(patient)
 
     def _now(self, patient: bytes) -> About:
@@ -535,7 +539,7 @@ def _refuse_a_missing_unit(readings: Sequence[Taken], history: History) -> None:
         every = [each for each in readings if each.measure is measure]
         unread = [each for each in every if not each.values]
         if len(unread) > max(UNREAD_MAX, len(every) // 2):
-            raise ConfigError(
+            raise Invalid(
                 say("{0}: {1}", measure.label, _question(unread[0], history)),
                 hint="write each unit in its column’s name, as in Glucose (mg/dL)",
             )

@@ -15,7 +15,7 @@ from typing import Any, Final
 
 import msgspec
 
-from p2pmed.errors import ConfigError, InvalidTransaction
+from p2pmed.errors import ConfigError, Invalid, InvalidTransaction
 from p2pmed.medical.care.terminology import Coding
 from p2pmed.medical.fhir.json import typed
 from p2pmed.sentences import say
@@ -208,22 +208,22 @@ def read_plan(raw: bytes, name: str) -> Plan:
     try:
         plan = typed(raw, _Plan, "")
     except InvalidTransaction as error:
-        raise ConfigError(say("{0}: {1}", name, error)) from None
+        raise Invalid(say("{0}: {1}", name, error)) from None
     if plan.resource_type != "PlanDefinition" or not plan.url:
-        raise ConfigError(say("{0}: no PlanDefinition with a url", name))
+        raise Invalid(say("{0}: no PlanDefinition with a url", name))
     unsupported: dict[str, None] = {}
     leaves = frozenset(_leaves(plan.action, ""))
     if not leaves or len(leaves) > STEPS_MAX:
-        raise ConfigError(say("{0}: action: it needs 1 to {1} steps", name, STEPS_MAX))
+        raise Invalid(say("{0}: action: it needs 1 to {1} steps", name, STEPS_MAX))
     about = {(e.system, e.code) for c in plan.use_context for e in c.value_codeable_concept.coding}
     reader = _Reader(leaves, unsupported, is_antenatal=(SNOMED, PREGNANT) in about)
     steps = list(reader.steps(plan.action, "", "", "", _Time()))
     known = {step.id for step in steps}
     if len(known) < len(steps):
-        raise ConfigError(say("{0}: action.id: two steps have the same", name))
+        raise Invalid(say("{0}: action.id: two steps have the same", name))
     for step in steps:
         if step.after and step.after not in known:
-            raise ConfigError(
+            raise Invalid(
                 say("{0}: action[{1}].relatedAction: there is no {2}", name, step.id, step.after)
             )
         if not step.codes and not step.form:
@@ -417,9 +417,9 @@ def _amount(quantity: _Quantity) -> tuple[float, int]:
         return _amount(_Quantity(value=quantity.value / IN_A_DAY[unit], code="d"))
     size = UNITS.get(unit)
     if size is None or quantity.value is None or not 0 <= quantity.value <= 10_000:
-        raise ConfigError(say("a time is not understood: {0}", f"{quantity.value} {unit}"[:170]))
+        raise Invalid(say("a time is not understood: {0}", f"{quantity.value} {unit}"[:170]))
     if quantity.value * (size if size >= 0 else -31 * size) > DAYS_MAX:
-        raise ConfigError(say("a time is longer than a life: {0} {1}", f"{quantity.value:g}", unit))
+        raise Invalid(say("a time is longer than a life: {0} {1}", f"{quantity.value:g}", unit))
     return quantity.value, size
 
 

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from datetime import date, timedelta
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid, NotFound
 from p2pmed.functions.answers import Written
 from p2pmed.functions.asked import Day, Patient
 from p2pmed.functions.calendars import EPOCH
@@ -85,7 +85,7 @@ class Pathways:
         package = await desk.by_size(work_bytes(whole), open_package, whole, name)
         found = [(inner, raw) for kind, inner, raw in package.resources if kind == PLAN]
         if not found:
-            raise ConfigError(say("{0}: no PlanDefinition is in it", name))
+            raise Invalid(say("{0}: no PlanDefinition is in it", name))
         read = ((read_plan(raw, inner), raw) for inner, raw in found)
         plans: tuple[tuple[Plan, bytes], ...] = await desk.by_size(work_bytes(whole), tuple, read)
         now = self._node.desk.now_ms()
@@ -154,7 +154,7 @@ class Pathways:
         begun = (await self._node.charts.read(patient)).pregnancy.begun
         known = (begun - EPOCH).days if begun else day
         if known is None or day not in (None, known):
-            raise ConfigError(
+            raise Invalid(
                 "day: this pathway begins on the first day of the last period",
                 hint=say("the record says {0}", begun) if begun else "give that day",
             )
@@ -172,9 +172,9 @@ class Pathways:
         plan = await self._plan(pathway)
         found = _step(plan, step)
         if not found.codes:
-            raise ConfigError(say("{0}: it has no code, so nothing can be said of it", found.title))
+            raise Invalid(say("{0}: it has no code, so nothing can be said of it", found.title))
         if not reason.strip():
-            raise ConfigError("reason: why is it not done?")
+            raise Invalid("reason: why is it not done?")
         codings = [{"system": each.system, "code": each.code} for each in found.codes]
         begun = await self._care_plans(patient, plan)
         procedure = {
@@ -306,9 +306,7 @@ def _step(plan: Plan, name: str) -> Step:
     found = [each for each in plan.steps if wanted in (each.id.casefold(), each.title.casefold())]
     if len(found) != 1:
         titles = ", ".join(each.title for each in plan.steps[:12])
-        raise ConfigError(
-            say("no step is called {0}", name[:200]), hint=say("there are: {0}", titles)
-        )
+        raise NotFound(say("no step is called {0}", name[:200]), hint=say("there are: {0}", titles))
     return found[0]
 
 

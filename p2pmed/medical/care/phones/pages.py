@@ -9,7 +9,7 @@ import segno
 from aiohttp import web
 from markupsafe import Markup
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import ConfigError, Invalid
 from p2pmed.functions.roles import CARE
 from p2pmed.medical.care.phones.answers import LentList
 from p2pmed.medical.care.visits.answers import Recorded
@@ -35,7 +35,7 @@ def add_phones(site: Site) -> None:
         chosen = tuple(map(site.handles.patient, texts_of(typed, "patient")))
         try:
             if not chosen:
-                raise ConfigError("nobody is chosen", hint="tick who is visited")
+                raise Invalid("nobody is chosen", hint="tick who is visited")
             by, pin = ("".join(texts_of(typed, name)) for name in ("by", "pin"))
             made = await phones.lend(chosen, pin=pin, by=by)
         except ConfigError as error:

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.identity.sealing import pad
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.care.phones.carried import CarriedPerson
@@ -37,9 +37,8 @@ def carrier_of(node: Records, by: str) -> bytes:
     exact = [key for key, name in staff.items() if name == by]
     found = exact or [key for key, name in staff.items() if _plain(name) == _plain(by)]
     if found and not _may_carry(node, found[0]):
-        raise ConfigError(
-            "that person's roles show no records",
-            hint="choose another person to carry the phone",
+        raise Invalid(
+            "that person's roles show no records", hint="choose another person to carry the phone"
         )
     return found[0] if found else b""
 

@@ -10,7 +10,7 @@ import asyncio
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
-from p2pmed.errors import ConfigError, Locked
+from p2pmed.errors import Invalid, Locked
 from p2pmed.functions.asked import Patient
 from p2pmed.functions.finding import find_one
 from p2pmed.functions.function import Says, act
@@ -92,12 +92,12 @@ class Phones:
         Without named patients, the list holds those who are expected today or missed a visit.
         """
         if not (pin.isdecimal() and len(pin) >= PIN_DIGITS_MIN):
-            raise ConfigError("pin: four digits or more are needed", hint="six are better")
+            raise Invalid("pin: four digits or more are needed", hint="six are better")
         node, entropy = self._node, self._node.desk.entropy
         carrier = carrier_of(node, by)
         chosen = list(dict.fromkeys(patients or [who for who, _ in await self.round()]))
         if not chosen or not hours:
-            raise ConfigError("this list would be empty", hint="name patients, and some hours")
+            raise Invalid("this list would be empty", hint="name patients, and some hours")
         now = node.desk.now_ms()
         made = Secrets(
             key=new_secret(entropy),
@@ -255,7 +255,7 @@ class Phones:
     ) -> CameBack:
         """Answer what is unclear about a visit that a phone brought."""
         if (patient is not None) + sure + drop != 1:
-            raise ConfigError("one answer is needed", hint="--patient, --sure or --drop")
+            raise Invalid("one answer is needed", hint="--patient, --sure or --drop")
         async with self._saving:  # whoever answered before has settled it
             every = {each.visit: each for each in self._came()}
             carried = every[find_one(every, visit, "visit", "see `p2pmed phone waiting`")]

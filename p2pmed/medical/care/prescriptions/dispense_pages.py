@@ -11,7 +11,7 @@ from typing import Final
 
 from aiohttp import web
 
-from p2pmed.errors import ConfigError, P2pmedError
+from p2pmed.errors import Conflict, P2pmedError
 from p2pmed.functions.answers import Written
 from p2pmed.functions.typed_numbers import count_or_all
 from p2pmed.medical.care.prescriptions.answers import Gave, Shown
@@ -87,7 +87,7 @@ async def _do(site: Site, act: str, typed: Mapping[str, str], *, box_empty: bool
 def _outcome(what: str, answer: Written) -> Done:
     """Raises ``ConfigError`` with the ledger's words where it refuses."""
     if not answer.receipt.verdict.applied:
-        raise ConfigError(answer.receipt.meaning)
+        raise Conflict(answer.receipt.meaning, code="refused")
     return Done(what=what, gave=answer if isinstance(answer, Gave) else None)
 
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.errors import ConfigError, DecodeError
+from p2pmed.errors import ConfigError, DecodeError, Invalid, NotFound
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import find_one, own_place
 from p2pmed.identity.revocation import Revocation, RevocationReason
@@ -77,7 +77,7 @@ def _scanned(desk: Desk, text: str) -> Found:
     try:
         scanned = parse_sheet(text, network=desk.network)
     except DecodeError as error:
-        raise ConfigError(
+        raise Invalid(
             say("prescription: {0}", error),
             hint="scan it again, or type the number beside the code",
         ) from None
@@ -89,7 +89,7 @@ def _scanned(desk: Desk, text: str) -> Found:
         may = may and is_here and _has_left(desk, scanned.signer)
     right = facts.row is None or facts.row.terms == sheet.terms
     if signer is None or not (may and right):
-        raise ConfigError(
+        raise Invalid(
             "prescription: nobody known here who may prescribe has signed this code",
             hint=say(
                 "do not give anything for it; ask {0}", sheet.prescribed.clinic or "the clinic"
@@ -126,7 +126,7 @@ def opened(desk: Desk, prescription: bytes, key: bytes | None = None) -> Found:
     facts, entry = facts_of(desk.state(), prescription), desk.find(prescription)
     body = desk.body(entry) if entry is not None else None
     if facts.row is None or entry is None or not isinstance(body, PrescriptionIssue):
-        raise ConfigError("prescription: it is not known here yet", hint=SCAN_IT)
+        raise NotFound("prescription: it is not known here yet", hint=SCAN_IT)
     name, written = entry.envelope.subject, [entry_id for entry_id, _ in facts.given]
     written += [facts.held.id] if facts.held else []
     bodies = [body, *(desk.body(each) for each in map(desk.find, written) if each is not None)]

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Conflict, Invalid
 from p2pmed.medical.care.prescriptions.finding import Found, written_at
 from p2pmed.medical.care.prescriptions.questions import is_same
 from p2pmed.medical.care.prescriptions.showing import handed_of
@@ -37,7 +37,7 @@ async def hand_out(
     """
     codes = [read_code(node.desk, scan, needed=("serial",)) for scan in scans]
     if len({(code.gtin, code.serial) for code in codes}) < len(codes):
-        raise ConfigError("packs: one was scanned twice", hint="scan each pack once")
+        raise Invalid("packs: one was scanned twice", hint="scan each pack once")
     since = max((written_at(node.desk, each) for each, _ in found.facts.written), default=0)
     had = {}
     for code in codes:
@@ -54,7 +54,7 @@ async def hand_out(
             scan, None, found.name, prescription=found.id, quantity=share
         )
         if not given.receipt.verdict.applied:
-            raise ConfigError(say("a pack cannot be handed out: {0}", given.receipt.meaning))
+            raise Conflict(say("a pack cannot be handed out: {0}", given.receipt.meaning))
     return tuple(f"pack {code.serial}" for code in codes)
 
 
@@ -65,7 +65,7 @@ def _check(node: Ledger, found: Found, code: PackCode) -> None:
     status = unit_status(state, code.gtin, code.serial, node.desk.now_ms())
     here = row is not None and row.holder in shelf_of(state, node.key)
     if row is None or not here or status is not UnitStatus.HELD:
-        raise ConfigError(
+        raise Conflict(
             say("pack {0}: {1}, so it is not given", code.serial, status.value.replace("_", " ")),
             hint="see `p2pmed trace`",
         )
@@ -76,7 +76,7 @@ def _check(node: Ledger, found: Found, code: PackCode) -> None:
     one, other = strength_of(said.medicine), strength_of(product.name)
     differs = one and other and one.in_one(said.unit) != other.in_one(said.unit)
     if differs or is_same(node.desk, said.medicine, product.name) is False:
-        raise ConfigError(
+        raise Invalid(
             say("Prescribed is {0}; pack {1} is {2}.", said.medicine, code.serial, product.name)
         )
 
@@ -123,7 +123,7 @@ def _shares(
             yield None
             continue
         if quantity and left and rest <= 0:
-            raise ConfigError(say("pack {0} is not needed: the others are enough", code.serial))
+            raise Invalid(say("pack {0} is not needed: the others are enough", code.serial))
         is_part = bool(quantity) and rest < left
         yield rest if is_part else left if opened else 0
         rest -= left

@@ -14,7 +14,7 @@ import segno
 from aiohttp import web
 from markupsafe import Markup
 
-from p2pmed.errors import ConfigError, P2pmedError
+from p2pmed.errors import Conflict, Invalid, P2pmedError
 from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.identity.persons import Signer
 from p2pmed.kinds.roles import Role
@@ -62,7 +62,7 @@ def add_prescribing(site: Site) -> None:
                 typed |= {"medicine": first, "rest": rest}
                 return await _form(site, request, typed | flags, None)
             if not act and typed["dose"] and not typed["times"]:
-                raise ConfigError("choose how many times a day")
+                raise Invalid("choose how many times a day")
             if not act and (judged := await _unseen(site, request, typed)):
                 return await _form(site, request, typed | flags, None, judged)
             if not act:
@@ -109,7 +109,7 @@ async def _judged(site: Site, patient: bytes, typed: Mapping[str, str]) -> Judge
 def _count(typed: Mapping[str, str], name: str) -> int:
     count = whole_number(typed[name] or "0", name)
     if count is None:
-        raise ConfigError(say("{0}: not a whole number", name))
+        raise Invalid(say("{0}: not a whole number", name), code="not-a-number")
     return count
 
 
@@ -145,7 +145,7 @@ async def _issue(
             second=second,
         )
     if not issued.receipt.verdict.applied:
-        raise ConfigError(issued.receipt.meaning)
+        raise Conflict(issued.receipt.meaning, code="refused")
     return issued.number
 
 

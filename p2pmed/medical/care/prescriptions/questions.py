@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Conflict, Invalid
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import own_place
 from p2pmed.identity.persons import Signer
@@ -35,8 +35,10 @@ ALONE_DAYS: Final = 7
 """For how long a pharmacy that is cut off may give, where another one could be giving it too."""
 
 
-class BoxUnseen(ConfigError):
+class BoxUnseen(Invalid):
     """Nobody has looked yet whether another pharmacy has signed the sheet."""
+
+    code = "box-unseen"
 
 
 def left_of(desk: Desk, found: Found) -> int:
@@ -56,24 +58,24 @@ def ask_about(desk: Desk, found: Found, medicine: str, reason: str) -> tuple[str
     medicine is given; and for another substance, which only the prescriber decides.
     """
     if found.prescribed is None:
-        raise ConfigError(
+        raise Invalid(
             "prescription: what is prescribed is closed to this place",
             hint="scan the code on the sheet: it opens this prescription",
         )
     if medicine and found.prescribed.fixed:
-        raise ConfigError(
+        raise Invalid(
             say("Prescribed is {0}, and no other may be given for it.", found.prescribed.medicine),
             hint=say("call {0}", found.prescribed.prescriber or "the prescriber"),
         )
     if medicine and not reason:
-        raise ConfigError(
+        raise Invalid(
             say("reason: prescribed is {0}. Why is it {1}?", found.prescribed.medicine, medicine),
             hint="the same medicine of another maker or in another strength; another medicine "
             "needs a new prescription",
         )
     same = is_same(desk, found.prescribed.medicine, medicine) if medicine else True
     if same is False:
-        raise ConfigError(
+        raise Invalid(
             say(
                 "Prescribed is {0}, and {1} is another substance.",
                 found.prescribed.medicine,
@@ -182,11 +184,11 @@ def refuse_alone(
     terms = found.terms
     why, hint = _cut_off(desk, found)
     if terms.controlled:
-        raise ConfigError(say("{0}: a controlled medicine cannot be given now.", why), hint=hint)
+        raise Conflict(say("{0}: a controlled medicine cannot be given now.", why), hint=hint)
     most = -(-terms.quantity * ALONE_DAYS // terms.days) if terms.days else 0
     most = max(min(most, terms.quantity), int(pack * other.worth))
     if not most:
-        raise ConfigError(
+        raise Invalid(
             say("{0}, and nobody can say for how long this is enough.", why), hint=SAY_PACK
         )
     here, week = own_place(desk), desk.days.this_day() - ALONE_DAYS
@@ -195,7 +197,7 @@ def refuse_alone(
     if given + quantity > most:
         before = say(", {0} of which you gave this week", other.count(given)) if given else ""
         allowed = other.prescribed.unit.many(int(most / other.worth))
-        raise ConfigError(
+        raise Conflict(
             say(
                 "{0}: {1} may be given now, {2} days' supply{3}.", why, allowed, ALONE_DAYS, before
             ),

@@ -7,7 +7,7 @@ from p2pmed.medical.care.prescriptions.bodies import PrescriptionRefusal as No
 from p2pmed.medical.care.prescriptions.contents import Prescribed
 from p2pmed.medical.care.prescriptions.finding import Found
 from p2pmed.medical.supply.medicines.quantities import exact
-from p2pmed.sentences import error_text, say
+from p2pmed.sentences import error_text, say, say_check
 
 
 def counted(prescribed: Prescribed | None, count: int) -> str:
@@ -78,7 +78,9 @@ def why_not(found: Found, no: No, day: int) -> str:
             why = end.reason.replace("-", " ")
             if end.cancelled:
                 return error_text(
-                    say("Cancelled on {0}: {1}. Do not give it.", day_text(end.day), why)
+                    say_check("Cancelled on {0}: {1}. Do not give it.", day_text(end.day), why)
                 )
-            return error_text(say("Closed on {0}: {1}. Do not give it.", day_text(end.day), why))
+            return error_text(
+                say_check("Closed on {0}: {1}. Do not give it.", day_text(end.day), why)
+            )
     return no.meaning

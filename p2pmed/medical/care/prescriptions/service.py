@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, NoReturn, TypeAlias
 
 import msgspec
 
-from p2pmed.errors import ConfigError, Denied, P2pmedError
+from p2pmed.errors import ConfigError, Conflict, Denied, Invalid, NotFound, P2pmedError
 from p2pmed.functions.asked import Card, Facility, Patient
 from p2pmed.functions.desk import Receipt
 from p2pmed.functions.finding import day_text, own_place
@@ -244,7 +244,7 @@ class Prescriptions:
         changed = (count, other.prescribed.unit) != (wanted, found.prescribed.unit)
         gave = other.prescribed.unit.many(count)
         if changed and len(scan) >= PACKS_MAX:
-            raise ConfigError("packs: too many at once")
+            raise Invalid("packs: too many at once")
         alone = await self._is_alone(found, other, wanted, pack, box_empty=box_empty)
         as_given = replace(found, prescribed=other.prescribed)
         packs = await self._hand_out(as_given, scan, 0 if pack else count)
@@ -315,7 +315,7 @@ class Prescriptions:
         found, here = find_prescription(self._desk, prescription), own_place(self._desk)
         own = [entry_id for entry_id, row in found.facts.given if row.place == here]
         if not own:
-            raise ConfigError("prescription: this place has given nothing that could be undone")
+            raise NotFound("prescription: this place has given nothing that could be undone")
         last = max(own, key=lambda given: written_at(self._desk, given))  # not by their days
         await self._take_back(found, last)
         earlier = written_at(self._desk, last)
@@ -332,9 +332,10 @@ class Prescriptions:
     def _must_be_known(self) -> None:
         """Raises ``ConfigError`` where the ledger would refuse whatever is written of it."""
         if not self._desk.knows(KIND, 1):
-            raise ConfigError(
+            raise Conflict(
                 "the mesh goes by older rules, which do not know prescriptions yet",
                 hint="update the program of every seat: `p2pmed mesh status` shows which lack it",
+                code="older-rules",
             )
 
     async def _write(
@@ -363,7 +364,7 @@ class Prescriptions:
         """Raises ``ConfigError`` with a sentence if so much cannot be given here today."""
         no = refusal(self._desk, found, quantity)
         if no is not None:
-            raise ConfigError(why_not(found, no, self._desk.days.this_day()))
+            raise Conflict(why_not(found, no, self._desk.days.this_day()))
 
     async def _hold(self, found: Found) -> Receipt:
         day, told = self._desk.days.this_day(), self._told(found)
@@ -417,10 +418,10 @@ class Prescriptions:
             # Another ledger may have ordered this hold first, and would keep it for days.
             await self._write(found.name, PrescriptionRelease(prescription=found.id))
         if code not in set(PrescriptionRefusal):
-            raise ConfigError(self._desk.meaning(code))
+            raise Conflict(self._desk.meaning(code), code="refused")
         if holder is not None and holder.place == own_place(self._desk):  # by the order here
             again = replace(again, facts=replace(again.facts, held=None))
-        raise ConfigError(why_not(again, PrescriptionRefusal(code), self._desk.days.this_day()))
+        raise Conflict(why_not(again, PrescriptionRefusal(code), self._desk.days.this_day()))
 
     async def _until_free(self, found: Found) -> None:
         """Wait for the release of a hold that came first here, and second where it counts."""
@@ -480,7 +481,7 @@ class Prescriptions:
         patient's card provides one.
         """
         if card is not None and card.patient != patient:
-            raise ConfigError("that card is another patient's")
+            raise Invalid("that card is another patient's")
         must_be_one(medicine)
         wanted = Wanted(
             medicine=" ".join(medicine.split()),
@@ -515,7 +516,7 @@ class Prescriptions:
         be checked, for the prescriber.
         """
         if wanted.pharmacy and not self._desk.readers_at(wanted.pharmacy):
-            raise ConfigError(
+            raise NotFound(
                 say(
                     "pharmacy: nobody who hands out medicines is known at {0}",
                     repr(wanted.pharmacy),
@@ -546,7 +547,11 @@ class Prescriptions:
             )
         person = describe_person(raw, today(self._node).isoformat())
         if person["died"]:
-            raise ConfigError("this patient has died", hint="if not, correct the record first")
+            raise Conflict(
+                "this patient has died",
+                hint="if not, correct the record first",
+                code="patient-died",
+            )
         telecom = msgspec.json.decode(raw).get("telecom") or ()
         phones = [each["value"] for each in telecom if each.get("system") == "phone"]
         return Prescribed(
@@ -748,12 +753,12 @@ class Prescriptions:
         """
         me = member(self._desk.state(), self._desk.key)
         if me is not None and OVERSEERS.isdisjoint(me.roles):
-            raise ConfigError(
+            raise Invalid(
                 "only an authority, a county or a regulator publishes a table of medicines",
                 hint="for practice, do it at the county's site: `p2pmed practice county`",
             )
         if table is None and not self._node.is_practice:
-            raise ConfigError(
+            raise Invalid(
                 "table: a file is needed; the example is for practice networks",
                 hint="whoever answers for medicines here writes or confirms it",
             )

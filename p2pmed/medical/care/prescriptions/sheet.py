@@ -13,7 +13,7 @@ from typing import Annotated, Final
 
 import msgspec
 
-from p2pmed.errors import ConfigError, DecodeError, InvalidTransaction, counted
+from p2pmed.errors import DecodeError, Invalid, InvalidTransaction, counted
 from p2pmed.medical.care.prescriptions.contents import Prescribed
 from p2pmed.medical.care.prescriptions.rows import Terms
 from p2pmed.sentences import say
@@ -126,7 +126,7 @@ def typed_number(text: str) -> str:
         return read_hex(text)
     digits = read_hex(found[1])
     if not re.fullmatch(f"[0-9a-f]{{{DIGITS}}}", digits) or _letter(digits) != found[2].upper():
-        raise ConfigError(
+        raise Invalid(
             "prescription: one of these signs is wrong",
             hint=say("{0} digits and a letter stand on the sheet: compare them one by one", DIGITS),
         )

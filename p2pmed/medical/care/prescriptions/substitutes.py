@@ -13,7 +13,7 @@ from typing import Final
 
 import msgspec
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Conflict, Invalid
 from p2pmed.medical.care.prescriptions.contents import Handed, Prescribed
 from p2pmed.medical.supply.medicines.quantities import (
     NUMBER,
@@ -63,13 +63,9 @@ class Substitute(Discreet, kw_only=True):
             return left
         if count > self.count(left):
             verb = "is" if self.count(left) == 1 else "are"
-            raise ConfigError(
-                say("Only {0} {1} left on this prescription.", self.counted(left), verb)
-            )
+            raise Conflict(say("Only {0} {1} left on this prescription.", self.counted(left), verb))
         if count % self.worth.denominator:
-            raise ConfigError(
-                say("quantity: give a multiple of {0}, or all", self.worth.denominator)
-            )
+            raise Invalid(say("quantity: give a multiple of {0}, or all", self.worth.denominator))
         return int(count * self.worth)
 
 
@@ -81,7 +77,7 @@ def substitute(said: Prescribed, medicine: str) -> Substitute:
     """
     if not medicine:
         return Substitute(prescribed=said)
-    cannot = ConfigError(
+    cannot = Invalid(
         say("The dose of {0} cannot be worked out for {1}.", said.medicine, medicine),
         hint="write the name with its strength, or ask for a new prescription",
     )

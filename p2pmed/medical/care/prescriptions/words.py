@@ -8,12 +8,12 @@ from typing import Any
 from p2pmed.functions.columns import columns, verdict_lines
 from p2pmed.functions.table_files import left_out_lines
 from p2pmed.medical.supply.medicines.quantities import Unit
-from p2pmed.sentences import joined, say
+from p2pmed.sentences import joined, say, say_check, say_stop
 
 
 def shown(answer: Mapping[str, Any]) -> list[str]:
     """A prescription, first of all whether it may be given."""
-    lines = [say("DO NOT GIVE IT: {0}", say(answer["why_not"]))] if answer["why_not"] else []
+    lines = [say_stop("DO NOT GIVE IT: {0}", say(answer["why_not"]))] if answer["why_not"] else []
     lines += [
         _joined(answer["patient"], answer["birth_date"]),
         answer["medicine"],
@@ -23,8 +23,8 @@ def shown(answer: Mapping[str, Any]) -> list[str]:
         if answer.get("needs_answer")
         else "",
         say("only at {0}", answer["pharmacy"]) if answer["pharmacy"] else "",
-        *(say("CHECK: {0}", say(each)) for each in answer["accepted"]),
-        *(say("NOT CHECKED: {0}", say(each)) for each in answer["unchecked"]),
+        *(say_check("CHECK: {0}", say(each)) for each in answer["accepted"]),
+        *(say_check("NOT CHECKED: {0}", say(each)) for each in answer["unchecked"]),
         say("no other medicine may be given for it") if answer["fixed"] else "",
         ""
         if answer["known"]
@@ -85,8 +85,8 @@ def issued(answer: Mapping[str, Any]) -> list[str]:
             supplies,
             answer["until"],
         ),
-        *(say("CHECK: {0}", say(each)) for each in answer["accepted"]),
-        *(say("NOT CHECKED: {0}", say(each)) for each in answer["unchecked"]),
+        *(say_check("CHECK: {0}", say(each)) for each in answer["accepted"]),
+        *(say_check("NOT CHECKED: {0}", say(each)) for each in answer["unchecked"]),
         *([say("closed to other places: {0}", answer["medicine"])] if answer["closed"] else []),
         *(is_open if answer["left_open"] else []),
         say("number {0}; print its sheet: `p2pmed prescription sheet`", answer["number"]),
@@ -110,7 +110,7 @@ def gave(answer: Mapping[str, Any]) -> list[str]:
     lines += [answer["dose"]] if answer.get("dose") else []
     lines += [say("owed: {0}", answer["owed"])] if answer["owed"] else []
     lines += [say("the next supply is due from {0}", answer["due"])] if answer["due"] else []
-    lines += [say("NOT CHECKED: {0}", say(each)) for each in answer["unchecked"]]
+    lines += [say_check("NOT CHECKED: {0}", say(each)) for each in answer["unchecked"]]
     if answer["alone"]:
         lines.append(say("write it into the box on the sheet, and stamp it"))
     return [*lines, *verdict_lines(answer)]
@@ -131,7 +131,9 @@ def published(answer: Mapping[str, Any]) -> list[str]:
     lines = [say("{0} medicines and groups", answer["substances"]), *left_out_lines(answer)]
     if answer.get("undefined"):
         named = ", ".join(answer["undefined"])
-        lines.append(say("CAREFUL: these have no row, so no check finds them by name: {0}", named))
+        lines.append(
+            say_check("CAREFUL: these have no row, so no check finds them by name: {0}", named)
+        )
     if answer["unconfirmed"]:
         lines.append(
             say("{0} are confirmed by nobody: each check will say so", answer["unconfirmed"])

@@ -12,7 +12,7 @@ from typing import Any, Final
 
 from aiohttp import web
 
-from p2pmed.errors import ConfigError, InvalidTransaction, P2pmedError
+from p2pmed.errors import Invalid, InvalidTransaction, P2pmedError
 from p2pmed.identity.roles import Role
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.roles import CARERS, roles
@@ -226,7 +226,7 @@ async def _send(site: Site, request: web.Request) -> web.StreamResponse:
     question = typed["question"]
     try:
         if not typed["to"] or not question:
-            raise ConfigError("where to, and what do you want to know?", hint="both are needed")
+            raise Invalid("where to, and what do you want to know?", hint="both are needed")
         if typed["to"] == ON_PAPER:
             said = [person.said[name] for name in along if name in person.said]
             return await _on_paper(site, request, person, typed, [*said, *parts])
@@ -254,7 +254,7 @@ async def _on_paper(
     """A letter to print, for a hospital without p2pmed; the record notes that it was written."""
     node, urgency = site.node, _urgency(typed)
     if not typed["name"]:
-        raise ConfigError("which hospital?", hint="write its name")
+        raise Invalid("which hospital?", hint="write its name")
     noted = {
         "resourceType": "ServiceRequest",
         "status": "active",

@@ -16,7 +16,13 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias, Unpack, cast
 
 from p2pmed.aio.receipts import Receipt
 from p2pmed.aio.threads import by_size
-from p2pmed.errors import ConfigError, DecodeError, Denied, InvalidTransaction, LocalProtocolError
+from p2pmed.errors import (
+    DecodeError,
+    Denied,
+    Invalid,
+    InvalidTransaction,
+    LocalProtocolError,
+)
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import find_one, own_place
 from p2pmed.functions.function import Says, act
@@ -141,7 +147,7 @@ def _window(desk: Desk, text: str) -> tuple[str, int]:
     code, _, typed = text.partition("=")
     days = whole_number(typed, "days")
     if days is None or days > DAYS_MAX:
-        raise ConfigError("a window is CODE=DAYS", hint="such as 4548-4=60")
+        raise Invalid("a window is CODE=DAYS", hint="such as 4548-4=60")
     return code, days
 
 

@@ -12,7 +12,7 @@ from typing import Any, Final
 
 from aiohttp import web
 
-from p2pmed.errors import ConfigError, Locked, P2pmedError
+from p2pmed.errors import Invalid, Locked, P2pmedError
 from p2pmed.functions.roles import CARE
 from p2pmed.identity.persons import Signer
 from p2pmed.medical.care.surgery.checklist import ITEMS, QUESTIONS, ROLES, STEPS, Phase, TeamRole
@@ -86,7 +86,7 @@ def _phase(seen: Operation) -> Phase | None:
 
 async def _plan(site: Site, request: web.Request, what: str) -> bytes:
     if not what:
-        raise ConfigError("what is planned?", hint="in words, such as appendectomy")
+        raise Invalid("what is planned?", hint="in words, such as appendectomy")
     patient = site.handles.patient(request.match_info["handle"])
     procedure = fhir_json(
         resourceType="Procedure",
@@ -121,14 +121,14 @@ async def _write(site: Site, surgery: bytes, form: Mapping[str, str]) -> list[st
                 signed = await theatre.record_phase(surgery, phase, no=no, skip=skip, people=people)
         written = signed.receipt
     else:
-        raise ConfigError("what was done?", hint="press one of the buttons")
+        raise Invalid("what was done?", hint="press one of the buttons")
     return [] if written.verdict.applied else [say(written.meaning)]
 
 
 def _answer(form: Mapping[str, str], item: str) -> str:
     answer = form.get(item, "")
     if answer not in ("yes", "no", "skip"):
-        raise ConfigError(say("{0}: not answered", QUESTIONS[item]), hint="answer every line")
+        raise Invalid(say("{0}: not answered", QUESTIONS[item]), hint="answer every line")
     return answer
 
 
@@ -148,13 +148,13 @@ async def _signer(
 ) -> Signer:
     name, words = form.get(f"name{role.value}", ""), form.get(f"words{role.value}", "")
     if not name or not words:
-        raise ConfigError(
+        raise Invalid(
             say("the {0} has not signed", role.name.lower()), hint="choose a name, and type the PIN"
         )
     try:
         return await stack.enter_async_context(site.node.sessions.signing(words, name))
     except Locked as error:
-        raise ConfigError(say("{0}: wrong PIN or passphrase", name), hint=error.hint) from error
+        raise Invalid(say("{0}: wrong PIN or passphrase", name), hint=error.hint) from error
 
 
 async def _one(

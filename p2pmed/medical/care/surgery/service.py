@@ -22,9 +22,9 @@ import msgspec
 from p2pmed.aio.receipts import Receipt
 from p2pmed.aio.threads import by_size
 from p2pmed.errors import (
-    ConfigError,
     DecodeError,
     Denied,
+    Invalid,
     InvalidTransaction,
     LocalProtocolError,
     P2pmedError,
@@ -441,7 +441,7 @@ class Surgery:
         """
         unknown = sorted({*no, *skip} - set(ITEMS[phase]))
         if unknown:
-            raise ConfigError(
+            raise Invalid(
                 say("{0} is no item of that phase", repr(unknown[0][:64])),
                 hint=", ".join(ITEMS[phase]),
             )
@@ -651,12 +651,12 @@ def refuse_slips(people: Sequence[tuple[Signer, TeamRole]], needed: Iterable[Tea
     present = [role for _, role in people]
     missing = [role.name.lower() for role in needed if role not in present]
     if missing:
-        raise ConfigError(
+        raise Invalid(
             say("signers: {0} must sign this too", " and ".join(missing)),
             hint=say("--sign {0}=FILE; `p2pmed card person` makes the file", missing[0]),
         )
     if len({person.person for person, _ in people}) < len(people):
-        raise ConfigError("signers: one person signs for one role only")
+        raise Invalid("signers: one person signs for one role only")
 
 
 def unfit(desk: Desk, people: Iterable[tuple[Signer, TeamRole]]) -> tuple[UnfitSigner, ...]:

@@ -7,7 +7,7 @@ from typing import Any
 
 from p2pmed.functions.columns import moment
 from p2pmed.medical.care.surgery.checklist import QUESTIONS
-from p2pmed.sentences import joined, say, say_code, say_count
+from p2pmed.sentences import joined, say, say_check, say_code, say_count
 
 
 def listed(answer: Mapping[str, Any]) -> list[str]:
@@ -36,9 +36,9 @@ def shown(answer: Mapping[str, Any]) -> list[str]:
         )
         words = say("closed to this device") if each["sealed"] else each["words"]
         lines += [say("      {0}", line) for line in words.splitlines()]
-    lines += [say("CHECK, missing: {0}", say_code(each)) for each in answer["missing"]]
+    lines += [say_check("CHECK, missing: {0}", say_code(each)) for each in answer["missing"]]
     lines += [say("late: {0} {1}", each["id"][:16], say(each["why"])) for each in answer["late"]]
     return lines + [
-        say("CHECK, answered no: {0}", say(QUESTIONS.get(each.rpartition(": ")[2], each)))
+        say_check("CHECK, answered no: {0}", say(QUESTIONS.get(each.rpartition(": ")[2], each)))
         for each in answer["answered_no"]
     ]

@@ -9,7 +9,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.aio.threads import in_thread
-from p2pmed.errors import ConfigError, Denied
+from p2pmed.errors import Denied, Invalid, NotFound
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.finding import day_at
 from p2pmed.ledger.transaction import Entry
@@ -133,11 +133,11 @@ def _inside(members: dict[str, Any]) -> Iterator[bytes]:
 async def picture_of(node: Records, material: Material, number: int, boxes: list[Box]) -> Cleaned:
     """File ``number``, from 1. Raises ``ConfigError``, and ``LocalProtocolError`` if it is away."""
     if not 1 <= number <= len(material.files):
-        raise ConfigError("no such picture is in it", hint="see `p2pmed teaching draft`")
+        raise NotFound("no such picture is in it", hint="see `p2pmed teaching draft`")
     raw = material.files[number - 1]
     if isinstance(raw, Link):
         if raw.size > BYTES_MAX:
-            raise ConfigError("the file is too large")
+            raise Invalid("the file is too large")
         async with node.attachments.open(raw) as reader:
             raw = await reader.read()
     uids = [int.from_bytes(node.desk.entropy.token(16), "big") for _ in range(3)]

@@ -11,7 +11,7 @@ from typing import Any, Final
 
 from aiohttp import web
 
-from p2pmed.errors import ConfigError, Denied, P2pmedError
+from p2pmed.errors import Conflict, Denied, P2pmedError
 from p2pmed.functions.roles import CARE
 from p2pmed.medical.care.referrals.pages import places_of
 from p2pmed.medical.care.teaching.service import JPEG
@@ -122,7 +122,7 @@ async def _pressed(site: Site, consult: bytes, typed: dict[str, str]) -> None:
         numbers = [each for each in _ticked(typed, "picture") if each.isdecimal()]
         is_same = typed.get("shown") == " ".join(covers)
         if not is_same or (await node.teaching.draft(consult, text=text)).text != text:
-            raise ConfigError("it has changed: look at it again", hint="nothing was published")
+            raise Conflict("it has changed: look at it again", hint="nothing was published")
         made = await node.teaching.publish(
             consult,
             typed.get("title", ""),

@@ -13,7 +13,7 @@ from array import array
 from collections.abc import Sequence
 from typing import Any, Final, TypeAlias
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.medical.patient.attachments import xrays
 from p2pmed.medical.patient.attachments.photographs import opened_photo
 from p2pmed.medical.record.access.files import SHORT_BYTES_MAX
@@ -101,7 +101,7 @@ def _small(picture: Any) -> bytes:
         picture.save(written := io.BytesIO(), format="JPEG", quality=85)
         if written.tell() <= SHORT_BYTES_MAX:
             return written.getvalue()
-    raise ConfigError("a photograph does not get small enough", hint="take one with less in it")
+    raise Invalid("a photograph does not get small enough", hint="take one with less in it")
 
 
 def _header(found: Any, names: Names, uids: Sequence[int]) -> Any:

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
 from p2pmed.aio.threads import in_thread
-from p2pmed.errors import ConfigError, DecodeError, Denied, LocalProtocolError
+from p2pmed.errors import ConfigError, Conflict, DecodeError, Denied, Invalid, LocalProtocolError
 from p2pmed.functions.asked import Card, LeaveEnd, ReaderKey
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import find_one
@@ -127,10 +127,10 @@ class Teaching:
         patient, now = found.patient, node.opener.now_ms()
         hand = speaking_for(card, patient, node.state(), now)
         if is_person_erased(node.state(), patient):
-            raise ConfigError("a registration of this person was erased")
+            raise Conflict("a registration of this person was erased")
         if self.terms(found) is not None:
             hint = "to change it, take it back first: `p2pmed teaching revoke`"
-            raise ConfigError("the patient has consented already", hint=hint)
+            raise Conflict("the patient has consented already", hint=hint)
         at = max(now, (found.row.teach_hlc >> 16) + 1)  # after a withdrawal, by any clock
         terms = Terms(consult, at, until_ms, pictures, hand.under, node.desk.entropy.token(16))
         proof = hand.secrets.sign(said(PURPOSE, node.network, patient, [terms.number]))
@@ -208,7 +208,7 @@ class Teaching:
         self, terms: Terms, material: Material, number: int, boxes: dict[int, list[Box]]
     ) -> Cleaned:
         if not terms.pictures:
-            raise ConfigError("the patient has not consented to pictures")
+            raise Conflict("the patient has not consented to pictures")
         return await picture_of(self._node, material, number, boxes.get(number, []))
 
     @act(CARE, example="81b2 --into draft", words=words.draft)
@@ -285,7 +285,7 @@ class Teaching:
         is_closed = material.is_confidential or bool(hints_at(f"{title}; {text}"))
         if is_closed and readers:
             hint = "leave out the readers, and show it from here"
-            raise ConfigError("a confidential case is read at this device alone", hint=hint)
+            raise Invalid("a confidential case is read at this device alone", hint=hint)
         files = await self._files(terms, material, pictures, _boxes(covers))
         patient, key = found.patient, new_case_key(node.desk.entropy)
         wraps = wrap_case(
@@ -312,11 +312,11 @@ class Teaching:
     ) -> tuple[Attachment, ...]:
         """Nothing is stored before every picture has passed."""
         if not boxes.keys() <= {*numbers}:
-            raise ConfigError("cover: that picture is not among those of the case")
+            raise Invalid("cover: that picture is not among those of the case")
         made = {each: await self._picture(terms, material, each, boxes) for each in numbers}
         for number, one in made.items():
             if one.has_text and number not in boxes:
-                raise ConfigError(say("picture {0} has text in it: cover that (--cover)", number))
+                raise Invalid(say("picture {0} has text in it: cover that (--cover)", number))
         files = []
         for at, one in enumerate(made.values(), 1):
             files.append(Attachment(name=f"picture-{at}.jpg", type=JPEG, content=one.jpeg))
@@ -428,7 +428,7 @@ def _no_consent() -> Denied:
 
 def _must_fit(title: str, text: str, readers: int, pictures: int, *, reviewed: bool) -> None:
     if not 0 < len(title) <= TITLE_MAX or len(text) > TEXT_MAX:
-        raise ConfigError(
+        raise Invalid(
             say(
                 "title: 1 to {0} characters; text: at most {1}",
                 TITLE_MAX,
@@ -436,11 +436,11 @@ def _must_fit(title: str, text: str, readers: int, pictures: int, *, reviewed: b
             )
         )
     if readers > READERS_MAX or pictures > PICTURES_MAX:
-        raise ConfigError(
+        raise Invalid(
             say("a case has at most {0} readers and {1} pictures", READERS_MAX, PICTURES_MAX)
         )
     if not reviewed:
-        raise ConfigError(
+        raise Invalid(
             "is a name or a face left in the text or a picture?",
             hint="only a person can tell: look at the draft, and confirm it (--reviewed)",
         )
@@ -455,6 +455,6 @@ def _boxes(covers: Sequence[str]) -> dict[int, list[Box]]:
         left, top, right, bottom = EDGES.get(match[2] if match else "", typed)
         if match is None or not (left < right <= 100 and top < bottom <= 100):
             hint = "1:top, or left, top, right and bottom in hundredths: 1:10,0,60,25"
-            raise ConfigError("cover: which part of which picture?", hint=hint)
+            raise Invalid("cover: which part of which picture?", hint=hint)
         found.setdefault(int(match[1]), []).append((left, top, right, bottom))
     return found

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid, NotFound
 from p2pmed.values import Moment, Value
 
 __all__ = [
@@ -25,12 +25,16 @@ __all__ = [
 ]
 
 
-class UnknownCode(ConfigError):
+class UnknownCode(NotFound):
     """The code system does not have it. Over FHIR this is a 404."""
 
+    code = "unknown-code"
 
-class TooCostly(ConfigError):
+
+class TooCostly(Invalid):
     """More codes than one answer may have. Over FHIR this is ``too-costly``."""
+
+    code = "too-costly"
 
 
 class LoadedWork(Value, kw_only=True):

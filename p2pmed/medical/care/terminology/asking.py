@@ -10,7 +10,7 @@ from typing import Final
 
 import msgspec
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.functions.desk import Rows
 from p2pmed.medical.care.terminology.answers import (
     Code,
@@ -99,9 +99,7 @@ def _concept(rows: Rows, code: str, system: str) -> tuple[Work, int, str, Code]:
             found.append((work, row[5], row[6], _code(row[:5])))
     if len(found) > 1:
         where = ", ".join(work.called for work, *_ in found)
-        raise ConfigError(
-            say("{0} is a code of {1}", code[:64], where), hint="name the code system"
-        )
+        raise Invalid(say("{0} is a code of {1}", code[:64], where), hint="name the code system")
     if not found:
         where = held[0].called if held else "any code system that is loaded"
         raise UnknownCode(say("{0} is no code of {1}", repr(code[:64]), where))

@@ -11,7 +11,7 @@ from collections.abc import Iterator, Mapping
 from hashlib import sha256
 from typing import Any, Final, Literal, TypeAlias
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.functions.desk import Rows
 from p2pmed.medical.care.terminology.resources import (
     CodeSystem,
@@ -119,7 +119,7 @@ def _walk(system: CodeSystem, again: list[tuple[int, int]]) -> Iterator[tuple[Co
         if is_new:
             yield concept, parent
         elif concept.display and searchable(display) != searchable(concept.display):
-            raise ConfigError(
+            raise Invalid(
                 say(
                     "{0}: the code {1} stands twice, with different names",
                     system.url,

@@ -16,7 +16,7 @@ from typing import Final
 
 import msgspec
 
-from p2pmed.errors import ConfigError, InvalidTransaction
+from p2pmed.errors import ConfigError, Invalid, InvalidTransaction
 from p2pmed.medical.care.terminology.resources import kind_of
 from p2pmed.medical.fhir.json import typed
 from p2pmed.sentences import say, sentence_of
@@ -77,7 +77,7 @@ def open_package(raw: bytes, file: str) -> Package:
             "", [(f"{file}: entry[{at}]", each) for at, each in enumerate(entries) if each]
         )
     except InvalidTransaction as error:
-        raise ConfigError(sentence_of(error), hint=error.hint) from None
+        raise Invalid(sentence_of(error), hint=error.hint) from None
 
 
 def _unmarked(raw: bytes, file: str) -> bytes:
@@ -111,12 +111,12 @@ def _archive(raw: bytes, file: str) -> Package:
 
     found = _package("", resources())
     if not manifests:
-        raise ConfigError(say("{0}: no package/package.json: not a FHIR package", file))
+        raise Invalid(say("{0}: no package/package.json: not a FHIR package", file))
     return replace(found, name=f"{manifests[0].name}#{manifests[0].version}")
 
 
 def _too_large(file: str, most: int) -> ConfigError:
-    return ConfigError(say("{0}: more than {1} bytes when unpacked", file, most))
+    return Invalid(say("{0}: more than {1} bytes when unpacked", file, most))
 
 
 class _Unpacked(gzip.GzipFile):
@@ -140,7 +140,7 @@ def _members(raw: bytes, file: str) -> Iterator[tuple[str, bytes]]:
                 size += member.size
                 stream.end = member.offset_data + member.size + HEAD_BYTES_MAX
                 if number > MEMBERS_MAX:
-                    raise ConfigError(say("more than {0} files", MEMBERS_MAX))
+                    raise Invalid(say("more than {0} files", MEMBERS_MAX))
                 if max(size, member.offset_data) > UNPACKED_BYTES_MAX:
                     raise _too_large(file, UNPACKED_BYTES_MAX)
                 if len(member.pax_headers) > _PAX_MAX:  # global ones add up
@@ -152,6 +152,6 @@ def _members(raw: bytes, file: str) -> Iterator[tuple[str, bytes]]:
                     content = archive.extractfile(member)
                     yield path, content.read() if content else b""
     except (tarfile.TarError, EOFError, OSError, zlib.error) as error:
-        raise ConfigError(
+        raise Invalid(
             say("{0}: damaged, or cut short", file), hint="copy or fetch it again"
         ) from error

@@ -9,7 +9,7 @@ from typing import Annotated, Any, Final, TypeAlias
 
 import msgspec
 
-from p2pmed.errors import ConfigError, InvalidTransaction
+from p2pmed.errors import ConfigError, Invalid, InvalidTransaction, NotFound
 from p2pmed.functions.desk import Desk, Rows
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
@@ -87,7 +87,7 @@ class Terminology:
         now, known = self._desk.now_ms(), [each for each in package.resources if each[0] in KINDS]
         left = package.left + len(package.resources) - len(known)
         if left and not known:
-            raise ConfigError("no code system, value set or map is in it")
+            raise Invalid("no code system, value set or map is in it")
 
         def work(rows: Rows) -> tuple[LoadedWork, ...]:
             return tuple(_put(rows, package.name, now, *each[1:]) for each in known)
@@ -122,9 +122,7 @@ class Terminology:
                 )
             )
             if not found:
-                raise ConfigError(
-                    "nothing of that address is loaded", hint="see `p2pmed codes list`"
-                )
+                raise NotFound("nothing of that address is loaded", hint="see `p2pmed codes list`")
             gone = tuple(_shelved(rows, each) for each in found)
             for each in found:
                 remove(rows, each)
@@ -244,7 +242,7 @@ def _put(rows: Rows, package: str, now_ms: int, file: str, raw: bytes) -> Loaded
     try:
         resource: Resource = read(raw, file)
     except InvalidTransaction as error:
-        raise ConfigError(sentence_of(error), hint=error.hint) from None
+        raise Invalid(sentence_of(error), hint=error.hint) from None
     outcome = put(rows, resource, raw, package=package, now_ms=now_ms)
     name = (resource.resource_type, resource.url, resource.version)
     (work,) = works(rows, "type = ? AND url = ? AND version = ?", name)

@@ -13,7 +13,7 @@ from typing import Any, Final
 
 import msgspec
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid, NotFound
 from p2pmed.functions.desk import Rows
 from p2pmed.medical.care.terminology.loading import works
 from p2pmed.medical.care.terminology.resources import Compose, Filter, Include, Resource, ValueSet
@@ -74,7 +74,7 @@ def find_work(rows: Rows, type_: str, name: str) -> Work:
         )
     if len(found) != 1:
         what = {"CodeSystem": "code system", "ValueSet": "value set"}.get(type_, type_)
-        raise ConfigError(
+        raise NotFound(
             say(
                 "{0} {1}{2} called {3}",
                 len(found) or "no",
@@ -145,7 +145,7 @@ class _Definition:
     def _table(self, query: Query) -> str:
         """The name by which later parts read a query."""
         if len(self._tables) >= PARTS_MAX:
-            raise ConfigError(say("the value set has more than {0} parts", PARTS_MAX))
+            raise Invalid(say("the value set has more than {0} parts", PARTS_MAX))
         self._tables.append(query)
         return f"part{len(self._tables) - 1}"
 
@@ -165,7 +165,7 @@ class _Definition:
 
     def of(self, work: Work, within: tuple[str, ...]) -> Query:
         if work.url in within or len(within) > DEPTH_MAX:
-            raise ConfigError(say("the value set {0} is defined by itself", work.called))
+            raise Invalid(say("the value set {0} is defined by itself", work.called))
         found = msgspec.json.decode(work.body, type=ValueSet)
         if found.compose is None:
             return self._listed(found)
@@ -199,7 +199,7 @@ class _Definition:
         found = [self._of_system(part)] if part.system else []
         found += [self.of(find_work(self._rows, "ValueSet", it), within) for it in part.value_set]
         if not found:
-            raise ConfigError("a part of the value set names neither a system nor a value set")
+            raise Invalid("a part of the value set names neither a system nor a value set")
         if len(found) == 1:
             return found[0]
         first, *others = map(self._table, found)
@@ -220,7 +220,7 @@ class _Definition:
             )
         if work is None:
             version = f" in version {part.version}" if part.version else ""
-            raise ConfigError(
+            raise NotFound(
                 say(
                     "the value set needs the code system {0}{1}, which is not loaded",
                     part.system,
@@ -282,7 +282,7 @@ def _passes(work: Work, each: Filter) -> Query:
         given = json.dumps([each.value]) if each.op == "=" else several
         among = " AND value IN (SELECT value FROM json_each(?))"
         return Query(having.format(no, among), (work.id, each.property, given))
-    raise ConfigError(
+    raise Invalid(
         say(
             "the value set asks for concepts of {0} with {1} {2} {3}, which this program "
             "cannot work out",

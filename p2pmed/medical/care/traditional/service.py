@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 from difflib import get_close_matches
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import ConfigError, Invalid, NotFound
 from p2pmed.functions.asked import Patient, When
 from p2pmed.functions.desk import Receipt
 from p2pmed.functions.finding import built
@@ -210,7 +210,7 @@ class Traditional:
         if name and known is None:
             self._must_not_be_misspelt(name, parts)
         if parts and not 1 <= days <= DAYS_MAX:
-            raise ConfigError(say("days: for how many, from 1 to {0}?", DAYS_MAX))
+            raise Invalid(say("days: for how many, from 1 to {0}?", DAYS_MAX))
         if known is not None:
             name = known.name if parts == known.ingredients else f"{known.name} (modified)"
         return name or UNNAMED, parts
@@ -223,7 +223,7 @@ class Traditional:
         for near in get_close_matches(key, by_key, n=1, cutoff=ALIKE[key.isascii()]):
             usual = {herb_key(each.name) for each in by_key[near].ingredients}
             if 2 * len(usual & given) <= len(usual):
-                raise ConfigError(
+                raise NotFound(
                     say("the book has no formula of this name: is it {0}?", by_key[near].name),
                     hint="write its name as the book does; keep another formula in the book first",
                 )
@@ -239,7 +239,7 @@ class Traditional:
 
 
 def _which_ingredients() -> ConfigError:
-    return ConfigError(
+    return Invalid(
         "which ingredients has the formula?",
         hint="name one of the book, or write each with its amount: Gui Zhi 9 g",
     )

@@ -12,7 +12,7 @@ from collections.abc import Iterable, Sequence
 from fractions import Fraction
 from typing import Final
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Conflict, Invalid, NotFound
 from p2pmed.medical.care.traditional.rules import INGREDIENTS_MAX, NAME_MAX, Ingredient
 from p2pmed.medical.supply.medicines.alike import herb_key, plainly
 from p2pmed.medical.supply.medicines.quantities import exact
@@ -63,10 +63,10 @@ def read_ingredients(texts: Iterable[str]) -> tuple[Ingredient, ...]:
     apart = _EACH.sub(lambda m: "、".join(e + m[2] for e in re.split("[、 ]", m[1])), text)
     lines = [line for each in _BETWEEN.split(apart) if (line := " ".join(each.split()))]
     if len(text) > TEXT_MAX or len(lines) > INGREDIENTS_MAX:
-        raise ConfigError(say("a formula has at most {0} ingredients", INGREDIENTS_MAX))
+        raise Invalid(say("a formula has at most {0} ingredients", INGREDIENTS_MAX))
     found = tuple(_ingredient(number, line) for number, line in enumerate(lines, 1))
     if len({herb_key(each.name) for each in found}) < len(found):
-        raise ConfigError("an ingredient stands twice", hint="write it once, with its whole amount")
+        raise Invalid("an ingredient stands twice", hint="write it once, with its whole amount")
     return found
 
 
@@ -75,18 +75,18 @@ def _ingredient(number: int, line: str) -> Ingredient:
     name = " ".join(filter(None, (match[1].strip(" :"), match[6]))) if match else ""
     is_unsure = match is not None and match[1].endswith(_POINT)
     if match is None or is_unsure or not plainly(name) or len(name) > NAME_MAX:
-        raise ConfigError(
+        raise Invalid(
             say("ingredient {0}: its name, and how much for one day?", number),
             hint="in grams or pieces: Gui Zhi 9 g, Da Zao 4 pieces",
         )
     if _NOT_FOR_A_DAY.search(name):
-        raise ConfigError(
+        raise Invalid(
             say("ingredient {0}: its name, and how much for one day?", number),
             hint="write one name with its whole amount for a day; how often belongs in --how",
         )
     thousandths = exact(match[2], "ingredient") * (1 if match[4] else 1_000)
     if thousandths.denominator != 1 or not 1 <= thousandths <= 1_000_000:
-        raise ConfigError(
+        raise Invalid(
             say("ingredient {0}: nobody can weigh this amount for one day", number),
             hint="from 1 mg to 1000 g",
         )
@@ -126,17 +126,17 @@ def changed(
     for name in without:
         if found.pop(herb_key(name), None) is None:
             hint = "see `p2pmed traditional list`"
-            raise ConfigError("without: the formula has no such ingredient", hint=hint)
+            raise NotFound("without: the formula has no such ingredient", hint=hint)
     named, booked = ({herb_key(each.name) for each in some} for some in (given, base))
     added = {_bare(each.name) for each in given if herb_key(each.name) not in booked}
     for key, each in found.items():
         if key not in named and _bare(each.name) in added:
-            raise ConfigError(
+            raise Conflict(
                 say("{0} is there already{1}. Instead of it, or on top?", each.name, ""),
                 hint="leave it out with --without, or write both with their amounts",
             )
     if len(found) > INGREDIENTS_MAX:
-        raise ConfigError(say("a formula has at most {0} ingredients", INGREDIENTS_MAX))
+        raise Invalid(say("a formula has at most {0} ingredients", INGREDIENTS_MAX))
     return tuple(found.values())
 
 
@@ -144,14 +144,14 @@ def read_diagnosis(text: str, system: str) -> Diagnosis:
     """Words, and perhaps a code in brackets: of ``system``, else of ICD-11's chapter 26."""
     text = " ".join(unicodedata.normalize("NFKC", text[: 2 * LINE_MAX]).split())
     if len(text) > LINE_MAX:
-        raise ConfigError(say("a diagnosis has at most {0} characters", LINE_MAX))
+        raise Invalid(say("a diagnosis has at most {0} characters", LINE_MAX))
     match = _CODED.fullmatch(text)
     if match is None:
         return Diagnosis(text=text)
     if system:
         return Diagnosis(text=match[1], code=match[2], system=system)
     if not _CHAPTER_26.fullmatch(match[2].upper()):
-        raise ConfigError(
+        raise Invalid(
             "this code is not of ICD-11's chapter on traditional medicine",
             hint="leave it out, or name its list (--system); other diagnoses belong in a visit",
         )

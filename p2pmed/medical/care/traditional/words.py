@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from p2pmed.sentences import say
+from p2pmed.sentences import say, say_check
 
 
 def book(answer: Mapping[str, Any]) -> list[str]:
@@ -22,7 +22,7 @@ def checked(answer: Mapping[str, Any]) -> list[str]:
         name = f"{each['name']} {each['amount']}"
         looked = say("checked: {0}", ", ".join(each["checked"]))
         lines.append(say("{0}: {1}", name, looked if each["known"] else say("not checked")))
-        lines += [say("CHECK FIRST: {0}", text) for text in each["against"]]
+        lines += [say_check("CHECK FIRST: {0}", text) for text in each["against"]]
         lines += each["notes"]
     gaps = dict.fromkeys(gap for each in parts for gap in each["unchecked"])
     return [*lines, *(say("not checked: {0}", each) for each in gaps)]
@@ -39,5 +39,5 @@ def treated(answer: Mapping[str, Any]) -> list[str]:
             say("the code {0} is not checked: no list is loaded", e)
             for e in answer["unchecked_codes"]
         ),
-        *(say("NOT IN THE RECORD YET: {0}", each) for each in answer["withheld"]),
+        *(say_check("NOT IN THE RECORD YET: {0}", each) for each in answer["withheld"]),
     ]

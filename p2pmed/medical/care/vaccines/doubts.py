@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 from datetime import date, timedelta
 from typing import Final
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Conflict
 from p2pmed.medical.care.vaccines.doses import TD, TD_FROM_MONTHS, Child, given_in
 from p2pmed.medical.care.vaccines.engine import (
     LIVE_DAYS,
@@ -23,20 +23,24 @@ from p2pmed.medical.care.vaccines.engine import (
 from p2pmed.medical.care.vaccines.products import Product
 from p2pmed.medical.care.vaccines.schedule import Vaccine
 from p2pmed.medical.patient.chart import age_of
-from p2pmed.sentences import error_text, joined, say
+from p2pmed.sentences import error_text, joined, say, say_check
 from p2pmed.values import replace
 
 TOO_EARLY: Final = (Verdict.TOO_YOUNG, Verdict.ZERO, Verdict.TOO_SOON, Verdict.LIVE)
 
 
-class CheckFirst(ConfigError):
+class CheckFirst(Conflict):
     """Something speaks against a dose, and nobody has said why it is right."""
+
+    code = "check-first"
 
     def __init__(self, doubts: Sequence[str], *, grave: bool = False) -> None:
         hint = "if it was given all the same, say why (--because)"
         if grave:
             hint = "say why (--because) with a second person (--person), or that it has --happened"
-        super().__init__(say("CHECK FIRST: {0}", joined(" ", map(error_text, doubts))), hint=hint)
+        super().__init__(
+            say_check("CHECK FIRST: {0}", joined(" ", map(error_text, doubts))), hint=hint
+        )
         self.doubts = tuple(map(str, doubts))
         self.grave = grave
         """Whether a reason alone is not enough."""

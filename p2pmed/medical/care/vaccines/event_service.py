@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
-from p2pmed.errors import ConfigError, DecodeError
+from p2pmed.errors import DecodeError, Invalid, NotFound
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import built, day_text, find_one
 from p2pmed.functions.function import Says, act
@@ -113,7 +113,7 @@ class EventDesk:
         desk.must_know([EventWithdrawal(event)])
         await desk.held_back.release(lambda each: each in self._waiting(dose))
         if not (bodies := self._withdrawals(dose)):
-            raise ConfigError("this place has no such report that still counts")
+            raise NotFound("this place has no such report that still counts")
         return (await desk.submit_all(bodies))[-1]
 
     async def retract_later(self, dose: bytes) -> None:
@@ -184,7 +184,7 @@ class EventDesk:
             :READERS_MAX
         ]
         if not readers:
-            raise ConfigError("nobody here could read it later", hint="enrol this device first")
+            raise Invalid("nobody here could read it later", hint="enrol this device first")
         body = (ErasableEvent if under else VaccineEvent)(
             vaccine=vaccine,
             lot=reaction.lot,

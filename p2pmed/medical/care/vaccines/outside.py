@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid, NotFound
 from p2pmed.functions.desk import Desk
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.supply.coldchain import ColdOutside, Item, outside_until
@@ -26,14 +26,13 @@ def until_of(desk: Desk, code: str, lot: str, holder: End) -> int:
 def leaving(desk: Desk, code: str, lot: str, holder: End) -> ColdOutside:
     """What is written when a team takes a lot out. Raises ``ConfigError`` if it must not."""
     if holder.kind is not Kept.TEAM or balance(desk.state(), holder, code, lot) <= 0:
-        raise ConfigError(
-            "team: it has none of that lot",
-            hint='give it some: `p2pmed stock move ... "team A"`',
+        raise NotFound(
+            "team: it has none of that lot", hint='give it some: `p2pmed stock move ... "team A"`'
         )
     items = tuple(coded(desk.state(), code, lot))
     days = min(_allowed(desk, items), default=0)
     if not days:
-        raise ConfigError("its label does not allow it outside the cold chain", hint=SEE_LABEL)
+        raise Invalid("its label does not allow it outside the cold chain", hint=SEE_LABEL)
     now = desk.now_ms()
     return ColdOutside(items=items, team=holder.name, since=now, until=now + days * DAY_MS)
 

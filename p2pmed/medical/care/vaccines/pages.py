@@ -13,7 +13,7 @@ from typing import Final
 
 from aiohttp import web
 
-from p2pmed.errors import ConfigError, P2pmedError
+from p2pmed.errors import Invalid, P2pmedError
 from p2pmed.medical.care.certificates.answers import Issued
 from p2pmed.medical.care.certificates.pages import show_paper
 from p2pmed.medical.care.vaccines.answers import (
@@ -133,7 +133,7 @@ async def _done(site: Site, patient: bytes, typed: Form) -> Told:
     try:
         act = ACTS.get(typed["act"])
         if act is None:
-            raise ConfigError("nothing was chosen", hint="choose one of the answers")
+            raise Invalid("nothing was chosen", hint="choose one of the answers")
         return await act(site.node, patient, typed)
     except P2pmedError as error:
         return Told(fault=error)
@@ -252,7 +252,7 @@ async def _give(node: Node, patient: bytes, typed: Form) -> Told:
 async def _elsewhere(node: Node, patient: bytes, typed: Form) -> Told:
     day = picked_day(typed["on"])
     if day is None:
-        raise ConfigError("on which day was it given?", hint="as the card says it")
+        raise Invalid("on which day was it given?", hint="as the card says it")
     source = typed["source"] or "card seen"
     gave = await node.vaccines.elsewhere(patient, typed["vaccine"], day, source=source)
     return Told(done="elsewhere", gave=gave)

@@ -7,7 +7,7 @@ from typing import Annotated, Any
 
 import msgspec
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Conflict, Invalid
 from p2pmed.functions.asked import Day
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import day_text
@@ -83,7 +83,7 @@ class VaccineStore:
         if line is None:
             known = ", ".join(each.code for each in schedule)
             fault = say("vaccine: {0} is none of the schedule", repr(text[:40]))
-            raise ConfigError(fault, hint=say("one of {0}", known))
+            raise Invalid(fault, hint=say("one of {0}", known))
         return named(line, wanted)
 
     @act(
@@ -115,14 +115,15 @@ class VaccineStore:
         """
         me = member(self._desk.state(), self._desk.key)
         if me is not None and OVERSEERS.isdisjoint(me.roles):
-            raise ConfigError(
+            raise Invalid(
                 "only an authority, a county or a regulator publishes a schedule",
                 hint="for practice, do it at the county's site: `p2pmed practice county`",
             )
         if not self._desk.knows(KIND, 1):
-            raise ConfigError(
+            raise Conflict(
                 "the mesh goes by older rules, which do not know vaccination schedules yet",
                 hint="update the program of every seat: `p2pmed mesh status` shows which lack it",
+                code="older-rules",
             )
         first = self._desk.days.this_day() if since is None else since
         given = table if table is not None else who_schedule()

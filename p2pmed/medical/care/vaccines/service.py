@@ -11,7 +11,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
 from p2pmed.aio.receipts import Receipt
-from p2pmed.errors import ConfigError, Denied, P2pmedError
+from p2pmed.errors import Denied, Invalid, NotFound, P2pmedError
 from p2pmed.functions.asked import Day, Patient, Record
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.columns import when
@@ -334,7 +334,7 @@ class Vaccines:
     def _day(self, day: int | None, *, ahead: bool = False) -> date:
         found = today(self._node) if day is None else EPOCH + timedelta(days=day)
         if found > today(self._node) and not ahead:
-            raise ConfigError("on: that day is still to come")
+            raise Invalid("on: that day is still to come")
         return found
 
     @act(CARE, example="3f2a", words=words.card, reads=True)
@@ -461,7 +461,7 @@ class Vaccines:
             for dose in child.doses:
                 if dose.record == record:
                     return child, dose
-        raise ConfigError("that record is no dose that stands", hint="`p2pmed vaccines show`")
+        raise NotFound("that record is no dose that stands", hint="`p2pmed vaccines show`")
 
     def _staff(self) -> str:
         return self._desk.staff().get(self._node.sessions.actor, "")
@@ -474,7 +474,7 @@ class Vaccines:
         line = line_for(self.schedule, dose.products)
         if line is None:
             hint = "say which one it was"
-            raise ConfigError("vaccine: it is in no line of the schedule", hint=hint)
+            raise Invalid("vaccine: it is in no line of the schedule", hint=hint)
         return line
 
     def _name_of(self, dose: Dose) -> str:
@@ -569,7 +569,7 @@ class Vaccines:
         """Record a dose that another place gave."""
         found, child, day = self.product(vaccine), await self._child(patient), self._day(on)
         if child.born is not None and day < child.born[0]:
-            raise ConfigError("on: that is before the birth", hint="compare the two dates")
+            raise Invalid("on: that is before the birth", hint="compare the two dates")
         made = Immunization(
             patient=patient,
             vaccine=found.coding,
@@ -607,7 +607,7 @@ class Vaccines:
             next((each for each in child.doses if each.record == record), None) if child else None
         )
         if child is None or before is None:
-            raise ConfigError("that record is no dose that stands", hint="`p2pmed vaccines show`")
+            raise NotFound("that record is no dose that stands", hint="`p2pmed vaccines show`")
         found = self.product(vaccine) if vaccine else product_in(self._vaccine_of(before), before)
         day = self._day(on) if on is not None else before.day or today(self._node)
         others = replace(child, doses=tuple(each for each in child.doses if each is not before))
@@ -711,7 +711,7 @@ class Vaccines:
             wanted = number.strip().casefold()
             fitting = [each for each in fitting if each.vial.startswith(wanted)]
             if len(fitting) != 1:
-                raise ConfigError(
+                raise NotFound(
                     say("vial: no open vial of {0} has that number", vaccine.name),
                     hint="`p2pmed vaccines vials`, or say the lot",
                 )
@@ -721,7 +721,7 @@ class Vaccines:
         mine = [each for each in usable if each.mine] or usable
         if len({each.lot for each in mine}) > 1:
             told = ", ".join(f"{each.vial} (lot {each.lot})" for each in mine)
-            raise ConfigError(say("vial: which one? Open are {0}", told))
+            raise Invalid(say("vial: which one? Open are {0}", told))
         return mine[0] if mine else None
 
     def _made(

@@ -9,7 +9,7 @@ from functools import partial
 from importlib.resources import files
 from typing import Any, Final
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.functions.finding import built
 from p2pmed.functions.json_tables import Fields
 from p2pmed.functions.sheet_tables import Lines, Sheet, add_once, moved, read_sheet
@@ -51,7 +51,7 @@ def read_schedule(
     top = Fields(table, FIELDS["schedule"], "table")
     source = top.text("source")
     if not source:
-        raise ConfigError("source: who made this table, and from what?")
+        raise Invalid("source: who made this table, and from what?")
     by = confirmed_by or top.text("confirmed_by")
     rows = top.rows("vaccines", FIELDS["vaccine"])
     vaccines = tuple(_vaccine(row, source, by) for row in rows)
@@ -65,7 +65,7 @@ def span_of(text: Any, where: str) -> Span:
     for part in str(text).split():
         match = PART.fullmatch(part)
         if match is None or match[2] not in units:
-            raise ConfigError(
+            raise Invalid(
                 say("{0}: {1} is no age", where, repr(part)), hint="write 6w, 9m, 4y or 1y 4w"
             )
         months += int(match[1]) * units[match[2]][0]
@@ -112,7 +112,7 @@ def _dose(row: Fields) -> DoseRule:
 def _hours(text: Any, where: str) -> int:
     match = PART.fullmatch(str(text))
     if match is None or match[2] not in "hd":
-        raise ConfigError(
+        raise Invalid(
             say("{0}: open: how long is an open vial kept?", where), hint="write 6h or 28d"
         )
     return int(match[1]) * (24 if match[2] == "d" else 1)
@@ -130,7 +130,7 @@ def _of_lines(lines: Lines) -> dict[str, Any]:
         elif not number and not row:  # a vaccine that is recorded, and never due
             continue
         if not courses or number != len(courses[-1]["doses"]) + 1:
-            raise ConfigError(say("{0}: the doses of a course are numbered 1, 2, 3", where))
+            raise Invalid(say("{0}: the doses of a course are numbered 1, 2, 3", where))
         course = moved(row, ("from_age", "course_products"))
         add_once(courses[-1], {k.removeprefix("course_"): v for k, v in course.items()}, where)
         courses[-1]["doses"].append(row)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from typing import Annotated, Final, TypeAlias
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Conflict, Invalid
 from p2pmed.functions.asked import When
 from p2pmed.functions.columns import when
 from p2pmed.functions.desk import Desk
@@ -161,7 +161,7 @@ class VialDesk:
             raise CheckFirst(doubts)
         body = leaving(self._desk, goods.code, lot, holder)
         if not peak_indicator:
-            raise ConfigError(
+            raise Invalid(
                 "lay an indicator beside them that changes above 40 °C",
                 hint="then say so: --peak-indicator",
             )
@@ -294,7 +294,7 @@ class VialDesk:
         body = count_of(state, (vial, row), given, ended=ended, holder=holder, day=day)
         receipt = await self._desk.submit(built(lambda: body))
         if not receipt.verdict.applied:
-            raise ConfigError(receipt.meaning)
+            raise Conflict(receipt.meaning, code="refused")
 
     async def recount(self, number: str, change: int) -> None:
         """Adjust the vaccine stock after correcting a dose whose vial was already counted."""

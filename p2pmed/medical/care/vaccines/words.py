@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from p2pmed.functions.columns import columns, verdict_lines
 from p2pmed.functions.table_files import left_out_lines
-from p2pmed.sentences import joined, say, say_count
+from p2pmed.sentences import joined, say, say_check, say_count, say_stop
 
 VERDICTS: Final = {
     "too-young": say("too young"),
@@ -25,7 +25,7 @@ def published(answer: Mapping[str, Any]) -> list[str]:
     unconfirmed = answer["unconfirmed"]
     return [say("published: {0}", told), *left_out_lines(answer)] + (
         [
-            say(
+            say_check(
                 "CAREFUL: nobody has confirmed {0} of them for this country (--confirmed-by)",
                 unconfirmed,
             )
@@ -40,7 +40,7 @@ def card(answer: Mapping[str, Any]) -> list[str]:
     born = say(", born {0}", answer["birth_date"]) if answer["birth_date"] else ""
     lines = [say("{0}{1}", answer["name"], born)]
     lines += [say("No advice: {0}.", say(answer["missing"]))] if answer["missing"] else []
-    lines += [say("CAREFUL: {0}", each) for each in answer["against"]]
+    lines += [say_check("CAREFUL: {0}", each) for each in answer["against"]]
     rows = [
         (
             each["name"],
@@ -59,10 +59,10 @@ def _stands(line: Mapping[str, Any]) -> str:
         "complete": say("complete"),
         "ahead": say("dose {0} from {1}", line["dose"], line["due"]),
         "possible": say("dose {0} may be given; due {1}", line["dose"], line["due"]),
-        "due": say("DOSE {0} TODAY", line["dose"]),
-        "late": say("DOSE {0} TODAY: late", line["dose"]),
+        "due": say_check("DOSE {0} TODAY", line["dose"]),
+        "late": say_check("DOSE {0} TODAY: late", line["dose"]),
         "over": say("no longer given at this age"),
-        "barred": say("NOT NOW"),
+        "barred": say_check("NOT NOW"),
     }
     return told[line["stand"]]
 
@@ -86,7 +86,7 @@ def gave(answer: Mapping[str, Any]) -> list[str]:
         say("recorded: {0}{1}", answer["name"], what),
         say("record {0}", answer["record"][:16]),
     ]
-    lines += [say("CAREFUL: {0}", each) for each in answer["doubts"]]
+    lines += [say_check("CAREFUL: {0}", each) for each in answer["doubts"]]
     lines += [say("next dose from {0}", answer["following"])] if answer["following"] else []
     if answer["left"] is not None:
         lines.append(say("the vial has {0} left", say_count(answer["left"], "dose")))
@@ -133,7 +133,7 @@ def opened(answer: Mapping[str, Any]) -> list[str]:
     return [
         say("{0}{1}: {2}", answer["name"], lot, say_count(answer["doses"], "dose")),
         say("write on the vial: {0}, until {1}", answer["vial"], answer["until"]),
-        *(say("CAREFUL: {0}", each) for each in answer["doubts"]),
+        *(say_check("CAREFUL: {0}", each) for each in answer["doubts"]),
     ]
 
 
@@ -195,7 +195,7 @@ def vaccine_day(answer: Mapping[str, Any]) -> list[str]:
     for each in answer["twice"]:
         where = joined(" and ", each["givers"])
         lines.append(
-            say(
+            say_check(
                 "TWICE: {0} got {1} at {2}. {3}",
                 each["name"],
                 each["vaccine"],
@@ -264,7 +264,9 @@ def reported(answer: Mapping[str, Any]) -> list[str]:
     )
     if answer["held"]:
         lines.append(
-            say("HELD: give nothing of lot {0} here. Keep the vial and its box.", answer["held"])
+            say_stop(
+                "HELD: give nothing of lot {0} here. Keep the vial and its box.", answer["held"]
+            )
         )
     return lines
 
@@ -274,7 +276,9 @@ def events(answer: Mapping[str, Any]) -> list[str]:
     lines = []
     for each in answer["events"]:
         stand = each["classified"] or each["found"] or say("not investigated")
-        grave = say("SERIOUS ({0})", each["serious"]) if each["serious"] else say("not serious")
+        grave = (
+            say_check("SERIOUS ({0})", each["serious"]) if each["serious"] else say("not serious")
+        )
         held = say(", lot held") if each["held"] else ""
         lines.append(
             say(

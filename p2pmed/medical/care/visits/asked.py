@@ -7,7 +7,7 @@ from datetime import date
 from enum import StrEnum
 from typing import Annotated, Final, TypeAlias
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import ConfigError, Invalid
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import calendar_day
 from p2pmed.functions.function import Says
@@ -77,10 +77,10 @@ def _later(desk: Desk, text: str) -> int:
     try:
         day = calendar_day(desk.days, text, "date")
         if day >= _NEVER:
-            raise ConfigError(say("{0}: not a date", "date"))
+            raise Invalid(say("{0}: not a date", "date"), code="not-a-date")
         return day
     except ConfigError as error:
-        raise ConfigError(sentence_of(error), hint="write 4w, 28, or 2027-03-31") from None
+        raise Invalid(sentence_of(error), hint="write 4w, 28, or 2027-03-31") from None
 
 
 def _after(desk: Desk, text: str) -> int:

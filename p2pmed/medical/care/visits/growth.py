@@ -13,7 +13,7 @@ from itertools import pairwise
 from math import isfinite
 from typing import Final, TypeAlias
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import ConfigError, Invalid
 from p2pmed.functions.table_files import find_table
 from p2pmed.functions.typed_numbers import decimal_mark, decimal_meanings
 from p2pmed.medical.care.visits.usual import usual
@@ -45,7 +45,7 @@ class GrowthTables(Value, kw_only=True):
 def read_table(text: str, column: str) -> dict[str, tuple[Row, ...]]:
     """One of the WHO's files, with centimetres in ``column``. Raises ``ConfigError``."""
     hint = "give wflanthro.txt and then wfhanthro.txt, of the WHO's package anthro, unchanged"
-    refusal = ConfigError("that is not the WHO's table of weight for length or height", hint=hint)
+    refusal = Invalid("that is not the WHO's table of weight for length or height", hint=hint)
     numbers = (column, "l", "m", "s")
     table: dict[str, list[Row]] = {sex: [] for sex in SEXES.values()}
     try:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from itertools import zip_longest
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.medical.fhir.display.parts import objects
 from p2pmed.medical.patient.chart import HANDED_OUT, Chart
@@ -25,7 +25,7 @@ def picked(typed: Mapping[str, Sequence[str]]) -> list[Wish]:
             often, long = _count(times, 24), _count(days, 366)
             found.append(Wish(medicine=medicine, dose=dose, times=often, days=long))
         elif dose or times or days:
-            raise ConfigError(say("a dose was typed without its medicine"))
+            raise Invalid(say("a dose was typed without its medicine"))
     return found
 
 
@@ -51,5 +51,5 @@ def repeated(chart: Chart, name: str) -> Wish:
 def _count(text: str, most: int) -> int:
     number = whole_number(text, "days") if text else 0
     if number is None or not 0 <= number <= most:
-        raise ConfigError(say("times a day and days are whole numbers, such as 2 and 5"))
+        raise Invalid(say("times a day and days are whole numbers, such as 2 and 5"))
     return number

@@ -11,7 +11,7 @@ from typing import Any
 
 from aiohttp import web
 
-from p2pmed.errors import ConfigError, P2pmedError
+from p2pmed.errors import NotFound, P2pmedError
 from p2pmed.functions.finding import day_text
 from p2pmed.functions.roles import CARE
 from p2pmed.medical.care.visits.answers import Corrected, Recorded
@@ -111,7 +111,7 @@ async def _give(site: Site, saved: Saved, patient: bytes, typed: Typed) -> None:
     visit, name = saved.visit(patient), one("give") or one("drop")
     wish = next((each for each in visit.held if each.medicine == name), None) if visit else None
     if visit is None or wish is None:
-        raise ConfigError(say("this medicine no longer waits here"), hint=say("look at the record"))
+        raise NotFound(say("this medicine no longer waits here"), hint=say("look at the record"))
     given = visit.given
     if one("give"):
         async with AsyncExitStack() as stack:

@@ -16,7 +16,7 @@ import msgspec
 
 from p2pmed.aio.receipts import Receipt
 from p2pmed.aio.turns import give_way
-from p2pmed.errors import ConfigError, Denied
+from p2pmed.errors import Denied, Invalid
 from p2pmed.functions.asked import Day, Patient, Record, When
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.finding import day_text
@@ -311,7 +311,7 @@ class Visits:
         """Raises ``ConfigError`` if nobody typed a day, and the neighbours contradict the clock."""
         if at_ms is None and (doubt := next(doubts_of_today(self._node), "")):
             hint = "set the date of whichever is wrong; until then, type the day (--at)"
-            raise ConfigError(doubt, hint=hint)
+            raise Invalid(doubt, hint=hint)
         return at_ms
 
     async def _standing(
@@ -323,7 +323,7 @@ class Visits:
         node, days = self._node, self._node.desk.days
         moment = at_ms or node.desk.now_ms()
         if moment > node.desk.now_ms() + AHEAD_MS:
-            raise ConfigError("at: that is still to come", hint="look at the machine's clock")
+            raise Invalid("at: that is still to come", hint="look at the machine's clock")
         noted = await self.agenda.of(patient)
         person = (await self.people([patient])).get(patient)
         if person is None:
@@ -367,7 +367,7 @@ class Visits:
         entry = self._node.find(record)
         opened = await self._node.patients.opened(entry)
         if entry is None or opened is None or opened[0] != "Observation":
-            raise ConfigError("that is no number that was measured", hint="`p2pmed record show`")
+            raise Invalid("that is no number that was measured", hint="`p2pmed record show`")
         return entry.envelope.subject, await parsed(opened[1])
 
     async def _results(self, patient: bytes, record: bytes) -> list[bytes]:
@@ -432,7 +432,7 @@ class Visits:
 
     async def _tell(self, patient: bytes, words: str, *, answers: bytes = b"") -> Receipt:
         if not words.strip():
-            raise ConfigError("words: nothing is written", hint="in your own words")
+            raise Invalid("words: nothing is written", hint="in your own words")
         now, written = await self._standing(patient, None), Together(self._node, patient)
         written.add(message(now.about, words.strip(), answers=answers), about=answers)
         return (await written.write())[-1]
@@ -481,7 +481,7 @@ class Visits:
         now = await self._standing(patient, None)
         open_visits = [each for each in now.facts if each.what is What.ARRIVED and each.mine]
         if not open_visits:
-            raise ConfigError("nobody wrote that this patient came", hint="`p2pmed visits today`")
+            raise Invalid("nobody wrote that this patient came", hint="`p2pmed visits today`")
         written = Together(self._node, patient)
         for fact in open_visits:
             about = About(patient=patient, visit=fact.code, at=now.about.at)
@@ -503,7 +503,7 @@ class Visits:
         written = Together(self._node, patient)
         self._unmark(written, now, done)
         if not written:
-            raise ConfigError("this patient has no danger sign", hint="`p2pmed visits today`")
+            raise Invalid("this patient has no danger sign", hint="`p2pmed visits today`")
         return (await written.write())[-1]
 
     @act(DESK, example="3f2a 4w")
@@ -598,7 +598,7 @@ class Visits:
             )
         is_given = bool(wanted.wishes or wanted.packs)
         if not (written or written.withheld or reasons or danger.level or is_given or done):
-            raise ConfigError("nothing was recorded", hint="one thing at least: a number, a word")
+            raise Invalid("nothing was recorded", hint="one thing at least: a number, a word")
         self._mark(written, now, danger, done)
         handed = await hand_out(self._node, written, now.about, wanted, _findings(now, said))
         receipts, giving = await self._finish(written, now, reasons), handed.giving
@@ -684,7 +684,7 @@ class Visits:
         self, now: Standing, day: int, problems: Sequence[str], *, pregnant: bool
     ) -> bytes:
         if day <= now.day:
-            raise ConfigError("next: that is no later day", hint="such as 4w, or 2027-03-31")
+            raise Invalid("next: that is no later day", hint="such as 4w, or 2027-03-31")
         codes = [code for each in problems for code in fhir.codes_of(each)]
         start, end = self._span(day)
         planned = fhir.Next(
@@ -711,7 +711,7 @@ class Visits:
         if not fhir.PRESSURES.isdisjoint(held):
             held = ["upper", "lower"]  # both stand in one record
         if strange := [each.name for each in changed if each.name not in held]:
-            raise ConfigError(say("{0}: that record is of {1}", strange[0], ", ".join(held)))
+            raise Invalid(say("{0}: that record is of {1}", strange[0], ", ".join(held)))
         fresh = {each.name: each for each in changed}
         readings = [*({each.name: each for each in before} | fresh).values()]
         about = fhir.about_of(members, patient)
@@ -719,7 +719,7 @@ class Visits:
         made = [raw for _, raw in fhir.numbers(about, readings)]
         if len(made) != 1:
             hint = "retract it, and record what is right"
-            raise ConfigError("that record is not of one number that a visit measures", hint=hint)
+            raise Invalid("that record is not of one number that a visit measures", hint=hint)
         reason = "typing-error" if changed else "measured-again"
         written.add(made[0], instead=record, reason=reason)
         danger = _danger(now, await self._pregnancy(now), (), readings)

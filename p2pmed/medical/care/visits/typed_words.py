@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from typing import Final
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.sentences import say
 
 TEXTS_MAX: Final = 64
@@ -35,13 +35,11 @@ def must_be_few(*lists: tuple[str, ...], gives: tuple[str, ...] = ()) -> None:
     """Raises ``ConfigError`` for more texts than one visit takes."""
     texts = [text for each in (*lists, gives) for text in each if text]
     if len(texts) > TEXTS_MAX or sum(map(len, texts)) > CHARS_MAX:
-        raise ConfigError(
+        raise Invalid(
             say("a visit takes {0} entries with {1} characters at most", TEXTS_MAX, CHARS_MAX)
         )
     if sum(map(len, gives)) > GIVES_CHARS_MAX:
-        raise ConfigError(
-            say("the medicines of a visit take {0} characters at most", GIVES_CHARS_MAX)
-        )
+        raise Invalid(say("the medicines of a visit take {0} characters at most", GIVES_CHARS_MAX))
 
 
 def test_and_result(text: str) -> tuple[str, str]:

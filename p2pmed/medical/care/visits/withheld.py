@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.aio.receipts import Receipt
-from p2pmed.errors import ConfigError, Denied, P2pmedError
+from p2pmed.errors import Denied, NotFound, P2pmedError
 from p2pmed.functions.asked import Card, Patient
 from p2pmed.functions.function import act
 from p2pmed.functions.roles import CARE
@@ -138,7 +138,7 @@ class WithheldEntries:
     def _forms(self, patient: bytes) -> list[bytes]:
         forms = [form for _, form in self.unfinished.forms(WITHHELD, patient)]
         if not forms:
-            raise ConfigError("nothing of this patient waits for a card")
+            raise NotFound("nothing of this patient waits for a card")
         return forms
 
     def _kept(self, patient: bytes, form: bytes) -> list[bytes]:

@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from p2pmed.functions.columns import columns, day, death, moment
 from p2pmed.medical.patient.closing.words import still_pregnant
-from p2pmed.sentences import joined, say, say_count
+from p2pmed.sentences import joined, say, say_check, say_count
 
 LISTS: Final = {
     "waiting": say("Waiting"),
@@ -56,9 +56,9 @@ def _row(name: str, row: Mapping[str, Any]) -> Sequence[str]:
 
 def recorded(answer: Mapping[str, Any]) -> list[str]:
     """What was saved, what to look at again, and who must be seen first."""
-    lines = [say("LOOK AT ONCE: {0}", each) for each in answer["allergies"]]
+    lines = [say_check("LOOK AT ONCE: {0}", each) for each in answer["allergies"]]
     lines += [
-        say("NOT GIVEN: {0}: {1}", drug, " ".join(found))
+        say_check("NOT GIVEN: {0}: {1}", drug, " ".join(found))
         for drug, found in answer["stopped"].items()
     ]
     if answer["stopped"]:
@@ -77,7 +77,7 @@ def recorded(answer: Mapping[str, Any]) -> list[str]:
     lines += [say("closed to other places: {0}", each) for each in answer["closed"]]
     lines += [say("open to all who read this record: {0}", each) for each in answer["left_open"]]
     lines += still_pregnant(answer)
-    lines += [say("NOT IN THE RECORD YET: {0}", each["text"]) for each in answer["withheld"]]
+    lines += [say_check("NOT IN THE RECORD YET: {0}", each["text"]) for each in answer["withheld"]]
     if answer["withheld"]:
         lines.append(say("it needs the patient's card: `p2pmed visits complete`"))
     return [*lines, *_alarms(answer)]
@@ -135,8 +135,8 @@ def undone(answer: Mapping[str, Any]) -> list[str]:
     return [
         say("the visit was moved to {0}", to) if to else say("the visit was withdrawn"),
         *(say("with it: {0}", each["text"]) for each in answer["parts"]),
-        *(say("CAREFUL: {0}", each) for each in (*danger["words"], *danger["again"])),
-        *(say("CAREFUL: {0}", each) for each in answer["against"]),
+        *(say_check("CAREFUL: {0}", each) for each in (*danger["words"], *danger["again"])),
+        *(say_check("CAREFUL: {0}", each) for each in answer["against"]),
         *(
             say("cancelled; write it again for the right patient: {0}", each["text"])
             for each in answer["rewrite"]

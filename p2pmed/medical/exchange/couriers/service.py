@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Annotated, Final
 from msgspec.structs import replace
 
 from p2pmed.aio.threads import in_thread
-from p2pmed.errors import ConfigError, CredentialError
+from p2pmed.errors import ConfigError, Conflict, CredentialError, Invalid, NotFound
 from p2pmed.functions.asked import Facility
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, DESK
@@ -139,7 +139,7 @@ class Couriers:
         )
         if size is not None and told["bytes"] > size:
             await in_thread(path.unlink)
-            raise ConfigError("the file is too large", hint="use `p2pmed courier pack`")
+            raise Invalid("the file is too large", hint="use `p2pmed courier pack`")
         route = replace(route_to(node.desk.disk, to), sent=label.logs if is_abroad else ())
         out = (*route.out, Packed(label.id, label.made_ms, told["entries"], own))
         await self._keep(to, replace(route, out=out[-PARCELS_MAX:], is_answered=True))
@@ -162,7 +162,7 @@ class Couriers:
         ]
         there = [row for row in known if takes_parcels(row)]
         if known and not there:
-            raise ConfigError(
+            raise Invalid(
                 say("{0} is an authority's place, which takes no records", place),
                 hint="name the hospital's place",
             )
@@ -171,7 +171,7 @@ class Couriers:
         if sender is not None and not is_revoked(node.state(), sender[0]):
             keys.insert(0, sender[1])  # after a restore, only its parcel may be known here
         if not keys:
-            raise ConfigError(
+            raise NotFound(
                 say("no other device of {0} is known here", place),
                 hint="its log must have been here once, by link, van or stick",
             )
@@ -294,7 +294,7 @@ class Couriers:
             with path.open("rb") as file:
                 label, device, sender = await Parcel(node, file).label(Label)
         except OSError as error:
-            raise ConfigError(say("{0} cannot be read: {1}", path, error.strerror)) from None
+            raise Invalid(say("{0} cannot be read: {1}", path, error.strerror)) from None
         unfit: list[bytes] = []
         told = await import_bundle(node, path, unseal=lambda file: Parcel(node, file), unfit=unfit)
         await read_ahead(node.desk.disk, sender.place)
@@ -412,12 +412,12 @@ def _new_path(named: Path, number: str) -> Path:
     if named.is_dir():
         return named / (number + SUFFIX)
     if SUFFIX not in named.name.lower():
-        raise ConfigError(
+        raise NotFound(
             say("no folder {0}", named),
             hint="plug the stick in, or name a file that ends in .parcel",
         )
     if named.exists():
-        raise ConfigError(say("{0} is there already", named), hint="name only its folder")
+        raise Conflict(say("{0} is there already", named), hint="name only its folder")
     return named
 
 
@@ -434,5 +434,5 @@ def _parcels_in(folder: Path) -> list[Path]:
     """The oldest first."""
     found = sorted(_files_in(folder), key=lambda path: path.stat().st_mtime)
     if not found:
-        raise ConfigError(say("no parcel is in {0}", folder))
+        raise NotFound(say("no parcel is in {0}", folder))
     return found

@@ -6,13 +6,13 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from p2pmed.functions.columns import size_text, when
-from p2pmed.sentences import say
+from p2pmed.sentences import say, say_check
 
 
 def packed(answer: Mapping[str, Any]) -> list[str]:
     """Where the file is."""
     number, size = answer["number"], size_text(answer["size"])
-    behind = say(
+    behind = say_check(
         "images and documents NOT in it: {0}; --attachments adds them", answer["left_behind"]
     )
     return [
@@ -34,7 +34,9 @@ def _taken(each: Mapping[str, Any]) -> Iterator[str]:
     if each["no_room"]:
         yield _no_room(each["no_room"])
     if not each["whole"]:
-        yield say("NOT WHOLE: copy it again, or send a parcel back; the next one brings the rest")
+        yield say_check(
+            "NOT WHOLE: copy it again, or send a parcel back; the next one brings the rest"
+        )
         yield from each["details"]
 
 

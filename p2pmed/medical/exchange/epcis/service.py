@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias, cast
 
 from p2pmed.aio.threads import OnLoop, by_size, in_thread
 from p2pmed.aio.turns import give_way
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Conflict
 from p2pmed.functions.answers import Written
 from p2pmed.functions.finding import built
 from p2pmed.functions.function import Says, act
@@ -152,9 +152,10 @@ class Epcis:
         Raises ``ConfigError`` where the mesh does not know events yet.
         """
         if not self._desk.knows("epcis.capture", 1):
-            raise ConfigError(
+            raise Conflict(
                 "the mesh cannot keep EPCIS events yet",
                 hint="update the program on its other nodes",
+                code="older-rules",
             )
         async with self._capturing:
             await self.index.catch_up()

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Final
 
 from p2pmed.aio.threads import in_thread
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.functions.asked import Patient
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
@@ -138,7 +138,7 @@ class Imports:
         """
         self._node.sessions.must_be_open()  # once, and not for each file
         if not paths:
-            raise ConfigError("paths: at least one file or folder is needed")
+            raise Invalid("paths: at least one file or folder is needed")
         found = await in_thread(lambda: find_files(list(paths)))
         answers = Answers(patient=patient or b"", new=new, server=server)
         importer = Importer(self._node, lambda told: tell(report, told), answers)

@@ -12,7 +12,7 @@ import unicodedata
 from pathlib import Path
 from typing import Final
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Conflict, Invalid, NotFound
 from p2pmed.medical.exchange.fhir_files.sources import ENDINGS
 from p2pmed.sentences import say
 from p2pmed.storage.files import disk_error
@@ -33,14 +33,14 @@ def open_folder(folder: Path) -> None:
     try:
         folder.mkdir(mode=0o700, exist_ok=True)
         if any(folder.iterdir()):
-            raise ConfigError(say("{0} is not empty", folder), hint="name a new folder")
+            raise Conflict(say("{0} is not empty", folder), hint="name a new folder")
         probe = folder / ".p2pmed"
         probe.touch(mode=0o600)
         probe.unlink()
     except FileExistsError:
-        raise ConfigError(say("{0} is a file", folder), hint="name a new folder") from None
+        raise Invalid(say("{0} is a file", folder), hint="name a new folder") from None
     except FileNotFoundError:
-        raise ConfigError(say("no folder {0}", folder.parent)) from None
+        raise NotFound(say("no folder {0}", folder.parent)) from None
     except OSError as error:
         raise disk_error(error, folder) from error
 

@@ -19,7 +19,7 @@ from itertools import islice
 from pathlib import Path
 from typing import IO, Final, cast
 
-from p2pmed.errors import ConfigError, InvalidTransaction, P2pmedError
+from p2pmed.errors import Invalid, InvalidTransaction, NotFound, P2pmedError
 from p2pmed.medical.fhir.lines import is_lines
 from p2pmed.medical.fhir.schema import is_resource_type
 from p2pmed.medical.fhir.splitting import BUNDLE_BYTES_MAX, ENTRIES_MAX
@@ -110,25 +110,25 @@ def find_files(paths: list[Path]) -> Found:
             below = list(_walk(path, passed_over))
             if not below:
                 endings = " or ".join((*ENDINGS, ZIP))
-                raise ConfigError(
+                raise NotFound(
                     say("no file ending in {0} in {1}", endings, path),
                     hint="is this the right folder?",
                 )
             found += below
         elif not path.exists():
-            raise ConfigError(say("no such file or folder: {0}", path))
+            raise NotFound(say("no such file or folder: {0}", path))
         elif path.is_file():
             found += _files(path, _text(path.name), passed_over)
         else:
-            raise ConfigError(say("{0} is neither a file nor a folder", path))
+            raise Invalid(say("{0} is neither a file nor a folder", path))
         if len(found) > FILES_MAX:
-            raise ConfigError(say("more than {0} files", FILES_MAX), hint="import folder by folder")
+            raise Invalid(say("more than {0} files", FILES_MAX), hint="import folder by folder")
     return Found(found, sorted(passed_over))
 
 
 def _walk(folder: Path, passed_over: list[str]) -> Iterator[FoundFile]:
     def refuse(error: OSError) -> None:
-        raise ConfigError(say("{0} cannot be read: {1}", error.filename, error.strerror)) from error
+        raise Invalid(say("{0} cannot be read: {1}", error.filename, error.strerror)) from error
 
     named = []
     for at, _, names in os.walk(folder, onerror=refuse):
@@ -150,7 +150,7 @@ def _files(path: Path, name: str, passed_over: list[str]) -> Iterator[FoundFile]
         with contextlib.suppress(OSError, *_DAMAGED), _archive(path) as opened:
             members = list(islice(_members(opened), FILES_MAX + 1))
     if len(members) + len(passed_over) > FILES_MAX:
-        raise ConfigError(say("more than {0} files", FILES_MAX), hint="import folder by folder")
+        raise Invalid(say("more than {0} files", FILES_MAX), hint="import folder by folder")
     if not members:
         yield FoundFile(path, name)
     for member in sorted(members):
@@ -240,7 +240,7 @@ def _pieces(file: FoundFile) -> Generator[tuple[bytes, bool], None, None]:
             "a ZIP file that is damaged or has a password", hint="unpack it first"
         ) from None
     except OSError as error:
-        raise ConfigError(say("it cannot be read: {0}", error.strerror)) from None
+        raise Invalid(say("it cannot be read: {0}", error.strerror)) from None
 
 
 def _end(raw: bytes) -> int:

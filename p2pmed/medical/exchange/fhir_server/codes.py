@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.medical.care.terminology import Coding
 from p2pmed.medical.care.terminology.answers import Code, TooCostly, UnknownCode
 from p2pmed.medical.exchange.fhir_server.calls import Called
@@ -107,7 +107,7 @@ class CodeOperations:
 
 def _needed(called: Called, name: str) -> str:
     if not called.values.get(name):
-        raise ConfigError(say("{0}: needed", name))
+        raise Invalid(say("{0}: needed", name))
     return called.values[name]
 
 
@@ -124,7 +124,7 @@ def _asked(called: Called) -> list[Coding]:
     every = typed(values["codeableConcept"].encode(), _Concept, "codeableConcept").coding
     found = [each for each in every if each.code and system in ("", each.system)]
     if not 0 < len(found) <= COUNT_MAX:
-        raise ConfigError("codeableConcept.coding: needed")
+        raise Invalid("codeableConcept.coding: needed")
     return found
 
 
@@ -139,7 +139,7 @@ def _number(called: Called, name: str) -> int | None:
     if text is None:
         return None
     if not text.isdecimal() or not text.isascii() or len(text) > 9:
-        raise ConfigError(say("{0}: not a whole number", name))
+        raise Invalid(say("{0}: not a whole number", name), code="not-a-number")
     return int(text)
 
 

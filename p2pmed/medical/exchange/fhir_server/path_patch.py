@@ -12,7 +12,7 @@ from copy import deepcopy
 from decimal import Decimal
 from typing import Any
 
-from p2pmed.errors import ConfigError, InvalidTransaction
+from p2pmed.errors import ConfigError, Invalid, InvalidTransaction
 from p2pmed.medical.care.forms.expressions import (
     FORM_STEPS_MAX,
     Budget,
@@ -83,7 +83,7 @@ def _carry_out(top: _Place, operation: Mapping[str, Any], budget: Budget) -> Non
     elif kind == "delete" and not found:
         return
     elif len(found) != 1:
-        raise ConfigError(say("its path finds {0} elements where one is needed", len(found)))
+        raise Invalid(say("its path finds {0} elements where one is needed", len(found)))
     elif kind == "add":
         _add(found[0].value, found[0].type, _said(parts["name"])[1], parts["value"])
     elif kind == "replace" and found[0].at is not None:
@@ -177,7 +177,7 @@ def _places(tree: Tree, focus: list[_Place], budget: Budget) -> list[_Place]:
             return [each for each in every if each.value.get("url") == url]
         case "function", "where", (condition,):
             return [each for each in focus if _fits(each, condition, budget)]
-    raise ConfigError(say("{0}() is not calculated here", tree.name[:64]))
+    raise Invalid(say("{0}() is not calculated here", tree.name[:64]))
 
 
 def _fits(place: _Place, condition: Tree, budget: Budget) -> bool:
@@ -192,7 +192,7 @@ def _members(one: _Place, name: str) -> Iterator[_Place]:
         return
     ways = spellings(one.type, name)
     if not ways:  # or a slip in the path of ``delete`` would pass in silence
-        raise ConfigError(say("nothing is called {0}", repr(name[:64])))
+        raise Invalid(say("nothing is called {0}", repr(name[:64])))
     for key, type_, many in ways:
         if key in one.value:
             for at in range(len(one.value[key])) if many else (None,):

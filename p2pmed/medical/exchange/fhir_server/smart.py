@@ -16,7 +16,7 @@ from hashlib import sha256
 from typing import TYPE_CHECKING, Any, Final
 from urllib.parse import urlencode, urlsplit
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.node.access.tokens import FHIR_READ
 from p2pmed.values import Discreet, Value
 
@@ -77,11 +77,11 @@ def read_launch(query: Mapping[str, str]) -> Launch:
     """What an address says that a program opened. Raises ``ConfigError``."""
     redirect = query.get("redirect_uri", "")
     if not _HERE.fullmatch(redirect):
-        raise ConfigError(
+        raise Invalid(
             "this program is not on this computer", hint="others use `p2pmed token create`"
         )
     if query.get("response_type") != "code" or query.get("code_challenge_method") != "S256":
-        raise ConfigError("this program asks in a way that is not safe", hint="it needs PKCE, S256")
+        raise Invalid("this program asks in a way that is not safe", hint="it needs PKCE, S256")
     return Launch(
         client=query.get("client_id", "")[:64] or "?",
         redirect=redirect,

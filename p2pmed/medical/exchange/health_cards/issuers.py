@@ -15,7 +15,7 @@ from collections.abc import Iterable
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any, Final
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import ConfigError, Invalid
 from p2pmed.sentences import say
 from p2pmed.values import Discreet
 from p2pmed.wire.saved_text import saved_text
@@ -60,7 +60,7 @@ class Issuers:
         self._keys: dict[bytes, list[IssuerKey]] = {}
         for count, key in enumerate(keys, 1):
             if count > KEYS_MAX:
-                raise ConfigError(say("more than {0} issuers' keys", KEYS_MAX))
+                raise Invalid(say("more than {0} issuers' keys", KEYS_MAX))
             self._keys.setdefault(key.kid, []).append(key)
 
     def of(self, kid: bytes) -> list[IssuerKey]:
@@ -83,7 +83,7 @@ def read_jwks(raw: bytes, *, name: str = "", issuer: str = "") -> list[IssuerKey
     ``ConfigError`` naming the key by its place.
     """
     if len(raw) > ISSUER_BYTES_MAX:
-        raise ConfigError(
+        raise Invalid(
             say("a key file of {0} bytes where {1} are allowed", len(raw), ISSUER_BYTES_MAX)
         )
     try:
@@ -91,10 +91,10 @@ def read_jwks(raw: bytes, *, name: str = "", issuer: str = "") -> list[IssuerKey
         if not isinstance(keys, list):
             raise TypeError
     except (ValueError, KeyError, TypeError, RecursionError):
-        raise ConfigError("not a JSON Web Key Set", hint='expected {"keys": [...]}') from None
+        raise Invalid("not a JSON Web Key Set", hint='expected {"keys": [...]}') from None
     signing = [(place, key) for place, key in enumerate(keys) if _signs_cards(key)]
     if keys and not signing:
-        raise ConfigError(
+        raise Invalid(
             "no key of this set signs SMART Health Cards", hint="these are EC keys on P-256"
         )
     return [_jwk(key, place, name, issuer) for place, key in signing]
@@ -117,11 +117,11 @@ def _jwk(key: Any, place: int, name: str, issuer: str) -> IssuerKey:
             json.dumps(spelled, separators=(",", ":"), sort_keys=True).encode()
         ).digest()
         if unpadded(key["kid"]) != thumbprint:
-            raise ConfigError(say("keys[{0}].kid: not the thumbprint of the key", place))
+            raise Invalid(say("keys[{0}].kid: not the thumbprint of the key", place))
         x, y = (int.from_bytes(unpadded(key[part]), "big") for part in "xy")
         public = EllipticCurvePublicNumbers(x, y, SECP256R1()).public_key()
     except (KeyError, TypeError, ValueError, AttributeError, binascii.Error):
-        raise ConfigError(say("keys[{0}]: not a usable public key", place)) from None
+        raise Invalid(say("keys[{0}]: not a usable public key", place)) from None
     return IssuerKey(name=name, kid=thumbprint, public=public, issuer=issuer)
 
 
@@ -139,7 +139,7 @@ def read_certificates(raw: bytes) -> list[IssuerKey]:
     from cryptography import x509
 
     if len(raw) > ISSUER_BYTES_MAX:
-        raise ConfigError(
+        raise Invalid(
             say("a certificate of {0} bytes where {1} are allowed", len(raw), ISSUER_BYTES_MAX)
         )
     try:
@@ -148,7 +148,7 @@ def read_certificates(raw: bytes) -> list[IssuerKey]:
         pem = saved_text(raw, "the certificate").encode()
         return [_certified(each) for each in x509.load_pem_x509_certificates(pem)]
     except (ValueError, TypeError, ConfigError):
-        raise ConfigError("not an X.509 certificate with a usable key") from None
+        raise Invalid("not an X.509 certificate with a usable key") from None
 
 
 def _certified(certificate: Any) -> IssuerKey:

@@ -14,7 +14,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from itertools import zip_longest
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.errors import ConfigError, CredentialError, DecodeError
+from p2pmed.errors import CredentialError, DecodeError, Invalid
 from p2pmed.functions.desk import Desk
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.exchange.health_cards import (
@@ -70,7 +70,7 @@ def check_card(
     try:
         return read_card(chunks, Issuers(keys), at_ms=desk.now_ms(), revoked=list(revoked))
     except (CredentialError, DecodeError) as error:
-        raise ConfigError(say("card refused: {0}", error), hint=error.hint) from None
+        raise Invalid(say("card refused: {0}", error), hint=error.hint) from None
 
 
 async def keep_card(
@@ -118,9 +118,9 @@ def _issuer_keys(text: str, name: str) -> Sequence[IssuerKey]:
     try:
         raw = base64.b64decode(text, validate=True)
     except (ValueError, binascii.Error):
-        raise ConfigError("issuers: key files in base64 are needed") from None
+        raise Invalid("issuers: key files in base64 are needed") from None
     if len(raw) > ISSUER_BYTES_MAX:
-        raise ConfigError(say("issuers: a key file of more than {0} bytes", ISSUER_BYTES_MAX))
+        raise Invalid(say("issuers: a key file of more than {0} bytes", ISSUER_BYTES_MAX))
     issuer, _, file = name.rpartition("=")
     is_set = b"-----BEGIN" not in raw and not raw.startswith(DER_SEQUENCE)
     return read_jwks(raw, name=file, issuer=issuer) if is_set else read_certificates(raw)
@@ -135,7 +135,7 @@ async def _check_holder(node: Records, pseudonym: bytes, card: ForeignCard) -> N
     born = [json.loads(each).get("birthDate") for each in (known, card.patient)]
     if found or (None in born and any(born)):
         what = "name" if found == ("card.name",) else "birth date"
-        raise ConfigError(
+        raise Invalid(
             say("the card's {0} is not that of the patient's record", what),
             hint="compare the card with its holder; if it is the same, say so (--same-person)",
         )

@@ -7,7 +7,7 @@ from itertools import zip_longest
 from typing import Any, Final
 
 from p2pmed.functions.columns import columns, when
-from p2pmed.sentences import joined, say
+from p2pmed.sentences import joined, say, say_check
 from p2pmed.values import Value
 
 __all__ = ["CountyHead", "Letter", "ProvinceStatus", "SpentTwice"]
@@ -129,7 +129,7 @@ def status(answer: Mapping[str, Any]) -> list[str]:
         if each["device"]
     ]
     unchecked = [
-        say("NOT PASSED ON: a county revoked {0}; if it is right, revoke it here", each)
+        say_check("NOT PASSED ON: a county revoked {0}; if it is right, revoke it here", each)
         for each in answer["unchecked"]
     ]
     more = (

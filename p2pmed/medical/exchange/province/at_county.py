@@ -7,7 +7,7 @@ from typing import Final
 
 from p2pmed.aio.turns import give_way
 from p2pmed.consensus.interface import header_digest
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.identity.revocation import Revocation
 from p2pmed.ledger.light import handovers_to, lighten
 from p2pmed.ledger.ordering import first_seq
@@ -53,7 +53,7 @@ _READ: Final = (*CONTROL, *_TOLD, *spends.KINDS, ANCHOR, RESUME)
 def county_ledger(node: Operator) -> bytes:
     """Raises ``ConfigError`` unless this device can speak for a county."""
     if "county" not in myself(node).roles or node.ledger not in node.desk.counties:
-        raise ConfigError(
+        raise Invalid(
             "this device does not speak for a county",
             hint="use one that has the role `county`, and is in the county's mesh",
         )
@@ -143,7 +143,7 @@ async def report(node: Operator) -> Report:
     head = lighten(lambda at: chains.block_at(ledger, at), height) if height else None
     founding, epochs = chains.founding(ledger), chains.epochs(ledger)
     if head is None or founding is None or epochs is None:
-        raise ConfigError("the county has no certified block to report yet")
+        raise Invalid("the county has no certified block to report yet")
     named, state = _own_head(node, last_answer(node)), node.final_state()
     rows = (find_discrepancy(state, each) for each in dict.fromkeys(news.decided))
     decided = [(row.id, Ruling(row.ruling)) for row in rows if row and row.ruling]

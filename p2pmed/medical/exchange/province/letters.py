@@ -7,7 +7,7 @@ from typing import Annotated, Final, Generic, TypeVar
 
 import msgspec
 
-from p2pmed.errors import ConfigError, DecodeError
+from p2pmed.errors import DecodeError, Invalid
 from p2pmed.gossip.messages import RawEntry
 from p2pmed.kinds.fields import Code, Day
 from p2pmed.kinds.registry import Member
@@ -193,7 +193,7 @@ def myself(node: Machine) -> Member:
 def must_be_province(node: Machine) -> None:
     """Raises ``ConfigError`` unless this device can be a province's."""
     if "authority" not in myself(node).roles:
-        raise ConfigError(
+        raise Invalid(
             "this device is no province's",
             hint="a province's has the role `authority`; a county does `p2pmed province join`",
         )

@@ -13,7 +13,7 @@ from urllib.parse import urlsplit
 from msgspec.structs import asdict, replace
 
 from p2pmed.aio.threads import in_thread
-from p2pmed.errors import ConfigError, DecodeError, P2pmedError
+from p2pmed.errors import ConfigError, DecodeError, Invalid, P2pmedError
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
 from p2pmed.identity.credentials import covers
@@ -99,9 +99,9 @@ class Province:
             opening = signed(node, await node.desk.file(str(invitation), ENTRY_BYTES_MAX))
             province = opener_of(node, opening)
         except DecodeError:
-            raise ConfigError(say("{0} is no invitation of this network", invitation)) from None
+            raise Invalid(say("{0} is no invitation of this network", invitation)) from None
         if "authority" not in province.roles or not covers(province.place, myself(node).place):
-            raise ConfigError(
+            raise Invalid(
                 say("{0} is no authority over this county's place", province.name),
                 hint="a province at `shan` has counties such as `shan/east`",
             )
@@ -138,7 +138,7 @@ class Province:
         """At a county: report to the province's address now, and take in its answer."""
         node, address = self._node, self._province().address
         if not address:
-            raise ConfigError("the province has no address here", hint="join again with --address")
+            raise Invalid("the province has no address here", hint="join again with --address")
         top = node.desk.chains.height(at_county.county_ledger(node))
         try:
             for _ in range(LETTERS_MAX):
@@ -214,7 +214,7 @@ class Province:
 
     def _province(self) -> _Joined:
         if (joined := self._joined.get()) is None:
-            raise ConfigError("this device has joined no province", hint="`p2pmed province join`")
+            raise Invalid("this device has joined no province", hint="`p2pmed province join`")
         return joined
 
     async def _report(self) -> bytes:
@@ -225,7 +225,7 @@ class Province:
     async def _opened(self, letter: bytes, kind: type[LetterT]) -> tuple[LetterT, bytes, Member]:
         hint = "the province `answer`s a county's report; that county `take`s the answer"
         if not MAGIC.startswith(letter[: len(MAGIC)]):
-            raise ConfigError("this file is no report and no answer", hint=hint)
+            raise Invalid("this file is no report and no answer", hint=hint)
         try:
             return await Parcel(self._node, BytesIO(letter)).label(kind)
         except NotOurs:
@@ -235,7 +235,7 @@ class Province:
         province = self._province()
         answer, device, _ = await self._opened(letter, Answer)
         if device != province.device:
-            raise ConfigError(say("this answer is not from {0}", province.name))
+            raise Invalid(say("this answer is not from {0}", province.name))
         async with self._busy:
             await at_county.heed(self._node, answer)
 
@@ -281,7 +281,7 @@ def _url(address: str) -> str:
     except ValueError:
         is_sound = False
     if address and not is_sound:
-        raise ConfigError(say("{0} is no address", address), hint="such as 10.0.0.5:7443")
+        raise Invalid(say("{0} is no address", address), hint="such as 10.0.0.5:7443")
     return address and f"http://{parts.netloc}{PATH}"
 
 

@@ -12,7 +12,7 @@ from contextlib import suppress
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
-from p2pmed.errors import ConfigError, DecodeError, Denied, LocalProtocolError
+from p2pmed.errors import DecodeError, Denied, LocalProtocolError, NotFound
 from p2pmed.identity import sealing
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.kinds.fields import DAY_MS
@@ -77,7 +77,7 @@ class DisputeFile:
         self._node, self.id, self._state = node, dispute, node.state()
         row = rules.DISPUTES.get(self._state, dispute)
         if row is None:
-            raise ConfigError(rules.Refused.UNKNOWN.meaning, hint="see `p2pmed arbitration list`")
+            raise NotFound(rules.Refused.UNKNOWN.meaning, hint="see `p2pmed arbitration list`")
         self.row, self.matter, self.now = row, row.matter, node.desk.now_ms()
         self.steps = rules.steps(self._state, dispute)
         self.panels = self.of(Step.PANEL)

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator
 from functools import partial
 from typing import TYPE_CHECKING
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.functions.answers import plain
 from p2pmed.functions.columns import money
 from p2pmed.functions.finding import day_text
@@ -29,7 +29,7 @@ from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.records import later_versions, record_row
 from p2pmed.medical.record.sealed import Sealed, commitment
 from p2pmed.medical.record.telling import Use, names_for
-from p2pmed.sentences import joined, say
+from p2pmed.sentences import joined, say, say_check
 from p2pmed.values import Moment, replace
 from p2pmed.wire.codec import Wire
 
@@ -95,9 +95,9 @@ async def record_copies(
     for name in dict.fromkeys(records):
         entry, row = node.find(name), record_row(node.state(), name)
         if entry is None or row is None or row.subject != patient:
-            raise ConfigError(say("entry {0} is not of this dispute's patient", name.hex()[:12]))
+            raise Invalid(say("entry {0} is not of this dispute's patient", name.hex()[:12]))
         if not has_card and node.patients.category_of(entry) in SENSITIVE:
-            raise ConfigError("only the patient can hand in a closed entry, with the card")
+            raise Invalid("only the patient can hand in a closed entry, with the card")
         entries.append(entry)
     with node.reader.nameless():
         async with node.reader.to_show(entries):
@@ -164,7 +164,7 @@ def check_sought(claim: Judged, sought: int, *, is_less: bool) -> None:
     low, high = (0, claim.insurer_pays - 1) if is_less else (claim.insurer_pays + 1, asked)
     if not low <= sought <= high:
         sums = (money(each, claim.currency) for each in (claim.insurer_pays, asked))
-        raise ConfigError(
+        raise Invalid(
             say("amount: the insurer pays {0} of the {1} that were claimed", *sums),
             hint="name what it should pay for this claim in all",
         )
@@ -173,7 +173,7 @@ def check_sought(claim: Judged, sought: int, *, is_less: bool) -> None:
 def claim_facts(claim: Judged | None, opened_day: int) -> Iterator[str]:
     """The claim, line by line, with the reason for each cut."""
     if claim is None:
-        yield say("CHECK: the claim is not on this device, or does not open here")
+        yield say_check("CHECK: the claim is not on this device, or does not open here")
         return
     amount = partial(money, currency=claim.currency)
     yield say(
@@ -189,7 +189,7 @@ def claim_facts(claim: Judged | None, opened_day: int) -> Iterator[str]:
             " ", (say("{0}: asked {1}, insurer {2}, patient {3}.", what, *sums), *line.why)
         )
     if claim.object_until is not None and opened_day > claim.object_until:
-        yield say("CHECK: the last day to object was {0}", day_text(claim.object_until))
+        yield say_check("CHECK: the last day to object was {0}", day_text(claim.object_until))
 
 
 async def operation_facts(node: Records, file: DisputeFile, asked: Complaint) -> list[str]:
@@ -197,9 +197,9 @@ async def operation_facts(node: Records, file: DisputeFile, asked: Complaint) ->
     operation = asked.operation
     row = surgery_row(node.state(), operation)
     if row is None:
-        return [say("CHECK: the operation is not on this device")]
+        return [say_check("CHECK: the operation is not on this device")]
     if node.desk.describe(row.author).place != file.matter.provider:
-        return [say("CAREFUL: this operation was not planned at {0}", file.matter.provider)]
+        return [say_check("CAREFUL: this operation was not planned at {0}", file.matter.provider)]
     with node.reader.nameless():
         record = plain(await node.surgery.show(operation))
     for each in record["entries"]:  # the words stand among the evidence
@@ -210,7 +210,7 @@ async def operation_facts(node: Records, file: DisputeFile, asked: Complaint) ->
         isinstance(body, SurgeryPlan | SurgeryNote) and entry.id not in given
         for entry, body in node.surgery.entries(operation)
     )
-    missed = say("CHECK: notes of the operation that nobody handed in: {0}", lacking)
+    missed = say_check("CHECK: notes of the operation that nobody handed in: {0}", lacking)
     return [*shown(record), *[missed] * bool(lacking)]
 
 
@@ -230,13 +230,15 @@ def consequence(file: DisputeFile, claim: Judged | None) -> Iterator[str]:
         if total == granted:
             yield say("The insurer has booked it: {0} for this claim.", amount(total))
         elif booked:
-            yield say(
+            yield say_check(
                 "CAREFUL: the insurer has booked {0}, and not what was decided", amount(total)
             )
         else:
             yield say("The insurer books it when it next settles claims.")
         if booked and claim.insurer_pays != total:
-            yield say("CHECK: since then the claim was changed to {0}", amount(claim.insurer_pays))
+            yield say_check(
+                "CHECK: since then the claim was changed to {0}", amount(claim.insurer_pays)
+            )
         elif total == granted and claim.refund:
             yield say("The provider owes the patient {0}, if that was paid.", amount(claim.refund))
     if outcome.opinion.review:

@@ -15,7 +15,7 @@ from urllib.parse import quote
 from aiohttp import web
 
 from p2pmed.aio.threads import in_thread
-from p2pmed.errors import ConfigError, P2pmedError
+from p2pmed.errors import Conflict, Invalid, P2pmedError
 from p2pmed.functions.answers import plain
 from p2pmed.functions.columns import money
 from p2pmed.functions.finding import own_place
@@ -109,7 +109,7 @@ class _Pages:
         if "claim" in request.query:
             claim = matters.read_claim(node, self.named(request.query["claim"]), card)
             if claim is None:
-                raise ConfigError("this claim is closed to this device")
+                raise Invalid("this claim is closed to this device")
         elif not card or "surgery" not in request.query:
             raise web.HTTPSeeOther(OWN if card else STAFF)
         claim = node.scheme.veiled(claim) if claim and not card else claim
@@ -164,7 +164,7 @@ class _Pages:
             form, file = await _posted(request)
             receipt = await self._do(request, form, file)
             if not receipt.verdict.applied:
-                raise ConfigError(say(receipt.meaning))
+                raise Conflict(say(receipt.meaning), code="refused")
         except P2pmedError as error:
             page: web.StreamResponse = await shown(request, Told(fault=error, found=form))
             return page
@@ -220,7 +220,7 @@ class _Pages:
                 return await service.vote(
                     name, reasons=said, amount=granted, reject=is_rejected, review=review
                 )
-        raise ConfigError("what was done?", hint="press one of the buttons")
+        raise Invalid("what was done?", hint="press one of the buttons")
 
 
 async def _posted(request: web.Request) -> tuple[dict[str, str], File]:

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
 from p2pmed.aio.turns import give_way
-from p2pmed.errors import ConfigError, Denied
+from p2pmed.errors import Conflict, Denied, Invalid, NotFound
 from p2pmed.functions.asked import Card, DeviceKey, Record
 from p2pmed.functions.columns import money
 from p2pmed.functions.desk import Desk, Receipt
@@ -176,7 +176,7 @@ class Arbitration:
         """Dispute a claim or an operation's outcome. A patient does so with the card."""
         node, about = self._node, (claim or b"", surgery or b"")
         if bool(claim) == bool(surgery):
-            raise ConfigError("a dispute is about one claim, or about one operation")
+            raise Invalid("a dispute is about one claim, or about one operation")
         async with self._writing:
             await node.catch_up()
             patient = matters.patient_of(node, *about, card)
@@ -213,7 +213,7 @@ class Arbitration:
         claimant = Side.PATIENT if is_patient else claimant
         respondent = against or (Side.PROVIDER if claimant is Side.INSURER else Side.INSURER)
         if respondent in (claimant, Side.PATIENT):
-            raise ConfigError("against: name the other party, the provider or the insurer")
+            raise Invalid("against: name the other party, the provider or the insurer")
         is_insurers, sought = (
             Side.INSURER in (claimant, respondent),
             minor_units(amount, judged.currency),
@@ -221,7 +221,7 @@ class Arbitration:
         before = judged.insurer_pays if is_insurers else 0
         if is_insurers:
             if judged.status not in (Status.SETTLED, Status.REVERSED):
-                raise ConfigError("only a claim that the insurer has settled can be disputed")
+                raise Conflict("only a claim that the insurer has settled can be disputed")
             matters.check_sought(judged, sought, is_less=claimant is Side.INSURER)
         matter = Matter(
             claim=claim,
@@ -249,9 +249,9 @@ class Arbitration:
     ) -> tuple[Matter, Complaint]:
         row, currency = surgery_row(self._desk.state(), surgery), currency.strip().upper()
         if row is None:
-            raise ConfigError("no such operation is known here", hint="see `p2pmed surgery list`")
+            raise NotFound("no such operation is known here", hint="see `p2pmed surgery list`")
         if not given["speaker"]:
-            raise ConfigError("the patient's card is needed", hint="give --card FILE, or --card -")
+            raise Invalid("the patient's card is needed", hint="give --card FILE, or --card -")
         sought = minor_units(amount, currency) if amount.strip() not in ("", "0") else 0
         copies = await matters.operation_copies(self._node, surgery)  # the rest shows as lacking
         matter = Matter(
@@ -279,7 +279,7 @@ class Arbitration:
             has_ended = bool(other.of(Step.CLOSE) or other.of(Step.WITHDRAW))
             is_rival = bool(row.matter.insurer and matter.insurer) and not has_ended
             if is_rival or other.is_about(matter, asked):
-                raise ConfigError("there is already a dispute about this", hint=SEE)
+                raise Conflict("there is already a dispute about this", hint=SEE)
 
     @act(DESK | ADMINISTRATOR, example='d15b --words "The form was signed" --record 77c0')
     async def evidence(
@@ -300,12 +300,12 @@ class Arbitration:
         self._must("evidence", opened)
         assert opened.complaint is not None  # nothing may be done without it
         if len(opened.steps) >= STEPS_MAX:
-            raise ConfigError(say("a dispute takes {0} statements", STEPS_MAX))
+            raise Invalid(say("a dispute takes {0} statements", STEPS_MAX))
         if records and not card and not self._desk.reads_records():
             raise Denied("your role reads no records")
         is_private = arbiters_only or bool(records and opened.matter.insurer)
         if is_private and (not opened.panels or opened.stage is Stage.APPEALED):
-            raise ConfigError("this is for the arbiters alone: wait until they are seated")
+            raise Conflict("this is for the arbiters alone: wait until they are seated")
         patient = matters.patient_of(node, opened.matter.claim, opened.complaint.operation, card)
         statement = self._statement(words, file, needed=not records)
         with self._lent(patient, card):
@@ -380,11 +380,11 @@ class Arbitration:
             file, state = self._open(dispute), self._desk.state()
             key = self._must("seat", file)
             if len(set(arbiters)) != len(arbiters) or len(arbiters) not in rules.PANEL_SIZES:
-                raise ConfigError("choose one, three or five different arbiters")
+                raise Invalid("choose one, three or five different arbiters")
             offers = [rules.ARBITERS.get(state, person) for person in arbiters]
             for person, offer in zip(arbiters, offers, strict=True):
                 if unfit := self._unfit(file, person):
-                    raise ConfigError(say("{0}: {1}", offer.name if offer else "?", unfit))
+                    raise Invalid(say("{0}: {1}", offer.name if offer else "?", unfit))
             told = self._tell(key, self._persons(arbiters), file.row.subject)
             body = rules.PanelSeat(
                 dispute=dispute, arbiters=arbiters, appeal=file.is_on_appeal, told=told
@@ -415,13 +415,13 @@ class Arbitration:
             key, asked, panel = self._must("vote", file), file.complaint, file.panels[-1].id
             assert asked is not None  # nothing may be done without it
             if reject == bool(amount.strip()) or not reasons.strip():
-                raise ConfigError("either reject the complaint or name an amount, and give reasons")
+                raise Invalid("either reject the complaint or name an amount, and give reasons")
             granted = None if reject else minor_units(amount, asked.currency or "XXX")
             if not asked.admits(granted):
                 sums = (
                     money(each, asked.currency) for each in sorted((asked.before, asked.sought))
                 )
-                raise ConfigError(say("amount: it must lie between {0} and {1}", *sums))
+                raise Invalid(say("amount: it must lie between {0} and {1}", *sums))
 
             def make(sealed: Sealed) -> Wire:
                 word = self._sign(dispute, int(Step.VOTE), panel, sealed.commitment)
@@ -512,7 +512,7 @@ class Arbitration:
     def _must(self, what: str, file: DisputeFile) -> bytes:
         """The dispute's key. Raises ``ConfigError`` unless the reader may do this now."""
         if what not in file.may or file.key is None:
-            raise ConfigError("you cannot do this now", hint=words.STAGES[file.stage])
+            raise Conflict("you cannot do this now", hint=words.STAGES[file.stage])
         return file.key
 
     def _lent(self, patient: bytes, card: Hand | None) -> AbstractContextManager[object]:
@@ -523,11 +523,9 @@ class Arbitration:
     ) -> Statement:
         name, raw = file or ("", b"")
         if needed and not (said.strip() or raw):
-            raise ConfigError("say what you want the arbiters to know")
+            raise Invalid("say what you want the arbiters to know")
         if len(raw) > FILE_BYTES_MAX:
-            raise ConfigError(
-                "the file is too large", hint=say("at most {0} MB", FILE_BYTES_MAX >> 20)
-            )
+            raise Invalid("the file is too large", hint=say("at most {0} MB", FILE_BYTES_MAX >> 20))
         return Statement(
             words=said.strip(), file_name=(name[-128:] or "file") if raw else "", file=raw
         )
@@ -549,7 +547,7 @@ class Arbitration:
     def _box(self, device: bytes) -> bytes:
         known = member(self._desk.state(), device)
         if known is None:
-            raise ConfigError("no such device is known here")
+            raise NotFound("no such device is known here")
         return known.box_key
 
     def _boxes(self, matter: Matter, side: Side) -> list[bytes]:
@@ -572,7 +570,7 @@ class Arbitration:
         """Seal and write a text, unless the ledger would refuse it."""
         node, raw = self._node, codec.encode(built(lambda: text))
         if len(raw) > TEXT_BYTES_MAX:
-            raise ConfigError("this is too long: hand it in as several parts")
+            raise Invalid("this is too long: hand it in as several parts")
         place, entropy = node.opener.place(name), self._desk.entropy
         sealed = seal_body(
             raw, kind="p2pmed/arbitration", key=text_key(key), place=place, entropy=entropy
@@ -581,7 +579,7 @@ class Arbitration:
         self._desk.must_know([body])
         verdict = self._desk.held_back.verdict(body, name)
         if not verdict.applied:
-            raise ConfigError(say(self._desk.meaning(verdict.code)))
+            raise Conflict(say(self._desk.meaning(verdict.code)), code="refused")
         refs = await references(node, body, b"", ())
         # Signed above: the node finishes a draft in its own task, where another person is current.
         drafts = sealed_drafts(sealed, lambda e: replace(body, sealed=e), patient=name, refs=refs)

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any, Final, TypeAlias
 
 from p2pmed.functions.columns import columns, day, money, who
-from p2pmed.sentences import joined, say, say_code
+from p2pmed.sentences import joined, say, say_check, say_code
 
 Told: TypeAlias = Mapping[str, Any]
 STAGES: Final = {
@@ -67,9 +67,11 @@ def proof(copy: Told) -> str:
     if copy["genuine"] is None:
         return say("not checked: that entry is not on this device")
     if not copy["genuine"]:
-        return say("CAREFUL: it differs from the ledger")
+        return say_check("CAREFUL: it differs from the ledger")
     return (
-        say("as in the ledger") if copy["current"] else say("CAREFUL: since corrected or withdrawn")
+        say("as in the ledger")
+        if copy["current"]
+        else say_check("CAREFUL: since corrected or withdrawn")
     )
 
 

@@ -6,7 +6,7 @@ from typing import Any, Final
 
 from aiohttp import web
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.functions.columns import money
 from p2pmed.functions.finding import calendar_day
 from p2pmed.functions.roles import BILLING
@@ -73,7 +73,7 @@ async def _sell(site: Site, typed: Form) -> Told:
     rows = [[typed[f"{name}{n}"] for name in ("item", "count", "price")] for n in range(LINES)]
     lines = tuple(":".join(row) for row in rows if any(row))
     if not lines:
-        raise ConfigError(say("line {0} is not whole", 1), hint="what, how many, and the sum")
+        raise Invalid(say("line {0} is not whole", 1), hint="what, how many, and the sum")
     answer = await site.node.cashier.sell(lines=lines, currency=typed["currency"], **_how(typed))
     return Told(done=True, found=answer.issued)
 

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
-from p2pmed.errors import ConfigError, Denied
+from p2pmed.errors import ConfigError, Conflict, Denied, Invalid, NotFound
 from p2pmed.functions.answers import Written
 from p2pmed.functions.asked import Day
 from p2pmed.functions.columns import money
@@ -152,16 +152,16 @@ class Cashier:
         async with self._writing:
             judged, text = self._judged(claim), amount.strip()
             if judged.provider != own_place(self._desk):
-                raise ConfigError("this claim is of another facility")
+                raise Invalid("this claim is of another facility")
             given = minor_units(text.removeprefix("-"), judged.currency) if text else None
             paid = self._share(
                 judged, given and (-given if text[0] == "-" else given), method, reference
             )
             total = _bill(paid, claim).total
             if not total and (text or issued(self._desk, "claim = ?", claim)):
-                raise ConfigError("nothing is left to pay", hint=SEE)
+                raise Conflict("nothing is left to pay", hint=SEE)
             if paid.before + total < 0:
-                raise ConfigError(say("only {0} was paid", money(paid.before, paid.currency)))
+                raise Invalid(say("only {0} was paid", money(paid.before, paid.currency)))
             return await self._issue(paid, judged, over=over)
 
     @act(BILLING, example="--line Dressing:2:15.00 --currency CNY", words=words.issued)
@@ -191,14 +191,14 @@ class Cashier:
                 {currency.strip().upper()} if currency.strip() else {c for _, e in found for c in e}
             )
             if len(named) != 1:
-                raise ConfigError("currency: which?", hint="such as --currency CNY")
+                raise Invalid("currency: which?", hint="such as --currency CNY")
             money_of, sold = named.pop(), []
             for number, (parts, (name, prices)) in enumerate(zip(typed, found, strict=True), 1):
                 item, count, amount = (*parts, "", "")[:3]
                 where, listed = say("line {0}", number), prices.get(money_of)
                 quantity = whole_number(count or "1", where)
                 if not item or not quantity or (listed is None and not amount):
-                    raise ConfigError(
+                    raise Invalid(
                         say("line {0} is not whole", number), hint="what, how many, and the sum"
                     )
                 due = None if listed is None else listed * quantity
@@ -214,14 +214,14 @@ class Cashier:
         """Cancel a receipt that was a mistake. It keeps its number."""
         async with self._writing:
             if self._is_cancelled(receipt):
-                raise ConfigError("this receipt was cancelled before")
+                raise Conflict("this receipt was cancelled before")
             for _, row in issued(self._desk, "key = ?", receipt):
                 rows = issued(self._desk, "visit = ? AND place = ?", row.body.visit, row.place)
                 if (
                     sum(e.total for e in self._opened(rows) if not e.cancelled and e.id != receipt)
                     < 0
                 ):
-                    raise ConfigError(
+                    raise Conflict(
                         "money of this receipt was given back", hint="cancel that receipt first"
                     )
             body = built(lambda: CancelReceipt(receipt, reason))
@@ -232,13 +232,13 @@ class Cashier:
         """Show the signed receipt behind the code on a patient's paper, at any member."""
         found = _CODE.fullmatch(plainly(code).strip().upper())
         if found is None:
-            raise ConfigError("this is no code of a receipt")
+            raise Invalid("this is no code of a receipt")
         start, key = bytes.fromhex(found[1]), bytes.fromhex(found[2])
         for rest, row in RECEIPTS.scan(self._desk.state(), start):
             if shown := self._shown(start + rest, row, key):
                 self._audit([shown])
                 return Verified(issued=shown, valid=not shown.cancelled)
-        raise ConfigError(
+        raise NotFound(
             "no signed receipt with this code is known here",
             hint="it is forged, or the news of its facility has not come here yet",
         )
@@ -319,7 +319,7 @@ class Cashier:
             if any(
                 _visit(e) == _visit(claim) and e.status not in VOID for e in self._book.judged(ids)
             ):
-                raise ConfigError("this visit was claimed again", hint="take the newer claim")
+                raise Conflict("this visit was claimed again", hint="take the newer claim")
         dues = _spread(0 if is_void else claim.patient_pays, [e.patient for e in claim.lines])
         after = sum(dues) if amount is None else before + amount
         parts = zip(claim.lines, dues, _spread(before, dues), _spread(after, dues), strict=True)
@@ -369,7 +369,7 @@ class Cashier:
             member(desk.state(), desk.key),
         )
         if shown.over and shown.total > 0 and not over:
-            raise ConfigError(
+            raise Invalid(
                 say("that is {0} more than the list allows", money(shown.over, paid.currency)),
                 hint="if the patient really pays it, confirm with --over; the receipt then says so",
             )
@@ -377,7 +377,7 @@ class Cashier:
         if reference := "".join(paid.reference.split()).upper():
             once = digest("receipt once", f"{place}\n{reference}".encode())[:16]
             if not all(self._is_cancelled(key) for key, _ in issued(desk, "once = ?", once)):
-                raise ConfigError("another receipt has this reference", hint=SEE)
+                raise Conflict("another receipt has this reference", hint=SEE)
         salt = desk.entropy.token(16)
         readers: Readers = ()
         if claim:
@@ -390,7 +390,7 @@ class Cashier:
         receipt = await desk.submit(body)
         await desk.catch_up()
         if not receipt.verdict.applied:
-            raise ConfigError(receipt.meaning)
+            raise Conflict(receipt.meaning, code="refused")
         return Issued(receipt=receipt, issued=self.receipt(receipt.id))
 
     # --- reading ---------------------------------------------------------------------------

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from p2pmed.functions.columns import columns, money, verdict_lines, who
-from p2pmed.sentences import say
+from p2pmed.sentences import say, say_check
 
 Answer = Mapping[str, Any]
 METHODS: Final = {"cash": say("cash"), "mobile": say("mobile money"), "bank": say("card or bank")}
@@ -39,7 +39,11 @@ def bill(answer: Answer) -> list[str]:
 
 def _receipt(one: Answer) -> list[str]:
     head = say("receipt {0} of {1}, signed by {2}", one["number"], one["day"], who(one["by"]))
-    return [head, *bill(one), *([say("CAREFUL: it was cancelled")] if one["cancelled"] else [])]
+    return [
+        head,
+        *bill(one),
+        *([say_check("CAREFUL: it was cancelled")] if one["cancelled"] else []),
+    ]
 
 
 def issued(answer: Answer) -> list[str]:
@@ -72,6 +76,6 @@ def cash_day(answer: Answer) -> list[str]:
     lines = [*columns(rows, empty=say("no receipts")), *columns(sums, empty="")]
     if answer["closed"]:
         lines.append(
-            say("CAREFUL: receipts that do not open on this device: {0}", answer["closed"])
+            say_check("CAREFUL: receipts that do not open on this device: {0}", answer["closed"])
         )
     return lines

@@ -18,7 +18,7 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
-from p2pmed.errors import ConfigError, Denied
+from p2pmed.errors import Conflict, Denied, Invalid
 from p2pmed.functions.desk import Desk
 from p2pmed.kinds.fields import Day, twice_fault
 from p2pmed.kinds.reasons import Rejection
@@ -153,9 +153,9 @@ def nameless_claim(
     for encounter in encounters:
         record, number = record_row(state, encounter), encounter.hex()[:12]
         if record is None or record.subject != patient:
-            raise ConfigError(say("visit {0} is another patient's", number), hint=SEE)
+            raise Invalid(say("visit {0} is another patient's", number), hint=SEE)
         if record.retracted:
-            raise ConfigError(say("visit {0} was retracted", number), hint=SEE)
+            raise Conflict(say("visit {0} was retracted", number), hint=SEE)
     held = [key for key in desk.ring(patient) if key.category is Category.INSURANCE]
     oldest = min(held, key=lambda key: (key.epoch, key.key_id))  # it made ``name`` too
     firsts = [first_version(state, encounter) for encounter in encounters]
@@ -197,7 +197,7 @@ def look_at_visits(desk: Desk, claim: bytes, row: ClaimRow) -> None:
     visits = visits_of(desk, claim)
     faults = [fault for visit in visits if (fault := _fault(state, row, visit, elsewhere))]
     if faults or not visits:
-        raise ConfigError(
+        raise Invalid(
             "; ".join(faults) or "the visits of this claim are closed to this device",
             hint="ask the claim's author; `p2pmed claim withdraw` takes it back",
         )

@@ -11,7 +11,7 @@ from typing import Any, Final
 
 from aiohttp import web
 
-from p2pmed.errors import ConfigError, P2pmedError
+from p2pmed.errors import Conflict, Invalid, P2pmedError
 from p2pmed.functions.columns import money
 from p2pmed.functions.roles import BILLING
 from p2pmed.functions.typed_numbers import minor_units, whole_number
@@ -53,10 +53,10 @@ def add_claiming(site: Site) -> None:
                 claim = site.handles.patient(form["withdraw"])
                 known = site.node.claims.show(claim)
                 if isinstance(known, Claim) and known.withdrawn:
-                    raise ConfigError("this claim was taken back before")
+                    raise Conflict("this claim was taken back before")
                 receipt = (await site.node.claims.withdraw(claim, "typing-error")).receipt
                 if not receipt.verdict.applied:
-                    raise ConfigError(receipt.meaning)
+                    raise Conflict(receipt.meaning, code="refused")
                 return await _page(site, request, {})
             made = await _claim(site, request, form)
         except P2pmedError as error:
@@ -82,16 +82,16 @@ async def _claim(site: Site, request: web.Request, form: Mapping[str, str]) -> C
     policies = {each.policy.hex(): each for each in claims.cover(patient).policies}
     policy = policies.get(form.get("policy", ""))
     if policy is None or not form.get("visit"):
-        raise ConfigError("which policy, and which visit?", hint="choose one of each")
+        raise Invalid("which policy, and which visit?", hint="choose one of each")
     lines = tuple(filter(None, (_line(form, number, policy) for number in range(LINES))))
     if not lines:
-        raise ConfigError("what is claimed?", hint="write what was done, and what it costs")
+        raise Invalid("what is claimed?", hint="write what was done, and what it costs")
     visit = site.handles.patient(form["visit"])
     receipt = (
         await claims.submit(patient, policy.policy, encounters=(visit,), lines=lines)
     ).receipt
     if not receipt.verdict.applied:
-        raise ConfigError(receipt.meaning)
+        raise Conflict(receipt.meaning, code="refused")
     made = claims.show(receipt.id)
     assert isinstance(made, Claim)
     return made
@@ -108,9 +108,7 @@ def _line(form: Mapping[str, str], number: int, policy: InsurancePolicy) -> Clai
     minor = minor_units(price, policy.currency)
     quantity = whole_number(count or "1", "quantity")
     if not item or quantity is None:
-        raise ConfigError(
-            say("line {0} is not whole", number + 1), hint="what, how many, and the sum"
-        )
+        raise Invalid(say("line {0} is not whole", number + 1), hint="what, how many, and the sum")
     code = "-".join(item.split())
     return ClaimLine(item=code, quantity=quantity, amount=minor)
 

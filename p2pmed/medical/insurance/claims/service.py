@@ -9,7 +9,7 @@ import re
 from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Conflict, Invalid, NotFound
 from p2pmed.functions.answers import Written
 from p2pmed.functions.arguments import Arguments
 from p2pmed.functions.asked import Day, DeviceKey, Patient
@@ -119,7 +119,7 @@ def claim_line(text: str) -> ClaimLine:
     item, _, quantity = item.rpartition(":")
     count, amount = whole_number(quantity, "quantity"), whole_number(rest, "amount")
     if not item or count is None or amount is None or re.search(r"[.,]", rest):
-        raise ConfigError(
+        raise Invalid(
             say("{0} is no line of a claim", repr(text[:80])),
             hint="write ITEM:QUANTITY:AMOUNT, the amount in minor units",
         )
@@ -139,13 +139,13 @@ def _terms(desk: Desk, terms: Mapping[str, Any]) -> ProductPublish:
     """A product as its insurer writes it down; this device is the insurer."""
     unknown = sorted(set(terms) - set(PRODUCT_FIELDS))
     if unknown:
-        raise ConfigError(
+        raise Invalid(
             say("no field {0}; there are {1}", repr(unknown[0]), ", ".join(PRODUCT_FIELDS))
         )
     given = Arguments(terms)
     conditions = terms.get("conditions", [])
     if not isinstance(conditions, list) or len(conditions) > CONDITIONS_MAX:
-        raise ConfigError(say("conditions: a list of at most {0} is needed", CONDITIONS_MAX))
+        raise Invalid(say("conditions: a list of at most {0} is needed", CONDITIONS_MAX))
     checked = tuple(map(_condition, conditions))
     check_rule(terms.get("allowed"), RULE_INPUTS)
     hospital = desk.device(given.text("hospital"))
@@ -166,7 +166,7 @@ def _terms(desk: Desk, terms: Mapping[str, Any]) -> ProductPublish:
 
 def _condition(item: Any) -> ClaimCondition:
     if not isinstance(item, dict) or set(item) != {"reason", "rule"}:
-        raise ConfigError('conditions: each is an object with "reason" and "rule"')
+        raise Invalid('conditions: each is an object with "reason" and "rule"')
     check_rule(item["rule"], RULE_INPUTS)
     return ClaimCondition(reason=Arguments(item).text("reason"), rule=item["rule"])
 
@@ -252,9 +252,10 @@ class Claims:
         to other members.
         """
         if not self._desk.knows("claim.submit", 3):
-            raise ConfigError(
+            raise Conflict(
                 "the mesh goes by older rules, which know no claims under such a name yet",
                 hint="update the program of every seat: `p2pmed mesh status` shows which lack it",
+                code="older-rules",
             )
         return InsuredName(name=insured_name(self._desk.ring(patient), insurer))
 
@@ -277,7 +278,7 @@ class Claims:
         given: dict[str, Any] = {"policy": policy, "encounters": encounters, "lines": lines}
         today = self._desk.days.this_day()
         if date is not None and date > today:
-            raise ConfigError(
+            raise Invalid(
                 say("date: {0} is still to come", day_text(date)),
                 hint=say("by the clock today is {0}: set it if that is wrong", day_text(today)),
             )
@@ -306,7 +307,7 @@ class Claims:
         right = adjudicate(state, claim)
         row = claim_row(state, claim)
         if right is None or row is None:
-            raise ConfigError("the claim's policy or product is not known here")
+            raise NotFound("the claim's policy or product is not known here")
         self._check_counts_here(row)
         look_at_visits(self._desk, claim, row)
         receipt = await self._desk.submit(ClaimAdjudicate(claim=claim, lines=right.lines))
@@ -332,7 +333,7 @@ class Claims:
     def _check_counts_here(self, row: ClaimRow) -> None:
         """Its clinic's mesh would never hear of what a county's ledger says of a claim."""
         if self._desk.is_judged_elsewhere(row.author):
-            raise ConfigError(
+            raise Invalid(
                 "this claim counts in the ledger of its clinic's mesh",
                 hint="a member of that mesh decides about it, such as the insurer",
             )
@@ -353,7 +354,7 @@ class Claims:
             return found
         row = claim_row(state, claim)
         if row is None:
-            raise ConfigError("no such claim is known here", hint="see `p2pmed claim show`")
+            raise NotFound("no such claim is known here", hint="see `p2pmed claim show`")
         calculated = adjudicate(state, claim)
         results = row.results if row.adjudicated else calculated.lines if calculated else ()
         overview = self._overview(claim, row)

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.functions.sheet_tables import Lines, Sheet, add_once, moved
 from p2pmed.functions.typed_numbers import decimal_mark, minor_units, whole_number
 from p2pmed.sentences import say
@@ -31,14 +31,12 @@ def _of_lines(lines: Lines) -> dict[str, Any]:
         add_once(terms, moved(row, _OF_PRODUCT), where)
         percent = whole_number(row.get("percent", "").removesuffix("%"), where)
         if percent is None or percent > 100 or row["percent"] == "1":  # a workbook keeps 100% as 1
-            raise ConfigError(say("{0}: percent is a whole number up to 100, such as 80", where))
+            raise Invalid(say("{0}: percent is a whole number up to 100, such as 80", where))
         if "item" not in row or row["item"] in rates:
-            raise ConfigError(say("{0}: each item has one line", where))
+            raise Invalid(say("{0}: each item has one line", where))
         rates[row["item"]] = percent, row.get("most_per_unit")
     if not 0 < len(rates) <= ITEMS_MAX or len(set(rates.values())) > RATES_MAX:
-        raise ConfigError(
-            say("table: 1 to {0} items, at {1} different rates", ITEMS_MAX, RATES_MAX)
-        )
+        raise Invalid(say("table: 1 to {0} items, at {1} different rates", ITEMS_MAX, RATES_MAX))
     covered = [] if ALL in rates else [{"reason": "not_covered", "rule": _is_among([*rates])}]
     return {**terms, "currency": currency, "conditions": covered, "allowed": _allowed(rates)}
 

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.errors import ConfigError, DecodeError, Denied, LocalProtocolError
+from p2pmed.errors import DecodeError, Denied, LocalProtocolError, NotFound
 from p2pmed.functions.desk import Receipt
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.insurance.fraud.facts import Fact, Sort
@@ -31,7 +31,7 @@ async def write(node: Records, to: bytes, note: Note) -> Receipt:
     """Seal a note for one device."""
     entropy, reader = node.desk.entropy, member(node.state(), to)
     if reader is None:
-        raise ConfigError("no such device is known here")
+        raise NotFound("no such device is known here")
     key, name = entropy.token(32), entropy.token(16)
     told = tell_key(key, [reader.box_key], domain=DOMAIN, network=node.network, name=name)
     sealed = seal_body(

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Annotated, Final
 
 from p2pmed.aio.threads import in_thread
 from p2pmed.aio.turns import give_way
-from p2pmed.errors import ConfigError, Denied
+from p2pmed.errors import Denied, Invalid, NotFound
 from p2pmed.functions.asked import Day, DeviceKey
 from p2pmed.functions.desk import Receipt
 from p2pmed.functions.finding import built, day_of, day_text, find_one
@@ -108,7 +108,7 @@ class Fraud:
                     if family.insurer == insurer:
                         names[patient] = keys.name.hex()
         if not names:
-            raise ConfigError("no patient of this place is insured there")
+            raise NotFound("no patient of this place is insured there")
         facts, phones, patients = [], {}, list(names)
         for at in range(0, len(patients), PEOPLE_AT_ONCE):
             lives = node.people.lives(patients[at : at + PEOPLE_AT_ONCE])
@@ -141,12 +141,12 @@ class Fraud:
         last = self._desk.days.this_day() if until is None else until
         first = last - YEAR_DAYS + 1 if since is None else since
         if first > last:
-            raise ConfigError("until: it ends before it begins")
+            raise Invalid("until: it ends before it begins")
         async with self._searching:
             await self._node.catch_up()
             products = (e for e in self._node.scheme.book.products() if e.insurer == self._desk.key)
             if place and all(place not in each.places for each in products):
-                raise ConfigError(say("{0}: {1} is in none of your products", "place", repr(place)))
+                raise Invalid(say("{0}: {1} is in none of your products", "place", repr(place)))
             cares, closed = await self._cares(first, last)
             facts = await in_thread(Facts, [*self._facts(await notes.read(self._node))])
             found, lacking = await in_thread(_found, cares, facts)
@@ -265,7 +265,7 @@ class Fraud:
     ) -> Receipt:
         """Send a county or a regulator the counts by place and rule, without claims or members."""
         if not self._has(auditor, *OVERSEERS):
-            raise ConfigError("an auditor's device is a county's, a regulator's or the authority's")
+            raise Invalid("an auditor's device is a county's, a regulator's or the authority's")
         found = await self.search(since=since, until=until, most=0)
         totals = tuple(Total(**asdict(each)) for each in found.totals)
         lacking = tuple(sorted((str(rule), count) for rule, count in found.unchecked.items()))

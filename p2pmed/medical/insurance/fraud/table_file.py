@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Container, Iterator, Mapping
 from typing import Final
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid, NotFound
 from p2pmed.functions.desk import Days, Desk
 from p2pmed.functions.finding import calendar_day
 from p2pmed.functions.sheet_tables import Sheet
@@ -70,19 +70,19 @@ def facts_of(
     """The same, given places and items by their small letters, and the members' pseudonyms."""
     rows = SHEET.find(text).rows
     if not 0 < len(rows) <= FACTS_MAX:
-        raise ConfigError(say("table: 1 to {0} lines are needed", FACTS_MAX))
+        raise Invalid(say("table: 1 to {0} lines are needed", FACTS_MAX))
     found, phones, common = [], {}, set()
     for where, row in rows:
         sort, about, value = _sort(row["fact"], where), row["about"], row["value"]
         if sort in OF_PLACE or sort is Sort.PACKAGE:
             about = _known(places if sort in OF_PLACE else items, about, where)
         elif sort in OF_MEMBER and (about := about.lower()) not in members:
-            raise ConfigError(say("{0}: no member has this number", where))
+            raise NotFound(say("{0}: no member has this number", where))
         if sort in (Sort.PACKAGE, Sort.STOCK_OUT):
             value = _known(items, value, where)
         if sort is Sort.BEDS:
             if (beds := whole_number(value, f"{where}: value")) is None or beds >= NO_END:
-                raise ConfigError(say("{0}: the value is the number of beds", where))
+                raise Invalid(say("{0}: the value is the number of beds", where))
             value = str(beds)
         if sort is Sort.PHONE:
             phones[about] = digits_of(value)
@@ -91,7 +91,7 @@ def facts_of(
         else:
             found.append(Fact(sort, about, value[:64], *_days(days, sort, row, where)))
     if common and not phones:
-        raise ConfigError("table: village phones must stand in one table with the members' phones")
+        raise Invalid("table: village phones must stand in one table with the members' phones")
     return (*found, *shared_phones(phones, common, "table "))
 
 
@@ -99,12 +99,12 @@ def _sort(cell: str, where: str) -> Sort:
     try:
         return Sort("-".join(cell.casefold().split()))
     except ValueError:
-        raise ConfigError(say("{0}: a fact is one of {1}", where, ", ".join(Sort))) from None
+        raise Invalid(say("{0}: a fact is one of {1}", where, ", ".join(Sort))) from None
 
 
 def _known(names: Mapping[str, str], cell: str, where: str) -> str:
     if cell.casefold() not in names:
-        raise ConfigError(say("{0}: {1} is in none of your products", where, repr(cell[:64])))
+        raise Invalid(say("{0}: {1} is in none of your products", where, repr(cell[:64])))
     return names[cell.casefold()]
 
 
@@ -113,11 +113,11 @@ def _days(days: Days, sort: Sort, row: Mapping[str, str], where: str) -> tuple[i
         return 0, NO_END
     first = calendar_day(days, row["from"], f"{where}: from")
     if first < 0:
-        raise ConfigError(say("{0}: not a date", f"{where}: from"))
+        raise Invalid(say("{0}: not a date", f"{where}: from"), code="not-a-date")
     if not row["until"]:
         return first, first if sort is Sort.AWAY else NO_END
     if (last := calendar_day(days, row["until"], f"{where}: until")) < first:
-        raise ConfigError(say("{0}: it ends before it begins", where))
+        raise Invalid(say("{0}: it ends before it begins", where))
     return first, last if sort in SPANS else NO_END
 
 

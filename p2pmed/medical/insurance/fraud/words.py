@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any, Final, TypeAlias
 
 from p2pmed.functions.columns import columns, day, money, who
-from p2pmed.sentences import joined, say
+from p2pmed.sentences import joined, say, say_check
 
 Told: TypeAlias = Mapping[str, Any]
 RULES: Final = {
@@ -34,7 +34,7 @@ LACKS: Final = {
     "one-phone": say("no phone is known"),
     "in-parts": say("no packages are known"),
     "unusual": say("too few similar places, or too few claims"),
-    "all": say("they do not open here"),
+    "all": say_check("they do not open here"),
 }
 ADVICE: Final = say("A sign is advice and proves nothing. Ask the provider before you act.")
 

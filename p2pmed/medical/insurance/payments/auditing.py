@@ -23,7 +23,7 @@ from p2pmed.medical.insurance.payments.books import (
 )
 from p2pmed.medical.insurance.payments.journal import SealedBalance, balances_of
 from p2pmed.medical.insurance.payments.statements import Statement, at_line, tags
-from p2pmed.sentences import say
+from p2pmed.sentences import say, say_check
 
 
 def journal_findings(
@@ -54,7 +54,7 @@ def journal_findings(
 def _fault(books: Books, posting: Posting, quarter: int) -> str:
     payment = books.payments.get(posting.payment)
     if (posting.debit, posting.credit) not in PAIRS[posting.event]:
-        return say("these accounts do not fit its event")
+        return say_check("these accounts do not fit its event")
     if quarter_of(posting.day) > quarter:
         return say("it is dated after its quarter")
     if posting.source in books.sources or (payment and posting.event is Event.ORDERED):

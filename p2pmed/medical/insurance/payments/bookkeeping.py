@@ -10,7 +10,7 @@ import re
 from collections.abc import Iterable, Sequence
 from typing import Any, Final
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import ConfigError, Conflict, Invalid
 from p2pmed.functions.columns import money
 from p2pmed.functions.finding import day_text
 from p2pmed.medical.insurance.payments.books import (
@@ -112,7 +112,7 @@ class Bookkeeper:
     def adjust(self, party: str, amount: int, reason: str, source: bytes) -> None:
         """Book a sum that is owed for no claim; negative if the provider owes it."""
         if source in self.books.sources:
-            raise ConfigError("this was booked before")
+            raise Conflict("this was booked before")
         named = {"party": party, "source": source, "about": source, "note": reason}
         self._post(Event.ADJUSTED, self._today, Account.OTHER, Account.OWED, amount, **named)
 
@@ -122,7 +122,7 @@ class Bookkeeper:
         """Order a payment of at most what is owed."""
         owed = max(0, self.books.owed[party])
         if not 0 < amount <= owed:
-            raise ConfigError(say("{0} is owed {1}", party, self._money(owed)))
+            raise Invalid(say("{0} is owed {1}", party, self._money(owed)))
         assert reference not in self.books.payments
         named = {"party": party, "payment": reference, "detail": to}
         self._post(Event.ORDERED, self._today, Account.OWED, Account.IN_TRANSIT, amount, **named)
@@ -157,7 +157,7 @@ class Bookkeeper:
         new = [(tag, line) for tag, line in tagged if tag not in self.books.sources]
         for _, line in new:
             if line.day > self._today + 1:
-                raise ConfigError(
+                raise Invalid(
                     say("{0}: {1} is still to come", at_line(line.number), day_text(line.day))
                 )
         if bank not in self.books.banks:
@@ -184,7 +184,7 @@ class Bookkeeper:
         for other, balance in self.books.banks.items():
             is_telling = len(lines) > 1 or (lines and statement.closing == balance)
             if is_telling and all(tag in self.books.sources for tag in tags(other, lines)):
-                raise ConfigError(say("bank: these lines are loaded already, as {0}", other))
+                raise Conflict(say("bank: these lines are loaded already, as {0}", other))
 
     def must_end_alike(self, bank: str, statement: Statement) -> None:
         """Refuse a file that seems loaded, and ends the books' last day with another balance.
@@ -194,7 +194,7 @@ class Bookkeeper:
         had, lines, closing = self.books.banks[bank], statement.lines, statement.closing
         if lines and closing is not None and closing != had and lines[-1].day == self._last(bank):
             amounts = self._money(closing), self._money(had)
-            raise ConfigError(
+            raise Invalid(
                 say("{0}: the bank says {1}, the postings give {2}", bank, *amounts),
                 hint="if this is the newest statement, export it again with whole days",
             )
@@ -209,12 +209,12 @@ class Bookkeeper:
         opening, had = closing - sum(line.amount for line in lines), self.books.banks[bank]
         if opening != had and bank in self.books.banks:
             if lines[0].day < self._last(bank):
-                raise ConfigError(
+                raise Conflict(
                     say("{0}: the books have later lines of {1}", at_line(lines[0].number), bank),
                     hint="load statements in the order of their days, and in one format",
                 )
             if not gap:
-                raise ConfigError(
+                raise Conflict(
                     say(
                         "{0}: the balance before it is {1}, but the books have {2}",
                         at_line(lines[0].number),
@@ -247,7 +247,7 @@ class Bookkeeper:
     def _line(self, tag: bytes) -> Posting:
         line = self.books.open_lines.get(tag)
         if line is None:
-            raise ConfigError("this line is matched already")
+            raise Conflict("this line is matched already")
         return line
 
     def match(self, tag: bytes, account: Account, party: str = "") -> None:
@@ -268,7 +268,7 @@ class Bookkeeper:
                 raise _not_open(each)
         kept = -amount - total if amount < 0 else total - amount
         if kept < 0 or (kept and not fee):
-            raise ConfigError(
+            raise Invalid(
                 say("the line is {0}, the payment {1}", self._money(amount), self._money(total)),
                 hint="--fee books what the bank kept as a fee",
             )
@@ -281,7 +281,7 @@ class Bookkeeper:
         """Take back what a line was matched with."""
         matches = self.books.matches.get(tag)
         if not matches:
-            raise ConfigError("this line is not matched")
+            raise Conflict("this line is not matched")
         for each in list(matches):
             payment = self.books.payments.get(each.payment)
             if payment and payment.account is not each.credit:
@@ -315,7 +315,7 @@ def _fits(payment: Payment, amount: int) -> bool:
 
 
 def _not_open(payment: Payment) -> ConfigError:
-    return ConfigError(
+    return Conflict(
         say("payment {0} is not in a state for that", payment.reference),
         hint="see `p2pmed payments owed`",
     )

@@ -12,7 +12,7 @@ from fractions import Fraction
 from typing import Any, Final
 from xml.parsers import expat
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import ConfigError, Invalid
 from p2pmed.functions.columns import DECIMALS
 from p2pmed.functions.finding import day_of
 from p2pmed.functions.typed_numbers import AMOUNT_MAX
@@ -76,7 +76,7 @@ def read_camt(text: str) -> tuple[Statement, ...]:
     found = [each for each in _tree(text).walk("Ntry") if each.name == "BkToCstmrStmt"]
     parts = [part for each in found for part in each.all("Stmt")]
     if not parts:
-        raise ConfigError(
+        raise Invalid(
             "statement: this XML holds no camt.053 statement",
             hint="ask the bank for the end-of-day statement; camt.052 and camt.054 are not final",
         )
@@ -119,7 +119,7 @@ def _tree(text: str) -> _Element:
 
     def refuse(*_: Any) -> None:
         where = at_line(parser.CurrentLineNumber)
-        raise ConfigError(say("{0}: this is no XML of a bank", where), hint=NEW_EXPORT)
+        raise Invalid(say("{0}: this is no XML of a bank", where), hint=NEW_EXPORT)
 
     parser.buffer_text = True
     parser.StartElementHandler = begin
@@ -211,7 +211,7 @@ def _signed(element: _Element, currency: str) -> int:
         raise _lacks(element, "CdtDbtInd" if amount else "Amt")
     if amount.currency != currency:
         where, other = at_line(amount.line), amount.currency[:8]
-        raise ConfigError(say("{0}: this is in {1}, the account in {2}", where, other, currency))
+        raise Invalid(say("{0}: this is in {1}, the account in {2}", where, other, currency))
     return sign * _minor(amount, currency)
 
 
@@ -220,7 +220,7 @@ def _minor(amount: _Element, currency: str) -> int:
         minor = Fraction(amount.text()) * 10 ** DECIMALS.get(currency, 2)
         if minor.denominator == 1 and minor <= AMOUNT_MAX:
             return int(minor)
-    raise ConfigError(say("{0}: {1} is no amount", at_line(amount.line), repr(amount.text()[:20])))
+    raise Invalid(say("{0}: {1} is no amount", at_line(amount.line), repr(amount.text()[:20])))
 
 
 def _day(entry: _Element) -> int:
@@ -233,4 +233,4 @@ def _day(entry: _Element) -> int:
 
 def _lacks(element: _Element, name: str) -> ConfigError:
     where = at_line(element.line)
-    return ConfigError(say("{0}: {1} is missing or not understood", where, name), hint=NEW_EXPORT)
+    return Invalid(say("{0}: {1} is missing or not understood", where, name), hint=NEW_EXPORT)

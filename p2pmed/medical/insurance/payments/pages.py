@@ -11,7 +11,7 @@ from typing import Any, Final, TypeAlias
 
 from aiohttp import web
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.functions.asked import reason_code
 from p2pmed.functions.columns import money
 from p2pmed.functions.finding import own_place
@@ -151,7 +151,7 @@ def _file(typed: Form) -> dict[str, Any]:
 
 async def _load(site: Site, typed: Form) -> Told:
     if not typed["table"]:
-        raise ConfigError("choose a file")
+        raise Invalid("choose a file")
     answer = await site.node.payments.reconcile(
         typed["table"],
         income=KINDS_OF_LINE.get(typed["income"]),

@@ -11,7 +11,7 @@ from copy import copy
 from functools import cache, partial
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
-from p2pmed.errors import ConfigError, Denied
+from p2pmed.errors import Conflict, Denied, Invalid, NotFound
 from p2pmed.functions.answers import Written
 from p2pmed.functions.asked import DeviceKey, Facility, Hidden, reason_code
 from p2pmed.functions.desk import Desk, Receipt
@@ -71,7 +71,7 @@ from p2pmed.medical.insurance.payments.rules import (
 from p2pmed.medical.insurance.payments.statement_tables import read_statement_table
 from p2pmed.medical.insurance.payments.statements import CHARS_MAX, Statement, too_long
 from p2pmed.mesh.membership import MEMBERS, member
-from p2pmed.sentences import say
+from p2pmed.sentences import say, say_check
 from p2pmed.wire.codec import Wire
 from p2pmed.wire.text import composed, printable
 
@@ -130,7 +130,7 @@ def read_statements(
 def _quarter(text: str) -> int:
     found = re.fullmatch(r"(2\d{3})[- ]?Q([1-4])", text.strip().upper(), re.ASCII)
     if found is None:
-        raise ConfigError("quarter: write it as 2026-Q3")
+        raise Invalid("quarter: write it as 2026-Q3")
     return int(found[1]) * 4 + int(found[2]) - 1
 
 
@@ -146,7 +146,7 @@ def _bank(typed: str, file: Statement, books: Books) -> str:
         name = next((each for each in books.banks if each.casefold() == name.casefold()), name)
     may_be_known = "bank" in books.banks and name not in books.banks and not typed.strip()
     if (not name and books.banks) or may_be_known:
-        raise ConfigError(
+        raise Invalid(
             "bank: which account?", hint=say("one of {0}, or a new name", ", ".join(books.banks))
         )
     return name or "bank"
@@ -179,7 +179,7 @@ class _Funds:
     def currency(self, typed: str) -> str:
         found = typed.strip().upper() or (min(self.keepers) if len(self.keepers) == 1 else "")
         if not re.fullmatch("[A-Z]{3}", found):
-            raise ConfigError("currency: which?", hint="such as --currency CNY")
+            raise Invalid("currency: which?", hint="such as --currency CNY")
         return found
 
     def of(self, currency: str) -> Bookkeeper:
@@ -191,7 +191,7 @@ class _Funds:
         for keeper in self.keepers.values():
             if payment := keeper.books.payments.get(reference.strip().upper()):
                 return keeper, payment
-        raise ConfigError("no payment has this reference", hint="see `p2pmed payments owed`")
+        raise NotFound("no payment has this reference", hint="see `p2pmed payments owed`")
 
     def line(self, digits: str) -> tuple[Bookkeeper, bytes]:
         known = {
@@ -278,7 +278,7 @@ class Payments:
         async with self._writing:
             funds, orders = await self._to_write(alone=alone), []
             if amount and not provider:
-                raise ConfigError("provider: who gets this amount?")
+                raise Invalid("provider: who gets this amount?")
             self._desk.days.must_be_sure()
             for name in [funds.currency(currency)] if amount or currency else sorted(funds.keepers):
                 keeper = funds.of(name)
@@ -290,7 +290,7 @@ class Payments:
                         keeper.order(party, paid, reference, to)
                         orders.append(showing.order_of(books.payments[reference], name))
             if not orders:
-                raise ConfigError("nothing is left to pay", hint="see `p2pmed payments owed`")
+                raise Conflict("nothing is left to pay", hint="see `p2pmed payments owed`")
             return answers.Ordered(receipt=await self._write(funds), payments=tuple(orders))
 
     @act(ADMINISTRATOR, example="PM3F2A91B0C4", words=words.booked)
@@ -331,9 +331,9 @@ class Payments:
             funds, state = await self._to_write(), self._desk.state()
             name = funds.currency(currency)
             if not because and all(row.place != provider for _, row in MEMBERS.scan(state)):
-                raise ConfigError(say("no device is known at {0}", provider))
+                raise NotFound(say("no device is known at {0}", provider))
             if not _signed(amount, name):
-                raise ConfigError(say("{0}: {1} is no amount", "amount", repr(amount)))
+                raise Invalid(say("{0}: {1} is no amount", "amount", repr(amount)))
             source = because[:16] or self._desk.entropy.token(16)
             funds.of(name).adjust(provider, _signed(amount, name), reason, source)
             return await self._booked(funds)
@@ -362,7 +362,7 @@ class Payments:
             usual = currency.strip().upper() or (known[0] if len(known) == 1 else "")
             files = await self._read(statement, usual, columns, dates)
             if bank and len({each.account for each in files}) > 1:
-                raise ConfigError("bank: this file has several accounts; leave the name out")
+                raise Invalid("bank: this file has several accounts; leave the name out")
             new, left, banks = 0, list[answers.BankLine](), []
             for file in files:
                 keeper = funds.of(file.currency)
@@ -379,7 +379,7 @@ class Payments:
             every = (each for keeper in funds.keepers.values() for _, each in keeper.new)
             if not new and all(each.event is not Event.OPENING for each in every):
                 funds.of(files[-1].currency).must_end_alike(banks[-1].name, files[-1])
-                raise ConfigError("the statement has no line that is not loaded already")
+                raise Conflict("the statement has no line that is not loaded already")
             return answers.Reconciled(
                 receipt=await self._write(funds),
                 new=new,
@@ -405,13 +405,13 @@ class Payments:
         async with self._writing:
             keeper, tag = (funds := await self._to_write()).line(line)
             if sum(map(bool, (payments, provider, kind))) != 1:
-                raise ConfigError("what is this line?", hint="give --payment, --provider or --kind")
+                raise Invalid("what is this line?", hint="give --payment, --provider or --kind")
             if provider and provider not in keeper.books.owed:
-                raise ConfigError(say("the books know no provider {0}", provider), hint=SEE)
+                raise NotFound(say("the books know no provider {0}", provider), hint=SEE)
             if payments:
                 found = {one.reference: one for _, one in map(funds.payment, payments)}
                 if not set(found) <= set(keeper.books.payments):
-                    raise ConfigError("this payment is in another currency")
+                    raise Invalid("this payment is in another currency")
                 keeper.match_payments(tag, list(found.values()), fee=fee)
             else:
                 keeper.match(tag, kind or Account.OWED, provider or "")
@@ -461,9 +461,9 @@ class Payments:
             desk, funds, last = self._desk, await self._to_write(), _quarter(quarter)
             desk.days.must_be_sure()
             if last >= quarter_of(desk.days.this_day()):
-                raise ConfigError(say("{0} is not over yet", quarter_text(last)))
+                raise Conflict(say("{0} is not over yet", quarter_text(last)))
             if last <= (sealed := journal_row(desk.state(), desk.key).sealed):
-                raise ConfigError(say("the books are sealed up to {0}", quarter_text(sealed)))
+                raise Conflict(say("the books are sealed up to {0}", quarter_text(sealed)))
             name = funds.of(funds.currency(currency)).books.currency if unreported else ""
             for each, keeper in funds.keepers.items():
                 estimate = minor_units(unreported.strip(), name) if each == name else 0
@@ -585,7 +585,7 @@ class Payments:
             )
         findings: list[str] = []
         if found.closed:
-            findings.append(say("claims that do not open on this device: {0}", found.closed))
+            findings.append(say_check("claims that do not open on this device: {0}", found.closed))
         for currency in sorted({*every, *(due.currency for due in dues)}):
             books = every.get(currency) or Books(currency)
             own = (due for due in dues if due.currency == currency)
@@ -642,14 +642,14 @@ class Payments:
     async def _to_write(self, *, alone: bool = False) -> _Funds:
         """The insurer's books, unless a restored device may lack the end of its journal."""
         if self.is_insurer() and not await self._desk.is_up_to_date(anyway=alone):
-            raise ConfigError(
+            raise Conflict(
                 "this device was restored, and may have booked or paid since its backup",
                 hint="connect it to the county, and repeat this when it has caught up; only if "
                 "no booking is missing here, run `p2pmed payments book --alone`",
             )
         funds = await self._own()
         if branches.has_parted(self._desk):
-            raise ConfigError(words.PARTED)
+            raise Conflict(words.PARTED)
         return funds
 
     async def _write(
@@ -672,7 +672,7 @@ class Payments:
     async def _booked(self, funds: _Funds) -> answers.Booked:
         count = sum(len(keeper.new) for keeper in funds.keepers.values())
         if not count:
-            raise ConfigError("everything is booked already")
+            raise Conflict("everything is booked already")
         return answers.Booked(receipt=await self._write(funds), postings=count)
 
     async def _read(
@@ -694,7 +694,7 @@ class Payments:
     def _seal(self, insurer: bytes, quarter: int) -> SealRow:
         row = SEALS.get(self._desk.state(), insurer, at(quarter))
         if row is None:
-            raise ConfigError(
+            raise NotFound(
                 say("no seal of {0} is known here", quarter_text(quarter)),
                 hint="see `p2pmed payments seals`",
             )
@@ -703,7 +703,5 @@ class Payments:
     def _share(self, root: bytes, quarter: int, auditor: bytes) -> SealShare:
         row = member(self._desk.state(), auditor)
         if row is None or row.revoked or OVERSEERS.isdisjoint(row.roles):
-            raise ConfigError(
-                "auditor: a device of a regulator, a county or an authority is needed"
-            )
+            raise Invalid("auditor: a device of a regulator, a county or an authority is needed")
         return SealShare(quarter, auditor, wrap_key(seal_key(root, quarter), [row.box_key]))

@@ -30,7 +30,7 @@ from p2pmed.medical.insurance.payments.books import (
 )
 from p2pmed.medical.insurance.payments.journal import Journal, SealedBalance, balances_of
 from p2pmed.medical.insurance.payments.rules import ATTESTED, SHARES, SealRow, at
-from p2pmed.sentences import say
+from p2pmed.sentences import say, say_check
 from p2pmed.values import replace
 
 FINDINGS_MAX: Final = 100
@@ -132,7 +132,7 @@ def checked(
 ) -> CheckedSeal:
     """The result of a check. What did not open was not checked, which is a finding."""
     if journal.closed:
-        findings.insert(0, say("parts of the journal that do not open: {0}", journal.closed))
+        findings.insert(0, say_check("parts of the journal that do not open: {0}", journal.closed))
     if len(findings) > FINDINGS_MAX:
         findings[FINDINGS_MAX:] = [say("and {0} more", len(findings) - FINDINGS_MAX)]
     postings = [each for counts_in, each in journal.postings if counts_in <= quarter]

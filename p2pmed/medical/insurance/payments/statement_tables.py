@@ -14,7 +14,7 @@ from datetime import date
 from itertools import islice
 from typing import Final, TypeAlias
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import ConfigError, Invalid
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.columns import DECIMALS
 from p2pmed.functions.saved_tables import NEXT_SHEET
@@ -104,16 +104,14 @@ def read_statement_table(
     named = {row["currency"].upper() for _, row in rows if row["currency"]}
     currency = currency or (min(named) if named else "")
     if not re.fullmatch("[A-Z]{3}", currency):
-        raise ConfigError("currency: which?", hint="such as --currency CNY")
+        raise Invalid("currency: which?", hint="such as --currency CNY")
     _check_directions(rows)
     mark = decimal_mark(_bare(row[name], currency)[1] for _, row in rows for name in _NUMBERS)
     steps: list[tuple[list[Line], int | None]] = []
     for (number, row), day in zip(rows, _days(rows, dates), strict=True):
         where, other = at_line(number), row["currency"].upper()[:8]
         if other not in ("", currency):
-            raise ConfigError(
-                say("{0}: this is in {1}, the account in {2}", where, other, currency)
-            )
+            raise Invalid(say("{0}: this is in {1}, the account in {2}", where, other, currency))
         cell = {name: _minor(row[name], currency, mark, where) for name in _NUMBERS}
         amount = (cell["in"] or 0) - abs(cell["out"] or 0)
         if cell["amount"] is not None and not (row["in"] or row["out"]):
@@ -140,7 +138,7 @@ def read_statement_table(
 def _rows(text: str, columns: Mapping[str, str]) -> tuple[list[Row], list[int]]:
     """The lines that moved money, and the numbers of the others below the head."""
     if NEXT_SHEET in text:
-        raise ConfigError("table: several sheets have such a table", hint="keep one in a copy")
+        raise Invalid("table: several sheets have such a table", hint="keep one in a copy")
     start, separator, head, places = _head(text, columns)
     body = re.split(r"\r\n?|\n", text, maxsplit=start)[start:]
     rows, skipped = list[Row](), list[int]()
@@ -149,7 +147,7 @@ def _rows(text: str, columns: Mapping[str, str]) -> tuple[list[Row], list[int]]:
         if len(rows) >= LINES_MAX or len(skipped) >= LINES_MAX:
             raise too_long()
         if len(cells) > len(head):
-            raise ConfigError(say("{0}: more columns than the table's head", at_line(number)))
+            raise Invalid(say("{0}: more columns than the table's head", at_line(number)))
         row = dict.fromkeys(NAMES, "")
         row |= {name: cells[at] for name, at in places.items() if at < len(cells)}
         rest = (cell for at, cell in enumerate(cells) if at not in places.values())
@@ -185,7 +183,7 @@ def _ask_for_direction(rows: Sequence[Row], others: Mapping[str, set[str]]) -> N
     for name, said in others.items():
         is_sided = said <= set(_SIGNS) and said != {"s"}  # "S" alone may be for "success"
         if is_sided and any(_SIGNS[each] < 0 for each in said):
-            raise ConfigError(
+            raise Invalid(
                 say("statement: does the column {0} say debit or credit?", repr(name[:40])),
                 hint="name it with --column direction=NAME, or delete it in a copy",
             )
@@ -206,7 +204,7 @@ def _head(text: str, columns: Mapping[str, str]) -> tuple[int, str, list[str], d
     """The head's line, the separator, its cells, and the place of each meaning."""
     unknown = sorted(set(columns) - set(NAMES))
     if unknown:
-        raise ConfigError(say("no field {0}; there are {1}", repr(unknown[0]), ", ".join(NAMES)))
+        raise Invalid(say("no field {0}; there are {1}", repr(unknown[0]), ", ".join(NAMES)))
     names = {
         name: [_name(columns[name])] if name in columns else NAMES[name].split("|")
         for name in NAMES
@@ -220,7 +218,7 @@ def _head(text: str, columns: Mapping[str, str]) -> tuple[int, str, list[str], d
             has_money = "amount" in places or {"in", "out"} <= set(places)
             if has_money and {"date", *columns} <= set(places):
                 return number, separator, cells, places
-    raise ConfigError(
+    raise Invalid(
         "statement: no line names the columns of the date and the amount",
         hint="name them, such as --column date=Day --column in=Received --column out=Sent",
     )
@@ -247,7 +245,7 @@ def _days(rows: Sequence[Row], given: DateOrder | None) -> list[int]:
     days = []
     for (number, _), text, each in zip(rows, texts, meanings, strict=True):
         if len({each[order] for order in orders}) > 1:
-            raise ConfigError(
+            raise Invalid(
                 say("{0}: does {1} begin with the day or the month?", at_line(number), text),
                 hint="say so with --dates day-first or --dates month-first",
             )
@@ -282,7 +280,7 @@ def _minor(cell: str, currency: str, mark: str, where: str) -> int | None:
     if len(found) > 1 and decimals in (0, 3):  # 1,000 francs, and 1.000 dinars
         found = found[:1] if decimals and "." in digits else found[1:] if not decimals else found
     if len(found) != 1:
-        raise ConfigError(
+        raise Invalid(
             say("{0}: {1} is no amount", where, repr(cell[:20])), hint="write it as 1250.00"
         )
     return sign * found[0]
@@ -316,4 +314,4 @@ def _running(steps: Sequence[tuple[list[Line], int | None]], currency: str) -> i
 
 def _not_understood(number: int, name: str) -> ConfigError:
     where = at_line(number)
-    return ConfigError(say("{0}: {1} is missing or not understood", where, name), hint=NEW_EXPORT)
+    return Invalid(say("{0}: {1} is missing or not understood", where, name), hint=NEW_EXPORT)

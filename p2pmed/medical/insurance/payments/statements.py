@@ -10,7 +10,7 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import ConfigError, Invalid
 from p2pmed.functions.columns import money
 from p2pmed.sentences import say
 from p2pmed.values import Discreet
@@ -68,7 +68,7 @@ def at_line(number: int) -> str:
 
 def wrong_balance(number: int, stated: int, summed: int, currency: str) -> ConfigError:
     """The refusal of a file whose lines do not give its balance."""
-    return ConfigError(
+    return Invalid(
         say(
             "{0}: the balance is {1}, but the lines give {2}",
             at_line(number),
@@ -81,6 +81,6 @@ def wrong_balance(number: int, stated: int, summed: int, currency: str) -> Confi
 
 def too_long() -> ConfigError:
     """The refusal of a file beyond the limits."""
-    return ConfigError(
+    return Invalid(
         say("statement: at most {0} lines at a time", LINES_MAX), hint="export a shorter period"
     )

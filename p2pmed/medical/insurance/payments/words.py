@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any, Final
 
 from p2pmed.functions.columns import columns, money, verdict_lines, who
-from p2pmed.sentences import say
+from p2pmed.sentences import say, say_check
 
 Answer = Mapping[str, Any]
 
@@ -104,7 +104,7 @@ def debts(answer: Answer) -> list[str]:
         lines.insert(0, PARTED if answer["parted"] else DISCARDED)
     if answer.get("complete", True) and all(each["complete"] for each in answer["owed"]):
         return [*lines, "", *_orders(answer["payments"])]
-    careful = say("CAREFUL: some payments do not open on this device; ask the insurer")
+    careful = say_check("CAREFUL: some payments do not open on this device; ask the insurer")
     orders = ["", *_orders(answer["payments"])] if answer["payments"] else []
     return [*(lines if rows else ()), careful, *orders]
 
@@ -129,7 +129,9 @@ def loaded(answer: Answer) -> list[str]:
         lines.append(say("left out, since no money moved: line {0}", numbers))
     lines += [say("balance of {0}: {1}", each["name"], _amount(each)) for each in answer["banks"]]
     if not answer["checked"]:
-        lines.append(say("CAREFUL: the file states no balance; compare this one with the bank's"))
+        lines.append(
+            say_check("CAREFUL: the file states no balance; compare this one with the bank's")
+        )
     return lines
 
 
@@ -157,7 +159,7 @@ def seal_notes(answer: Answer) -> list[str]:
     """What is left to do after a seal."""
     lines: list[str] = [say("the books are sealed up to {0}", answer["quarter"])]
     if answer["open_lines"]:
-        lines.append(say("CAREFUL: lines that are not matched: {0}", answer["open_lines"]))
+        lines.append(say_check("CAREFUL: lines that are not matched: {0}", answer["open_lines"]))
     return lines
 
 

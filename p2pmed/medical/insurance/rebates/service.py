@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator, Iterable, Iterator
 from decimal import Decimal
 from typing import Annotated, Any, Final, TypeAlias
 
-from p2pmed.errors import ConfigError, Denied
+from p2pmed.errors import Conflict, Denied, Invalid
 from p2pmed.functions.answers import Written
 from p2pmed.functions.asked import Day, DeviceKey
 from p2pmed.functions.columns import DECIMALS, money
@@ -95,9 +95,9 @@ class Rebates:
         currency, rates = await desk.reading(table, lambda e: table_file.read_rates(e, table))
         other = member(state, payee)
         if other is None or TRADERS.isdisjoint(other.roles) or acts_for(state, payee, desk.key):
-            raise ConfigError("payee: a device of another facility that buys medicines is needed")
+            raise Invalid("payee: a device of another facility that buys medicines is needed")
         if end < start:
-            raise ConfigError(say("{0}: it ends before it begins", "end"))
+            raise Invalid(say("{0}: it ends before it begins", "end"))
         terms = built(lambda: Terms(currency, start, end, rates))
         key = desk.entropy.token(KEY_BYTES)
         readers = wrap_key(key, [*self._boxes(desk.key), *self._boxes(payee)])
@@ -111,7 +111,7 @@ class Rebates:
         async with self._writing:
             opened = await self._own(contract, pays=False, accepted=False)
             if opened.contract.accepted or opened.contract.withdrawn:
-                raise ConfigError("this offer is no longer open", hint=SEE)
+                raise Conflict("this offer is no longer open", hint=SEE)
             return Written(receipt=await self._write(opened, self._note(opened, Step.ACCEPT)))
 
     @act(ADMINISTRATOR, example="3f2a", words=words.reconciled)
@@ -131,7 +131,7 @@ class Rebates:
             opened = await self._own(contract, pays=False)
             packs = listed or sorted([each async for each in self._unclaimed(opened)])
             if not packs:
-                raise ConfigError("no pack has moved that is not claimed yet", hint=SEE)
+                raise Conflict("no pack has moved that is not claimed yet", hint=SEE)
             note = self._note(opened, Step.CLAIM, packs=tuple(packs[:PACKS_MAX]))
             receipt = await self._write(opened, note)
             opened.contract.add(receipt.id, note, by_payer=False)
@@ -149,7 +149,7 @@ class Rebates:
             opened = await self._own(contract, pays=True)
             note = await self._answer(opened, next(iter(opened.contract.open), b""))
             if not note.claim and not note.packs:
-                raise ConfigError("no claim waits, and no pack has gone back", hint=SEE)
+                raise Conflict("no claim waits, and no pack has gone back", hint=SEE)
             receipt = await self._write(opened, note)
             opened.contract.add(receipt.id, note, by_payer=True)
             return answers.Reconciled(
@@ -174,14 +174,12 @@ class Rebates:
             is_back, minor = text.startswith("-"), minor_units(text.removeprefix("-"), currency)
             most = known.paid if is_back else max(0, known.earned - known.paid)
             if not 0 < minor <= most:
-                raise ConfigError(
-                    say("amount: more than 0, and at most {0}", money(most, currency))
-                )
+                raise Invalid(say("amount: more than 0, and at most {0}", money(most, currency)))
             signed = -minor if is_back else minor
             if reference and (reference, signed) in [
                 (e.reference, e.amount) for e in known.payments
             ]:
-                raise ConfigError("this was booked before")
+                raise Conflict("this was booked before")
             note = self._note(opened, Step.PAID, amount=signed, reference=reference)
             return Written(receipt=await self._write(opened, note))
 
@@ -250,9 +248,9 @@ class Rebates:
         if opened is None:
             raise Denied("this contract is closed to this device")
         if pays not in (None, opened.pays):
-            raise ConfigError("the other party of the contract does that", hint=SEE)
+            raise Invalid("the other party of the contract does that", hint=SEE)
         if accepted and not opened.contract.accepted:
-            raise ConfigError("these terms were not accepted", hint=SEE)
+            raise Conflict("these terms were not accepted", hint=SEE)
         return opened
 
     def _note(self, opened: _Opened, step: Step, **more: Any) -> Note:

@@ -6,7 +6,7 @@ import re
 from collections.abc import Mapping
 from typing import Final
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import ConfigError, Invalid
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.sheet_tables import Sheet
 from p2pmed.functions.typed_numbers import minor_units, typed_number, whole_number
@@ -22,30 +22,30 @@ def read_rates(desk: Desk, text: str) -> tuple[str, tuple[Rate, ...]]:
     """The currency and the rates of a table. Raises ``ConfigError``."""
     rows, rates = TERMS.find(text).rows, dict[tuple[str, bytes, int], Rate]()
     if not 0 < len(rows) <= RATES_MAX:
-        raise ConfigError(say("table: 1 to {0} lines at a time", RATES_MAX))
+        raise Invalid(say("table: 1 to {0} lines at a time", RATES_MAX))
     first = rows[0][1]
     for where, cells in rows:
         if cells["currency"].upper() != first["currency"].upper():
-            raise ConfigError(say("{0}: a contract has one currency", where))
+            raise Invalid(say("{0}: a contract has one currency", where))
         if bool(cells["customer"]) != bool(first["customer"]):
-            raise ConfigError(say("{0}: make separate offers for rebates and chargebacks", where))
+            raise Invalid(say("{0}: make separate offers for rebates and chargebacks", where))
         rate = _rate(desk, where, cells)
         if rates.setdefault((rate.gtin, rate.customer, rate.from_packs), rate) is not rate:
-            raise ConfigError(say("{0}: {1} stands twice", where, rate.gtin))
+            raise Invalid(say("{0}: {1} stands twice", where, rate.gtin))
     return first["currency"].upper(), tuple(rates.values())
 
 
 def _rate(desk: Desk, where: str, cells: Mapping[str, str]) -> Rate:
     packs = whole_number(cells["from_packs"] or "0", where)
     if packs is None or packs > 10**9:
-        raise ConfigError(say("{0}: from_packs is no whole number", where))
+        raise Invalid(say("{0}: from_packs is no whole number", where))
     try:
         customer = desk.device(cells["customer"]) if cells["customer"] else b""
     except ConfigError as error:
-        raise ConfigError(say("{0}: {1}", where, error.sentence), hint=error.hint) from None
+        raise Invalid(say("{0}: {1}", where, error.sentence), hint=error.hint) from None
     scaled = _scaled(where, cells)
     if not 0 < scaled <= 2**60:
-        raise ConfigError(say("{0}: nothing would be paid for a pack, or too much", where))
+        raise Invalid(say("{0}: nothing would be paid for a pack, or too much", where))
     return Rate(gtin_in(cells["gtin"], where), customer, max(1, packs), scaled)
 
 
@@ -63,13 +63,13 @@ def _scaled(where: str, cells: Mapping[str, str]) -> int:
     if given == {"price", "contract_price"}:
         return (amounts["price"] - amounts["contract_price"]) * SCALE
     if given != {"price", "percent"}:
-        raise ConfigError(
+        raise Invalid(
             say("{0}: give per_pack, or price with either percent or contract_price", where)
         )
     share = typed_number(percent, where)
     is_bare_fraction = share is not None and share < 1 and "%" not in cells["percent"]
     if share is None or share > 100 or (share * 100).denominator != 1 or is_bare_fraction:
-        raise ConfigError(
+        raise Invalid(
             say("{0}: percent is not understood", where),
             hint="write 5 or 2.25; below 1 write it as text with its sign, such as 0.5%",
         )
@@ -82,12 +82,12 @@ def read_packs(text: str) -> list[Pack]:
     for where, cells in PACKS.find(text).rows:
         pack = gtin_in(cells["gtin"], where), cells["serial"]
         if not re.fullmatch(SET_82, pack[1]):
-            raise ConfigError(say("{0}: this is no serial number", where))
+            raise Invalid(say("{0}: this is no serial number", where))
         if pack in packs:
-            raise ConfigError(say("{0}: {1} stands twice", where, pack[1]))
+            raise Invalid(say("{0}: {1} stands twice", where, pack[1]))
         packs[pack] = None
     if not 0 < len(packs) <= PACKS_MAX:
-        raise ConfigError(say("table: 1 to {0} lines at a time", PACKS_MAX))
+        raise Invalid(say("table: 1 to {0} lines at a time", PACKS_MAX))
     return list(packs)
 
 

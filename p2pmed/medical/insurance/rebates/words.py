@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from p2pmed.functions.columns import columns, money, verdict_lines, who
 from p2pmed.functions.table_files import left_out_lines
-from p2pmed.sentences import say
+from p2pmed.sentences import say, say_check
 
 Answer = Mapping[str, Any]
 
@@ -46,7 +46,7 @@ def reconciled(answer: Answer) -> list[str]:
     """A claim or its answer."""
     lines = _result(answer["result"], answer["currency"])
     if answer["left"]:
-        lines.append(say("CAREFUL: {0} more are waiting; do it again", answer["left"]))
+        lines.append(say_check("CAREFUL: {0} more are waiting; do it again", answer["left"]))
     return [*lines, *verdict_lines(answer)]
 
 
@@ -77,6 +77,6 @@ def contracts(answer: Answer) -> list[str]:
         lines.append("")
     if answer["closed"]:
         lines.append(
-            say("CAREFUL: contracts that do not open on this device: {0}", answer["closed"])
+            say_check("CAREFUL: contracts that do not open on this device: {0}", answer["closed"])
         )
     return lines or [say("no contracts")]

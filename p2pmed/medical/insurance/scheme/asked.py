@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Annotated, Final, TypeAlias
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import find_row
 from p2pmed.functions.function import Says
@@ -24,7 +24,7 @@ def counted(text: str) -> tuple[str, int]:
     item, has_count, count = text.partition("=")
     units = whole_number(count, item[:40]) if has_count else 1
     if units is None or units > UNITS_MAX:
-        raise ConfigError(say("{0}: a whole number up to {1} is needed", item[:40], UNITS_MAX))
+        raise Invalid(say("{0}: a whole number up to {1} is needed", item[:40], UNITS_MAX))
     return item.strip(), units
 
 

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from typing import Final
 
-from p2pmed.errors import ConfigError, Denied
+from p2pmed.errors import Denied, Invalid
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import own_place
 from p2pmed.identity import sealing
@@ -229,7 +229,7 @@ class Book:
         """A transaction that opens a claim to further readers. Raises ``ConfigError``."""
         head, key = rules.claim_head(self._desk.state(), claim), self.key(claim)
         if head is None or key is None:
-            raise ConfigError("this claim is closed to this device")
+            raise Invalid("this claim is closed to this device")
         told = tuple(self.wrap(box, key, head.family) for box in dict.fromkeys(boxes))
         return SchemeShow(claim=claim, told=told)
 
@@ -237,7 +237,7 @@ class Book:
         """An award's amount for ``rules.order``, in 104 bytes. Raises ``ConfigError``."""
         key = self.key(claim)
         if key is None:
-            raise ConfigError("this claim is closed to this device")
+            raise Invalid("this claim is closed to this device")
         return lock(key, Award(amount), self._desk.entropy, SHORT_BYTES)
 
     def patient_of(self, claim: bytes) -> bytes | None:

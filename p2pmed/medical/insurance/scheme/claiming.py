@@ -9,7 +9,7 @@ from datetime import timedelta
 from difflib import get_close_matches
 from typing import Any
 
-from p2pmed.errors import ConfigError, Denied
+from p2pmed.errors import ConfigError, Conflict, Denied, Invalid, NotFound
 from p2pmed.functions.finding import day_text, own_place
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.json import parse
@@ -85,7 +85,7 @@ class Claiming:
     async def open_insured(self, patient: bytes) -> Opened:
         """As ``open``; without a policy it raises ``ConfigError``, and opens nothing."""
         if not self._insuring.families(patient):
-            raise ConfigError(say("No policy of this person is known here."))
+            raise NotFound(say("No policy of this person is known here."))
         return await self.open(patient)
 
     def _counter(self, day: int) -> bytes:
@@ -238,10 +238,10 @@ class Claiming:
             if code.casefold() in ("", policy.product.code.casefold())
         ]
         if not found:
-            raise ConfigError(say("No policy of this person is known here."))
+            raise NotFound(say("No policy of this person is known here."))
         covering = [each for each in found if not each[0]]
         if len(codes := dict.fromkeys(each[3].product.code for each in covering)) > 1:
-            raise ConfigError(say("which product: {0}?", ", ".join(codes)))
+            raise Invalid(say("which product: {0}?", ", ".join(codes)))
         _, family, keys, policy = min(covering or found, key=lambda e: (-e[3].start, e[3].id))
         return family, keys, self._insuring.in_force(family.insurer, policy.product.code, day)
 
@@ -269,7 +269,7 @@ class Claiming:
         if nights is not None:
             seen = replace(seen, last_day=seen.first_day + nights)
         if visit and seen.last_day > today:
-            raise ConfigError(say("date: {0} is still to come", day_text(seen.last_day)))
+            raise Invalid(say("date: {0} is still to come", day_text(seen.last_day)))
         if visit and seen.last_day > visit.last_day and not visit.at_counter:
             seen = self._with_later_days(patient, opened, seen)
         _must_have_lived(patient, opened.died, seen.first_day)
@@ -340,7 +340,7 @@ class Claiming:
             if count
         ]
         if len(lines) > LINES_MAX:
-            raise ConfigError(say("a claim has 1 to {0} lines", LINES_MAX))
+            raise Invalid(say("a claim has 1 to {0} lines", LINES_MAX))
         secret = {code for each in found if each.closed for code in (each.item, *each.alike)}
         named = (product.items[each.item] for each in lines)
         closed = any(e.code in secret or hints_at(e.name) or secret_of(e.name) for e in named)
@@ -358,7 +358,7 @@ class Claiming:
             if use.counts and use.member == keys.name
             if not first or use.visit == keys.visit(first)
         ):
-            raise ConfigError(
+            raise Conflict(
                 say("an order about this claim comes first"),
                 hint=say("The insurer settles it, at its own computer."),
             )
@@ -371,28 +371,24 @@ class Claiming:
                 today = self._insuring.day(None)
                 family, _, terms = self._insured_on(patient, today, code)
                 if all(today < each.start for each in family.policies):
-                    raise ConfigError(sentence(Note(Reason.NOT_IN_FORCE, today), terms.currency))
+                    raise Conflict(sentence(Note(Reason.NOT_IN_FORCE, today), terms.currency))
                 self._must_not_wait(self._insuring.families(patient))
-                raise ConfigError(say("No visit here waits for a claim."))
+                raise NotFound(say("No visit here waits for a claim."))
             return waiting[0]
         state, families = self._desk.state(), self._insuring.families(patient)
         for each in self._own_visits(families, opened):
             if first_version(state, each.record) == first_version(state, record):
                 if self._is_claimed(families, self._first(each)):
                     self._must_not_wait(families, self._first(each))
-                    raise ConfigError(
-                        say("this visit is claimed"), hint="withdraw that claim first"
-                    )
+                    raise Conflict(say("this visit is claimed"), hint="withdraw that claim first")
                 return each
-        raise ConfigError(
-            say("this is no visit of this patient at this facility, or it was undone")
-        )
+        raise NotFound(say("this is no visit of this patient at this facility, or it was undone"))
 
 
 def _must_have_lived(patient: bytes, died: str, day: int) -> None:
     if (days := days_of(died)) and (days[1] - EPOCH).days < day:
         told = say("patient {0} has died", patient.hex()[:8])
-        raise ConfigError(told, hint="correct the day of the visit, or of the death")
+        raise Invalid(told, hint="correct the day of the visit, or of the death")
 
 
 def _code(product: Product, name: str) -> str:
@@ -400,7 +396,7 @@ def _code(product: Product, name: str) -> str:
     if item is None:
         near = get_close_matches(name.casefold(), product.by_word, n=3)
         hint = say("did you mean {0}?", ", ".join(near)) if near else ""
-        raise ConfigError(say("the product has no item {0}", repr(name[:60])), hint=hint)
+        raise NotFound(say("the product has no item {0}", repr(name[:60])), hint=hint)
     return item.code
 
 

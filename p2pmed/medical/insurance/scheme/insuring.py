@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from datetime import timedelta
 
-from p2pmed.errors import ConfigError, Denied
+from p2pmed.errors import Conflict, Denied, Invalid, NotFound
 from p2pmed.functions.columns import money
 from p2pmed.functions.desk import Receipt
 from p2pmed.functions.finding import built, day_text, find_one, find_row, own_place
@@ -56,19 +56,19 @@ class Insuring:
         hint, found = "see `p2pmed scheme products`", self._book.products()
         named = [each for each in found if each.code.casefold() == text.strip().casefold()]
         if len({each.insurer for each in named}) > 1:
-            raise ConfigError(say("several insurers have a product {0}", text), hint=hint)
+            raise Invalid(say("several insurers have a product {0}", text), hint=hint)
         if not named and any(each.id.hex().startswith(text) for each in found):
             key = find_row(self._desk.state(), rules.PRODUCTS, text, "product", hint)
             named = [each for each in found if each.id == key]
         if not named:
-            raise ConfigError(say("no product is called {0}", repr(text[:40])), hint=hint)
+            raise NotFound(say("no product is called {0}", repr(text[:40])), hint=hint)
         return named[-1]
 
     def in_force(self, insurer: bytes, code: str, day: int) -> Product:
         """The version that this facility has signed for a day. Raises ``ConfigError``."""
         found = self._book.in_force(insurer, code, own_place(self._desk), day)
         if found is None:
-            raise ConfigError(
+            raise Conflict(
                 say("this facility has signed no version of {0} for {1}", code, day_text(day)),
                 hint="see `p2pmed scheme products`",
             )
@@ -77,9 +77,10 @@ class Insuring:
     def must_be_known(self) -> None:
         """Raises ``ConfigError`` while the mesh's rules have no scheme."""
         if not self._desk.knows("scheme.product", 1):
-            raise ConfigError(
+            raise Conflict(
                 "the mesh goes by older rules, which know no such insurance yet",
                 hint="update the program of every seat: `p2pmed mesh status` shows which lack it",
+                code="older-rules",
             )
 
     async def write(self, body: Wire, *refs: bytes, name: bytes = b"") -> Receipt:
@@ -113,10 +114,10 @@ class Insuring:
         found.sort(key=lambda each: each[1].last_day)
         found = [each for each in found if _stays(each[1], each[2].name, today)] or found[-1:]
         if not found:
-            raise ConfigError(say("No policy of this person is known here."))
+            raise NotFound(say("No policy of this person is known here."))
         if len({(family.insurer, policy.product.code) for family, policy, _ in found}) > 1:
             codes = ", ".join(policy.product.code for _, policy, _ in found)
-            raise ConfigError(say("which product: {0}?", codes))
+            raise Invalid(say("which product: {0}?", codes))
 
         def rank(each: tuple[Family, Policy, MemberKeys]) -> tuple[int, bool, int, bytes]:
             own = present(each[0], each[2].name, today)
@@ -132,17 +133,17 @@ class Insuring:
         await self._node.reader.listed([(patient, Category.DEMOGRAPHICS)])  # age and death
         number, dues = patient.hex()[:8], product.terms.dues
         if chart.died:
-            raise ConfigError(say("patient {0} has died", number))
+            raise Conflict(say("patient {0} has died", number), code="patient-died")
         child = dues.per_adult != dues.per_child and is_child(chart.age, product.terms)
         if child is None:
             told = say("the premium depends on the age of patient {0}", number)
-            raise ConfigError(told, hint="record the birth date first")
+            raise Invalid(told, hint="record the birth date first")
         for family, keys in self.families(patient):
             if family.insurer == product.insurer:
                 for each in family.policies:
                     if _stays(each, keys.name, day):
                         until = day_text(each.last_day)
-                        raise ConfigError(say("patient {0} is insured until {1}", number, until))
+                        raise Conflict(say("patient {0} is insured until {1}", number, until))
         keys = member_keys(self._desk.ring(patient), product.insurer)
         years = product.terms.adult_age - chart.age.oldest // 12
         adult_from = add_months(day, 12 * years) if child else 0
@@ -156,7 +157,7 @@ class Insuring:
         for patient in people:
             own = {keys.name for each, keys in self.families(patient) if each.id == family.id}
             if not own & names:
-                raise ConfigError(say("patient {0} is not on this policy", patient.hex()[:8]))
+                raise NotFound(say("patient {0} is not on this policy", patient.hex()[:8]))
             wanted |= own
         return [each for each in members if each.name in wanted]
 
@@ -177,22 +178,22 @@ class Insuring:
                 gone |= own
                 if asks in person:
                     told = say("patient {0} has died", asks.hex()[:8])
-                    raise ConfigError(told, hint="renew for a living member of the family")
+                    raise Invalid(told, hint="renew for a living member of the family")
         return [each for each in members if each.name not in gone]
 
     def must_take(self, product: Product, members: int, start: int) -> None:
         """Raises ``ConfigError`` unless the product takes such a policy."""
         most, last = product.terms.dues.most_members or MEMBERS_MAX, product.terms.valid_to
         if not 0 < members <= min(most, MEMBERS_MAX):
-            raise ConfigError(say("a policy has 1 to {0} members", min(most, MEMBERS_MAX)))
+            raise Invalid(say("a policy has 1 to {0} members", min(most, MEMBERS_MAX)))
         if last and start > last:
-            raise ConfigError(say("no policy of this product begins after {0}", day_text(last)))
+            raise Invalid(say("no policy of this product begins after {0}", day_text(last)))
 
     def day(self, day: int | None) -> int:
         """That day, or today. Raises ``ConfigError`` for one that is still to come."""
         self._desk.days.must_be_sure()
         if day is not None and day > self._desk.days.this_day():
-            raise ConfigError(say("date: {0} is still to come", day_text(day)))
+            raise Invalid(say("date: {0} is still to come", day_text(day)))
         return self._desk.days.this_day() if day is None else day
 
     def enrolled(self, receipt: Receipt, family: Family, policy: bytes) -> Enrolled:
@@ -200,7 +201,7 @@ class Insuring:
         now = self._book.family(family.insurer, family.key)
         found = next((each for each in now.policies if each.id == policy), None)
         if found is None:
-            raise ConfigError(receipt.meaning or say("No policy of this person is known here."))
+            raise NotFound(receipt.meaning or say("No policy of this person is known here."))
         return Enrolled(
             receipt=receipt,
             start=day_text(found.start),
@@ -229,10 +230,10 @@ class Insuring:
             policy.paid if back else policy.due() - policy.paid,
         )
         if not 0 < minor <= most:
-            raise ConfigError(say("the amount is above 0, and at most {0}", money(most, currency)))
+            raise Invalid(say("the amount is above 0, and at most {0}", money(most, currency)))
         number = "-".join(number.split())
         if not re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9_./:-]{0,63}", number):
-            raise ConfigError(say("a receipt's number has Latin letters and digits"))
+            raise Invalid(say("a receipt's number has Latin letters and digits"))
         number = number.replace("/", "-")
         paid = premiums(state, self._book.product, family.id)
         is_known = any(
@@ -240,7 +241,7 @@ class Insuring:
         )
         used = rules.RECEIPTS.scan(state, rules.receipt_key(own_place(self._desk), number))
         if is_known or any(other != family.id for other, _ in used):
-            raise ConfigError(say("receipt {0} was entered before", number))
+            raise Conflict(say("receipt {0} was entered before", number))
         body = SchemePremium(family.id, policy.id, day, -minor if back else minor, number)
         return self.enrolled(await self.write(body, policy.id), family, policy.id)
 
@@ -254,7 +255,7 @@ class Insuring:
             next((each for each in family.policies if each.id == key), None) if family else None
         )
         if family is None or policy is None:
-            raise ConfigError(say("only its insurer decides about a policy"))
+            raise Invalid(say("only its insurer decides about a policy"))
         return family, policy
 
 

@@ -10,7 +10,7 @@ import json
 from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
-from p2pmed.errors import ConfigError, P2pmedError
+from p2pmed.errors import ConfigError, Invalid, NotFound, P2pmedError
 from p2pmed.functions.finding import built, day_of
 from p2pmed.functions.typed_numbers import minor_units
 from p2pmed.medical.insurance.scheme.answers import Compared
@@ -29,7 +29,7 @@ from p2pmed.medical.insurance.scheme.terms import (
     Rate,
     Terms,
 )
-from p2pmed.sentences import say
+from p2pmed.sentences import say, say_check
 from p2pmed.values import replace
 
 TABLES: Final = (
@@ -76,7 +76,7 @@ class _Row:
         self.is_current = not self.has("ValidityTo")
 
     def fault(self, name: str) -> ConfigError:
-        return ConfigError(say("{0}: {1} is missing, or cannot be read", self.where, name))
+        return Invalid(say("{0}: {1} is missing, or cannot be read", self.where, name))
 
     def has(self, name: str) -> bool:
         return name.lower() in self._cells
@@ -113,12 +113,12 @@ class _Row:
         try:
             return built(lambda: of(**fields))
         except P2pmedError as error:
-            raise ConfigError(say("{0}: {1}", self.where, error)) from None
+            raise Invalid(say("{0}: {1}", self.where, error)) from None
 
 
 def _at_most(most: int, count: int, table: str, column: str = "") -> None:
     if count > most:
-        raise ConfigError(say("{0}: more than {1}", f"{table}.jsonl {column}".strip(), most))
+        raise Invalid(say("{0}: more than {1}", f"{table}.jsonl {column}".strip(), most))
 
 
 def _rows(name: str, raw: bytes, currency: str) -> Iterator[_Row]:
@@ -132,7 +132,7 @@ def _rows(name: str, raw: bytes, currency: str) -> Iterator[_Row]:
         if isinstance(cells, dict):
             yield _Row(where, cells, currency)
         elif line.strip():
-            raise ConfigError(say("{0}: {1} is missing, or cannot be read", where, "JSON"))
+            raise Invalid(say("{0}: {1} is missing, or cannot be read", where, "JSON"))
 
 
 class Export:
@@ -149,7 +149,7 @@ class Export:
         self._read_items()
         self._places = {e.text("HfID"): self._place(e, places) for e in self._current("HF")}
         for code in sorted(set(places) - {e.text("HFCode") for e in self._current("HF")}):
-            raise ConfigError(say("no place has the code {0}", repr(code)))
+            raise NotFound(say("no place has the code {0}", repr(code)))
         prices, codes = tuple(self._prices()), self._by("Product", "ProdID")
         rows = sum(len(self._all[each]) for each in TABLES[3:5])
         most = max(1, CELLS_MAX // (1 + len(self._items) + len(self._places) + len(prices) + rows))
@@ -401,7 +401,7 @@ class Export:
 
 
 def _not_taken(row: _Row, name: str) -> str:
-    return say("CAREFUL: {0}: {1} is not taken over", row.where, name)
+    return say_check("CAREFUL: {0}: {1} is not taken over", row.where, name)
 
 
 def _dues(row: _Row) -> Dues:

@@ -13,7 +13,7 @@ from typing import Any, Final
 
 from aiohttp import web
 
-from p2pmed.errors import ConfigError, Denied, P2pmedError
+from p2pmed.errors import ConfigError, Denied, Invalid, P2pmedError
 from p2pmed.functions.answers import Written, plain
 from p2pmed.functions.columns import money
 from p2pmed.functions.finding import calendar_day, day_text, own_place
@@ -106,7 +106,7 @@ def _choices(typed: Form) -> tuple[tuple[str, ...], dict[str, Any]]:
     items += [f"{typed['more']}={typed['count'] or 1}"] if typed["more"] else []
     nights = whole_number(typed["nights"], "nights") if typed["nights"] else None
     if typed["nights"] and (nights is None or nights > 366):
-        raise ConfigError(say("{0} is a whole number", "nights"))
+        raise Invalid(say("{0} is a whole number", "nights"))
     kind = VISIT_KINDS.get(typed["kind"], "")
     return tuple(items), {"nights": nights, "kind": kind, "product": typed["product"]}
 
@@ -120,7 +120,7 @@ async def _named(site: Site, text: str) -> bytes:
 async def _all_named(site: Site, text: str) -> tuple[bytes, ...]:
     named = list(filter(None, map(str.strip, re.split(r"[\n;；]", text))))
     if len(named) >= MEMBERS_MAX:
-        raise ConfigError(say("a policy has 1 to {0} members", MEMBERS_MAX))
+        raise Invalid(say("a policy has 1 to {0} members", MEMBERS_MAX))
     return tuple([await _named(site, each) for each in named])
 
 

@@ -7,7 +7,7 @@ from p2pmed.functions.finding import day_text
 from p2pmed.medical.insurance.scheme.judged import Reason
 from p2pmed.medical.insurance.scheme.pricing import CAPS, Note
 from p2pmed.medical.insurance.scheme.terms import Who
-from p2pmed.sentences import joined, say
+from p2pmed.sentences import joined, say, say_check
 
 
 def sentence(note: Note, currency: str, examiner: str = "") -> str:
@@ -64,9 +64,9 @@ def _plain(reason: Reason) -> str:
         Reason.CARE_TYPE: say(
             "This is covered only with a night in hospital, only without one, or not at this place."
         ),
-        Reason.PRICE: say("The clinic asked more than agreed. Do not pay the difference."),
+        Reason.PRICE: say_check("The clinic asked more than agreed. Do not pay the difference."),
         Reason.EXCLUDED: say("Your insurance does not include the treatment of this illness."),
-        Reason.TWICE: say("This visit was claimed before. Do not pay for it again."),
+        Reason.TWICE: say_check("This visit was claimed before. Do not pay for it again."),
         Reason.UNKNOWN_WHO: say("This depends on age or sex. Ask the clinic to record them."),
         Reason.NO_CONTRACT: say("This place has no contract with your insurer."),
     }.get(reason) or say("The claim is not valid.")

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Annotated, Final
 
 from p2pmed.aio.turns import give_way
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Conflict, Invalid, NotFound
 from p2pmed.functions.answers import Written
 from p2pmed.functions.asked import Day, Facility, Patient, PatientRecord
 from p2pmed.functions.desk import Receipt
@@ -135,9 +135,9 @@ class Scheme:
                 continue
             if each.terms.version >= terms.version:
                 told = say("version {0} of {1} is published", each.terms.version, terms.code)
-                raise ConfigError(told, hint="give the new one a higher version")
+                raise Invalid(told, hint="give the new one a higher version")
             if each.currency != terms.currency:
-                raise ConfigError(say("a product keeps its currency, {0}", each.currency))
+                raise Conflict(say("a product keeps its currency, {0}", each.currency))
         size = 100 * (len(terms.items) + len(terms.prices))
         raw = await self._desk.by_size(size, lambda: packed(built(lambda: terms)))
         return await self._insuring.write(SchemeProduct(terms=raw))
@@ -147,7 +147,7 @@ class Scheme:
         """Sign a product for this facility."""
         found, place = self._insuring.product(product), own_place(self._desk)
         if place not in found.places:
-            raise ConfigError(say("this product does not name {0}", place), hint="ask the insurer")
+            raise Invalid(say("this product does not name {0}", place), hint="ask the insurer")
         return Written(receipt=await self._insuring.write(SchemeAgree(product=found.id), found.id))
 
     @act(ANYBODY, words=words.offers)
@@ -214,7 +214,7 @@ class Scheme:
             if last.start > day or (
                 last.paid < last.due() and last.accepted is None and day <= last.last_day
             ):
-                raise ConfigError(say("the policy from {0} comes first", day_text(last.start)))
+                raise Conflict(say("the policy from {0} comes first", day_text(last.start)))
             code = last.product.terms.successor or last.product.code
             found = self._insuring.in_force(family.insurer, code, max(day, last.last_day + 1))
             start, written = start_of(found.terms.dues, day, last), family.insured()
@@ -241,7 +241,7 @@ class Scheme:
         (family, _, keys), day = self._insuring.policy(patient, product), self._insuring.day(date)
         policies = [each for each in present(family, keys.name, day) if each.last_day >= day]
         if not policies:
-            raise ConfigError(say("this policy has ended"), hint="renew it first")
+            raise Conflict(say("this policy has ended"), hint="renew it first")
         self._insuring.in_force(
             family.insurer, policies[0].product.code, max(day, policies[0].start)
         )
@@ -443,7 +443,7 @@ class Scheme:
                 patient, opened, seen, items, kind=kind, nights=nights, product=product
             )
             if not made.case.bill.lines:
-                raise ConfigError(say("a claim has 1 to {0} lines", LINES_MAX))
+                raise Invalid(say("a claim has 1 to {0} lines", LINES_MAX))
             body = writing.claim(
                 *(self._desk, self.book, made.family, made.keys, made.case, made.verdict),
                 patient=patient,
@@ -459,12 +459,12 @@ class Scheme:
         """Take back a claim of this facility. If it is settled, the insurer reverses it."""
         head, found = rules.claim_head(self._desk.state(), claim), self.book.claim(claim)
         if head is None or head.provider != own_place(self._desk):
-            raise ConfigError(say("only the facility that made a claim takes it back"))
+            raise Invalid(say("only the facility that made a claim takes it back"))
         if found and found.status in (Status.WITHDRAWN, Status.REVERSED):
-            raise ConfigError("this claim was taken back before")
+            raise Conflict("this claim was taken back before")
         self._must_not_be_arbitrated(head.family, claim)
         if rules.is_disputed(self._desk.state(), claim):  # a new claim would escape the decision
-            raise ConfigError(
+            raise Conflict(
                 "there is already a dispute about this", hint="see `p2pmed arbitration list`"
             )
         return Written(
@@ -525,11 +525,11 @@ class Scheme:
         for claim in claims:
             self._ours(claim)
         if all(each.insurer != self._desk.key for each in self.book.products()):
-            raise ConfigError(say("The insurer settles it, at its own computer."))
+            raise Invalid(say("The insurer settles it, at its own computer."))
 
     def _must_not_be_arbitrated(self, family: bytes, claim: bytes) -> None:
         if rules.is_arbitrated(self._desk.state(), family, claim):
-            raise ConfigError(
+            raise Conflict(
                 "arbiters have decided what is paid for this claim",
                 hint="only a new dispute changes it: `p2pmed arbitration open`",
             )
@@ -537,15 +537,15 @@ class Scheme:
     def _ours(self, claim: bytes) -> tuple[Family, Opened, Waiting]:
         head = rules.claim_head(self._desk.state(), claim)
         if head is None or head.insurer != self._desk.key:
-            raise ConfigError(say("The insurer settles it, at its own computer."))
+            raise Invalid(say("The insurer settles it, at its own computer."))
         family, opened = self.book.open(head.family, [claim])
         waiting = family.waiting(opened[0]) if family else None
         if family is None or waiting is None:
-            raise ConfigError("this claim is closed to this device")
+            raise Invalid("this claim is closed to this device")
         _, last = rules.last_orders(self._desk.state(), head.family).get(claim, (b"", None))
         is_taken_back = last is not None and last.place is not None and claim not in family.orders
         if family.is_withdrawn(claim) or is_taken_back:
-            raise ConfigError("this claim was taken back before")
+            raise Conflict("this claim was taken back before")
         return family, opened[0], waiting
 
     async def _decide(
@@ -554,7 +554,7 @@ class Scheme:
         """Sign one decision now. The caller holds the lock."""
         family, opened, waiting = self._ours(claim)
         if waiting.order:
-            raise ConfigError(say("an order about this claim comes first"), hint="settle it")
+            raise Conflict(say("an order about this claim comes first"), hint="settle it")
         self._must_not_be_arbitrated(family.id, claim)
         by_claim: Mapping[bytes, Sequence[Cut]] = {claim: cuts}
         is_open = claim not in family.decided and order is not Order.REVERSE
@@ -564,7 +564,7 @@ class Scheme:
         )
         if not done:
             silent = ", ".join(family.silent(waiting.case))
-            raise ConfigError(say("Not certain yet: it waits for {0}.", silent))
+            raise Conflict(say("Not certain yet: it waits for {0}.", silent))
         step = replace(done[0], decision=replace(done[0].decision, why=why))
         [body] = writing.settlements(self._desk, family, [opened], [step])
         await self._insuring.write(body, claim)
@@ -582,12 +582,12 @@ class Scheme:
         async with self._one_by_one:
             family, opened, waiting = self._ours(claim)
             if self._shown(claim).status is Status.REVERSED:
-                raise ConfigError("this claim was taken back before", hint="reopen it first")
+                raise Conflict("this claim was taken back before", hint="reopen it first")
             lines = waiting.case.bill.lines
             if not 0 < line <= len(lines) or not 0 <= units < lines[line - 1].units:
-                raise ConfigError(say("no line of this claim has more units than that"))
+                raise Invalid(say("no line of this claim has more units than that"))
             if not reason.strip():
-                raise ConfigError(say("{0} is needed", "reason"))
+                raise Invalid(say("{0} is needed", "reason"), code="required")
             cuts = [each for each in family.cuts(opened) if each.line != line - 1]
             return await self._decide(claim, Order.REOPEN, [*cuts, Cut(line - 1, units, reason)])
 
@@ -598,9 +598,9 @@ class Scheme:
         """Reverse a claim: nothing is owed, and ceiling, deductible and units are given back."""
         async with self._one_by_one:
             if self._shown(claim).status is Status.REVERSED:
-                raise ConfigError("this claim was taken back before")
+                raise Conflict("this claim was taken back before")
             if not reason.strip():
-                raise ConfigError(say("{0} is needed", "reason"))
+                raise Invalid(say("{0} is needed", "reason"), code="required")
             return await self._decide(claim, Order.REVERSE, why=reason)
 
     @act(ADMINISTRATOR, example="c4c4", words=words.shown, does="Settle")
@@ -619,14 +619,14 @@ class Scheme:
         """
         self._must_be_insurer(set())
         if not any(place in each.places for each in self.book.products()):  # every member reads it
-            raise ConfigError(say("no such place: {0}", repr(place)))
+            raise NotFound(say("no such place: {0}", repr(place)))
         day = self._insuring.day(None) - 1 if date is None else date
         return Written(receipt=await self._insuring.write(SchemeReport(place, day)))
 
     def _shown(self, claim: bytes) -> Judged:
         found = self.book.claim(claim)
         if found is None:
-            raise ConfigError("this claim is closed to this device")
+            raise Invalid("this claim is closed to this device")
         if found.insurer != self._desk.key:
             self.audit([claim])
         return self.veiled(found)
@@ -722,7 +722,7 @@ class Scheme:
         """
         desk, currency = self._desk, currency.upper()
         if not dry_run and Role.INSURER not in getattr(member(desk.state(), desk.key), "roles", ()):
-            raise ConfigError(say("only an insurer publishes a product"), hint="add --dry-run")
+            raise Invalid(say("only an insurer publishes a product"), hint="add --dry-run")
         pairs = (each.partition("=") for each in places)
         paths = {code: desk.facility(place) for code, _, place in pairs}
         files = {e: await desk.file(str(folder / f"{e}.jsonl"), FILE_BYTES_MAX) for e in TABLES}
@@ -734,7 +734,7 @@ class Scheme:
         for each in export.products.values():
             before = own.get(each.code)
             if before and before.currency != currency:
-                raise ConfigError(say("a product keeps its currency, {0}", before.currency))
+                raise Conflict(say("a product keeps its currency, {0}", before.currency))
             if not dry_run and (not before or replace(before, version=1) != each.terms):
                 new.append(replace(each.terms, version=before.version + 1 if before else 1))
         bodies = [SchemeProduct(terms=await desk.by_size(size, packed, each)) for each in new]
@@ -766,7 +766,7 @@ class Scheme:
         """Divide a fixed fund among providers by their settled claims, and write nothing."""
         found, weights = self._insuring.product(product), Counter[str]()
         if found.insurer != self._desk.key:
-            raise ConfigError(say("The insurer settles it, at its own computer."))
+            raise Invalid(say("The insurer settles it, at its own computer."))
         versions = {
             e.id for e in self.book.products() if (e.insurer, e.code) == (found.insurer, found.code)
         }

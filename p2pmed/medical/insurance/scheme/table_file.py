@@ -11,7 +11,7 @@ from collections.abc import Callable, Mapping
 from datetime import date
 from typing import Any, Final, TypeVar
 
-from p2pmed.errors import ConfigError, P2pmedError
+from p2pmed.errors import Invalid, P2pmedError
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import built, calendar_day
 from p2pmed.functions.sheet_tables import Sheet
@@ -64,7 +64,7 @@ class _Line:
 
     def text(self, name: str, *, needed: bool = False) -> str:
         if needed and name not in self.cells:
-            raise ConfigError(say("{0} is needed", name))
+            raise Invalid(say("{0} is needed", name), code="required")
         return self.cells.pop(name, "")
 
     def words(self, name: str) -> tuple[str, ...]:
@@ -77,7 +77,7 @@ class _Line:
         text = self.text(name, needed=needed)
         found = whole_number(text.removesuffix("%"), name) if text else None
         if text and found is None:
-            raise ConfigError(say("{0} is a whole number", name))
+            raise Invalid(say("{0} is a whole number", name))
         return found
 
     def percent(self) -> int | None:
@@ -85,7 +85,7 @@ class _Line:
         if text != "1":  # a workbook keeps 100% as 1
             found = whole_number(self.text("percent").removesuffix("%"), "percent")
         if text and (found is None or found > 100):
-            raise ConfigError(say("percent is a whole number up to 100, such as 80"))
+            raise Invalid(say("percent is a whole number up to 100, such as 80"))
         return found
 
     def amount(self, name: str, *, needed: bool = False) -> int | None:
@@ -95,13 +95,13 @@ class _Line:
     def price(self) -> int:
         found = self.amount("value", needed=True) or 0
         if found > PRICE_MAX:
-            raise ConfigError(say("this price is too high"))
+            raise Invalid(say("this price is too high"))
         return found
 
 
 def _one_of(name: str, found: str, choices: tuple[str, ...]) -> str:
     if found and found not in choices:
-        raise ConfigError(say("{0} is one of: {1}", name, ", ".join(choices)))
+        raise Invalid(say("{0} is one of: {1}", name, ", ".join(choices)))
     return found
 
 
@@ -135,7 +135,7 @@ class _Reading:
         else:
             value = line.count("value", needed=True)
         if what == "start_days" and not all(map(_is_start_day, value)):
-            raise ConfigError(say("a start day is written as month and day, such as 06-01"))
+            raise Invalid(say("a start day is written as month and day, such as 06-01"))
         name = {"product": "code"}.get(what, what)
         value = value.upper() if what == "currency" else value
         if what in _OF_DUES:
@@ -156,14 +156,14 @@ class _Reading:
             sum(each.part for each in self.places.values()) + self.settings.get("home_part", 0)
             > 100
         ):
-            raise ConfigError(say("the parts of a ceiling add up to more than 100%"))
+            raise Invalid(say("the parts of a ceiling add up to more than 100%"))
 
     def item(self, line: _Line) -> None:
         who = Who(sum({_WHO[_one_of("who", e.lower(), (*_WHO,))] for e in line.words("who")}))
         both = Who.MAN | Who.WOMAN, Who.ADULT | Who.CHILD
         rate = _rate(line) if "percent" in line.cells else None
         if rate is None and any(each in line.cells for each in _OF_RATE):
-            raise ConfigError(say("{0} is needed", "percent"))
+            raise Invalid(say("{0} is needed", "percent"), code="required")
         item = _made(
             Item,
             code=(code := line.text("code", needed=True)),
@@ -186,9 +186,9 @@ class _Reading:
         covered = [each for each in self.items.values() if each.rates]
         for item in covered if code == "*" else [self.items[code]]:
             if not item.rates and "percent" not in given:
-                raise ConfigError(say("{0} is needed", "percent"))
+                raise Invalid(say("{0} is needed", "percent"), code="required")
             if len(item.rates) >= RATES_MAX:
-                raise ConfigError(say("an item has at most {0} rates", RATES_MAX))
+                raise Invalid(say("an item has at most {0} rates", RATES_MAX))
             rate = replace(item.rates[0] if item.rates else Rate(), **given)
             self.items[item.code] = replace(item, rates=(*item.rates, rate))
         _made(Rate, **given)
@@ -196,10 +196,10 @@ class _Reading:
     def price(self, line: _Line) -> None:
         code, name, since = self._known(line), line.text("list"), line.text("from")
         if all(each.list != name for each in self.places.values()):
-            raise ConfigError(say("no place has the list {0}", repr(name)))
+            raise Invalid(say("no place has the list {0}", repr(name)))
         is_none = line.cells.get("value", "").lower() == "none" and line.text("value")
         if code == "*" and not is_none:
-            raise ConfigError(say("the price of * can only be none"))
+            raise Invalid(say("the price of * can only be none"))
         day = self._day(since, "from") if since else 0
         price = Price(list=name, item=code, amount=None if is_none else line.price(), since=day)
         _once(self.prices, (name, code, day), price)
@@ -210,7 +210,7 @@ class _Reading:
         per = line.choice("per", pers, "treatment" if what == "copayment" else "")
         kind = line.choice("kind", (*CAPS,) if is_cap else CLASSES)
         if not per or (is_cap and not kind):
-            raise ConfigError(say("{0} is needed", "kind" if per else "per"))
+            raise Invalid(say("{0} is needed", "kind" if per else "per"), code="required")
         grows = is_ceiling and per == "family"
         limit = _made(
             Limit,
@@ -234,20 +234,20 @@ class _Reading:
         code = line.text("code", needed=True)
         line.text("name")
         if code != "*" and code not in self.items:
-            raise ConfigError(say("no item has the code {0}", repr(code)))
+            raise Invalid(say("no item has the code {0}", repr(code)))
         return code
 
     def _level(self, line: _Line) -> str:
         level = line.text("level")
         if level and all(each.level != level for each in self.places.values()):
-            raise ConfigError(say("no place has the level {0}", repr(level)))
+            raise Invalid(say("no place has the level {0}", repr(level)))
         return level
 
     def terms(self) -> Terms:
         found = {**self.settings, "product": self.settings.get("code")}
         for name in ("product", "currency", "place", "item"):
             if not {"place": self.places, "item": self.items}.get(name, found.get(name)):
-                raise ConfigError(say("table: a line {0} is needed", repr(name)))
+                raise Invalid(say("table: a line {0} is needed", repr(name)))
         dues = {name: self.settings.pop(name) for name in _OF_DUES if name in self.settings}
         terms = Terms(
             **self.settings,
@@ -277,7 +277,7 @@ def _rate(line: _Line) -> dict[str, Any]:
 
 def _once(found: dict[Any, Any], key: Any, value: Any) -> None:
     if key in found:
-        raise ConfigError(say("an earlier line says this already"))
+        raise Invalid(say("an earlier line says this already"))
     found[key] = value
 
 
@@ -300,15 +300,15 @@ def read_terms(
     """A product from its table; ``place`` and ``day`` read those cells. Raises ``ConfigError``."""
     table, reading = SHEET.find(text), _Reading(place, day)
     if len(table.rows) > LINES_MAX:
-        raise ConfigError(say("table: at most {0} lines", LINES_MAX))
+        raise Invalid(say("table: at most {0} lines", LINES_MAX))
     for name in table.left_out.columns:
         if name.lower() not in ("note", "notes", "comment", "comments"):  # it may hold a limit
             hint = say("it may have {0}", ", ".join(SHEET.columns))
-            raise ConfigError(say("table: nothing is called {0}", repr(name)), hint=hint)
+            raise Invalid(say("table: nothing is called {0}", repr(name)), hint=hint)
     rows = [(where, row.pop("what").lower().replace(" ", "_"), row) for where, row in table.rows]
     currency = next((row["value"].upper() for _, what, row in rows if what == "currency"), "")
     if not currency:
-        raise ConfigError(say("table: a line {0} is needed", repr("currency")))
+        raise Invalid(say("table: a line {0} is needed", repr("currency")))
     mark = decimal_mark(row["value"] for _, what, row in rows if what in ("item", "price"))
     others = ("place", "item", "rate", "price", "exclude")
     settings = ("product", *_OF_TERMS, *_OF_DUES)
@@ -322,11 +322,11 @@ def read_terms(
                 (reading.limit if what in _LIMITS else reading.setting)(what, line)
             else:
                 hint = say("it may have {0}", ", ".join((*others, *_LIMITS, *settings)))
-                raise ConfigError(say("nothing is called {0}", repr(what[:40])), hint=hint)
+                raise Invalid(say("nothing is called {0}", repr(what[:40])), hint=hint)
             for name in line.cells:
-                raise ConfigError(say("{0} means nothing on a line {1}", name, repr(what)))
+                raise Invalid(say("{0} means nothing on a line {1}", name, repr(what)))
         except P2pmedError as error:
-            raise ConfigError(say("{0}: {1}", where, error), hint=error.hint) from None
+            raise Invalid(say("{0}: {1}", where, error), hint=error.hint) from None
     terms = reading.terms()
     packed(terms)
     return terms, table.left_out

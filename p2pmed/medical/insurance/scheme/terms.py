@@ -13,7 +13,7 @@ from typing import Annotated, Final, Literal, TypeAlias
 
 import msgspec
 
-from p2pmed.errors import ConfigError, DecodeError
+from p2pmed.errors import DecodeError, Invalid
 from p2pmed.kinds.fields import Amount, Code, Currency, Day
 from p2pmed.sentences import say
 from p2pmed.wire import cbor, codec
@@ -211,7 +211,7 @@ def packed(terms: Terms) -> bytes:
     plain = codec.encode(terms)
     raw = zlib.compress(plain, 9)
     if len(raw) > PACKED_BYTES_MAX or len(plain) > BYTES_MAX:
-        raise ConfigError(
+        raise Invalid(
             say("this product is too long for one transaction"), hint="shorten its list of items"
         )
     return raw

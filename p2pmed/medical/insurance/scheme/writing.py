@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from functools import partial
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import NotFound
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import own_place
 from p2pmed.medical.insurance.scheme.bodies import (
@@ -42,7 +42,7 @@ from p2pmed.sentences import say
 def _box(desk: Desk, device: bytes) -> bytes:
     row = member(desk.state(), device)
     if row is None or row.revoked:
-        raise ConfigError(say("the insurer's device is not known here, or was revoked"))
+        raise NotFound(say("the insurer's device is not known here, or was revoked"))
     return row.box_key
 
 

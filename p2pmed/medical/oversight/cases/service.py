@@ -14,7 +14,13 @@ from typing import TYPE_CHECKING, Annotated, Final
 
 from p2pmed.aio.receipts import Receipt
 from p2pmed.aio.turns import give_way
-from p2pmed.errors import ConfigError, DecodeError, Denied, InvalidTransaction, LocalProtocolError
+from p2pmed.errors import (
+    DecodeError,
+    Denied,
+    Invalid,
+    InvalidTransaction,
+    LocalProtocolError,
+)
 from p2pmed.functions.arguments import Arguments
 from p2pmed.functions.asked import Patient
 from p2pmed.functions.desk import Desk
@@ -107,7 +113,7 @@ class Cases:
         ``records`` are named by the first digits of their numbers, among those of ``patient``.
         """
         if records and not patient:
-            raise ConfigError("patient is needed", hint="whose records are they?")
+            raise Invalid("patient is needed", hint="whose records are they?")
         here = {entry.id for entry in self._node.patients.about(patient)} if records else ()
         named = [
             find_one(here, each, "record", "see `p2pmed patient timeline`") for each in records

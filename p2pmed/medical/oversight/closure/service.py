@@ -11,7 +11,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Conflict, Invalid
 from p2pmed.functions.asked import DeviceKey, Patient
 from p2pmed.functions.function import CLINICS, Says, act
 from p2pmed.functions.hooks import load
@@ -50,7 +50,7 @@ from p2pmed.medical.supply.stockbook import Kept, StockMove, shelves
 from p2pmed.mesh.county import closed_into
 from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.mesh.seats import STANDING, nodes_of
-from p2pmed.sentences import say
+from p2pmed.sentences import say, say_check
 from p2pmed.values import asdict
 from p2pmed.wire.codec import Wire
 
@@ -159,12 +159,12 @@ class Closure:
         state, me = self._node.state(), self._node.key
         own, successor = member(state, me), member(state, to)
         if own is None or own.revoked:
-            raise ConfigError(
+            raise Conflict(
                 "this device is revoked: what it writes counts for nothing",
                 hint="enrol another for its place, and give that this one's recovery words",
             )
         if successor is None or successor.revoked or to == me or CARERS.isdisjoint(successor.roles):
-            raise ConfigError("to: name another clinic, hospital or pharmacy that is not revoked")
+            raise Invalid("to: name another clinic, hospital or pharmacy that is not revoked")
         shelf = shelf_of(state, me)
         revoked = tuple(each for each in shelf if (row := member(state, each)) and row.revoked)
         leaving = (me, *revoked) if alone or to in shelf else shelf
@@ -175,7 +175,7 @@ class Closure:
         patients = await sort_patients(self._node, closing.leaving, closing.to)
         successor = member(self._node.state(), closing.to)
         if patients.grants and successor and set(CLINICS).isdisjoint(successor.roles):
-            raise ConfigError("to: only a clinic or a hospital takes over patients")
+            raise Invalid("to: only a clinic or a hospital takes over patients")
         return patients
 
     async def _grant(self, patients: Patients, to: bytes) -> None:
@@ -298,7 +298,9 @@ class Closure:
         if written:
             yield say("open prescriptions, which stay valid: {0}", len(written))
         if self._seats() == [self._node.key] and self._merge_target(closing):
-            yield say("CAREFUL: this mesh merges into the successor's, which cannot be undone")
+            yield say_check(
+                "CAREFUL: this mesh merges into the successor's, which cannot be undone"
+            )
         elif self._seats() == [self._node.key] and written:
             yield say("unless this mesh merges with another, they are filled a week at a time")
         if opened := self._open_packs(closing):

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from p2pmed.sentences import joined, say
+from p2pmed.sentences import joined, say, say_check
 
 
 def _name(device: Mapping[str, Any]) -> str:
@@ -26,10 +26,12 @@ def _lines(answer: Mapping[str, Any]) -> list[str]:
     told = [text for name, text in sentences.items() if counts[name]] or [say("nothing")]
     lines = [joined("", ("  ", each)) for each in told]
     if answer["objecting"]:
-        lines.append(say("CAREFUL: not handed over, since they object: {0}", answer["objecting"]))
+        lines.append(
+            say_check("CAREFUL: not handed over, since they object: {0}", answer["objecting"])
+        )
     if answer["closed"]:
         lines.append(
-            say(
+            say_check(
                 "CAREFUL: patients whose closed entries stay closed: {0}. Give each a card, or "
                 "with their consent `p2pmed patient grant --category`.",
                 answer["closed"],
@@ -38,7 +40,7 @@ def _lines(answer: Mapping[str, Any]) -> list[str]:
     if len(answer["closing"]) > 1:
         names = ", ".join(map(_name, answer["closing"]))
         lines.append(say("these close together, so run this on each (else --alone): {0}", names))
-    return [*lines, *answer["notes"], *(say("TO DO: {0}", each) for each in answer["to_do"])]
+    return [*lines, *answer["notes"], *(say_check("TO DO: {0}", each) for each in answer["to_do"])]
 
 
 def planned(answer: Mapping[str, Any]) -> list[str]:
@@ -59,5 +61,5 @@ def progress(answer: Mapping[str, Any]) -> list[str]:
         *(say("WAITING: {0}", each) for each in answer["waits"]),
         say("Finished. Revoke this device last: `p2pmed revoke DEVICE --reason affiliation_ended`.")
         if answer["finished"]
-        else say("Not finished: run this again, and do not revoke this device yet."),
+        else say_check("Not finished: run this again, and do not revoke this device yet."),
     ]

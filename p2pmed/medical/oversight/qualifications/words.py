@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from p2pmed.functions.columns import columns, verdict_lines
-from p2pmed.sentences import joined, say, say_code
+from p2pmed.sentences import joined, say, say_check, say_code
 
 
 def stopped(answer: Mapping[str, Any]) -> list[str]:
@@ -24,7 +24,7 @@ def stopped(answer: Mapping[str, Any]) -> list[str]:
         return []
     return [
         say("This is the network's first qualification: from now on every act needs one."),
-        say(
+        say_check(
             "Until these have theirs, what they dispense or claim is refused, emergencies do not "
             "open, and their records are marked:"
         ),

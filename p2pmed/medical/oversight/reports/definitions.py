@@ -10,7 +10,7 @@ from typing import Final
 
 import msgspec
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import ConfigError, Invalid
 from p2pmed.functions.calendars import Calendar
 from p2pmed.functions.sheet_tables import Sheet
 from p2pmed.functions.table_files import LeftOut
@@ -81,7 +81,7 @@ def read_lines(
     """
     table = SHEET.find(text)
     if not 0 < len(table.rows) <= LINES_MAX:
-        raise ConfigError(say("a report has 1 to {0} rows", LINES_MAX))
+        raise Invalid(say("a report has 1 to {0} rows", LINES_MAX))
     lines: dict[str, Line] = {}
     for where, cells in table.rows:
         line = _line(cells, where)
@@ -102,7 +102,7 @@ def must_be_understood(definition: ReportDefine) -> None:
 
 def _unknown(where: str, column: str, word: str, allowed: Iterable[str] = ()) -> ConfigError:
     hint = say("it may have {0}", ", ".join(allowed)) if allowed else ""
-    return ConfigError(say("{0}: {1} cannot be {2}", where, column, repr(word)), hint=hint)
+    return Invalid(say("{0}: {1} cannot be {2}", where, column, repr(word)), hint=hint)
 
 
 def _line(cells: Mapping[str, str], where: str) -> Line:
@@ -128,7 +128,7 @@ def _line(cells: Mapping[str, str], where: str) -> Line:
     try:
         return msgspec.convert([line[name] for name in Line.__struct_fields__], Line)
     except msgspec.ValidationError as error:
-        raise ConfigError(say("{0}: {1}", where, str(error))) from None
+        raise Invalid(say("{0}: {1}", where, str(error))) from None
 
 
 def _must_fit(
@@ -159,7 +159,7 @@ def _must_fit(
     bands = [months_of(each) for each in line.ages]
     starts = [0, *(band[1] for band in bands if band)]
     if bands and (None in bands or [*(band[0] for band in bands if band), None] != starts):
-        raise ConfigError(
+        raise Invalid(
             say("{0}: the bands of age overlap or leave a gap", where), hint="0-<5y 5-<20y 20y+"
         )
 

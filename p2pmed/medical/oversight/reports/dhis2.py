@@ -16,7 +16,7 @@ from urllib.request import getproxies, proxy_bypass
 import msgspec
 
 from p2pmed.aio.threads import by_size, in_thread
-from p2pmed.errors import ConfigError, Denied
+from p2pmed.errors import ConfigError, Denied, Invalid
 from p2pmed.functions.calendars import Calendar
 from p2pmed.functions.sheet_tables import Sheet
 from p2pmed.medical.oversight.reports.answers import Delivery
@@ -70,17 +70,17 @@ def read_ids(text: str) -> Ids:
     found: dict[str, tuple[str, str]] = {}
     for where, row in IDS.find(text).rows:
         if row["name"] in found:
-            raise ConfigError(say("{0}: {1} cannot be {2}", where, "name", repr(row["name"])))
+            raise Invalid(say("{0}: {1} cannot be {2}", where, "name", repr(row["name"])))
         for column in ("id", "combo") if row["combo"] else ("id",):
             if not _UID.fullmatch(row[column]):
-                raise ConfigError(say("{0}: {1} cannot be {2}", where, column, repr(row[column])))
+                raise Invalid(say("{0}: {1} cannot be {2}", where, column, repr(row[column])))
         found[row["name"]] = row["id"], row["combo"]
     if "data set" not in found:
-        raise ConfigError(say("ids: a line must be named {0}", "'data set'"))
+        raise Invalid(say("ids: a line must be named {0}", "'data set'"))
     data_set, attribute = found.pop("data set")
     places = {e[6:]: found.pop(e)[0] for e in tuple(found) if e.startswith("place:")}
     if len(set(places.values())) < len(places):
-        raise ConfigError(say("ids: two places have one id, and would overwrite each other"))
+        raise Invalid(say("ids: two places have one id, and would overwrite each other"))
     return Ids(data_set=data_set, attribute=attribute, places=places, cells=found)
 
 
@@ -121,7 +121,7 @@ async def server_at(address: str, token: str) -> AsyncIterator[Server]:
         url = urlsplit("")
     is_local = url.scheme == "http" and url.hostname in ("127.0.0.1", "::1", "localhost")
     if not (is_local or url.scheme == "https") or url.username or url.query or url.fragment:
-        raise ConfigError(say("server: write its address as https://dhis.example.org"))
+        raise Invalid(say("server: write its address as https://dhis.example.org"))
     if not re.fullmatch(r"[!-~]+", token):
         raise _refused()
     proxy = None if is_local or proxy_bypass(url.netloc) else getproxies().get("https")
@@ -185,7 +185,7 @@ class Server:
         theirs = str((await self._ask("system/info")).get("calendar"))
         ours = Calendar.GREGORIAN if period.is_week else period.calendar
         if CALENDARS.get(theirs) is not ours:
-            raise ConfigError(
+            raise Invalid(
                 say("DHIS2 counts by the calendar {0}, and this report by {1}", theirs, ours.value),
                 hint="publish the definition with `--calendar`",
             )

@@ -6,7 +6,7 @@ import re
 from datetime import date, timedelta
 from typing import Final
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.functions.calendars import Calendar, month_days, month_of
 from p2pmed.functions.typed_dates import date_meanings
 from p2pmed.sentences import say
@@ -72,4 +72,4 @@ def period_named(text: str, calendar: Calendar) -> Period:
             return Period(name=month[1] + month[2], first=first, last=last, calendar=calendar)
     except (ValueError, OverflowError):
         pass
-    raise ConfigError(say("period: write a month as 2027-03, a week as 2027W9"))
+    raise Invalid(say("period: write a month as 2027-03, a week as 2027W9"))

@@ -9,7 +9,7 @@ from typing import Annotated, Final
 import msgspec
 
 from p2pmed.engine import Entropy
-from p2pmed.errors import ConfigError, DecodeError
+from p2pmed.errors import DecodeError, Invalid
 from p2pmed.identity import sealing
 from p2pmed.medical.oversight.reports.rules import (
     READERS_MAX,
@@ -63,7 +63,7 @@ def seal_sums(
     key = entropy.token(32)
     sealed = _SUMS.seal_once(key, codec.encode(sums))
     if len(sealed) > SEALED_BYTES_MAX:
-        raise ConfigError(say("the report has too many numbers: define fewer rows or items"))
+        raise Invalid(say("the report has too many numbers: define fewer rows or items"))
     wraps = tuple(Wrap(sealing.box_id(each), _keys(*of).wrap(each, key)) for each in readers)
     return ReportSign(period=of[2], revision=of[3], wraps=wraps, sealed=sealed)
 

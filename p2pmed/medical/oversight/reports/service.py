@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 import msgspec
 
 from p2pmed.aio.turns import give_way
-from p2pmed.errors import ConfigError, Denied
+from p2pmed.errors import ConfigError, Conflict, Denied, Invalid, NotFound
 from p2pmed.functions.answers import plain
 from p2pmed.functions.asked import Day
 from p2pmed.functions.calendars import EPOCH, Calendar
@@ -103,7 +103,7 @@ class Reports:
                 continue
             if definition.since <= (period.last - EPOCH).days and period.first <= day:
                 return period, definition
-        raise ConfigError(say("period: {0} has not begun", text))
+        raise Invalid(say("period: {0} has not begun", text))
 
     def periods(self, *, weekly: bool, count: int = 6) -> list[Period]:
         """The last ``count`` weekly or monthly reporting periods, the current one first."""
@@ -262,7 +262,7 @@ class Reports:
         self._must_read_records()
         node, vaccines, (span, definition) = self._node, self._vaccines, self.period(period)
         if cell and cell not in tally.zeros(definition):
-            raise ConfigError(say("{0}: {1} cannot be {2}", span.name, "cell", repr(cell)))
+            raise Invalid(say("{0}: {1} cannot be {2}", span.name, "cell", repr(cell)))
         row = next((e for e in rows_of(definition) if e.row == cell.partition(":")[0]), None)
         gaps, found = await reading.not_counted(node, span, patience_s), []
         async for history in reading.histories(node, span, definition.lines):
@@ -302,7 +302,7 @@ class Reports:
         """Seal this facility's sums for the county, as the next revision of a named period."""
         desk = self._node.desk
         if not (county := self._county()):
-            raise ConfigError(
+            raise NotFound(
                 say("no county is known here: print the report, or save it as a file"),
                 hint="its log must have been here once, by link, van or stick",
             )
@@ -461,13 +461,13 @@ class Reports:
 
 def _must_be_ready(report: Report, seen: str) -> None:
     if not report.is_over:
-        raise ConfigError(say("This period is not over."))
+        raise Conflict(say("This period is not over."))
     if report.not_counted.unread:
-        raise ConfigError(words.lacks(plain(report.not_counted))[0])
+        raise Invalid(words.lacks(plain(report.not_counted))[0])
     if report.signed and not report.needs_revision:
-        raise ConfigError(say("this report is signed, and nothing has changed"))
+        raise Conflict(say("this report is signed, and nothing has changed"))
     if seen and seen != tally.mark(report):
-        raise ConfigError(say("the numbers have changed meanwhile: look at them again"))
+        raise Conflict(say("the numbers have changed meanwhile: look at them again"))
 
 
 def _cells_of(sums: Sums) -> dict[str, int | None]:

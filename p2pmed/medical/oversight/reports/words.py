@@ -7,7 +7,7 @@ from typing import Any, TypeAlias
 
 from p2pmed.functions.columns import columns, verdict_lines
 from p2pmed.functions.table_files import left_out_lines
-from p2pmed.sentences import say
+from p2pmed.sentences import say, say_check
 
 Told: TypeAlias = Mapping[str, Any]
 
@@ -15,10 +15,16 @@ Told: TypeAlias = Mapping[str, Any]
 def lacks(gaps: Told) -> list[str]:
     """What was not counted."""
     sentences = {
-        "unread": say("CAREFUL: not complete, patients still to be read: {0}", gaps["unread"]),
-        "closed": say("CAREFUL: not counted, records that do not open here: {0}", gaps["closed"]),
-        "undated": say("CAREFUL: not counted, records without a day: {0}", gaps["undated"]),
-        "phones": say("CAREFUL: not counted, lists and visits on phones: {0}", gaps["phones"]),
+        "unread": say_check(
+            "CAREFUL: not complete, patients still to be read: {0}", gaps["unread"]
+        ),
+        "closed": say_check(
+            "CAREFUL: not counted, records that do not open here: {0}", gaps["closed"]
+        ),
+        "undated": say_check("CAREFUL: not counted, records without a day: {0}", gaps["undated"]),
+        "phones": say_check(
+            "CAREFUL: not counted, lists and visits on phones: {0}", gaps["phones"]
+        ),
     }
     return [sentence for name, sentence in sentences.items() if gaps[name]]
 
@@ -29,7 +35,9 @@ def cautions(answer: Told) -> list[str]:
     if not answer["is_over"]:
         lines.append(say("This period is not over."))
     if answer["needs_revision"]:
-        lines.append(say("CAREFUL: this report has changed since it was signed: sign it again"))
+        lines.append(
+            say_check("CAREFUL: this report has changed since it was signed: sign it again")
+        )
     for each in answer["changed"]:
         lines.append(
             say("{0}: {1}, now {2}", each["label"], *map(_n, (each["signed"], each["now"])))
@@ -43,12 +51,12 @@ def absent(answer: Told) -> list[str]:
     for each in answer["places"]:
         place = each["place"]
         lines += {
-            "missing": [say("CAREFUL: no report from {0}", place)],
-            "closed": [say("CAREFUL: the report of {0} does not open on this device", place)],
-            "other_definition": [say("CAREFUL: {0} counted by another definition", place)],
+            "missing": [say_check("CAREFUL: no report from {0}", place)],
+            "closed": [say_check("CAREFUL: the report of {0} does not open on this device", place)],
+            "other_definition": [say_check("CAREFUL: {0} counted by another definition", place)],
         }.get(each["state"], [])
         if each["not_counted"] and (count := sum(each["not_counted"].values())):
-            lines.append(say("CAREFUL: {0} could not count everything: {1}", place, count))
+            lines.append(say_check("CAREFUL: {0} could not count everything: {1}", place, count))
     return lines
 
 

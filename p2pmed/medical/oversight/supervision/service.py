@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING, Annotated
 
 from p2pmed.aio.turns import give_way
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Conflict, Invalid
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.desk import Receipt
 from p2pmed.functions.finding import built, own_place
@@ -88,7 +88,7 @@ class Supervision:
         )
         desk.days.must_be_sure()
         if desk.now_ms() < until:
-            raise ConfigError("This period is not over.")
+            raise Conflict("This period is not over.")
         async with self._sealing:
             heads = []
             for lane in self._lanes(at):
@@ -96,12 +96,12 @@ class Supervision:
                 if head := seals.head_of(desk.logs, lane, until):
                     heads.append(head)
             if not heads:
-                raise ConfigError("nothing was written here until the end of this period")
+                raise Conflict("nothing was written here until the end of this period")
             if len(heads) > HEADS_MAX:
-                raise ConfigError(say("a seal holds {0} logs: seal place by place", HEADS_MAX))
+                raise Invalid(say("a seal holds {0} logs: seal place by place", HEADS_MAX))
             body = ArchiveSeal(period=span.name, place=at, until=until, heads=tuple(heads))
             if any((e.seal, e.author) == (body, desk.key) for _, e in self._seals(span.name, at)):
-                raise ConfigError("this period is sealed already, and nothing has come since")
+                raise Conflict("this period is sealed already, and nothing has come since")
             return await desk.submit(built(lambda: body))
 
     def _moments(self, period: str) -> tuple[int, int]:

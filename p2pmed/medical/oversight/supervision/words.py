@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any, Final, TypeAlias
 
 from p2pmed.functions.columns import columns, day, moment, who
-from p2pmed.sentences import say, say_code
+from p2pmed.sentences import say, say_check, say_code
 
 Told: TypeAlias = Mapping[str, Any]
 Section: TypeAlias = tuple[str, list[tuple[str, ...]]]
@@ -76,7 +76,7 @@ def sections(answer: Told) -> Iterator[Section]:
 def _standing(seal: Told) -> Iterator[str]:
     differs, lacking, late = (", ".join(map(who, seal[e])) for e in ("differs", "lacking", "late"))
     if differs:
-        yield say("CAREFUL: these logs differ from the seal: {0}", differs)
+        yield say_check("CAREFUL: these logs differ from the seal: {0}", differs)
     if lacking:
         yield say("not checked: {0}", lacking)
     if late:

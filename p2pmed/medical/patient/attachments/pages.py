@@ -9,7 +9,7 @@ from typing import Final
 from aiohttp import web
 
 from p2pmed.aio.threads import in_thread
-from p2pmed.errors import ConfigError, P2pmedError
+from p2pmed.errors import ConfigError, Invalid, P2pmedError
 from p2pmed.functions.finding import day_text
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.pages.pictures import Picture
@@ -55,7 +55,7 @@ def add_files(site: Site) -> None:
         try:
             async with sent(request) as form:
                 if "file" not in form.files:
-                    raise ConfigError("nothing was chosen", hint="choose a file")
+                    raise Invalid("nothing was chosen", hint="choose a file")
                 made = picked_day(form.texts.get("made", ""))
                 _, receipt = await site.node.attachments.attach(
                     patient,

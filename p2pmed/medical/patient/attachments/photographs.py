@@ -5,7 +5,7 @@ from __future__ import annotations
 import io
 from typing import Any, Final
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.extras import Extra
 
 PIXELS_MAX: Final = 65_000_000
@@ -40,9 +40,9 @@ def opened_photo(raw: bytes) -> Any:
                 bare.paste(upright.convert("RGB"))
             return bare
     except Image.DecompressionBombError:  # Pillow raises it too, beyond a limit of its own
-        raise ConfigError("the photograph is too large", hint="at most 64 megapixels") from None
+        raise Invalid("the photograph is too large", hint="at most 64 megapixels") from None
     except (OSError, ValueError, SyntaxError):
-        raise ConfigError("this file is no photograph", hint="take a JPEG or PNG") from None
+        raise Invalid("this file is no photograph", hint="take a JPEG or PNG") from None
 
 
 def _in_8_bits(picture: Any) -> Any:

@@ -19,7 +19,13 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
 from p2pmed.aio.threads import in_thread
-from p2pmed.errors import ConfigError, DecodeError, InvalidTransaction, LocalProtocolError
+from p2pmed.errors import (
+    DecodeError,
+    Invalid,
+    InvalidTransaction,
+    LocalProtocolError,
+    NotFound,
+)
 from p2pmed.functions.asked import Patient
 from p2pmed.functions.columns import field_lines
 from p2pmed.functions.desk import Desk
@@ -107,7 +113,7 @@ def _spread(desk: Desk, text: str) -> tuple[int, int] | None:
         return None
     match = re.fullmatch(r"(\d{1,3})/(\d{1,3})", text)
     if match is None:
-        raise ConfigError(
+        raise Invalid(
             say("spread: {0} is not of the form K/M", repr(text)),
             hint="4/6: any 4 of 6 fragments are enough",
         )
@@ -557,7 +563,7 @@ class Attachments:
         else:
             raw = await in_thread(read_file, resource)
             if raw is None or len(raw) > RECORD_BYTES_MAX:
-                raise ConfigError(say("no FHIR resource at {0}", resource))
+                raise NotFound(say("no FHIR resource at {0}", resource))
             attached = _named(attached_in(raw), attachment)
         here, chunks = self.here(attached.link)
         if here != chunks and self.is_dropped(attached.link):

@@ -15,7 +15,13 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.aio.threads import in_thread
-from p2pmed.errors import ConfigError, DecodeError, InvalidTransaction, LocalProtocolError
+from p2pmed.errors import (
+    DecodeError,
+    Invalid,
+    InvalidTransaction,
+    LocalProtocolError,
+    NotFound,
+)
 from p2pmed.medical.record.attachments import (
     ATTACHMENT_BYTES_MAX,
     DICOM,
@@ -169,10 +175,10 @@ def size_of(path: Path) -> int:
     """Blocking: the length of a file that can be attached. Raises what ``add`` raises."""
     try:
         if not path.is_file():
-            raise ConfigError(say("no file at {0}", path))
+            raise NotFound(say("no file at {0}", path))
         size = path.stat().st_size
     except OSError as error:
-        raise ConfigError(say("{0} cannot be read: {1}", path, error.strerror)) from None
+        raise Invalid(say("{0} cannot be read: {1}", path, error.strerror)) from None
     if not 0 < size <= ATTACHMENT_BYTES_MAX:
         raise InvalidTransaction(
             say(
@@ -205,4 +211,4 @@ async def blocks_of(path: Path) -> AsyncGenerator[bytes, None]:
         finally:
             await in_thread(file.close)
     except OSError as error:
-        raise ConfigError(say("{0} cannot be read: {1}", path, error.strerror)) from None
+        raise Invalid(say("{0} cannot be read: {1}", path, error.strerror)) from None

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from p2pmed.functions.columns import columns, field_lines, who
-from p2pmed.sentences import say
+from p2pmed.sentences import say, say_check, say_stop
 
 
 def listed(answer: Mapping[str, Any]) -> list[str]:
@@ -31,14 +31,14 @@ def scanned(answer: Mapping[str, Any]) -> list[str]:
         told["patient"] = say("whose it is stands on the card, not in the code: compare the name")
         return field_lines(told)
     if told.pop("elsewhere", False):
-        head = say(
+        head = say_check(
             "This card CANNOT BE CHECKED here: this device holds only its own place's records. "
             "With the card, the county's hospital can open the record to this clinic"
         )
     elif answer["revoked"]:
-        head = say("This card was withdrawn: DO NOT accept it")
+        head = say_stop("This card was withdrawn: DO NOT accept it")
     elif not answer["good"]:
-        head = say("DO NOT accept this card: nobody here knows who made it, or for whom")
+        head = say_stop("DO NOT accept this card: nobody here knows who made it, or for whom")
     else:
         head = say("This card is good")
     return [head, *field_lines(told)]

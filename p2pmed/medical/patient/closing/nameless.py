@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from p2pmed.errors import ConfigError, Denied
+from p2pmed.errors import Denied, Invalid
 from p2pmed.functions.desk import Receipt
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
@@ -77,7 +77,7 @@ class NamelessEntries:
         )
         owner, found = next((each for each in owners if each[1]), (patient, None))
         if found is None:
-            raise ConfigError("this kind of entry keeps its readers")
+            raise Invalid("this kind of entry keeps its readers")
         to = to if to in SENSITIVE else found[0]
         now, own = self.category(owner, entry), self._as_written(owner, entry)[1]
         secrets = SENSITIVE & {to, now}

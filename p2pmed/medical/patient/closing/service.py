@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
 from p2pmed.aio.threads import by_size
 from p2pmed.aio.turns import give_way
-from p2pmed.errors import ConfigError, Denied
+from p2pmed.errors import ConfigError, Denied, Invalid
 from p2pmed.functions.asked import Card, Patient, PatientRecord
 from p2pmed.functions.finding import own_place
 from p2pmed.functions.function import Says, act
@@ -108,9 +108,9 @@ class Closing:
     ) -> Audiences:
         """Who would read these texts, if they were written now; nothing is saved."""
         if sum(map(len, (*texts, *medicines))) > PREVIEW_CHARS_MAX:
-            raise ConfigError(say("{0}: longer than {1} characters", "texts", PREVIEW_CHARS_MAX))
+            raise Invalid(say("{0}: longer than {1} characters", "texts", PREVIEW_CHARS_MAX))
         if len(texts) > TEXTS_MAX:
-            raise ConfigError(say("more than {0} values", TEXTS_MAX))
+            raise Invalid(say("more than {0} values", TEXTS_MAX))
         node, judged = self._node, _judged(texts, medicines, ())
         # That a text repeats a diagnosis which was closed by hand tells that diagnosis.
         if node.desk.reads_records() and (closed := node.visits.agenda.closed_words(patient)):
@@ -158,7 +158,7 @@ class Closing:
     ) -> Refiled:
         """Make an entry confidential: only readers of confidential categories see it."""
         if category is not None and category not in SENSITIVE:
-            raise ConfigError(
+            raise Invalid(
                 "category: no such choice", hint=say("one of {0}", ", ".join(sorted(SENSITIVE)))
             )
         with at_hand(self._node, patient, card):
@@ -422,7 +422,7 @@ class Closing:
 
     async def _resource(self, patient: bytes, record: bytes) -> bytes:
         if why_not := self._why_not(record):
-            raise ConfigError(why_not)
+            raise Invalid(why_not)
         for item in await self._node.timelines.of(patient, person=True, only=(record,)):
             if item.resource is not None:
                 return item.resource

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 import msgspec
 
 from p2pmed.aio.receipts import Receipt
-from p2pmed.errors import ConfigError, Denied, LocalProtocolError, P2pmedError
+from p2pmed.errors import Denied, Invalid, LocalProtocolError, P2pmedError
 from p2pmed.functions.answers import Written
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import find_one
@@ -489,7 +489,7 @@ class Consent:
                     patient, request, categories=chosen or None, until_ms=until_ms, by=hand
                 )
             if reader is None:
-                raise ConfigError("who may read?", hint="name a device, or place:PLACE")
+                raise Invalid("who may read?", hint="name a device, or place:PLACE")
             return await self.grant(
                 patient,
                 reader,
@@ -521,7 +521,7 @@ class Consent:
             if each.grantee in self._node.opener.secrets()
         ]
         if ours == [grant] and not own:
-            raise ConfigError(
+            raise Invalid(
                 "that is this clinic's own leave: it would read and write nothing of the patient's",
                 hint="if the patient wants that, say --own",
             )
@@ -591,7 +591,7 @@ class Consent:
     ) -> Delegated:
         """Appoint a guardian; both cards are needed."""
         if card is None:
-            raise ConfigError("the patient's card is needed", hint="give --card")
+            raise Invalid("the patient's card is needed", hint="give --card")
         guardian: Hand = guardian_card
         with at_hand(self._node, card.patient, card):
             receipt = await self.delegate(
@@ -657,7 +657,7 @@ class Consent:
             await self.facility.set_policy({**self.facility.policy(), category: audiences})
             await self._node.catch_up()
         elif audiences:
-            raise ConfigError("which category?", hint="give --category with --to")
+            raise Invalid("which category?", hint="give --category with --to")
         found = self.facility.policy()
         return PolicyNow({each: tuple(found[each]) for each in Category})
 

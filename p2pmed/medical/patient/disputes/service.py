@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Annotated, Any, TypeAlias
 import msgspec
 
 from p2pmed.aio.receipts import Receipt
-from p2pmed.errors import ConfigError, LocalProtocolError
+from p2pmed.errors import Invalid, LocalProtocolError
 from p2pmed.functions.asked import Card, Patient
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import find_one
@@ -111,7 +111,7 @@ class Disputes:
     ) -> Raised:
         """Record that the patient disputes a record."""
         if card is None:
-            raise ConfigError("the patient's card is needed", hint="give --card FILE, or --card -")
+            raise Invalid("the patient's card is needed", hint="give --card FILE, or --card -")
         with at_hand(self._node, ward or card.patient, card) as hand:
             assert hand is not None  # a card is here
             names = (entry.id for entry in self._node.patients.about(hand.patient))

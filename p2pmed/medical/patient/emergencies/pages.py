@@ -10,7 +10,7 @@ from collections.abc import Mapping
 
 from aiohttp import web
 
-from p2pmed.errors import ConfigError, Denied, P2pmedError
+from p2pmed.errors import Denied, Invalid, P2pmedError
 from p2pmed.functions.roles import ADMINISTRATOR, CARE
 from p2pmed.medical.pages.today import choice
 from p2pmed.medical.patient.emergencies.asks import Asked
@@ -131,7 +131,7 @@ async def _decide(site: Site, form: Mapping[str, str]) -> None:
     opening = site.handles.patient(form.get("opening", ""))
     row = node.emergency.find(opening).row
     if sessions.person in (row.first, row.second):
-        raise ConfigError("who opened it does not review it", hint="let somebody else do it")
+        raise Invalid("who opened it does not review it", hint="let somebody else do it")
     reviewer = StaffSigner(sessions.person, sessions.own_vault)
     finding = choice(Finding, form.get("finding", ""))
     receipt = await node.emergency.review(opening, finding, reviewer)

@@ -18,8 +18,8 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
 from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import (
-    ConfigError,
     Denied,
+    Invalid,
     InvalidTransaction,
     LocalProtocolError,
     Locked,
@@ -110,7 +110,7 @@ def _holder(desk: Desk, text: str) -> bytes:
     except ValueError:
         found = b""
     if len(found) != HOLDER_BYTES:
-        raise ConfigError("holders: no such code", hint="`p2pmed emergency holder` tells each")
+        raise Invalid("holders: no such code", hint="`p2pmed emergency holder` tells each")
     return found
 
 
@@ -495,7 +495,7 @@ class Emergencies:
         staff = {code[:32]: code[32:] for code in holders}
         staff |= {each.person: each.box_public for each in people}
         if len(staff) < 2:
-            raise ConfigError(
+            raise Invalid(
                 "two people at least hold a share", hint="give --person or --holder for each"
             )
         return KeyMade(receipt=await self.publish(staff), holders=len(staff))
@@ -522,12 +522,12 @@ class Emergencies:
         chosen = [each for each in dict.fromkeys([*kept, *patients]) if each not in unclear]
         without = frozenset(exclude)
         if unclear and not chosen:
-            raise ConfigError(
+            raise Invalid(
                 "what these patients excluded before cannot be read here",
                 hint="ask each of them, and name the patient",
             )
         if not chosen:
-            raise ConfigError(
+            raise Invalid(
                 "patients: at least one is needed", hint="or --all: see `p2pmed patient list`"
             )
         for patient in chosen:
@@ -558,7 +558,7 @@ class Emergencies:
     ) -> EmergencyRow:
         """Open a record for some hours, with two people's approval."""
         if len(people) < 2:
-            raise ConfigError("key files of two people are needed", hint="give --person twice")
+            raise Invalid("key files of two people are needed", hint="give --person twice")
         event = await self.open(
             patient,
             people,
@@ -648,7 +648,7 @@ class Emergencies:
         """Show your code for becoming a holder of the emergency key."""
         who = self._node.sessions.status()
         if not who["person"]:
-            raise ConfigError(
+            raise Invalid(
                 "nobody is here in person", hint="`p2pmed staff add`, then `p2pmed unlock --as`"
             )
         box = self._node.sessions.person_box.hex()
@@ -669,7 +669,7 @@ class Emergencies:
     ) -> Receipt:
         """Review an emergency, by somebody who was not involved."""
         if not people:
-            raise ConfigError("who reviews it?", hint="give --person FILE")
+            raise Invalid("who reviews it?", hint="give --person FILE")
         row = self.find(opening).row
         if people[0].person in (row.first, row.second):
             raise LocalProtocolError(

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Annotated, Final, Protocol, TypeAlias
 
 import msgspec
 
-from p2pmed.errors import ConfigError, Denied, InvalidTransaction, LocalProtocolError
+from p2pmed.errors import Denied, Invalid, InvalidTransaction, LocalProtocolError
 from p2pmed.functions.asked import Patient, People
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import find_row, moment_text
@@ -140,7 +140,7 @@ class Erasure:
         person who is signed in. Raises as ``shred``, and ``ConfigError`` unless it is ``for_good``.
         """
         if not for_good and not keep_nameless:
-            raise ConfigError(
+            raise Invalid(
                 "erasing cannot be undone, and shows every member which prescriptions, bookings, "
                 "packs and claims were this patient's",
                 hint="confirm that you know it (--for-good); --keep-nameless leaves these entries",
@@ -174,9 +174,7 @@ class Erasure:
         rows = [record_row(self._node.state(), record) for record in records]
         patients = {row.subject for row in rows if row is not None}
         if len(patients) != 1:
-            raise ConfigError(
-                "records of one patient are needed", hint="see `p2pmed patient timeline`"
-            )
+            raise Invalid("records of one patient are needed", hint="see `p2pmed patient timeline`")
         return await self._erase(patients.pop(), records, reason, for_good, by, people)
 
     async def _erase(
@@ -190,16 +188,14 @@ class Erasure:
         keep_nameless: bool = False,
     ) -> ErasureRow:
         if not for_good:
-            raise ConfigError(
-                "erasing cannot be undone", hint="confirm that you know it (--for-good)"
-            )
+            raise Invalid("erasing cannot be undone", hint="confirm that you know it (--for-good)")
         node, staff = self._node, list(people)
         if by is not None:
             by, staff = speaking_for(by, patient, node.state(), node.desk.now_ms()), []
         elif len(staff) < SIGNERS and node.sessions.status()["person"]:
             staff.append(node.sessions.own_vault)
         if by is None and len(staff) != SIGNERS:
-            raise ConfigError(
+            raise Invalid(
                 "the patient says it, or two people do",
                 hint="give --card, or --person for each who is not unlocked here",
             )

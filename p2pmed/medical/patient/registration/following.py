@@ -10,7 +10,7 @@ from collections.abc import AsyncGenerator
 from contextlib import aclosing
 from typing import TYPE_CHECKING, Final, Generic, TypeVar
 
-from p2pmed.errors import ConfigError, DecodeError, LocalProtocolError
+from p2pmed.errors import DecodeError, Invalid, LocalProtocolError
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.patient.timelines.service import RECORDS, TimelineItem
 from p2pmed.medical.record.records import RecordRetract
@@ -56,7 +56,7 @@ class Follower(Generic[T]):
     def __init__(self, node: Records, wanted: type[T], cursor: bytes | None) -> None:
         if not isinstance(wanted, type) or not hasattr(wanted, "to_fhir"):
             name = getattr(wanted, "__name__", type(wanted).__name__)
-            raise ConfigError(say("{0} is no clinical fact, such as Encounter", name))
+            raise Invalid(say("{0} is no clinical fact, such as Encounter", name))
         start = _Cursor(cbor.encode([]), (), 0)
         try:
             start = codec.decode(cursor, _Cursor, limit=CURSOR_BYTES_MAX) if cursor else start

@@ -9,7 +9,7 @@ import segno
 from aiohttp import web
 from markupsafe import Markup
 
-from p2pmed.errors import ConfigError, Denied, InvalidTransaction
+from p2pmed.errors import ConfigError, Conflict, Denied, Invalid, InvalidTransaction
 from p2pmed.functions.calendars import calendar_day, lived_date
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.names import is_former_name
@@ -20,11 +20,12 @@ from p2pmed.medical.record.access.open_details import open_secrets
 from p2pmed.medical.record.cards import fallback_number
 from p2pmed.medical.record.person import Correction
 from p2pmed.medical.record.typed_fields import DIED
+from p2pmed.sentences import field_and_fault
 from p2pmed.web.pages.site import Site
 
 FIELDS: Final = ("name", "born", "sex", "phone", "address", "died")
-ABOUT: Final = {"birth": "born", "death": "died", "name": "name"}
-"""Which field a fault is about, by a word of its sentence."""
+ABOUT: Final = {"birth": "born", "death": "died", "died": "died", "name": "name"}
+"""Which field a fault is about, by a part of the name that the error gives it."""
 
 
 def add_identity(site: Site) -> None:
@@ -44,7 +45,7 @@ def add_identity(site: Site) -> None:
         fields = typed | {"renamed": "yes" if "renamed" in form else ""}
         try:  # what was typed comes back with the reason
             if not change:
-                raise ConfigError("nothing would change", hint="correct a field, then save")
+                raise Conflict("nothing would change", hint="correct a field, then save")
             raw = await site.node.people.known(person.patient) or b"{}"
             correct = partial(_corrected, site, raw, change, renamed="renamed" in form)
             accepted = {*await open_secrets(raw), *map(str, form.getall("open_text", ()))}
@@ -59,7 +60,8 @@ def add_identity(site: Site) -> None:
                 person.patient, raw, reason=reason, close_secrets=closes
             )
         except (ConfigError, Denied, InvalidTransaction) as error:
-            field = next((name for what, name in ABOUT.items() if what in str(error)), "")
+            about = field_and_fault(error)[0]
+            field = next((name for what, name in ABOUT.items() if what in about), "")
             faults = {field: error.with_hint}
             return site.show(request, "who.html", 400, person=person, fields=fields, faults=faults)
         raise web.HTTPSeeOther(f"/p/{person.handle}")
@@ -109,7 +111,7 @@ def _renamed(raw: bytes, text: str, *, renamed: bool) -> bytes:
     until now, and goes on finding.
     """
     if not text:
-        raise ConfigError("a patient needs a name", hint="or a word for who it is")
+        raise Invalid("a patient needs a name", hint="or a word for who it is", field="name")
     patient = parse(raw, "Patient")
     names = objects(patient.get("name"))
     before = next((name for name in names if not is_former_name(name)), None)

@@ -93,7 +93,7 @@ def _born(site: Site, fields: Fields) -> tuple[str, dict[str, str]]:
     try:
         born = lived_date("-".join(told), node.desk.settings.calendar, day, "birth date")
     except ConfigError as error:
-        if str(error).endswith("not a date"):  # its hint is about one field, and here are three
+        if error.code == "not-a-date":  # its hint is about one field, and here are three
             return "", {"year": "no-day"}
         return "", {"year": error.with_hint}
     if aged and abs(int(aged[:4]) - int(born[:4])) > 1:

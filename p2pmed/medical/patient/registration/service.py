@@ -14,7 +14,13 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias, TypeVar, Unp
 from p2pmed.aio.receipts import Receipt
 from p2pmed.aio.threads import LONG_BYTES, by_size
 from p2pmed.aio.turns import give_way
-from p2pmed.errors import ConfigError, DecodeError, Denied, InvalidTransaction, LocalProtocolError
+from p2pmed.errors import (
+    DecodeError,
+    Denied,
+    Invalid,
+    InvalidTransaction,
+    LocalProtocolError,
+)
 from p2pmed.functions.asked import Resource as ResourceFile
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import ANYBODY, CARE, DESK, PRESCRIBER
@@ -770,7 +776,7 @@ class Registration:
         needs the patient's card.
         """
         if card is not None and card.patient != patient:
-            raise ConfigError("that card is another patient's", hint="see `p2pmed card scan`")
+            raise Invalid("that card is another patient's", hint="see `p2pmed card scan`")
         with at_hand(self._node, patient, card), self._node.closing.collecting() as stay:
             if (await _read(fhir)).type == "Bundle":
                 receipts = await self.add_bundle(fhir, patient=patient, category=category, **sure)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import timedelta
 from typing import Annotated, Final, TypedDict
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.functions.calendars import EPOCH, age_date, lived_date
 from p2pmed.functions.desk import Days
 from p2pmed.functions.function import Says
@@ -70,9 +70,8 @@ def demographics(typed: Typed, patient: bytes, days: Days, *, ahead: bool) -> De
     """
     family, given = (typed.get("family") or "").strip(), _given(typed)
     if not family and not given:
-        raise ConfigError(
-            "a patient needs a name",
-            hint="give --family, --given or both, or a FHIR Patient file",
+        raise Invalid(
+            "a patient needs a name", hint="give --family, --given or both, or a FHIR Patient file"
         )
     return Demographics(
         patient=patient,
@@ -114,7 +113,7 @@ def _birth_date(typed: Typed, days: Days, *, ahead: bool) -> str | None:
     """
     text, age = typed.get("birth_date"), typed.get("age")
     if age and text:
-        raise ConfigError("birth date and age: one of the two is needed, not both")
+        raise Invalid("birth date and age: one of the two is needed, not both")
     today = EPOCH + timedelta(days=days.this_day())
     if age:
         days.must_be_sure()

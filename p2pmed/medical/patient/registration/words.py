@@ -8,7 +8,7 @@ from typing import Any
 from p2pmed.functions.columns import columns, death, sex, verdict_lines
 from p2pmed.medical.patient.closing.words import still_pregnant
 from p2pmed.medical.patient.search import alike
-from p2pmed.sentences import joined, say, say_code
+from p2pmed.sentences import joined, say, say_check, say_code
 
 
 def registered(answer: Mapping[str, Any]) -> list[str]:
@@ -72,7 +72,9 @@ def amended(answer: Mapping[str, Any]) -> list[str]:
     others = joined(", ", (rival[:12] for rival in answer["rivals"]))
     return [
         *verdict_lines(answer),
-        say("CHECK: that record was amended before, by {0}, and both versions stand now", others),
+        say_check(
+            "CHECK: that record was amended before, by {0}, and both versions stand now", others
+        ),
         say("retract the wrong one: `p2pmed patient retract`; next time amend the newest version"),
         *still_pregnant(answer),
     ]

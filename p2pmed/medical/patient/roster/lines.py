@@ -9,7 +9,7 @@ from typing import Any, Final
 
 import msgspec
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.functions.calendars import Calendar, age_date, lived_date
 from p2pmed.functions.saved_tables import NEXT_SHEET
 from p2pmed.functions.table_files import SEPARATORS, TITLES_MAX, TOTAL, decide_dates, lines_of
@@ -116,9 +116,9 @@ def read_sheets(
     for field, column in chosen.items():
         if field not in FIELDS or (column and field not in columns):
             hint = say("it may have {0}", ", ".join(FIELDS))
-            raise ConfigError(say("table: no column {0}", repr(f"{field}={column}")), hint=hint)
+            raise Invalid(say("table: no column {0}", repr(f"{field}={column}")), hint=hint)
     if len(lines) > LINES_MAX:
-        raise ConfigError(say("a register may have {0} lines: part it", LINES_MAX))
+        raise Invalid(say("a register may have {0} lines: part it", LINES_MAX))
     others = tuple(dict.fromkeys(unread))
     return Sheets(columns=columns, unread=others, left_out=tuple(left_out), lines=tuple(lines))
 
@@ -132,7 +132,7 @@ def sexes_of(sheets: Sheets, said: str) -> Mapping[str, str]:
     """``said`` is ``MALE/FEMALE``. Beside an H, an M may be *mujer* or *masculin*, and is asked."""
     male, _, female = map(_plainly, said.partition("/"))
     if said and (not male or not female or male == female):
-        raise ConfigError(say("sexes: write what stands for male and for female, as 1/2"))
+        raise Invalid(say("sexes: write what stands for male and for female, as 1/2"))
     has_h = any(_plainly(row.get("sex", "")) == "h" for _, row in sheets.lines)
     known = {word: sex for word, sex in SEXES.items() if not has_h or word != "m"}
     return known | ({male: "male", female: "female"} if said else {})
@@ -155,15 +155,15 @@ def person_in(
     """
     cells = dict.fromkeys(FIELDS, "") | dict(row)
     if cells[""]:
-        raise ConfigError(say("{0}: more columns than the table's head", name_in(row)))
+        raise Invalid(say("{0}: more columns than the table's head", name_in(row)))
     if not any(char.isalpha() for char in name_in(row)):
-        raise ConfigError("a patient needs a name")
+        raise Invalid("a patient needs a name")
     told = [sexes.get(_plainly(cells["sex"]))] if cells["sex"] else []
     told += [sex for sex in ("male", "female") if _plainly(cells[sex]) not in _NO_TICK]
     if None in told or len(set(told)) > 1:
-        raise ConfigError(say("sexes: write what stands for male and for female, as 1/2"))
+        raise Invalid(say("sexes: write what stands for male and for female, as 1/2"))
     if _ROUNDED.fullmatch(cells["identifier"]) or _ROUNDED.fullmatch(cells["phone"]):
-        raise ConfigError(say("the spreadsheet may have rounded a long number: type it as text"))
+        raise Invalid(say("the spreadsheet may have rounded a long number: type it as text"))
     name = PatientName(text=cells["name"]) if cells["name"] else None
     died, numbers = cells["died"], [each.rpartition("|") for each in _several(cells["identifier"])]
     return Demographics(
@@ -188,16 +188,16 @@ def _born(cells: Mapping[str, str], calendar: Calendar, today: date, ages_on: da
         is_years = cells["age"].isdecimal()
         over = int(cells["age"][:9]) - (today.year - int(born[:4])) if is_years else 0
         if over > 1:
-            raise ConfigError(say("the age does not fit the birth date"))  # on no day so far
+            raise Invalid(say("the age does not fit the birth date"))  # on no day so far
         if over < -2:  # an old entry, or a wrong birth date
-            raise ConfigError(say("say on which day the ages held"))
+            raise Invalid(say("say on which day the ages held"))
         return born
     if ages_on is None:
-        raise ConfigError(say("say on which day the ages held"))
+        raise Invalid(say("say on which day the ages held"))
     age = re.sub(r"/(12|52)$", lambda part: "m" if part[1] == "12" else "w", cells["age"])
     aged = age_date(age, ages_on)
     if born and abs(int(born[:4]) - int(aged[:4])) > 1:
-        raise ConfigError(say("the age does not fit the birth date"))
+        raise Invalid(say("the age does not fit the birth date"))
     return born or aged
 
 

@@ -10,7 +10,7 @@ from aiohttp import web
 
 from p2pmed.aio.threads import in_thread
 from p2pmed.aio.workbooks import table_text
-from p2pmed.errors import ConfigError, P2pmedError
+from p2pmed.errors import Invalid, P2pmedError
 from p2pmed.functions.answers import plain
 from p2pmed.functions.calendars import EPOCH, lived_date
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
@@ -21,7 +21,7 @@ from p2pmed.medical.patient.chart import days_of
 from p2pmed.medical.patient.roster import words
 from p2pmed.medical.patient.roster.answers import RosterRead
 from p2pmed.medical.patient.roster.lines import FIELDS
-from p2pmed.sentences import say
+from p2pmed.sentences import say, say_check
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.uploads import parts
 
@@ -90,7 +90,10 @@ def add_roster(site: Site) -> None:
         if (ending := request.match_info["ending"]) not in TYPES:
             raise web.HTTPNotFound
         table, lacking = await site.node.roster.table()
-        note = ["total", say("CAREFUL: not counted, records that do not open here: {0}", lacking)]
+        note = [
+            "total",
+            say_check("CAREFUL: not counted, records that do not open here: {0}", lacking),
+        ]
         body = await asyncio.to_thread(file_of, [*table, note] if lacking else table, ending)
         headers = {"Content-Disposition": f'attachment; filename="patients.{ending}"'}
         return web.Response(body=body, content_type=TYPES[ending], headers=headers)
@@ -111,7 +114,7 @@ async def _take(site: Site, work: _Work, sent: list[Any]) -> bool:
         work.text, work.how, work.typed, work.read = text, {}, {}, None
         return False
     if work.read is None:
-        raise ConfigError("choose a file")
+        raise Invalid("choose a file")
     work.typed, day = typed, None
     if text := typed.get("ages_on", "").strip():
         days = days_of(lived_date(text, site.node.desk.days.calendar, today(site.node), "day"))

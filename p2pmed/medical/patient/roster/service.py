@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias, TypedDict, Unpack
 
 from p2pmed.aio.turns import give_way
-from p2pmed.errors import ConfigError, InvalidTransaction
+from p2pmed.errors import ConfigError, Invalid, InvalidTransaction
 from p2pmed.functions.asked import Day
 from p2pmed.functions.calendars import EPOCH, calendar_day
 from p2pmed.functions.function import Says, act
@@ -150,7 +150,7 @@ class Roster:
             node.desk.days.must_be_sure()
         days = node.desk.days.calendar, today(node), None if day is None else EPOCH + timedelta(day)
         if days[2] and days[2] > days[1]:
-            raise ConfigError(say("say on which day the ages held"))
+            raise Invalid(say("say on which day the ages held"))
         await node.catch_up()
         await node.views.refresh(lines.MARKS)
         await node.search.read_names()

@@ -7,7 +7,7 @@ from typing import Any
 
 from p2pmed.functions.columns import columns
 from p2pmed.functions.table_files import left_out_lines
-from p2pmed.sentences import say
+from p2pmed.sentences import say, say_check
 
 SAMPLE = 5
 """Lines without a fault that are shown, to see how the columns were read."""
@@ -20,8 +20,8 @@ def summary(answer: Mapping[str, Any]) -> list[str]:
         "new": say("to be registered: {0}", counts.get("new")),
         "registered": say("registered: {0}", counts.get("registered")),
         "known": say("here already: {0}", counts.get("known")),
-        "alike": say("CAREFUL: held back, as somebody is alike: {0}", counts.get("alike")),
-        "refused": say("CAREFUL: lines refused: {0}", counts.get("refused")),
+        "alike": say_check("CAREFUL: held back, as somebody is alike: {0}", counts.get("alike")),
+        "refused": say_check("CAREFUL: lines refused: {0}", counts.get("refused")),
     }
     left = {"left_out": {"lines": answer["left_out"], "columns": answer["unread"]}}
     return [*(text for state, text in sentences.items() if state in counts), *left_out_lines(left)]

@@ -15,7 +15,7 @@ from contextvars import ContextVar
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.aio.turns import give_way
-from p2pmed.errors import ConfigError, DecodeError
+from p2pmed.errors import DecodeError, Invalid, NotFound
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import DIGITS_MIN
 from p2pmed.medical.clinic_time import today
@@ -91,7 +91,7 @@ async def named_patient(node: Records, text: str) -> bytes:
         several = [patient.hex()[:12] for patient in found]
         more = ", ..." if len(several) > SHOWN_MAX else ""
         count, shown = say_count(len(found), "patient"), ", ".join(several[:SHOWN_MAX]) + more
-        raise ConfigError(
+        raise Invalid(
             say("that names {0}: {1}", count, shown)
             if is_whole
             else say("that is part of the name of {0}: {1}", count, shown),
@@ -99,10 +99,10 @@ async def named_patient(node: Records, text: str) -> bytes:
             patients=found[:LISTED_MAX],
         )
     if len(digits) < DIGITS_MIN and set(digits) <= HEX:
-        raise ConfigError(
+        raise Invalid(
             say("patient: at least {0} digits of its number are needed", DIGITS_MIN), hint=HINT
         )
-    raise ConfigError(
+    raise NotFound(
         say(
             "{0}nobody whom this device may read is called so",
             "no number of a patient begins so, and " * (is_number and set(digits) <= HEX),
@@ -110,6 +110,7 @@ async def named_patient(node: Records, text: str) -> bytes:
         hint=say(
             "give the first digits of the patient, the card's number, or the whole name; {0}", HINT
         ),
+        code="unknown-patient",
     )
 
 
@@ -140,7 +141,7 @@ async def _by_name(node: Records, text: str) -> dict[bytes, _Named]:
         known = await node.search.called(text)
         more = len(known) > INDEXED_MAX
     if more:
-        raise ConfigError("too many patients are called so", hint=HINT)
+        raise Invalid("too many patients are called so", hint=HINT, code="ambiguous")
     return await _fitting(node, known, text)
 
 

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
 from p2pmed.aio.receipts import Receipt
 from p2pmed.aio.turns import give_way
-from p2pmed.errors import ConfigError, Denied
+from p2pmed.errors import Denied, Invalid
 from p2pmed.functions.asked import DeviceKey
 from p2pmed.functions.calendars import typed_date
 from p2pmed.functions.function import Says, act
@@ -145,7 +145,7 @@ class Search:
         """
         asked = PersonQuery.of(name=name, birth=birth, number=identifier, phone=phone)
         if not 1 <= limit <= FOUND_MAX:
-            raise ConfigError(say("limit {0} where 1 to {1} can be", limit, FOUND_MAX))
+            raise Invalid(say("limit {0} where 1 to {1} can be", limit, FOUND_MAX))
         await self._prepare(indexing=indexing)
         votes = await self._votes(asked)
         ranked = sorted(votes, key=lambda patient: (-votes[patient], patient))
@@ -224,7 +224,7 @@ class Search:
         terms = [(Field.CODE, code_term(code))] if code.strip() else []
         terms += [(Field.DRUG, code_term(drug))] if drug.strip() else []
         if not terms or max(len(code), len(drug)) > NAME_CHARS_MAX:
-            raise ConfigError("a code is needed", hint="such as E11.9, or a drug's A10BA02")
+            raise Invalid("a code is needed", hint="such as E11.9, or a drug's A10BA02")
         await self._prepare()
         named: dict[tuple[bytes, bytes], None] = {}
         for key_category in [category] if category else list(Category):

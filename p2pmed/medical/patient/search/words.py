@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from p2pmed.functions.columns import columns, death, sex
-from p2pmed.sentences import joined, say, say_code
+from p2pmed.sentences import joined, say, say_check, say_code
 
 
 def alike(answer: Mapping[str, Any]) -> list[str]:
@@ -25,7 +25,7 @@ def alike(answer: Mapping[str, Any]) -> list[str]:
         for row in answer.get("alike", ())
     ]
     return (
-        [say("CHECK: alike, and registered here already:"), *columns(rows, empty="")]
+        [say_check("CHECK: alike, and registered here already:"), *columns(rows, empty="")]
         if rows
         else []
     )

@@ -6,7 +6,7 @@ from typing import Any
 
 from aiohttp import web
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.functions.answers import plain
 from p2pmed.functions.finding import own_place
 from p2pmed.functions.typed_numbers import whole_number
@@ -50,7 +50,7 @@ def add_feedback(site: Site) -> None:
 
 def _number(typed: Form, name: str) -> int:
     if (number := whole_number(typed[name], name)) is None:
-        raise ConfigError(say("{0}: not a whole number", name))
+        raise Invalid(say("{0}: not a whole number", name), code="not-a-number")
     return number
 
 
@@ -64,7 +64,7 @@ async def _answer(site: Site, typed: Form) -> Told:
     try:
         ticks = {name: Tick[typed[f"{name}_secret"].upper() or "BLANK"] for name in QUESTIONS}
     except KeyError:
-        raise ConfigError("that page is not ours", hint="open the form again") from None
+        raise Invalid("that page is not ours", hint="open the form again") from None
     text, correct = typed["text_secret"], bool(typed["correct_secret"])
     await site.node.feedback.answer(typed["secret"], text=text, correct=correct, **ticks)
     return Told(done=True)

@@ -15,7 +15,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
-from p2pmed.errors import ConfigError, Denied, P2pmedError
+from p2pmed.errors import Conflict, Denied, Invalid, NotFound, P2pmedError
 from p2pmed.functions.asked import NamedFacility
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import built, day_text, find_row, own_place
@@ -101,9 +101,9 @@ class Feedback:
         if not self.is_council or own == place or not covers(own, place):
             raise Denied(say("only an office above a facility prints its slips"))
         if all(each.place != place for _, each in MEMBERS.scan(desk.state())):
-            raise ConfigError("no device of that facility is known here")
+            raise NotFound("no device of that facility is known here")
         if not rules.SLIPS_MIN <= count <= rules.SLIPS_MAX:
-            raise ConfigError(say("a box has {0} to {1} slips", rules.SLIPS_MIN, rules.SLIPS_MAX))
+            raise Invalid(say("a box has {0} to {1} slips", rules.SLIPS_MIN, rules.SLIPS_MAX))
         secrets = [desk.entropy.token(slips.SECRET_BYTES) for _ in range(count)]
         marks = tuple(sorted(slips.mark_of(desk.key, each) for each in secrets))
         receipt = await desk.submit(rules.FeedbackBox(place, desk.days.this_day(), marks))
@@ -117,7 +117,7 @@ class Feedback:
         async with self._writing:
             row = self._own(box)
             if not self._is_over(row):
-                raise ConfigError(
+                raise Conflict(
                     "patients still draw from this box",
                     hint="early results would tell the facility who answered",
                 )
@@ -155,9 +155,9 @@ class Feedback:
         if row is None or row.place != own_place(self._desk):
             raise Denied(say("this box is another facility's"))
         if row.answers and self._account(row):
-            raise ConfigError("this box has results, so its numbers can no longer be changed")
+            raise Conflict("this box has results, so its numbers can no longer be changed")
         if drawn + void > row.slips:
-            raise ConfigError(say("this box has only {0} slips", row.slips))
+            raise Invalid(say("this box has only {0} slips", row.slips))
         body = rules.FeedbackAccount(box=box, drawn=drawn, void=void, visits=visits)
         return await self._desk.submit(built(lambda: body))
 
@@ -192,11 +192,11 @@ class Feedback:
         secret, box = self._slip(slip)
         is_own, council = box.council == desk.key, member(desk.state(), box.council)
         if not any(ticks) and not text.strip():
-            raise ConfigError("nothing was answered")
+            raise Invalid("nothing was answered")
         if council is None or council.revoked:
-            raise ConfigError("the council of this slip can read no answers any longer")
+            raise Invalid("the council of this slip can read no answers any longer")
         if not is_own and self._week() is None:
-            raise ConfigError("this device takes no slips", hint="`p2pmed feedback collect`")
+            raise Invalid("this device takes no slips", hint="`p2pmed feedback collect`")
         sealed = slips.sealed(built(lambda: Slip(secret, ticks, text.strip())), council.box_key)
         async with self._writing:
             prefix = _OWN if is_own else _OUT
@@ -204,10 +204,10 @@ class Feedback:
             before = next((key for key in held if key.endswith(mark)), None)
             if before and not correct:
                 hint = "if that was a typing error, say so (--correct)"
-                raise ConfigError("this slip was typed in here already", hint=hint)
+                raise Conflict("this slip was typed in here already", hint=hint)
             if correct and not before:
                 hint = "the council can type it in, and that counts"
-                raise ConfigError("no answer of this slip waits here", hint=hint)
+                raise NotFound("no answer of this slip waits here", hint=hint)
             key = before or prefix + len(held).to_bytes(4, "big") + mark
             desk.disk.stage(Space.LOCAL, key, sealed)
             await desk.flush()
@@ -217,7 +217,7 @@ class Feedback:
     async def send(self) -> Receipt:
         """Send this week's bag early; doing so after each answer would tell when it was given."""
         if self._week() is None:
-            raise ConfigError("this device takes no slips", hint="`p2pmed feedback collect`")
+            raise Invalid("this device takes no slips", hint="`p2pmed feedback collect`")
         return await self._send()
 
     async def keep(self) -> None:
@@ -270,9 +270,9 @@ class Feedback:
                         hint="hand it in at another clinic, a pharmacy or the council",
                     )
                 if row.is_spent or desk.days.this_day() > box.day + LATE_DAYS:
-                    raise ConfigError("this slip has been counted, or is older than a year")
+                    raise Conflict("this slip has been counted, or is older than a year")
                 return secret, box
-        raise ConfigError(
+        raise NotFound(
             "no slip with this code is known here",
             hint="compare the code; if it is right, keep the slip until the council's log has come",
         )

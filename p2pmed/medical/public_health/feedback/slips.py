@@ -16,7 +16,7 @@ from typing import Annotated, Final
 import msgspec
 
 from p2pmed.engine import Entropy
-from p2pmed.errors import ConfigError, DecodeError
+from p2pmed.errors import DecodeError, Invalid
 from p2pmed.identity import sealing
 from p2pmed.medical.record.envelope import Envelope
 from p2pmed.sentences import say
@@ -83,7 +83,7 @@ def mark_of(council: bytes, secret: bytes) -> bytes:
 def sealed(slip: Slip, reader: bytes) -> bytes:
     """An answer for the holder of an X25519 key. Raises ``ConfigError`` if its text is too long."""
     if len(slip.text.encode()) > TEXT_BYTES_MAX:
-        raise ConfigError("text: it is too long", hint="shorten it, or post the slip")
+        raise Invalid("text: it is too long", hint="shorten it, or post the slip")
     return Envelope(_DOMAIN, padding=SLOT_BYTES).wrap(reader, codec.encode(slip))
 
 

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
 from p2pmed.aio.receipts import Receipt
 from p2pmed.aio.turns import give_way
-from p2pmed.errors import ConfigError, Denied, P2pmedError
+from p2pmed.errors import ConfigError, Conflict, Denied, Invalid, NotFound, P2pmedError
 from p2pmed.functions.asked import Day, Patient
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.finding import find_one, own_place
@@ -450,9 +450,7 @@ class Outbreaks:
     def _must_be_open(self, illness: str) -> Threshold:
         row = self._row(illness)
         if not self.is_open(illness):
-            raise ConfigError(
-                say("Contacts are listed only while an alert of this illness is open.")
-            )
+            raise Conflict(say("Contacts are listed only while an alert of this illness is open."))
         return row
 
     def _past(self, day: int | None) -> int:
@@ -474,9 +472,7 @@ class Outbreaks:
         """List a registered person as the contact of a case."""
         row = self._must_be_open(illness)
         if not row.follow:
-            raise ConfigError(
-                say("the table of thresholds has no days of follow-up for {0}", illness)
-            )
+            raise Invalid(say("the table of thresholds has no days of follow-up for {0}", illness))
         cases, _ = await self._cases([row], self._weeks(), None)
         known = {each.name: each for each in cases if not each.fact.is_closed}
         name = find_one(known, case, "case", "see `p2pmed outbreaks cases`")
@@ -499,7 +495,7 @@ class Outbreaks:
         sql = """SELECT 1 FROM outbreak_contact JOIN registration USING (patient)
             WHERE person = ? AND day <= ?"""
         if not views.query(CONTACTS, sql, (self._person(patient), day)):
-            raise ConfigError(say("this person was on no list of contacts on that day"))
+            raise NotFound(say("this person was on no list of contacts on that day"))
         return await self._node.patients.add(contacts.followed(patient, seen, day), patient=patient)
 
     @act(CARE, example="measles")

@@ -10,7 +10,7 @@ from typing import Any, Final
 
 import msgspec
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import ConfigError, Invalid
 from p2pmed.functions.sheet_tables import Sheet
 from p2pmed.functions.table_files import LeftOut
 from p2pmed.functions.typed_numbers import whole_number
@@ -45,7 +45,7 @@ def read_thresholds(text: str) -> tuple[tuple[Threshold, ...], LeftOut]:
     """The rows of a spreadsheet. Raises ``ConfigError`` that names the line."""
     table = SHEET.find(text)
     if not 0 < len(table.rows) <= THRESHOLDS_MAX:
-        raise ConfigError(say("a report has 1 to {0} rows", THRESHOLDS_MAX))
+        raise Invalid(say("a report has 1 to {0} rows", THRESHOLDS_MAX))
     rows = [(where, _threshold(cells, where)) for where, cells in table.rows]
     must_fit(rows)
     return tuple(row for _, row in rows), table.left_out
@@ -74,7 +74,7 @@ def _threshold(cells: Mapping[str, str], where: str) -> Threshold:
 def wrong(where: str, column: str, word: object, allowed: Iterable[str] = ()) -> ConfigError:
     """The refusal of a word, with those that may stand there."""
     hint = say("it may have {0}", ", ".join(allowed)) if allowed else ""
-    return ConfigError(say("{0}: {1} cannot be {2}", where, column, repr(word)), hint=hint)
+    return Invalid(say("{0}: {1} cannot be {2}", where, column, repr(word)), hint=hint)
 
 
 def must_fit(rows: Iterable[tuple[str, Threshold]]) -> None:

@@ -8,7 +8,7 @@ from typing import Any, TypeAlias
 from p2pmed.functions.columns import columns, verdict_lines
 from p2pmed.functions.table_files import left_out_lines
 from p2pmed.medical.oversight.reports.words import lacks
-from p2pmed.sentences import say
+from p2pmed.sentences import say, say_check
 
 Told: TypeAlias = Mapping[str, Any]
 
@@ -17,12 +17,14 @@ def cautions(answer: Told) -> list[str]:
     """What to know before the absence of a signal is believed."""
     lines = lacks(answer["not_counted"])
     lines += [
-        say("CAREFUL: not judged, earlier weeks are unknown: {0}, {1}", e["label"], e["village"])
+        say_check(
+            "CAREFUL: not judged, earlier weeks are unknown: {0}, {1}", e["label"], e["village"]
+        )
         for e in answer["signals"]
         if not e["level"]
     ]
     lines += [
-        say("CAREFUL: fewer cases are counted now than the alert says: {0}, {1}", *about)
+        say_check("CAREFUL: fewer cases are counted now than the alert says: {0}, {1}", *about)
         for about in ((each["label"], each["village"]) for each in answer["overstated"])
     ]
     if answer["is_shipped"]:
@@ -68,7 +70,9 @@ def course(answer: Told) -> list[str]:
 
 def gaps(answer: Told) -> list[str]:
     """What a line list lacks."""
-    secret = say("CAREFUL: not counted, cases in closed parts of records: {0}", answer["secret"])
+    secret = say_check(
+        "CAREFUL: not counted, cases in closed parts of records: {0}", answer["secret"]
+    )
     return [*lacks(answer["not_counted"]), *([secret] if answer["secret"] else [])]
 
 

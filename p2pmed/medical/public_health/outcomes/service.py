@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from enum import StrEnum
 from typing import TYPE_CHECKING, Annotated, Final
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Conflict, Invalid
 from p2pmed.functions.asked import Day, Patient
 from p2pmed.functions.deciding import showing_nothing
 from p2pmed.functions.desk import Receipt
@@ -95,7 +95,7 @@ class Outcomes:
         desk, first = self._node.desk, await self._node.charts.lived_day(patient, day)
         if until > desk.days.this_day() + AHEAD_DAYS:
             raise showing_nothing(
-                ConfigError(
+                Invalid(
                     "until: that is more than two years from now",
                     hint="check the year; a planned end can be moved later",
                 )
@@ -107,12 +107,12 @@ class Outcomes:
             )
             courses = [each for each in courses if each.goes_on_in(until, until, of)]
         if until <= first:
-            raise showing_nothing(ConfigError("until: not later than since"))
+            raise showing_nothing(Invalid("until: not later than since"))
         same = [each for each in courses if each.goes_on_in(first, until, of)]
         if any(e.ends == until and (e.day or 0) <= first for e in same):
-            raise ConfigError("this rehabilitation is in the record already")
+            raise Conflict("this rehabilitation is in the record already")
         if len(same) > 1:
-            raise ConfigError(
+            raise Invalid(
                 say("this patient has {0} operations and rehabilitations to ask about", len(same)),
                 hint="say what it is for",
             )
@@ -134,9 +134,9 @@ class Outcomes:
         """Write down how a patient is, before or after an operation or rehabilitation."""
         asked = await self._node.charts.lived_day(patient, day)
         if pain is None and work is None and regret is None:
-            raise ConfigError("nothing was answered")
+            raise Invalid("nothing was answered")
         if pain is not None and (type(pain) is not int or not 0 <= pain <= records.PAIN_MAX):
-            raise ConfigError("pain: a whole number from 0 to 10")
+            raise Invalid("pain: a whole number from 0 to 10")
         one = _chosen(await self._courses(patient), course, asked)
         can, regrets = (None if each is None else _is_yes(each) for each in (work, regret))
         raw = records.answered(patient, one.id, asked, pain=pain, work=can, regret=regrets)
@@ -245,7 +245,7 @@ class Outcomes:
 
 def _is_yes(said: str) -> bool:
     if said not in tuple(YesNo):
-        raise ConfigError("choose one of the answers")
+        raise Invalid("choose one of the answers")
     return said == YesNo.YES
 
 
@@ -258,7 +258,7 @@ def _chosen(courses: list[Course], digits: str, day: int) -> Course:
     going = [e for e in courses if day <= max((b for _, b in e.windows().values()), default=day)]
     going = going or courses  # a late answer is kept, and not counted
     if len(going) != 1:
-        raise ConfigError(
+        raise Invalid(
             say("this patient has {0} operations and rehabilitations to ask about", len(going)),
             hint=hint,
         )

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from p2pmed.functions.columns import columns, verdict_lines
-from p2pmed.sentences import joined, say
+from p2pmed.sentences import joined, say, say_check
 
 DIED = say("An operation ended in death, but the details have none: find out before you call.")
 UNCONFIRMED = say("No clinician has confirmed these questions and times.")
@@ -27,7 +27,7 @@ def results(row: Mapping[str, Any]) -> list[str]:
         (row["regrets"][1], say("Regret the treatment: {0} of {1}", *row["regrets"])),
         (row["due"], say("Can still be asked: {0}", row["due"])),
         (row["died"], say("Died before they answered: {0}", row["died"])),
-        (row["closed"], say("Records that do not open here: {0}", row["closed"])),
+        (row["closed"], say_check("Records that do not open here: {0}", row["closed"])),
     )
     return [line for is_said, line in lines if is_said]
 
@@ -39,7 +39,7 @@ def table(answer: Mapping[str, Any]) -> list[str]:
         lines.append(joined(", ", (row["place"], say(row["kind"]), say(row["time"]), rate(row))))
         lines += [joined("", ("  ", each)) for each in results(row)]
     if answer["unread"]:
-        lines.append(say("Records that do not open here: {0}", answer["unread"]))
+        lines.append(say_check("Records that do not open here: {0}", answer["unread"]))
     return [*lines, UNCONFIRMED] if lines else [say("nothing")]
 
 

@@ -14,7 +14,7 @@ from contextlib import suppress
 from functools import cache
 from typing import TYPE_CHECKING, Annotated, Any, Final
 
-from p2pmed.errors import ConfigError, P2pmedError
+from p2pmed.errors import Conflict, Invalid, P2pmedError
 from p2pmed.functions.asked import Day, Patient
 from p2pmed.functions.finding import day_at, day_of, day_text, own_place
 from p2pmed.functions.function import Says, act
@@ -90,7 +90,7 @@ class Reactions:
         """Report a suspected side effect; a report that lacks something is kept all the same."""
         node = self._node
         if not what.strip():
-            raise ConfigError("nothing was answered")
+            raise Invalid("nothing was answered")
         with node.reader.nameless():  # it may go on as a report about a dose, which names nobody
             began = await node.charts.lived_day(patient, day, or_last=True)
             names, opened = await node.people.sure_names(patient), await node.charts.open(patient)
@@ -160,7 +160,7 @@ class Reactions:
         reports = (each for one in known for each in records.after_vaccine(one))
         was = [grave for *about, grave in reports if about == [dose.name, str(dose.day)]]
         if was and max(was) >= (records.gravity(serious) if serious else 0):
-            raise ConfigError(
+            raise Conflict(
                 say("a reaction to the dose of {0} is reported already", str(dose.day)),
                 hint="for another one, see `p2pmed vaccines reaction`",
             )

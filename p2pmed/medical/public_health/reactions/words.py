@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from p2pmed.functions.columns import columns, verdict_lines
-from p2pmed.sentences import say
+from p2pmed.sentences import say, say_check
 
 SEVERAL = say("If these are several medicines, report each by itself to give its lot.")
 NO_LOT = say("This lot may be a telephone number or a name, so the county does not get it.")
@@ -35,7 +35,7 @@ def remarks(answer: Mapping[str, Any]) -> list[str]:
         for each in answer["stale"]
     ]
     if answer["closed"]:
-        lines.append(say("Records that do not open here: {0}", answer["closed"]))
+        lines.append(say_check("Records that do not open here: {0}", answer["closed"]))
     return [*lines, say("These are suspicions, and no rates: a count proves no cause.")]
 
 

@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Annotated, Final
 
-from p2pmed.errors import ConfigError, Denied
+from p2pmed.errors import Conflict, Denied, Invalid, NotFound
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import built, find_row, own_place
 from p2pmed.functions.function import Says, act
@@ -127,9 +127,9 @@ class Reserves:
         """State how much is needed here a day, and how much is reserved, such as occupied beds."""
         desk, goods = self._desk, stockbook.find_goods(self._desk, item)
         if (daily and flow is not None) or not (daily or reserved or flow is not None):
-            raise ConfigError("state a daily need or a flow, or what is reserved")
+            raise Invalid("state a daily need or a flow, or what is reserved")
         if flow is not None and not (goods.item and _is_gas(goods.item)):
-            raise ConfigError("flow: this item is not counted in litres")
+            raise Invalid("flow: this item is not counted in litres")
         row = NEEDS.get(desk.state(), f"{own_place(desk)}\0{goods.code}".encode())
         a_day, kept = (row.need.daily, row.need.reserved) if row else (0, 0)
         if daily or flow is not None:
@@ -155,17 +155,17 @@ class Reserves:
         many = read_quantity(quantity, goods.item)
         source, target = self._place(source), self._place(target)
         if not many or source == target:
-            raise ConfigError("a transfer needs a quantity and two different places")
+            raise Invalid("a transfer needs a quantity and two different places")
         async with self._writing:
             orders = reading.transfers_under(desk, source)
             same = goods.code, source, target, many
             if any((e.code, e.source, e.target, e.to_send) == same for e in orders):
-                raise ConfigError("this transfer is signed already")
+                raise Conflict("this transfer is signed already")
             levels = reading.levels_at(desk, source, self._node.medicines.loose.pending(), orders)
             lines = (line for _, line in levels if line.code == goods.code)
             spare = sum(each.usable - each.reserved - each.minimum for each in lines)
             if many > spare and not anyway:
-                raise ConfigError(
+                raise Conflict(
                     say("{0} has only {1} above its minimum", source, max(0, spare)),
                     hint="order less, or add --anyway",
                 )
@@ -186,10 +186,10 @@ class Reserves:
             store = End(place=row.order.source, kind=Kept.STORE)
             lot = stockbook.which_lot(desk, goods, store)
             if why := stockbook.unfit(desk, goods.code, lot):
-                raise ConfigError(why)
+                raise Invalid(why)
             there = self._node.medicines.loose.lying(store).get(goods.code, {}).get(lot, (0, 0))[0]
             if many > there:
-                raise ConfigError(
+                raise Conflict(
                     say("the store has only {0} of this lot", counted(goods.item, max(0, there))),
                     hint="send a part, or count the store first",
                 )
@@ -209,7 +209,7 @@ class Reserves:
             _, lots = reading.carried(self._desk, transfer, row)
             goods = stockbook.find_goods(self._desk, row.order.item, lot)
             if lots and (goods.lot not in lots if lot else len(lots) > 1 and "" not in lots):
-                raise ConfigError(say("lot: which one? There are {0}", ", ".join(lots)))
+                raise Invalid(say("lot: which one? There are {0}", ", ".join(lots)))
             lot = goods.lot or min(lots, default="")
             many = _part(quantity, goods.item, lots.get(lot, 0))
             return await self._node.stockbook.receive(
@@ -225,7 +225,7 @@ class Reserves:
     def _own(self, transfer: bytes, end: str) -> TransferRow:
         row = TRANSFERS.get(self._desk.state(), transfer)
         if row is None:
-            raise ConfigError("entry: unknown here")
+            raise NotFound("entry: unknown here")
         if (place := getattr(row.order, end)) != own_place(self._desk):
             raise Denied(say("only {0} can do this", place))
         return row
@@ -234,14 +234,14 @@ class Reserves:
         place = self._desk.facility(text)
         known = (row.place for _, row in MEMBERS.scan(self._desk.state()) if not row.revoked)
         if not any(covers(place, each) if below else place == each for each in known):
-            raise ConfigError(say("no place is called {0}", repr(text[:40])))
+            raise NotFound(say("no place is called {0}", repr(text[:40])))
         return place
 
 
 def _part(typed: str, item: StockItem | None, rest: int) -> int:
     many = read_quantity(typed, item) if typed else rest
     if not rest or many > rest:
-        raise ConfigError(say("only {0} of this transfer are due here", counted(item, rest)))
+        raise Conflict(say("only {0} of this transfer are due here", counted(item, rest)))
     return many
 
 

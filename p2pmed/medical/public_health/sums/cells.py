@@ -7,7 +7,7 @@ from fractions import Fraction
 from itertools import combinations
 from typing import Final
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.medical.oversight.reports import tally
 from p2pmed.medical.oversight.reports.definitions import OTHER, must_be_understood
 from p2pmed.medical.public_health.sums.rules import CELLS_MAX, SumOpen
@@ -28,13 +28,13 @@ def names_of(question: SumOpen) -> list[str]:
     must_be_understood(definition)
     rows = [line.row for line in definition.lines]
     if AGE in rows or any(line.count == "stock" for line in definition.lines):
-        raise ConfigError(say("a sum has no row of stock, and none that is called age"))
+        raise Invalid(say("a sum has no row of stock, and none that is called age"))
     if pair and (len(pair) != 2 or pair[0] not in (*rows, AGE) or pair[1] not in rows):
-        raise ConfigError(say("a regression needs x (a row, or age) and y (a row)"))
+        raise Invalid(say("a regression needs x (a row, or age) and y (a row)"))
     names = [each for each in tally.zeros(definition) if each.partition(":")[0] != OTHER]
     names += MOMENTS if pair else ()
     if not 0 < len(names) <= CELLS_MAX:
-        raise ConfigError(say("a sum has at most {0} numbers, not {1}", CELLS_MAX, len(names)))
+        raise Invalid(say("a sum has at most {0} numbers, not {1}", CELLS_MAX, len(names)))
     return names
 
 

@@ -12,7 +12,7 @@ from collections import Counter
 from contextlib import suppress
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
-from p2pmed.errors import ConfigError, Denied
+from p2pmed.errors import ConfigError, Conflict, Denied, Invalid
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import built, find_one, own_place
 from p2pmed.functions.function import Says, act
@@ -157,7 +157,7 @@ class Sums:
             roll = [e for e in self._offers(own_place(desk)) if covers(area, e.place)]
             steps.must_be_enough(len(roll), COUNTERS)
             if len(roll) > ROLL_MAX:
-                raise ConfigError(say("a sum asks at most {0} clinics: name an area", ROLL_MAX))
+                raise Invalid(say("a sum asks at most {0} clinics: name an area", ROLL_MAX))
             body = SumOpen(
                 purpose=purpose.strip(),
                 period=span.name,
@@ -182,7 +182,7 @@ class Sums:
             if asked.device != desk.key:
                 raise Denied(say("only the device that asked can close a sum"))
             if self._has("sum.close", question) or not showing.is_open(asked, desk.days.this_day()):
-                raise ConfigError(say("this sum is closed"))
+                raise Conflict(say("this sum is closed"))
             body = await asyncio.to_thread(steps.close, showing.board_of(desk, asked))
             return await self._write_once(body)
 
@@ -198,7 +198,7 @@ class Sums:
         if me is None or me.revoked or not is_clinic(me.roles):
             raise Denied(say("only clinics take part in sums: no office and no hospital"))
         if desk.settings.mesh.hold and not stop:
-            raise ConfigError(say("sums need the logs of all clinics: empty the setting mesh.hold"))
+            raise Invalid(say("sums need the logs of all clinics: empty the setting mesh.hold"))
         if stop:
             return await desk.submit(SumOffer(b"", desk.days.this_day()))
         secret = desk.entropy.token(sealing.KEY_BYTES)
@@ -293,16 +293,16 @@ class Sums:
 
     def _asked(self, question: bytes) -> QuestionRow:
         if (row := QUESTIONS.get(self._node.state(), question)) is None:
-            raise ConfigError(say("not all that the other clinics wrote has come here yet"))
+            raise Conflict(say("not all that the other clinics wrote has come here yet"))
         return row
 
     def _spend(self, asked: QuestionRow, board: steps.Board) -> steps.Spent:
         """Raises ``ConfigError`` with the reason why this clinic does not give."""
         desk, today = self._node.desk, self._node.desk.days.this_day()
         if desk.key not in board.numbers:
-            raise ConfigError(say("this device is not asked"), hint="`p2pmed sums join`")
+            raise Invalid(say("this device is not asked"), hint="`p2pmed sums join`")
         if board.lists() or not showing.is_open(asked, today):
-            raise ConfigError(say("this sum is closed"))
+            raise Conflict(say("this sum is closed"))
         marks = rows_under(desk.disk, Space.LOCAL, _mark("sum.give"))
         own = {question: codec.decode(raw, steps.Spent) for question, raw in marks}
         return steps.spend(asked.question, (self._spent_by(own_place(desk)) | own).values(), today)

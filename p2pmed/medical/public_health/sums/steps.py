@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Final, TypeVar
 
 from p2pmed.engine import Entropy
-from p2pmed.errors import ConfigError, InvalidTransaction
+from p2pmed.errors import Conflict, Invalid, InvalidTransaction
 from p2pmed.functions.calendars import EPOCH, Calendar
 from p2pmed.identity.credentials import covers
 from p2pmed.kinds.fields import Day
@@ -69,7 +69,7 @@ def period_of(question: SumOpen) -> Period:
     cells.names_of(question)
     period = period_named(question.period, Calendar(question.definition.calendar))
     if period.is_week or period.first < EPOCH:
-        raise ConfigError(say("a sum is over a month, written as 2027-03"))
+        raise Invalid(say("a sum is over a month, written as 2027-03"))
     return period
 
 
@@ -78,15 +78,15 @@ def spend(question: SumOpen, earlier: Iterable[Spent], today: int) -> Spent:
     period, count = period_of(question), len(cells.names_of(question))
     new = Spent((period.first - EPOCH).days, (period.last - EPOCH).days, today, count)
     if new.last >= today:
-        raise ConfigError(say("This period is not over."))
+        raise Conflict(say("This period is not over."))
     for each in earlier:
         if each.first <= new.last and new.first <= each.last:
-            raise ConfigError(
+            raise Conflict(
                 say("this month has been asked about: two totals could tell one clinic's figure")
             )
         count += each.cells if today - each.day < BUDGET_DAYS else 0
     if count > BUDGET_CELLS:
-        raise ConfigError(
+        raise Conflict(
             say("a clinic answers at most {0} numbers in {1} days", BUDGET_CELLS, BUDGET_DAYS)
         )
     return new
@@ -95,7 +95,7 @@ def spend(question: SumOpen, earlier: Iterable[Spent], today: int) -> Spent:
 def must_be_enough(count: int, needed: int) -> None:
     """Raises ``ConfigError`` if so few clinics would not hide each other."""
     if count < needed:
-        raise ConfigError(
+        raise Invalid(
             say("too few clinics: {0}, where {1} are needed to hide each one", count, needed),
             hint="wait for more, or use the signed reports: `p2pmed reports totals`",
         )
@@ -113,7 +113,7 @@ class Board:
         self.id, self.asker, self.question = asked.id, asked.device, asked.question
         self.period, self.names = period_of(self.question), cells.names_of(self.question)
         if not all(each in offers for each in self.question.roll):
-            raise ConfigError(say("not all that the other clinics wrote has come here yet"))
+            raise Conflict(say("not all that the other clinics wrote has come here yet"))
         self.roll = [offers[each] for each in self.question.roll]
         fit = [e for e in self.roll if e.offer.key and covers(asked.place, e.place)]
         different = min(len({e.place for e in fit}), len({e.device for e in fit}))

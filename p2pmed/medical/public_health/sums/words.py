@@ -8,7 +8,7 @@ from typing import Any, TypeAlias
 from p2pmed.functions.columns import columns, verdict_lines
 from p2pmed.functions.table_files import left_out_lines
 from p2pmed.medical.oversight.reports.words import lacks
-from p2pmed.sentences import say
+from p2pmed.sentences import say, say_check
 
 Told: TypeAlias = Mapping[str, Any]
 
@@ -30,7 +30,9 @@ def remarks(answer: Told) -> list[str]:
         people = f"  (n = {line['people']})" if line["people"] else ""
         lines.append(f"{line['y']} = {intercept} + {slope} × {line['x']}{people}")
     if answer["incomplete"]:
-        lines.append(say("CAREFUL: clinics with records not counted: {0}", answer["incomplete"]))
+        lines.append(
+            say_check("CAREFUL: clinics with records not counted: {0}", answer["incomplete"])
+        )
     if answer["gave"]:
         lines.append(say("Counted: {0}", ", ".join(answer["gave"])))
     if answer["missing"]:

@@ -14,7 +14,7 @@ import msgspec
 from nacl import bindings
 
 from p2pmed.engine import Entropy
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.identity import sealing
 from p2pmed.medical.public_health import shares
 from p2pmed.medical.record.envelope import Envelope, Secret
@@ -85,7 +85,7 @@ class _SkimmedFile(Discreet):
 def salted(content: str, entropy: Entropy) -> Item:
     """A content with a fresh salt, and no id yet. Raises ``ConfigError`` if it is too long."""
     if len(content.encode()) > CONTENT_BYTES_MAX:
-        raise ConfigError(say("a trial's entry has at most {0} bytes", CONTENT_BYTES_MAX))
+        raise Invalid(say("a trial's entry has at most {0} bytes", CONTENT_BYTES_MAX))
     return Item("", entropy.token(32).hex(), content)
 
 
@@ -171,7 +171,7 @@ def read_file(raw: bytes) -> Revealed:
             # A further or a doubled member would pass as checked, though no commitment covers it.
             if _strings_in(raw) == 3 + 6 * len(found.items):
                 return Revealed(found.trial, tuple(each.read() for each in found.items))
-    raise ConfigError("this is not the file that reveals a trial")
+    raise Invalid("this is not the file that reveals a trial")
 
 
 def _strings_in(raw: bytes) -> int:

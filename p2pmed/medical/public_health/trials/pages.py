@@ -7,7 +7,7 @@ from typing import Any
 
 from aiohttp import web
 
-from p2pmed.errors import ConfigError, P2pmedError
+from p2pmed.errors import Invalid, P2pmedError
 from p2pmed.functions.answers import plain
 from p2pmed.functions.finding import calendar_day, own_place
 from p2pmed.functions.roles import ADMINISTRATOR, CARE
@@ -97,7 +97,7 @@ async def _listed(site: Site, request: web.Request, told: Told, typed: Any) -> w
 
 def _number(text: str) -> int:
     if not re.fullmatch(r"\d{1,6}", text):
-        raise ConfigError(say("{0}: not a whole number", text[:20]))
+        raise Invalid(say("{0}: not a whole number", text[:20]), code="not-a-number")
     return int(text)
 
 
@@ -109,7 +109,7 @@ def _texts(form: Sent) -> dict[str, str]:
     try:
         return {e: _file(form, e).decode("utf-8-sig") for e in ("protocol", "form", "consent")}
     except UnicodeDecodeError:
-        raise ConfigError("save these files as plain text, in UTF-8") from None
+        raise Invalid("save these files as plain text, in UTF-8") from None
 
 
 async def _pressed(site: Site, form: Sent) -> Told:

@@ -7,7 +7,7 @@ from collections.abc import AsyncIterator, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
-from p2pmed.errors import ConfigError, Denied
+from p2pmed.errors import Conflict, Denied, Invalid, NotFound
 from p2pmed.functions.asked import Day, DeviceKey, NamedFacility, Patient
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import built, day_text, find_one, find_row, own_place
@@ -158,16 +158,16 @@ class Trials:
         """Register a trial, with the day by which all its data will be revealed."""
         desk, today, own = self._desk, self._desk.days.this_day(), own_place(self._desk)
         if not days or promised <= today + max(days):
-            raise ConfigError("the promised day must lie after the last visit")
+            raise Invalid("the promised day must lie after the last visit")
         if promised > today + max(days) + PROMISED_YEARS_MAX * 365:
-            raise ConfigError(
+            raise Invalid(
                 say("the promised day is over {0} years after the last visit", PROMISED_YEARS_MAX),
                 hint="check the year: it can never be changed, and the escrow waits for it",
             )
         if len({self._member(each).place for each in holders} - {own}) != HOLDERS:
-            raise ConfigError("five holders are needed, each at another place than all others")
+            raise Invalid("five holders are needed, each at another place than all others")
         if OVERSEERS.isdisjoint(self._member(board).roles) or self._member(board).place == own:
-            raise ConfigError("the board is a county, an authority or a regulator at another place")
+            raise Invalid("the board is a county, an authority or a regulator at another place")
         points, parts = packets.new_escrow(desk.entropy)
         keys = (self._member(each).box_key for each in holders)
         terms = rules.Terms(
@@ -266,7 +266,7 @@ class Trials:
         """Approve a version as the ethics board; participants must then consent to it."""
         step = self._numbered(await self._mine(trial, "approve"), version)
         if not self.protocol(trial, version=version).protocol:
-            raise ConfigError("this protocol does not open, or is not what was committed")
+            raise Invalid("this protocol does not open, or is not what was committed")
         return await self._desk.submit(rules.TrialApprove(trial, step.id))
 
     @act(PRESCRIBER | ADMINISTRATOR, example="3f2a")
@@ -282,7 +282,7 @@ class Trials:
         share, reader = self._share(board), to or board.terms.board
         days.must_be_sure()
         if days.this_day() < (first := board.terms.promised + ESCROW_DAYS):
-            raise ConfigError(say("shares are not released before {0}", day_text(first)))
+            raise Conflict(say("shares are not released before {0}", day_text(first)))
         told = packets.wrapped(self._member(reader).box_key, share, trial)
         return await self._desk.submit(rules.TrialRelease(trial, reader, told))
 
@@ -333,7 +333,7 @@ class Trials:
         filled = await self.filled(patient, trial, answers, visit=visit)
         faults = [say("{0}: {1}", e.item.link_id, error_text(e.fault)) for e in filled.faults()]
         if told := [*faults, *filled.not_kept()]:  # a commitment must not differ from the paper
-            raise ConfigError(joined("; ", told[:20]), hint="nothing was kept: put these right")
+            raise Invalid(joined("; ", told[:20]), hint="nothing was kept: put these right")
         return await self.commit(patient, trial, visit, filled, reason)
 
     async def filled(
@@ -357,7 +357,7 @@ class Trials:
     ) -> Receipt:
         """Commit validated answers."""
         if not (response := filled.response())["item"]:
-            raise ConfigError("nothing was answered")
+            raise Invalid("nothing was answered")
         async with self._writing:
             return await (await self.site(trial)).form(patient, visit, response, reason)
 
@@ -434,7 +434,7 @@ class Trials:
 
     def _row(self, trial: bytes) -> TrialRow:
         if (row := TRIALS.get(self._desk.state(), trial)) is None:
-            raise ConfigError("this trial is not known here")
+            raise NotFound("this trial is not known here")
         return row
 
     def _outline(self, trial: bytes) -> Board:
@@ -451,17 +451,17 @@ class Trials:
 
     def _member(self, device: bytes) -> Member:
         if (known := member(self._desk.state(), device)) is None or known.revoked:
-            raise ConfigError(say("{0}: no member here has this device", device.hex()[:8]))
+            raise NotFound(say("{0}: no member here has this device", device.hex()[:8]))
         return known
 
     def _numbered(self, board: Board, number: int) -> rules.Step:
         if not 1 <= number <= len(board.versions):
-            raise ConfigError(say("this trial has the versions 1 to {0}", len(board.versions)))
+            raise Invalid(say("this trial has the versions 1 to {0}", len(board.versions)))
         return board.versions[number - 1]
 
     def _version(self, name: bytes) -> rules.Version:
         if not isinstance(found := showing.version_in(self._desk, name), rules.Version):
-            raise ConfigError("this trial is not known here")
+            raise NotFound("this trial is not known here")
         return found
 
     def _made(
@@ -475,7 +475,7 @@ class Trials:
     ) -> rules.Version:
         desk = self._desk
         if not protocol.strip() or not consent.strip():
-            raise ConfigError("a trial needs a protocol and a text of consent")
+            raise Invalid("a trial needs a protocol and a text of consent")
         _form(form.encode())
         readers = [self._member(each).box_key for each in (desk.key, terms.board)]
         item, key = packets.salted(protocol, desk.entropy), desk.entropy.token(32)
@@ -495,7 +495,7 @@ class Trials:
         for share in packets.unwrapped([terms.shares[at]], secrets, terms.points[0]):
             if packets.is_share(share, at + 1, terms.points):
                 return share
-        raise ConfigError("the sponsor gave this device a false share", hint="tell the board")
+        raise Invalid("the sponsor gave this device a false share", hint="tell the board")
 
     def _escrow(self, board: Board) -> list[Secret]:
         """The escrow key, from the true shares that were released to this device."""
@@ -507,9 +507,7 @@ class Trials:
                 parts |= {number: share} if packets.is_share(share, number, terms.points) else {}
         if len(parts) < THRESHOLD:
             names = ", ".join(desk.describe(terms.holders[n - 1]).name or "?" for n in parts)
-            raise ConfigError(
-                say("three true shares are needed, and only these are here: {0}", names)
-            )
+            raise Invalid(say("three true shares are needed, and only these are here: {0}", names))
         return [packets.escrow_secret(parts)]
 
     async def _packets(self, steps: Sequence[rules.Step]) -> AsyncIterator[tuple[bytes, Packet]]:

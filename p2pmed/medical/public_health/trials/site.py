@@ -11,7 +11,7 @@ from datetime import timedelta
 from enum import StrEnum
 from typing import TYPE_CHECKING, Any, Final
 
-from p2pmed.errors import ConfigError, Denied
+from p2pmed.errors import ConfigError, Conflict, Denied, Invalid, NotFound
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.desk import Receipt
 from p2pmed.functions.finding import built, day_of, day_text, find_one, own_place
@@ -116,23 +116,23 @@ class TrialSite:
         board, seat = self._board, self.seat(patient)
         state = board.state(self._today if day is None else day)
         if seat is None and (state != "enrolling" or board.state(self._today) == "overdue"):
-            raise ConfigError(words.STATES[state if state == "registered" else "closed"])
+            raise Conflict(words.STATES[state if state == "registered" else "closed"])
         signed = self._signed(version, day)
         if seat is None and self._elsewhere() and self._has_closed_link(patient):
-            raise ConfigError(
+            raise Invalid(
                 "a linked registration does not open here, and may be enrolled at another site",
                 hint="ask the patient for a grant to that record, then record the consent",
             )
         one = board.participants[seat.name] if seat else None
         is_same = one and (one.standing.what, one.standing.about) == (What.CONSENT, signed.id)
         if one and is_same and day in (None, one.standing.day):
-            raise ConfigError("this consent is recorded already")
+            raise Conflict("this consent is recorded already")
         if one and one.standing.what == What.WITHDRAWAL and day is None:
             _must_follow(self._today, one)
         if day is not None:
             _must_follow(day, one)
             if day < (signed.hlc >> 16) // DAY_MS - 1:  # the site's day may be behind the sponsor's
-                raise ConfigError("day: that is before this version was written")
+                raise Invalid("day: that is before this version was written")
         await self._must_be_able(patient, how, day)
         ours = (e.number for e in board.entries if (e.what, e.place) == (What.CONSENT, self._place))
         count = one.first.number if one else max(ours, default=0) + 1
@@ -161,7 +161,7 @@ class TrialSite:
 
     def _must_consent(self, hint: str = "") -> ConfigError:
         number = self._board.number_of(self.in_force().id)
-        return ConfigError(say("the patient must consent to version {0}", number), hint=hint)
+        return Conflict(say("the patient must consent to version {0}", number), hint=hint)
 
     async def form(
         self, patient: bytes, visit: int, response: Mapping[str, Any], reason: str
@@ -169,18 +169,18 @@ class TrialSite:
         """Commit a visit's case form; a second one corrects the first, which stays."""
         seat, one = self.may_fill(patient, visit)
         if one.visit(visit, What.FORM) and not reason.strip():
-            raise ConfigError("this visit has a form: say why it is corrected")
+            raise Conflict("this visit has a form: say why it is corrected")
         if not reason.strip():
             hint = "if the visit took place before that, say so as the reason"
             if one.standing.what == What.WITHDRAWAL:
-                raise ConfigError("this participant has withdrawn", hint=hint)
+                raise Conflict("this participant has withdrawn", hint=hint)
             if one.standing.about != self.in_force().id:
                 raise self._must_consent(hint)
         if not one.visit(visit, What.FORM):
             await self._must_have_lived(patient, self._planned(one, visit) - FORM_DAYS)
         names = await self._names(seat)
         if names.without(typed := _texts(_answers(response))) != typed:
-            raise ConfigError(
+            raise Invalid(
                 "an answer has the patient's name or number, and the form will be published",
                 hint="nothing was kept: put these right",
             )
@@ -215,7 +215,7 @@ class TrialSite:
         """Declare that a visit has no form."""
         seat, one = self._visited(patient, visit)
         if one.visit(visit, What.FORM):
-            raise ConfigError("this visit has a form")
+            raise Conflict("this visit has a form")
         if one.consent_for(self._planned(one, visit)) is None:
             raise _not_due(one)
         return await self._write(seat, What.MISSING, visit, None, {"reason": _said(reason)})
@@ -226,7 +226,7 @@ class TrialSite:
         every = self._board.participants
         seats = [e for e in self._seats(patient) if every[e.name].standing.what != What.WITHDRAWAL]
         if not seats:
-            raise ConfigError("this participant has withdrawn")
+            raise Conflict("this participant has withdrawn")
         if day is None:  # today, or the day of the death
             last = await self._node.charts.lived_day(patient, None, or_last=True)
             day = max(last, *(every[each.name].standing.day for each in seats))
@@ -250,7 +250,7 @@ class TrialSite:
         """Report an adverse event, whatever has become of the consent or the trial."""
         said: dict[str, Any] = {"text": _said(text), "grade": grade.value, "expected": expected}
         if day is not None and day > self._today:
-            raise ConfigError("day: that is in the future")
+            raise Invalid("day: that is in the future")
         said |= {} if day is None else {"began": day_text(day)}
         first = self._seated(patient)[0]
         return await self._write(self._own(patient) or first, What.SAFETY, 0, None, said)
@@ -262,12 +262,12 @@ class TrialSite:
         ours = {e.id: e for e in board.entries if e.name in seats and e.place == self._place}
         step = ours[find_one(ours, digits, "entry", "see `p2pmed patient timeline`")]
         if step.id in board.retracted:
-            raise ConfigError("this entry was taken back already")
+            raise Conflict("this entry was taken back already")
         if step.what == What.RETRACTION:
-            raise ConfigError("a retraction cannot be taken back", hint="write the entry again")
+            raise Conflict("a retraction cannot be taken back", hint="write the entry again")
         one = board.participants[step.name]
         if step == one.first and any(e.what != What.RETRACTION for e in one.steps if e != step):
-            raise ConfigError(
+            raise Conflict(
                 "an enrolment cannot be taken back while other entries stand",
                 hint="take those back first, or withdraw the participant",
             )
@@ -278,7 +278,7 @@ class TrialSite:
         """The version that holds. Raises ``ConfigError`` unless one names this site."""
         version = self._board.in_force
         if version is None or self._place not in version.sites:
-            raise ConfigError("no approved version of this trial names this facility")
+            raise Invalid("no approved version of this trial names this facility")
         return version
 
     async def participants(self) -> list[TrialParticipant]:
@@ -429,7 +429,7 @@ class TrialSite:
         with self._node.reader.nameless():
             age = (await charts.read(patient, day=on)).age
         if how != ConsentBy.GUARDIAN and (not age.is_known or age.youngest < ADULT_MONTHS):
-            raise ConfigError(
+            raise Invalid(
                 "the record does not show that this patient is 18 or older",
                 hint="correct the date of birth, or let a guardian consent",
             )
@@ -438,7 +438,9 @@ class TrialSite:
         """A form of a visit after the death is somebody else's."""
         died = await self._node.charts.died(patient, unnamed=True)
         if died[:4].isdecimal() and died < day_text(day)[: len(died)]:
-            raise ConfigError("the record says that this patient had died by then")
+            raise Conflict(
+                "the record says that this patient had died by then", code="patient-died"
+            )
 
     def _own(self, patient: bytes) -> Seat | None:
         """The place of this very registration, while it is enrolled: a link may be a mistake."""
@@ -464,20 +466,20 @@ class TrialSite:
         if self._place not in self._board.sites:
             raise Denied("no approved version of this trial names this facility")
         if (seat := self.seat(patient)) is None:
-            raise ConfigError("this device knows of no consent of this patient to this trial")
+            raise NotFound("this device knows of no consent of this patient to this trial")
         return seat, self._board.participants[seat.name]
 
     def _visited(self, patient: bytes, visit: int) -> tuple[Seat, Participant]:
         (seat, one), days = self._seated(patient), self._board.terms.visits
         if (own := self._own(patient)) and own.name != seat.name:
-            raise ConfigError(
+            raise Invalid(
                 say("{0} is the same person as {1}.", own.label, seat.label),
                 hint="if so, use the earlier number's registration; if not, undo the link",
             )
         if not 1 <= visit <= len(days):
-            raise ConfigError(say("this trial has the visits 1 to {0}", len(days)))
+            raise Invalid(say("this trial has the visits 1 to {0}", len(days)))
         if self._today < (day := self._planned(one, visit)) - FORM_DAYS:
-            raise ConfigError(say("this visit is planned for {0}", day_text(day)))
+            raise Invalid(say("this visit is planned for {0}", day_text(day)))
         return seat, one
 
     def _key(self, seat: Seat, secret: Category | None, commitment: bytes) -> bytes:
@@ -502,7 +504,7 @@ class TrialSite:
             names = await self._names(seat)  # taken out, not refused: a safety report never waits
             said = {**said, **{each: names.without(said[each]) for each in free}}
         if day is not None and not board.terms.day <= day <= self._today:
-            raise ConfigError("day: it is in the future, or before the trial was registered")
+            raise Invalid("day: it is in the future, or before the trial was registered")
         day = self._today if day is None else day
         version = version or board.in_force or board.versions[0]
         head = {"what": what.value, "participant": seat.label, "day": day_text(day)}
@@ -556,14 +558,14 @@ def unreported(events: Iterable[tuple[str, int]], sent: list[tuple[str, str, int
 
 def _not_due(one: Participant) -> ConfigError:
     if one.standing.what == What.WITHDRAWAL:
-        return ConfigError("this participant has withdrawn")
-    return ConfigError("this visit is not due: the participant had withdrawn at that time")
+        return Conflict("this participant has withdrawn")
+    return Conflict("this visit is not due: the participant had withdrawn at that time")
 
 
 def _must_follow(day: int, one: Participant | None) -> None:
     """A paper that is typed in late must not undo what the participant has said since."""
     if one and day < one.standing.day:
-        raise ConfigError(
+        raise Conflict(
             say("day: this participant decided again on {0}", day_text(one.standing.day))
         )
 
@@ -578,7 +580,7 @@ def _answers(value: Any) -> list[Any]:
 
 def _said(text: str) -> str:
     if not text.strip():
-        raise ConfigError("nothing was answered")
+        raise Invalid("nothing was answered")
     return text.strip()
 
 

@@ -10,7 +10,7 @@ from collections.abc import AsyncIterator, Collection, Iterator
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.aio.turns import give_way
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import CLINICS
 from p2pmed.ledger.state import Readable
@@ -66,4 +66,4 @@ async def taken_over(node: Records, closed: Collection[str]) -> AsyncIterator[by
 def must_not_be_revoked(desk: Desk, to: bytes) -> None:
     """Raises ``ConfigError`` if the device that is to get something is revoked."""
     if (row := member(desk.state(), to)) is not None and row.revoked:
-        raise ConfigError(say("to: {0} is revoked, and receives nothing", row.name))
+        raise Invalid(say("to: {0} is revoked, and receives nothing", row.name))

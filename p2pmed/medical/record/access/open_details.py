@@ -7,7 +7,7 @@ import re
 from collections.abc import Iterator
 from typing import Any, Final
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.json import parse, spelled
 from p2pmed.medical.fhir.labels import meta_of
@@ -50,7 +50,7 @@ def without_secrets(raw: bytes, patient: bytes, day: str) -> tuple[bytes, list[b
             if secret:
                 notes.append(_note(f"{name}: {', '.join(_texts(part))}", secret, patient, day))
             if len(notes) > NOTES_MAX:
-                raise ConfigError("too many of these details name a secret", hint="remove some")
+                raise Invalid("too many of these details name a secret", hint="remove some")
             rest += _remains(name, part) if secret else [part]
         if rest:
             kept[name] = rest if isinstance(value, list) else rest[0]

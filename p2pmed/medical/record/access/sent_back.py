@@ -11,7 +11,7 @@ from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
-from p2pmed.errors import ConfigError, Denied
+from p2pmed.errors import Conflict, Denied
 from p2pmed.functions.hooks import Result, Withdrawal
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
@@ -115,7 +115,7 @@ def _own_referral(node: Records, result: Entry) -> bytes:
     body = node.body(result)
     is_own = result.author == node.key or is_of_this_place(node.desk, result.author)
     if not is_own or not isinstance(body, ResultReturn):
-        raise ConfigError("this entry is not to be changed here", hint="ask who wrote it")
+        raise Conflict("this entry is not to be changed here", hint="ask who wrote it")
     return body.referral
 
 

@@ -23,7 +23,7 @@ from io import BytesIO
 from pathlib import Path
 from typing import Any, Final
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import ConfigError, Invalid
 from p2pmed.extras import Extra
 from p2pmed.functions.columns import death
 from p2pmed.medical.fhir.instants import day_of
@@ -234,12 +234,12 @@ def _embedded(path: Path) -> str:
     from reportlab.pdfbase.ttfonts import TTFError, TTFont
 
     if not path.is_file() or path.stat().st_size > FONT_BYTES_MAX:
-        raise ConfigError(say("{0}: no font file of at most {1} bytes", path, FONT_BYTES_MAX))
+        raise Invalid(say("{0}: no font file of at most {1} bytes", path, FONT_BYTES_MAX))
     name = f"file-{path.stem}"
     try:
         pdfmetrics.registerFont(TTFont(name, str(path)))
     except (TTFError, ValueError, KeyError, IndexError, struct.error):
-        raise ConfigError(
+        raise Invalid(
             say("{0}: not a font that can be embedded", path),
             hint="TrueType outlines are needed (.ttf); fonts with PostScript outlines are not read",
         ) from None

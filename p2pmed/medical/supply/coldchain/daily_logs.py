@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator
 from datetime import date
 from typing import Final
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.typed_dates import read_stamp
 from p2pmed.sentences import say
@@ -58,9 +58,7 @@ def read_days(text: str, degrees: Callable[[str], int | None]) -> DailyLog | Non
             bounds = _minute(begun) if begun else 0, _minute(ended) if ended else day + DAY
             some = list(_day(text[found.end() : end], day, bounds, limits, degrees))
         except (ValueError, KeyError):
-            raise ConfigError(
-                say("line {0} of the logger's file is not understood", line)
-            ) from None
+            raise Invalid(say("line {0} of the logger's file is not understood", line)) from None
         stretches += some
         left_out += [] if some else [line]
     days = len(dates) - len(left_out)

@@ -15,7 +15,7 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.functions.json_tables import Fields
 from p2pmed.functions.sheet_tables import Lines, Sheet, read_sheet
 from p2pmed.kinds.fields import Code
@@ -109,12 +109,12 @@ def read_limits(table: Mapping[str, Any]) -> Table:
     """The limits in a file; degrees are written as people do. Raises ``ConfigError``."""
     source, rows = table.get("source"), table.get("limits")
     if not isinstance(source, str) or not source.strip():
-        raise ConfigError("source: who made this table, and from what?")
+        raise Invalid("source: who made this table, and from what?")
     if not isinstance(rows, list) or not 0 < len(rows) <= LIMITS_MAX:
-        raise ConfigError(say("limits: a list of 1 to {0}", LIMITS_MAX))
+        raise Invalid(say("limits: a list of 1 to {0}", LIMITS_MAX))
     found = tuple(_limit(row, number) for number, row in enumerate(rows, 1))
     if len({each.code for each in found}) < len(found):
-        raise ConfigError("limits: a code stands twice")
+        raise Invalid("limits: a code stands twice")
     return Table(source=source, limits=found)
 
 
@@ -122,13 +122,13 @@ def _limit(row: Any, number: int) -> Limit:
     code = row.get("code") if isinstance(row, Mapping) else None
     where = code[:40] if isinstance(code, str) and code else f"limit {number}"
     if not isinstance(row, Mapping) or NEEDED - set(row) or set(row) - FIELDS:
-        raise ConfigError(
+        raise Invalid(
             say("{0}: it needs {1}", where, ", ".join(sorted(NEEDED))),
             hint=say("it may also have {0}", ", ".join(sorted(FIELDS - NEEDED))),
         )
     effect = {each.name.lower(): each for each in Effect}.get(str(row["effect"]))
     if effect is None:
-        raise ConfigError(say("{0}: its effect is warn, hold or discard", where))
+        raise Invalid(say("{0}: its effect is warn, hold or discard", where))
     usual: dict[str, Any] = {
         "phase": Phase.ANY,
         "in_all": False,
@@ -146,7 +146,7 @@ def _limit(row: Any, number: int) -> Limit:
     try:
         return msgspec.convert([given[each.name] for each in msgspec.structs.fields(Limit)], Limit)
     except msgspec.ValidationError as error:
-        raise ConfigError(say("{0}: {1}", where, error)) from None
+        raise Invalid(say("{0}: {1}", where, error)) from None
 
 
 def _of_lines(lines: Lines) -> dict[str, Any]:

@@ -11,7 +11,7 @@ from enum import Enum
 from functools import lru_cache
 from typing import Final
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import ConfigError, Invalid
 from p2pmed.functions.typed_numbers import CHARS_MAX, number_meanings
 from p2pmed.sentences import say
 
@@ -66,7 +66,7 @@ def units_in(text: str) -> set[Unit]:
 
 def unit_question() -> ConfigError:
     """For a file that names both units, or none where it matters."""
-    return ConfigError(
+    return Invalid(
         "are these temperatures in °C or in °F?",
         hint="say which: --unit celsius, or --unit fahrenheit",
     )
@@ -108,7 +108,7 @@ def chosen_columns(
         if _PROBE.match(name) and not wanted:
             probes = {row[at] for row in rows if row[at] and not re.search(r"\d[.,]\d", row[at])}
             if len(probes) > 1:
-                raise ConfigError("this file has several thermometers", hint="keep one in a copy")
+                raise Invalid("this file has several thermometers", hint="keep one in a copy")
     filled = [
         at
         for at in range(len(head))
@@ -129,8 +129,8 @@ def chosen_columns(
     if len(probes) == 1 and len({head[at] for at in found}) == len(found):
         return found
     if not filled:
-        raise ConfigError("the lines with a time have no temperature")
+        raise Invalid("the lines with a time have no temperature")
     offered = ", ".join(f"{at + 1} ({head[at][:40]})" if head[at] else str(at + 1) for at in filled)
-    raise ConfigError(
+    raise Invalid(
         say("which column has the temperature: {0}?", offered), hint="give its number: --column"
     )

@@ -18,7 +18,7 @@ from statistics import median
 from typing import Final
 from unicodedata import normalize
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import ConfigError, Invalid
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.saved_tables import NEXT_SHEET
 from p2pmed.functions.table_files import SEPARATORS, Line, lines_of
@@ -115,12 +115,12 @@ def read_logger(
     """
     text = text.replace("\r\n", "\n").replace("\r", "\n")
     if text.count("\n") > READINGS_MAX:
-        raise ConfigError(say("more than {0} readings: export a shorter time", READINGS_MAX))
+        raise Invalid(say("more than {0} readings: export a shorter time", READINGS_MAX))
     # Line by line: one pattern over the whole file would hold the interpreter lock.
     text = "\n".join(_MONTH_AND_DAY.sub(r"\1 \2", normalize("NFKC", e)) for e in text.split("\n"))
     tables = [each for sheet in text.split(NEXT_SHEET) if (each := _table(sheet))]
     if len(tables) > 1:
-        raise ConfigError("table: several sheets have such a table", hint="keep one in a copy")
+        raise Invalid("table: several sheets have such a table", hint="keep one in a copy")
     if tables:
         others = "".join(each for each in text.split(NEXT_SHEET) if not _layout(each))
         table = replace(tables[0], above=tables[0].above + others)
@@ -131,7 +131,7 @@ def read_logger(
     fahrenheit = Unit.FAHRENHEIT in units
     days = read_days(text, lambda cell: _celsius(cell, fahrenheit))
     if days is None or not days.readings:
-        raise ConfigError(
+        raise Invalid(
             "no line of this file has a date, a time and a temperature",
             hint="export the logger's readings as CSV or text, not as PDF",
         )
@@ -186,7 +186,7 @@ def _layout(text: str) -> tuple[str, range] | None:
 
 
 def _not_understood(number: int) -> ConfigError:
-    return ConfigError(
+    return Invalid(
         say("line {0} of the logger's file is not understood", number),
         hint="correct it in a copy of the file; write a time as 2026-03-31 14:00",
     )
@@ -250,7 +250,7 @@ def _start(lines: Sequence[Line], like: Sequence[int]) -> int:
         return like[0]
     head = next(at for at in heads if lines[at][1] == lines[heads[-1]][1])
     if sum(heads[0] < at < head for at in like) * 4 > len(like):
-        raise ConfigError("this file has several thermometers", hint="keep one in a copy")
+        raise Invalid("this file has several thermometers", hint="keep one in a copy")
     return head + 1
 
 
@@ -274,7 +274,7 @@ def _fitted(head: list[str], rows: Sequence[Line], times: range, separator: str)
         head = [*head[: times.start + 1], *[""] * (len(times) - 1), *after]
     for number, cells in rows:
         if any(map(temperature, cells[len(head) :])):
-            raise ConfigError(
+            raise Invalid(
                 say("table: line {0}: more columns than the table's head", number),
                 hint="write it as -0.6, or leave it empty if there was none",
             )
@@ -365,12 +365,12 @@ def _degrees(number: int, cells: Sequence[str], units: dict[int, Unit]) -> Itera
         if value is not None:
             yield value
         elif _OFF_SCALE.search(cells[at]):
-            raise ConfigError(
+            raise Invalid(
                 say("table: line {0}: {1} is no temperature", number, repr(cells[at][:20])),
                 hint="it was beyond the logger's range: write the end of that range in a copy",
             )
         elif re.search(r"\d", cells[at]) and cells[at][0] != "#":
-            raise ConfigError(
+            raise Invalid(
                 say("table: line {0}: {1} is no temperature", number, repr(cells[at][:20])),
                 hint="write it as -0.6, or leave it empty if there was none",
             )
@@ -395,7 +395,7 @@ def _days(table: _Table, given: DateOrder | None) -> dict[str, int]:
     likely = [days[order] for order, span in spans.items() if span < min(spans.values()) + 360]
     if all(each == likely[0] for each in likely):
         return likely[0]
-    raise ConfigError(
+    raise Invalid(
         say("is {0} written with the day first, or the month?", table.stamps[0].date),
         hint="say which: --dates day-first, month-first or year-first",
     )

@@ -8,7 +8,7 @@ from typing import Final, TypeVar
 
 import msgspec
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Conflict, Invalid, NotFound
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import own_place
 from p2pmed.kinds.fields import DAY_MS
@@ -79,7 +79,7 @@ async def logged(
     found = _with_items(desk, place, body, warm, beside)
     entry = desk.find(known.entry) if known else None
     if entry is not None and _is_repeated(desk.body(entry), found.bodies[-1]):
-        raise ConfigError("all of this was read before")
+        raise Conflict("all of this was read before")
     return msgspec.structs.replace(found, known_until=known.at if known else 0)
 
 
@@ -149,9 +149,9 @@ def typed(desk: Desk, sensor: str, new: Typed, phase: Phase, beside: tuple[str, 
     place, known = own_place(desk), _known(desk, sensor, logged=False)
     before = known.typed if known else ()
     if any(each.at == new.at for each in before):
-        raise ConfigError("a temperature of that moment was typed before")
+        raise Conflict("a temperature of that moment was typed before")
     if len(before) == KEPT_MAX and new.at < before[0].at:
-        raise ConfigError(
+        raise Invalid(
             "that is too long ago to be compared with the limits",
             hint="if it was too warm or frozen, set aside what was beside it: `p2pmed cold hold`",
         )
@@ -262,7 +262,7 @@ def closing(desk: Desk, sensor: str, why: str) -> Found:
         if row is not None and not row.ended
     )
     if not bodies:
-        raise ConfigError(
+        raise NotFound(
             say("no thermometer {0} is read here", repr(sensor)), hint="see `p2pmed cold list`"
         )
     return Found(bodies=bodies, warned=0, unknown=())

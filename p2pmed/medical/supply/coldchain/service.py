@@ -10,7 +10,7 @@ from enum import Enum
 from functools import partial
 from typing import Annotated, Any, TypeAlias
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import ConfigError, Invalid
 from p2pmed.functions.asked import ReasonCode, When, reason_code
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import built, moment_ms, own_place
@@ -96,7 +96,7 @@ class ColdChain:
         try:
             return reason_code(text)
         except ConfigError:
-            raise ConfigError(
+            raise Invalid(
                 "a thermometer's name has Latin letters and digits, such as fridge-1",
                 hint="write it on the thermometer, too",
             ) from None
@@ -121,7 +121,7 @@ class ColdChain:
         """
         now = at or self._desk.now_ms()
         if now > self._desk.now_ms():
-            raise ConfigError("at: that is still to come")
+            raise Invalid("at: that is still to come")
         new = Typed(
             at=now,
             degrees=degrees,
@@ -161,7 +161,7 @@ class ColdChain:
         log = await self._desk.by_size(len(file), read, file, self._desk.days.clock_ms)
         readings = log.readings
         if readings[-1].at_ms > self._desk.now_ms() + 3_600_000:
-            raise ConfigError(
+            raise Invalid(
                 "its last readings are still to come",
                 hint="compare the clocks of the logger and of this device, and the dates",
             )

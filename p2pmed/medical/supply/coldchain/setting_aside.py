@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import Final
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid, NotFound
 from p2pmed.functions.finding import find_one
 from p2pmed.ledger.state import Readable
 from p2pmed.medical.supply.coldchain.answers import HeldItem
@@ -56,14 +56,14 @@ def chosen(view: Readable, cause: bytes, lots: Iterable[str]) -> tuple[str, tupl
     holds = [hold for hold in all_holds(view) if hold.cause == cause]
     known, wanted = dict.fromkeys(hold.item.lot for hold in holds), tuple(lots)
     if not holds:
-        raise ConfigError("hold: nothing is held by it any more", hint=SEE_LIST)
+        raise NotFound("hold: nothing is held by it any more", hint=SEE_LIST)
     if not wanted and len(known) > 1:
-        raise ConfigError(
+        raise Invalid(
             say("it holds the lots {0}: which of them were checked?", ", ".join(known)),
             hint="each lot is checked by itself: say which (--lot)",
         )
     strange = [lot for lot in wanted if lot not in known]
     if strange:
-        raise ConfigError(say("lot {0} is not held by it", repr(strange[0])), hint=SEE_LIST)
+        raise NotFound(say("lot {0} is not held by it", repr(strange[0])), hint=SEE_LIST)
     items = tuple(hold.item for hold in holds if not wanted or hold.item.lot in wanted)
     return holds[0].row.place, items

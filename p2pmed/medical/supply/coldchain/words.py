@@ -7,9 +7,9 @@ from typing import Any, Final
 
 from p2pmed.functions.columns import columns, moment, verdict_lines
 from p2pmed.functions.table_files import left_out_lines
-from p2pmed.sentences import joined, say, say_code, say_count
+from p2pmed.sentences import joined, say, say_check, say_code, say_count, say_stop
 
-NO_LIMITS: Final = say(
+NO_LIMITS: Final = say_check(
     "CAREFUL: no limits are published here, so nothing was compared; an authority or the county "
     "does that (`p2pmed cold limits`)"
 )
@@ -29,7 +29,7 @@ def read_out(answer: Mapping[str, Any]) -> list[str]:
         lines.append(
             say(
                 "{0}: {1} for {2} h {3} min, since {4} ({5} to {6}). {7}",
-                say(each["effect"].upper()),
+                (say_stop if each["effect"] != "warn" else say_check)(each["effect"].upper()),
                 say_code(each["limit"]),
                 hours,
                 f"{minutes:02}",
@@ -41,7 +41,9 @@ def read_out(answer: Mapping[str, Any]) -> list[str]:
         )
     if answer["outside"]:
         lines.append(
-            say("CAREFUL: it was outside the limits: look at what lies in there, and read it again")
+            say_check(
+                "CAREFUL: it was outside the limits: look at what lies in there, and read it again"
+            )
         )
     lines += map(_warmed, answer["warmed"])
     if answer["held"]:
@@ -53,13 +55,13 @@ def read_out(answer: Mapping[str, Any]) -> list[str]:
     if answer["unknown"]:
         named = joined(", ", answer["unknown"][:8])
         lines.append(
-            say(
+            say_check(
                 "CAREFUL: nobody has said how {0} is kept; if it was in there, name it (--beside)",
                 named,
             )
         )
     if answer["unnamed"]:
-        lines.append(say("CAREFUL: nothing was set aside: name what came with it (--beside)"))
+        lines.append(say_check("CAREFUL: nothing was set aside: name what came with it (--beside)"))
     unjudged = [NO_LIMITS] if answer["unjudged"] else []
     return [*lines, *unjudged, *verdict_lines(answer)]
 
@@ -79,7 +81,7 @@ def _file(file: Mapping[str, Any]) -> Iterator[str]:
     if file["fahrenheit"]:
         yield say("converted from °F")
     if file["left_out"]:
-        yield say(
+        yield say_check(
             "CAREFUL: lines left out, without a temperature or outside the table: {0} (line {1})",
             file["left_out"],
             ", ".join(map(str, file["lines"])) + "…" * (file["left_out"] > len(file["lines"])),
@@ -93,8 +95,8 @@ def _warmed(one: Mapping[str, Any]) -> str:
     packs = say(", {0}", say_count(len(one["serials"]), "pack")) if one["serials"] else ""
     what = say("{0}, lot {1}{2}", one["name"] or one["gtin"], one["lot"], packs)
     if one["beyond"]:
-        return say("HOLD: {0}: it was warm for longer than its maker allows", what)
-    return say(
+        return say_stop("HOLD: {0}: it was warm for longer than its maker allows", what)
+    return say_check(
         "USE FIRST: {0}: it was warm for {1} % of the time that its maker allows",
         what,
         one["percent"],

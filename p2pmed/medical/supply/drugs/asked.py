@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Annotated, Final, TypeAlias
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import NotFound
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import find_row
 from p2pmed.functions.function import Says
@@ -44,7 +44,7 @@ def find_shipment(desk: Desk, text: str) -> bytes:
         for key, row in under_way(desk):
             if not inside.isdisjoint(row.units):
                 return key
-        raise ConfigError("that is not on its way in any shipment", hint=SEE_STOCK)
+        raise NotFound("that is not on its way in any shipment", hint=SEE_STOCK)
     return find_row(state, SHIPMENTS, text, "shipment", SEE_STOCK)
 
 

@@ -16,7 +16,7 @@ from typing import Annotated, Final
 
 import msgspec
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.kinds.fields import gtin_check_digit
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable, View
@@ -66,7 +66,7 @@ def box_name(text: str) -> str:
         return ""
     digits = found[1] if found else plain
     if gtin_check_digit(digits[:-1]) != digits[-1]:
-        raise ConfigError("box: a digit of this number is wrong", hint="scan it, or type it again")
+        raise Invalid("box: a digit of this number is wrong", hint="scan it, or type it again")
     return f"00{digits}"
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Annotated, Any, Final, TypeAlias
 
-from p2pmed.errors import ConfigError, P2pmedError
+from p2pmed.errors import Invalid, NotFound, P2pmedError
 from p2pmed.functions.answers import Written
 from p2pmed.functions.columns import columns, verdict_lines, who
 from p2pmed.functions.desk import Desk, Device
@@ -78,7 +78,7 @@ def _contents(answer: Mapping[str, Any]) -> list[str]:
 def _box(desk: Desk, text: str) -> str:
     name = box_or_pack(text)
     if not name:
-        raise ConfigError(
+        raise Invalid(
             "box: not the number of a box", hint="18 digits after (00), or a code of its own"
         )
     return name
@@ -156,7 +156,7 @@ class Boxes:
         )
         strange = set(wanted) - {pack.serial for pack in units}
         if strange:
-            raise ConfigError(
+            raise NotFound(
                 say("pack {0} is not in it", repr(min(strange))), hint="see `p2pmed drugs box`"
             )
         body = built(lambda: UnpackBox(box=box, units=units))

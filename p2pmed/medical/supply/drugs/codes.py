@@ -18,7 +18,7 @@ from contextlib import suppress
 from datetime import date, timedelta
 from typing import Final
 
-from p2pmed.errors import ConfigError, InvalidTransaction
+from p2pmed.errors import Invalid, InvalidTransaction
 from p2pmed.functions.calendars import EPOCH, Calendar, typed_date
 from p2pmed.functions.desk import Days
 from p2pmed.functions.typed_dates import date_parts
@@ -114,7 +114,7 @@ def typed_expiry(text: str, days: Days) -> int:
     own = typed_date(typed, calendar, EPOCH + timedelta(today)) if _ISO.match(typed) else ""
     last = expiry_day(own or typed)
     if last > today + FAR_DAYS:
-        raise ConfigError(
+        raise Invalid(
             say("expiry: is {0} a date of another calendar?", typed),
             hint="write it as one of ours, or set the clinic's calendar in p2pmed.toml",
         )
@@ -123,7 +123,7 @@ def typed_expiry(text: str, days: Days) -> int:
             other = expiry_day(typed[4:] + typed[2:4] + typed[:2])
             if other < last:
                 both = [(date(1970, 1, 1) + timedelta(day)).isoformat() for day in (other, last)]
-                raise ConfigError(
+                raise Invalid(
                     say("expiry: is {0} the day {1}, or {2}?", typed, both[0], both[1]),
                     hint="write the one that the pack shows",
                 )

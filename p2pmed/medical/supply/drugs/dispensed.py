@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
-from p2pmed.errors import ConfigError, DecodeError, Denied
+from p2pmed.errors import Conflict, DecodeError, Denied
 from p2pmed.functions.hooks import Result, TimelineSource
 from p2pmed.kinds.fields import check_body
 from p2pmed.ledger.transaction import Entry
@@ -98,9 +98,10 @@ def written(
         ask_which_lot(node.state(), code, row, compared=compared)
     if not node.desk.knows(DISPENSED, 2):
         if part is not None or happened:
-            raise ConfigError(
+            raise Conflict(
                 "the mesh goes by older rules, which know whole packs only",
                 hint="update the program of every seat: `p2pmed mesh status` shows which lack it",
+                code="older-rules",
             )
         return Handing(body=plain, subject=patient, resource=b"")
     entropy, network = node.desk.entropy, node.network
@@ -144,7 +145,7 @@ def hold_back(node: Records, records: Together, handing: Handing) -> bool:
         if verdict.other:
             tried = msgspec.structs.replace(body, note=None)
             records.local.append(held.evidence(tried, handing.subject))
-        raise ConfigError(node.desk.meaning(verdict.code))
+        raise Conflict(node.desk.meaning(verdict.code), code="refused")
     records.offer(handing.resource)
     records.local.append(waiting_row(node, handing))
     return True
@@ -220,7 +221,7 @@ def refuse_repeated(node: Records, patient: bytes, handing: Handing) -> None:
     if any(_what(each, node.body(each)) == what for each in entries_of(node, patient)):
         verdict = node.desk.held_back.verdict(body, handing.subject)
         if not verdict.applied:
-            raise ConfigError(
+            raise Conflict(
                 say(
                     "this is in the patient's record already. {0}", node.desk.meaning(verdict.code)
                 ),

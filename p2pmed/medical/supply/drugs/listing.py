@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid, NotFound
 from p2pmed.functions.desk import Desk
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.state import Readable
@@ -177,7 +177,7 @@ def _day(desk: Desk, step: bytes) -> int:
 def picks(desk: Desk, gtin: str, quantity: int, days: int) -> Picks:
     """Packs for a treatment. Raises ``ConfigError`` if nothing is asked for."""
     if not quantity:
-        raise ConfigError("quantity: how many?")
+        raise Invalid("quantity: how many?")
     state, now, size = desk.state(), desk.now_ms(), _size(desk.state(), gtin)
     lots: dict[str, list[_Pack]] = {}
     for pack, row in packs_of(desk, shelf_of(state, desk.key), gtin):
@@ -228,7 +228,7 @@ def handed_over(desk: Desk, shipment: bytes) -> HandedOver:
     body = desk.body(sent) if sent is not None else None
     row = SHIPMENTS.get(state, shipment)
     if sent is None or not isinstance(body, Ship) or row is None:
-        raise ConfigError("the shipment itself is not here yet")
+        raise NotFound("the shipment itself is not here yet")
     after: dict[bytes, int] = {}
     for pack in body.units:
         steps = pedigree(state, pack.gtin, pack.serial)

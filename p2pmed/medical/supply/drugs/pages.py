@@ -11,7 +11,7 @@ from typing import Any, Final
 
 from aiohttp import web
 
-from p2pmed.errors import ConfigError, P2pmedError
+from p2pmed.errors import Invalid, P2pmedError
 from p2pmed.functions.answers import plain
 from p2pmed.functions.typed_numbers import count_or_all
 from p2pmed.medical.pages.person import Person, person_of
@@ -147,7 +147,7 @@ async def _give(site: Site, request: web.Request, typed: Form) -> Told:
     """Hand the pack to the patient, unless an allergy is named like it and nobody said why."""
     person = await _person(site, request)
     if person is None:
-        raise ConfigError("for whom is it?", hint="find the patient, then press “Give medicine”")
+        raise Invalid("for whom is it?", hint="find the patient, then press “Give medicine”")
     checked = await _check(site, request, typed)
     if checked.checked is None or not checked.checked.verified:
         return checked
@@ -162,7 +162,7 @@ async def _give(site: Site, request: web.Request, typed: Form) -> Told:
             because=typed["why"],
         )
     except Against as against:
-        return Told(checked=checked.checked, clash=(str(against).removeprefix("CHECK FIRST: "),))
+        return Told(checked=checked.checked, clash=(str(against.findings),))
     return _outcome("given", given)
 
 

@@ -12,7 +12,7 @@ import re
 from collections.abc import Iterable, Sequence
 from typing import Final
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Conflict, Invalid, NotFound
 from p2pmed.functions.desk import Desk
 from p2pmed.kinds.fields import SET_82
 from p2pmed.ledger.state import Readable
@@ -66,9 +66,10 @@ def read_code(
     for name in needed:
         if getattr(code, name) in ("", None):
             scan = f"it is not in the scan: {SEPARATE}" if scanned else SCAN_ALL
-            raise ConfigError(
+            raise Invalid(
                 say("{0} is needed", name),
                 hint=say("type it as the pack shows it, {0}; {1}", PRINTED[name], scan),
+                code="required",
             )
     return code
 
@@ -81,14 +82,14 @@ def typed_code(text: str) -> str:
     code = plainly(text).strip()
     together = "".join(code.split())
     if code != together and re.match(SET_82, together):
-        raise ConfigError(
+        raise Invalid(
             say(
                 "lots and serials have no spaces: is {0} meant as {1}?", repr(code), repr(together)
             ),
             hint="type it as one word; several serials are several words",
         )
     if code and not re.match(SET_82, code):
-        raise ConfigError(
+        raise Invalid(
             say(
                 "no lot and no serial can be {0}: they have at most 20 letters without "
                 "accents, digits and marks",
@@ -105,7 +106,7 @@ def _one(state: Readable, found: Sequence[PackCode], typed: dict[str, str]) -> P
     for is_known in (_is_unit, _is_lot):
         left = [code for code in left if is_known(state, code)] or left
     if len(left) > 1:
-        raise ConfigError(
+        raise Invalid(
             say("scan: a code in it has no end; it could be {0}", alternatives(left)), hint=SEPARATE
         )
     return left[0]
@@ -125,14 +126,14 @@ def packs_apart(serials: Sequence[str]) -> tuple[str, ...]:
     for serial in serials:
         parts = [part for part in re.split(r"[,;\s]+", serial) if part]
         if len(parts) > 1 and all(re.match(SET_82, part) for part in parts):
-            raise ConfigError(
+            raise Invalid(
                 say("serials: is {0} one pack, or {1}?", repr(serial), len(parts)),
                 hint="several are typed with spaces between them; a serial that has a comma is "
                 "taken from its scan",
             )
         series = _SERIES.match(serial)
         if series is not None and len(series[2]) == len(series[3]) and series[2] < series[3]:
-            raise ConfigError(
+            raise Invalid(
                 say("serials: is {0} one pack, or all from the first to the last?", repr(serial)),
                 hint="number packs with --count and --prefix, or type each; a serial like this "
                 "one is taken from its scan",
@@ -147,7 +148,7 @@ def ask_which_pack(state: Readable, code: PackCode, *, compared: bool = False) -
     row = UNITS.get(state, unit_key(code.gtin, code.serial))
     like = () if row is not None or compared else units_like(state, code.gtin, code.serial)
     if like:
-        raise ConfigError(
+        raise NotFound(
             say("no pack {0} is known here; is it {1}?", repr(code.serial), _either(like)),
             hint="type the serial as the pack shows it; caps lock, or a keyboard set to "
             "another language, changes what a scanner types",
@@ -160,7 +161,7 @@ def ask_which_lot(state: Readable, code: PackCode, row: UnitRow, *, compared: bo
     perhaps recalled in another spelling; ``compared``: somebody typed the lot as the pack shows it.
     """
     if code.lot and code.lot != row.lot:
-        raise ConfigError(
+        raise Conflict(
             say(
                 "pack {0} is known here with the lot {1}, not {2}",
                 repr(code.serial),
@@ -175,7 +176,7 @@ def ask_which_lot(state: Readable, code: PackCode, row: UnitRow, *, compared: bo
         )
     recalled = () if compared else recalled_like(state, code.gtin, row.lot)
     if recalled:
-        raise ConfigError(
+        raise Conflict(
             say(
                 "lot {0} was recalled, and this pack is known here with the lot {1}: which "
                 "of them does the pack show?",
@@ -195,9 +196,9 @@ def _either(codes: Iterable[str]) -> str:
 def full_size(known: int, full: int) -> int:
     """How many a full pack has. Raises ``ConfigError`` if nobody says, or the two differ."""
     if not known and not full:
-        raise ConfigError(
+        raise Invalid(
             "full: how many does a full pack have?", hint="as the pack says it (--full 100)"
         )
     if known and full and full != known:
-        raise ConfigError(say("full: this pack is known to have {0}, not {1}", known, full))
+        raise Conflict(say("full: this pack is known to have {0}, not {1}", known, full))
     return known or full

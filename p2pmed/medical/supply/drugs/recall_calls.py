@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Annotated, Final
 
 import msgspec
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.functions.answers import Written
 from p2pmed.functions.finding import built
 from p2pmed.functions.function import Says, act
@@ -170,16 +170,16 @@ class RecallCalls:
             which = {by: name for by, name in which.items() if name.hex().startswith(digits)}
         rule = self._node.desk.kind("recall.called", 1)
         if which.keys() - {by for _, by in given} and rule and rule.since < FOR_CLOSED_SINCE:
-            raise ConfigError("a clinic that has closed gave this pack: note the call in a visit")
+            raise Invalid("a clinic that has closed gave this pack: note the call in a visit")
         if not which:
-            raise ConfigError(
+            raise Invalid(
                 say("this place gave no pack {0} of this lot to {1}", repr(pack), repr(who))
                 if who
                 else say("this place gave no pack {0} of this lot", repr(pack)),
                 hint="see `p2pmed drugs patients`",
             )
         if (people := len(set(which.values()))) > 1:
-            raise ConfigError(
+            raise Invalid(
                 say(
                     "{0} people got some of pack {1}: which of them was called?", people, repr(pack)
                 ),

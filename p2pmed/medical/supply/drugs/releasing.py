@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from hashlib import sha256
 from typing import Annotated, Any, Final, TypeAlias
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Conflict, NotFound
 from p2pmed.functions.answers import Written
 from p2pmed.functions.asked import ReasonCode
 from p2pmed.functions.columns import columns, moment, verdict_lines, who
@@ -17,7 +17,7 @@ from p2pmed.functions.roles import ANYBODY, STOCK
 from p2pmed.medical.supply.drugs.asked import Scanned
 from p2pmed.medical.supply.drugs.making import LotRecord, LotRelease, records_of
 from p2pmed.medical.supply.drugs.questions import read_code
-from p2pmed.sentences import say, say_count
+from p2pmed.sentences import say, say_check, say_count
 from p2pmed.values import Moment, Value
 
 __all__ = ["LotRecords", "Makers", "RecordedStep"]
@@ -75,7 +75,7 @@ def _listed(answer: Mapping[str, Any]) -> list[str]:
             row["step"],
             say("by {0}", who(row["by"])),
             row["digest"][:16],
-            "" if row["released"] else say("NOT RELEASED"),
+            "" if row["released"] else say_check("NOT RELEASED"),
         )
         for row in answer["records"]
     ]
@@ -109,7 +109,7 @@ class Makers:
         digest = sha256(await self._desk.file(file, FILE_BYTES_MAX)).digest()
         known = records_of(self._desk.state(), code.gtin, code.lot)
         if any(row.digest == digest for _, row in known):
-            raise ConfigError("this file was committed already")
+            raise Conflict("this file was committed already")
         body = LotRecord(
             gtin=code.gtin,
             lot=code.lot,
@@ -126,7 +126,7 @@ class Makers:
         code = read_code(self._desk, gtin, lot=lot, needed=("lot",))
         known = tuple(each for each, _ in records_of(self._desk.state(), code.gtin, code.lot))
         if not known:
-            raise ConfigError(
+            raise NotFound(
                 "there is no record of this lot to release it by", hint="see `p2pmed drugs record`"
             )
         body = built(lambda: LotRelease(gtin=code.gtin, lot=code.lot, records=known))

@@ -11,7 +11,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
-from p2pmed.errors import ConfigError, Denied, P2pmedError
+from p2pmed.errors import ConfigError, Conflict, Denied, Invalid, NotFound, P2pmedError
 from p2pmed.functions.asked import Card, DeviceKey, Patient, ReasonCode, Record
 from p2pmed.functions.desk import Receipt
 from p2pmed.functions.finding import built, day_text
@@ -260,7 +260,7 @@ class Drugs:
         code = read_code(self._desk, gtin)
         packs = (*filter(None, [code.serial]), *map(typed_code, serials))
         if not packs:
-            raise ConfigError("serials: at least one pack is needed")
+            raise Invalid("serials: at least one pack is needed")
         for serial in packs:
             ask_which_pack(self._desk.state(), PackCode(gtin=code.gtin, serial=serial))
         return tuple(Pack(gtin=code.gtin, serial=serial) for serial in packs)
@@ -278,7 +278,7 @@ class Drugs:
         """Receive a shipment."""
         row = SHIPMENTS.get(self._desk.state(), shipment)
         if row is None:
-            raise ConfigError("no such shipment is known here", hint=SEE_STOCK)
+            raise NotFound("no such shipment is known here", hint=SEE_STOCK)
         come = _come(row.units, tuple(map(typed_code, missing)))
         partial = PartialReceive(shipment=shipment, units=come) if come != row.units else None
         receipt = await self._desk.submit(partial or Receive(shipment=shipment))
@@ -356,7 +356,7 @@ class Drugs:
             )
         if not code.serial:
             hint = "give its serial, or --lot for a whole lot"
-            raise ConfigError("serial: which pack?", hint=hint)
+            raise Invalid("serial: which pack?", hint=hint)
         row = UNITS.get(state, unit_key(code.gtin, code.serial))
         expiry, recalled = lot_standing(state, code.gtin, row.lot if row else "")
         life = pedigree(state, code.gtin, code.serial)
@@ -401,7 +401,7 @@ class Drugs:
         is then that of its entry in the record, and ``held_back`` has the pack's id and level.
         """
         if card is not None and card.patient != patient:
-            raise ConfigError("that card is another patient's")
+            raise Invalid("that card is another patient's")
         code = read_code(self._desk, gtin, serial=serial or "", lot=lot, needed=("serial",))
         part = self._part(code, product_of(self._desk.state(), code.gtin), quantity, full)
         records, receipt, held = Together(self._node, patient), None, None
@@ -463,7 +463,7 @@ class Drugs:
         if not dispensed.hold_back(self._node, records, handing):
             receipt = await self._desk.submit(handing.body, patient=handing.subject)
             if not receipt.verdict.applied:
-                raise ConfigError(receipt.meaning)
+                raise Conflict(receipt.meaning, code="refused")
         if warning:
             records.offer(warning)
 
@@ -544,7 +544,7 @@ class Drugs:
         state, today = self._desk.state(), self._desk.days.this_day() * DAY_MS
         expired = unit_status(state, gtin, serial, today) is UnitStatus.EXPIRED
         if expired and unit_status(state, gtin, serial, self._desk.now_ms()) is UnitStatus.HELD:
-            raise ConfigError("the last day of this pack is over", hint="take another one")
+            raise Conflict("the last day of this pack is over", hint="take another one")
         return expired
 
     def name_of(self, scan: str) -> str:
@@ -565,7 +565,7 @@ class Drugs:
 
 def _numbered(serials: tuple[str, ...], count: int, prefix: str) -> tuple[str, ...]:
     if bool(serials) == bool(count):
-        raise ConfigError("serials: give them, or how many to number")
+        raise Invalid("serials: give them, or how many to number")
     return packs_apart(list(map(typed_code, serials))) or tuple(
         f"{prefix}{number:04d}" for number in range(1, count + 1)
     )
@@ -575,11 +575,11 @@ def _come(units: tuple[Pack, ...], missing: tuple[str, ...]) -> tuple[Pack, ...]
     """The packs that are here, by the serials of those that are not."""
     strange = set(missing) - {unit.serial for unit in units}
     if strange:
-        raise ConfigError(
+        raise NotFound(
             say("missing: {0} is not on its way in this shipment", repr(min(strange))),
             hint=SEE_STOCK,
         )
     come = tuple(unit for unit in units if unit.serial not in missing)
     if not come:
-        raise ConfigError("missing: then nothing has come", hint="receive it when something has")
+        raise Invalid("missing: then nothing has come", hint="receive it when something has")
     return come

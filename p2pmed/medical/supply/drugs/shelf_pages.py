@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from aiohttp import web
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.medical.pages.storeroom import Button, Form, Told, add_room, told_of
 from p2pmed.medical.pages.today import choice
@@ -62,7 +62,7 @@ async def _count(site: Site, typed: Form) -> Told:
     """By scanning: one line for each pack."""
     scans = tuple(filter(None, map(str.strip, typed["packs"].splitlines())))
     if not scans:
-        raise ConfigError("scan the packs that are there", hint="one line for each")
+        raise Invalid("scan the packs that are there", hint="one line for each")
     answer = await site.node.drugs.stocktake(scans, reason=typed["reason"])
     return told_of(answer, shelf_words.counted_shelf)
 
@@ -83,7 +83,7 @@ async def _back(site: Site, typed: Form) -> Told:
 def _number(text: str) -> int:
     number = whole_number(text, "quantity")
     if number is None:
-        raise ConfigError("how many?", hint="write a whole number")
+        raise Invalid("how many?", hint="write a whole number")
     return number
 
 
@@ -96,7 +96,7 @@ async def _read(site: Site, typed: Form) -> Told:
         cold.degrees(typed[name]) if typed[name] else None for name in ("now", "lowest", "highest")
     )
     if degrees is None:
-        raise ConfigError("what does the thermometer show?", hint="such as 4.5")
+        raise Invalid("what does the thermometer show?", hint="such as 4.5")
     sensor, at = cold.sensor(typed["sensor"]), cold.moment(typed["at"])
     answer = await cold.read(sensor, degrees, lowest=lowest, highest=highest, at=at)
     return _read_out(answer)

@@ -8,7 +8,7 @@ from typing import Any
 from p2pmed.functions.columns import columns, moment, verdict_lines, who
 from p2pmed.medical.supply.behind import behind_lines
 from p2pmed.medical.supply.products import singular
-from p2pmed.sentences import joined, say, say_count
+from p2pmed.sentences import joined, say, say_count, say_stop
 
 
 def _units(quantity: int, unit: str) -> str:
@@ -40,7 +40,7 @@ def ending(answer: Mapping[str, Any]) -> list[str]:
             row["name"] or row["gtin"],
             say("lot {0}", row["lot"]),
             say_count(row["packs"], "pack"),
-            say("EXPIRED") if row["expired"] else "",
+            say_stop("EXPIRED") if row["expired"] else "",
         )
         for row in answer["lots"]
     ]

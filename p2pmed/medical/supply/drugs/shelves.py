@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from typing import Annotated, Final
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Conflict, Invalid, NotFound
 from p2pmed.functions.asked import ReasonCode, When
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import built, day_text
@@ -86,13 +86,13 @@ class Shelves:
         gone, back = map(typed_code, missing), tuple(map(typed_code, found))
         away = tuple(Pack(gtin=code.gtin, serial=serial) for serial in gone)
         if strange := [pack.serial for pack in away if pack not in book]:
-            raise ConfigError(
+            raise NotFound(
                 say("pack {0} is not on this shelf by the ledger either", repr(strange[0])),
                 hint="see `p2pmed trace`",
             )
         expected = len(book) - len(away) + len(back)
         if packs != expected:
-            raise ConfigError(
+            raise Conflict(
                 say(
                     "the ledger has {0} packs of this lot here, and you counted {1}: {2}",
                     len(book),
@@ -122,11 +122,11 @@ class Shelves:
         """
         packs, boxes = scanned_packs(self._desk, scans)
         if boxes:
-            raise ConfigError("a box was scanned: open it, and scan what is inside")
+            raise Invalid("a box was scanned: open it, and scan what is inside")
         state, book = self._desk.state(), self._on_shelf()
         rows = {pack: UNITS.get(state, unit_key(pack.gtin, pack.serial)) for pack in packs}
         if unknown := [pack.serial for pack, row in rows.items() if row is None]:
-            raise ConfigError(
+            raise NotFound(
                 say("pack {0} was never taken in", repr(unknown[0])), hint="take it in first"
             )
         lots = dict.fromkeys((pack.gtin, row.lot) for pack, row in rows.items() if row is not None)
@@ -137,7 +137,7 @@ class Shelves:
         ]
         elsewhere = [pack.serial for pack in rows if pack not in book and pack not in lost]
         if elsewhere:
-            raise ConfigError(
+            raise NotFound(
                 say("by the ledger pack {0} is not here", repr(elsewhere[0])),
                 hint="check it (`p2pmed drugs verify`), and leave it out of the count",
             )
@@ -156,10 +156,10 @@ class Shelves:
         if (missing or found) and not reason:
             hint = "look again, then say why (--reason)"
             if not back:
-                raise ConfigError(say("missing: {0}", ", ".join(gone)), hint=hint)
+                raise Invalid(say("missing: {0}", ", ".join(gone)), hint=hint)
             if not gone:
-                raise ConfigError(say("found again: {0}", ", ".join(back)), hint=hint)
-            raise ConfigError(
+                raise Invalid(say("found again: {0}", ", ".join(back)), hint=hint)
+            raise Invalid(
                 say("missing: {0}; found again: {1}", ", ".join(gone), ", ".join(back)), hint=hint
             )
         body = CountShelf(
@@ -236,7 +236,7 @@ class Shelves:
         code = read_code(self._desk, gtin)
         named = [*filter(None, [code.serial]), *map(typed_code, serials)]
         if not named:
-            raise ConfigError("serials: which packs?")
+            raise Invalid("serials: which packs?")
         units = tuple(Pack(gtin=code.gtin, serial=serial) for serial in named)
         body = built(lambda: DestroyPacks(units=units, reason=reason))
         return MovedPacks(receipt=await self._desk.submit(body), packs=len(units), do="")

@@ -6,7 +6,7 @@ from typing import Any, Final
 
 from aiohttp import web
 
-from p2pmed.errors import ConfigError, P2pmedError
+from p2pmed.errors import Invalid, P2pmedError
 from p2pmed.functions.answers import plain
 from p2pmed.functions.function import GOODS
 from p2pmed.medical.pages.storeroom import Button, Form, Told, add_room
@@ -51,7 +51,7 @@ async def _send(site: Site, typed: Form) -> Told:
     """One shipment for each box and each medicine; a refusal ends it, and says what has left."""
     desk, packs = site.node.desk, dict[str, dict[str, None]]()
     if not typed["to"]:
-        raise ConfigError("where to?", hint="choose a place")
+        raise Invalid("where to?", hint="choose a place")
     to = desk.device(typed["to"])
     for name in filter(lambda name: name.startswith(TICKED), typed):
         gtin, _, serial = name.removeprefix(TICKED).partition(" ")
@@ -63,7 +63,7 @@ async def _send(site: Site, typed: Form) -> Told:
             code = read_code(desk, scan, needed=("serial",))
             packs.setdefault(code.gtin, {})[code.serial] = None
     if not packs:
-        raise ConfigError("which packs?", hint="tick them, or scan them")
+        raise Invalid("which packs?", hint="tick them, or scan them")
     sent = 0
     for gtin, serials in packs.items():
         try:

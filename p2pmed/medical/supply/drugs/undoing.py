@@ -11,7 +11,7 @@ from collections.abc import AsyncIterator, Iterable, Iterator, Mapping
 from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Conflict
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.fhir.display.parts import objects, plain
@@ -90,14 +90,14 @@ class PackUndoing:
         elif row and row.state is UnitState.DISPENSED and is_theirs(desk.find(row.last)):
             back = ReturnPack(gtin=code.gtin, serial=code.serial, reason="undone", on_counter=True)
             if not (verdict := held.verdict(back, b"")).applied:
-                raise ConfigError(desk.meaning(verdict.code))
+                raise Conflict(desk.meaning(verdict.code), code="refused")
             yield held.row(back, b"", (row.last,))
         elif (
             record.author != desk.key
             and desk.now_ms() - record.envelope.wall < AWAITED_MS
             and not any(map(is_theirs, dispensed.entries_of(self._node, patient)))
         ):
-            raise ConfigError(
+            raise Conflict(
                 say("pack {0} is not booked yet by the computer that gave it", code.serial),
                 hint="do this on that computer, or run `p2pmed medicines book` there first",
             )

@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from p2pmed.functions.columns import columns, death, verdict_lines, when, who
 from p2pmed.medical.supply.behind import behind_lines
-from p2pmed.sentences import joined, say, say_code, say_count
+from p2pmed.sentences import joined, say, say_check, say_code, say_count, say_stop
 
 SERIALS_SHOWN: Final = 12
 """Of a shipment that is coming; the answer has all of them."""
@@ -25,14 +25,14 @@ DIFFERS: Final = {
 ADVICE: Final = {
     "": "",
     "yours": say("This is the pack that you were given."),
-    "stop": say("Do not take it any more. Bring it to your clinic, and you get another one."),
-    "somebody_else": say(
+    "stop": say_check("Do not take it any more. Bring it to your clinic, and you get another one."),
+    "somebody_else": say_check(
         "This pack was given to somebody else. Do not take it; bring it to your clinic."
     ),
-    "not_given": say(
+    "not_given": say_check(
         "By our books nobody was given this pack. Do not take it; bring it to your clinic."
     ),
-    "unknown": say(
+    "unknown": say_check(
         "We cannot confirm this pack. Do not take it; bring it to your clinic, and you get another "
         "one."
     ),
@@ -61,21 +61,23 @@ def written(answer: Mapping[str, Any]) -> list[str]:
         span = numbered[0] if len(numbered) == 1 else say("{0} to {1}", numbered[0], numbered[-1])
         head.append(say("write their numbers on the packs: {0}", span))
     if death(answer):
-        head.append(say("CAREFUL: this patient {0}", death(answer)))
+        head.append(say_check("CAREFUL: this patient {0}", death(answer)))
     if answer.get("expired") and applied:
-        head.append(say("CAREFUL: past the expiry date; the ledger refuses to have it handed out"))
+        head.append(
+            say_check("CAREFUL: past the expiry date; the ledger refuses to have it handed out")
+        )
     if not answer.get("in_record", True):
         head.append(say("not in the patient's record: the patient's card opens it here (--card)"))
     if held := answer.get("held_back"):
         text = say("the pack ({0}) is stored here, and enters the log after today", held["id"][:12])
         head += [text, say("what follows is about the entry in the patient's record")]
     head += [say("in the open pack: {0}", answer["left"])] if answer.get("left") and applied else []
-    head += [say("CAREFUL: {0}", say(each)) for each in answer.get("against", ())]
+    head += [say_check("CAREFUL: {0}", say(each)) for each in answer.get("against", ())]
     head += [say("not checked: {0}", say(each)) for each in answer.get("unchecked", ()) if applied]
     if answer.get("recalled_like"):
         recalled = joined(" or ", map(repr, answer["recalled_like"]))
         head.append(
-            say("CAREFUL: lot {0} was recalled; compare with what these packs show", recalled)
+            say_check("CAREFUL: lot {0} was recalled; compare with what these packs show", recalled)
         )
     refused = [] if applied else list(_refused_lines(answer))
     return [
@@ -180,7 +182,7 @@ def patients(answer: Mapping[str, Any]) -> list[str]:
 
 def checked(answer: Mapping[str, Any]) -> list[str]:
     """Whether a pack is to be used, and else why not; first what the person should do."""
-    alert = [say("ALERT: by the ledger it is elsewhere; both places are told")]
+    alert = [say_stop("ALERT: by the ledger it is elsewhere; both places are told")]
     return [
         *filter(None, [ADVICE[answer["advice"]]]),
         *(alert if answer["alerted"] else []),
@@ -191,7 +193,7 @@ def checked(answer: Mapping[str, Any]) -> list[str]:
 def _checked_lines(answer: Mapping[str, Any]) -> list[str]:
     if answer["status"] == "unknown_here":
         if answer["recalled"]:
-            return [say("NOT to be used: {0}", WHY_NOT["recalled"])]
+            return [say_check("NOT to be used: {0}", WHY_NOT["recalled"])]
         return _unknown_lines(answer["like"], f" ({answer['reason']})", answer["news"])
     if answer["reason"] not in (None, NO_REASON):
         if answer["lot_alike"]:
@@ -200,18 +202,20 @@ def _checked_lines(answer: Mapping[str, Any]) -> list[str]:
             ]
         differs = DIFFERS.get(answer["reason"], say("other codes"))
         return [
-            say("NOT to be used: its number is known with {0} ({1})", differs, answer["reason"])
+            say_check(
+                "NOT to be used: its number is known with {0} ({1})", differs, answer["reason"]
+            )
         ]
     stopped = [why for name, why in WHY_NOT.items() if answer[name]]
     if stopped:
-        do = say("; do not take it, bring it back") if answer["handed"] else ""
-        return [say("NOT to be used: {0}{1}", joined(" and ", stopped), do)]
+        do = say_check("; do not take it, bring it back") if answer["handed"] else ""
+        return [say_check("NOT to be used: {0}{1}", joined(" and ", stopped), do)]
     if answer["barred"] or answer["status"] in GONE:
         place = who(answer["holder"])
         why = joined(" ", map(say, answer["barred"])) or say(
             "{0}, by {1}", say_code(answer["status"]), place
         )
-        return [say("NOT to be used: {0}", why)]
+        return [say_check("NOT to be used: {0}", why)]
     if answer["recalled_like"]:
         recalled = joined(" or ", map(repr, answer["recalled_like"]))
         return [
@@ -309,7 +313,7 @@ def stocked(answer: Mapping[str, Any]) -> list[str]:
         for row in answer["leaving"]
     ]
     counted_too = [
-        say(
+        say_check(
             "CAREFUL: packs that {0} handed out are still counted, until this device belongs to "
             "the same mesh (`p2pmed mesh join`)",
             who(device),
@@ -330,15 +334,15 @@ def stocked(answer: Mapping[str, Any]) -> list[str]:
 def _barred(row: Mapping[str, Any]) -> str:
     """Why a lot, or some of it, is not to be given."""
     if row["recalled"] or row["expired"]:
-        return say("RECALLED") if row["recalled"] else say("EXPIRED")
+        return say_stop("RECALLED") if row["recalled"] else say_stop("EXPIRED")
     if row["unreleased"]:
-        return say("NOT RELEASED by its maker")
+        return say_check("NOT RELEASED by its maker")
     return say("{0} SET ASIDE", row["set_aside"]) if row["set_aside"] else ""
 
 
 def traced(answer: Mapping[str, Any]) -> list[str]:
     """The steps of a pack, or the owners of a lot."""
-    recalled = [say("RECALLED")] if answer["recalled"] else []
+    recalled = [say_stop("RECALLED")] if answer["recalled"] else []
     if "reach" in answer:
         return [*recalled, *_reach_lines(answer)]
     rows = [

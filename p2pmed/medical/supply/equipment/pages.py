@@ -9,7 +9,7 @@ import segno
 from aiohttp import web
 from markupsafe import Markup
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.medical.pages.storeroom import Button, Form, Told, add_room, told_of
 from p2pmed.medical.supply.equipment import words
@@ -53,7 +53,7 @@ def _step(name: str) -> Callable[[Site, Form], Awaitable[Told]]:
 
     async def done(site: Site, typed: Form) -> Told:
         if not typed["note"] and name in ("fault", "release", "retire"):
-            raise ConfigError("what is it, in a few words?")
+            raise Invalid("what is it, in a few words?")
         answer = await getattr(site.node.equipment, name)(_udi(typed), typed["note"])
         return told_of(answer, words.noted)
 
@@ -62,10 +62,10 @@ def _step(name: str) -> Callable[[Site, Form], Awaitable[Told]]:
 
 async def _register(site: Site, typed: Form) -> Told:
     if not typed["name"]:
-        raise ConfigError("what is it called?")
+        raise Invalid("what is it called?")
     litres, months = (whole_number(typed[name] or "0", name) for name in ("litres", "months"))
     if litres is None or months is None:
-        raise ConfigError("litres and months are whole numbers")
+        raise Invalid("litres and months are whole numbers")
     answer = await site.node.equipment.register(
         typed["name"],
         typed["type"] or "other",

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, Final
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Conflict
 from p2pmed.medical.fhir.display.parts import plain
 from p2pmed.medical.fhir.labels import labelled_category, labels_in
 from p2pmed.medical.fhir.secrecy import hints_at
@@ -18,7 +18,7 @@ from p2pmed.medical.supply.medicines.quantities import Unit
 from p2pmed.medical.supply.medicines.rules import Medicine
 from p2pmed.medical.supply.medicines.tables import Level
 from p2pmed.medical.supply.medicines.wishes import Amounts, Wish
-from p2pmed.sentences import Sentence, error_text, joined, say
+from p2pmed.sentences import Sentence, error_text, joined, say_check, say_stop
 from p2pmed.values import Discreet
 
 CONSIDERED: Final = "Something else in the record was considered."
@@ -26,8 +26,10 @@ ASK_OTHERS: Final = "Ask about other medicines and illnesses."
 REASON: Final = " Reason: "
 
 
-class Against(ConfigError):
+class Against(Conflict):
     """Something speaks against a medicine, and nobody has answered for it."""
+
+    code = "against"
 
     def __init__(self, message: str, *, hint: str, grave: bool) -> None:
         super().__init__(message, hint=hint)
@@ -86,9 +88,9 @@ class Judged(Discreet, kw_only=True):
         told = quoted(self.whole.found)
         if not because.strip():
             hint = "give another medicine, or say why it is right (--because)"
-            return Against(say("CHECK FIRST: {0}", told), hint=hint, grave=self.grave)
+            return Against(say_check("CHECK FIRST: {0}", told), hint=hint, grave=self.grave)
         hint = "give another medicine, or let a second person who may prescribe sign too (--person)"
-        return Against(say("DO NOT GIVE IT ALONE: {0}", told), hint=hint, grave=True)
+        return Against(say_stop("DO NOT GIVE IT ALONE: {0}", told), hint=hint, grave=True)
 
 
 class Giving(Discreet, kw_only=True):

@@ -15,7 +15,7 @@ from typing import Any, Final
 
 import msgspec
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import ConfigError, Invalid
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import built
 from p2pmed.functions.json_tables import Fields
@@ -212,7 +212,7 @@ def _read(desk: Desk, table: Mapping[str, Any]) -> MedicineList:
     tables = {**starter.substances(), **substances(desk.state())}
     top = Fields(table, {"source", "confirmed_by", "medicines"}, "table")
     if not top.text("source"):
-        raise ConfigError("source: who made this table, and from what?")
+        raise Invalid("source: who made this table, and from what?")
     rows = tuple(
         row_for(
             row.text("name"),
@@ -248,10 +248,10 @@ def row_for(
     """A row; what is not said is read from its name. Raises ``ConfigError`` if the two differ."""
     name, word = " ".join(name.split()), unit.strip().casefold().removesuffix("s")
     if word and word not in tuple(Unit):
-        raise ConfigError(say("{0}: its unit is one of {1}", name, ", ".join(Unit)))
+        raise Invalid(say("{0}: its unit is one of {1}", name, ", ".join(Unit)))
     said, named = strength_of(strength), strength_of(name)
     if said and named and said != named:
-        raise ConfigError(say("{0}: its name says another strength than {1}", name, strength))
+        raise Invalid(say("{0}: its name says another strength than {1}", name, strength))
     codes = [] if ingredients else [each.code for each in named_in(name, tables)]
     for text in ingredients:
         codes += [each.code for each in named_in(text, tables)] or [code_for(text)]

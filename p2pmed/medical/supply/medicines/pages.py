@@ -11,7 +11,7 @@ from typing import Any, Final
 
 from aiohttp import web
 
-from p2pmed.errors import ConfigError, P2pmedError
+from p2pmed.errors import Invalid, P2pmedError
 from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.medical.pages.photos import posted
 from p2pmed.medical.pages.storeroom import (
@@ -91,7 +91,7 @@ async def _pressed(site: Site, request: web.Request, typed: Form) -> web.StreamR
     medicines, patient = site.node.medicines, site.handles.patient(request.match_info["handle"])
     wish, source = _wish(typed), _source(site, typed)
     if not wish.medicine:
-        raise ConfigError("medicine: which one?")
+        raise Invalid("medicine: which one?")
     must_be_one(wish.medicine)
     [judged] = await medicines.judge(patient, [wish], source=source)
     if typed["act"] not in ("give", "happened") or typed["seen"] != seal_of(judged):
@@ -123,7 +123,7 @@ def _wish(typed: Form) -> Wish:
     for name, most in (("times", 24), ("days", 366), ("quantity", 1_000_000)):
         numbers[name] = whole_number(typed[name] or "0", name)
         if numbers[name] is None or not 0 <= numbers[name] <= most:
-            raise ConfigError(say("{0}: not a whole number", name))
+            raise Invalid(say("{0}: not a whole number", name), code="not-a-number")
     return Wish(medicine=typed["medicine"][:200], dose=typed["dose"], lot=typed["lot"], **numbers)
 
 

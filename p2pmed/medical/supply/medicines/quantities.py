@@ -14,7 +14,7 @@ from fractions import Fraction
 from math import ceil
 from typing import Final
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.functions.typed_numbers import typed_number
 from p2pmed.sentences import say
 from p2pmed.values import Value
@@ -91,7 +91,7 @@ def unit_for(medicine: str, dose: str, chosen: Unit | None) -> Unit:
     usual = Unit.PIECE if no_tablet and not dose else Unit.TABLET
     unit = chosen or next(typed, None) or unit_in(medicine) or usual
     if no_tablet and unit in (Unit.TABLET, Unit.CAPSULE):
-        raise ConfigError("unit: by its name this is no tablet. In what is it counted?")
+        raise Invalid("unit: by its name this is no tablet. In what is it counted?")
     return unit
 
 
@@ -141,7 +141,7 @@ def exact(text: str, field: str) -> Fraction:
     is_plain = plain[:1].isdecimal() and " " not in plain and len(plain) <= 20
     number = typed_number(plain, field) if is_plain else None
     if number is None:
-        raise ConfigError(say("{0}: not a number", field), hint="write 2, 2.5 or 1/2")
+        raise Invalid(say("{0}: not a number", field), hint="write 2, 2.5 or 1/2")
     return number
 
 
@@ -208,17 +208,17 @@ def in_units(dose: str, unit: Unit, strength: Strength | None) -> Fraction:
     number, mass = _amount_of(dose, unit)
     if mass == "mg/kg":
         hint = "work it out with the weight, and write how many the patient takes"
-        raise ConfigError("dose: for each kilogram is not yet a dose", hint=hint)
+        raise Invalid("dose: for each kilogram is not yet a dose", hint=hint)
     if mass:
         one = strength.in_one(unit) if strength else None
         if one is None:
             hint = "write how many the patient takes, or the strength in the medicine's name"
-            raise ConfigError(say("dose: how many {0}s are that?", unit.value), hint=hint)
+            raise Invalid(say("dose: how many {0}s are that?", unit.value), hint=hint)
         number = number * _MICROGRAMS[mass] / one
     if not number:
-        raise ConfigError("dose: nothing is no dose")
+        raise Invalid("dose: nothing is no dose")
     if PARTS[unit is Unit.ML] * number % 1:
-        raise ConfigError(
+        raise Invalid(
             say("dose: nobody can take {0}", unit.many(Fraction(round(number * 100), 100))),
             hint="write how many the patient takes",
         )

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from typing import Final
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.medical.supply.medicines import starter
 from p2pmed.medical.supply.medicines.checks import named_in
 
@@ -34,4 +34,4 @@ def apart(text: str) -> list[str]:
 def must_be_one(medicine: str) -> None:
     """Raises ``ConfigError`` for a list of medicines: they would share one dose and one amount."""
     if len(apart(medicine)) > 1:
-        raise ConfigError("name one medicine at a time", hint="join the parts of one with +")
+        raise Invalid("name one medicine at a time", hint="join the parts of one with +")

@@ -8,7 +8,7 @@ from difflib import get_close_matches
 from importlib.resources import files
 from typing import Any, Final
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.functions.finding import built
 from p2pmed.functions.json_tables import Fields
 from p2pmed.functions.sheet_tables import Lines, Sheet, add_once, moved, read_sheet
@@ -61,7 +61,7 @@ def read_table(table: Mapping[str, Any], known: Collection[str] = ()) -> Medicin
     top = Fields(table, FIELDS[""], "table")
     source, by = top.text("source"), top.text("confirmed_by")
     if not source:
-        raise ConfigError("source: who made this table, and from what?")
+        raise Invalid("source: who made this table, and from what?")
     rows = _rows(top, "substances")
     body = built(
         lambda: MedicineFacts(substances=tuple(_substance(row, source, by) for row in rows))
@@ -88,7 +88,7 @@ def _check_names(body: MedicineFacts, known: Collection[str]) -> None:
         users = [each.code for each in body.substances if name in _refers_to(each)]
         for near in get_close_matches(name, codes, cutoff=NEARLY):
             if codes[near] not in users:  # tetracycline may be one of the tetracyclines
-                raise ConfigError(
+                raise Invalid(
                     say("{0}: no row has the code {1}", users[0], repr(name)),
                     hint=say("write {0} if that is meant, or add a row for it", repr(codes[near])),
                 )
@@ -152,7 +152,7 @@ def _code(text: str) -> str:
 def _level(row: Fields) -> Level:
     level = LEVELS.get(_code(row.text("level")))
     if level is None:
-        raise ConfigError(say("{0}: a level is one of {1}", row.where, ", ".join(LEVELS)))
+        raise Invalid(say("{0}: a level is one of {1}", row.where, ", ".join(LEVELS)))
     return level
 
 
@@ -167,9 +167,7 @@ def _of_lines(lines: Lines) -> dict[str, Any]:
         kinds = [kind for column, kind in _WARNINGS.items() if column in row]
         row = {"to" if name == "related_to" else name: cell for name, cell in row.items()}
         if row and (len(kinds) != 1 or set(row) - FIELDS[kinds[0]]):
-            raise ConfigError(
-                say("{0}: a warning has exactly one of {1}", where, ", ".join(_WARNINGS))
-            )
+            raise Invalid(say("{0}: a warning has exactly one of {1}", where, ", ".join(_WARNINGS)))
         if row:
             whole.setdefault(kinds[0], []).append(row)
     return {"substances": [{"code": code, **whole} for code, whole in found.items()]}

@@ -9,7 +9,7 @@ from p2pmed.functions.columns import columns, verdict_lines
 from p2pmed.functions.table_files import left_out_lines
 from p2pmed.medical.supply.behind import behind_lines
 from p2pmed.medical.supply.medicines.quantities import Unit
-from p2pmed.sentences import say
+from p2pmed.sentences import say, say_check
 
 
 def found(answer: Mapping[str, Any]) -> list[str]:
@@ -28,7 +28,9 @@ def found(answer: Mapping[str, Any]) -> list[str]:
 
 def listed(answer: Mapping[str, Any]) -> list[str]:
     """How many rows, and those that cannot be checked."""
-    unknown = [say("CAREFUL: no table knows what is in {0}", each) for each in answer["unknown"]]
+    unknown = [
+        say_check("CAREFUL: no table knows what is in {0}", each) for each in answer["unknown"]
+    ]
     count = say("medicines: {0}", len(answer["codes"]))
     return [count, *unknown, *left_out_lines(answer), *verdict_lines(answer)]
 
@@ -38,7 +40,7 @@ def checked(answer: Mapping[str, Any]) -> list[str]:
     lots = [say("lot {0}", lot) for lot in answer["lots"] if lot]
     return [
         *filter(None, (answer["medicine"], answer["quantity"], *lots)),
-        *(say("CAREFUL: {0}", each) for each in answer["against"]),
+        *(say_check("CAREFUL: {0}", each) for each in answer["against"]),
         *answer["notes"],
         *(say("not checked: {0}", each) for each in answer["unchecked"]),
     ]

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Annotated, Any, Final, TypeAlias
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid, NotFound
 from p2pmed.functions.answers import Written
 from p2pmed.functions.columns import columns, moment, money, verdict_lines, who
 from p2pmed.functions.desk import Desk, Device
@@ -27,7 +27,7 @@ from p2pmed.medical.supply.prices.rules import (
 from p2pmed.medical.supply.prices.table_file import SHEET, read_prices
 from p2pmed.medical.supply.products import product_of
 from p2pmed.mesh.membership import MEMBERS
-from p2pmed.sentences import say, say_count
+from p2pmed.sentences import say, say_check, say_count
 from p2pmed.values import Moment, Value
 
 __all__ = ["Chain", "Compared", "ListedPrices", "Prices"]
@@ -99,7 +99,7 @@ def _published(answer: Mapping[str, Any]) -> list[str]:
     lines = [say_count(answer["prices"], "price"), *left_out_lines(answer)]
     if answer.get("unknown_places"):
         named = ", ".join(answer["unknown_places"])
-        lines.append(say("CAREFUL: no known device is at {0}; check the spelling", named))
+        lines.append(say_check("CAREFUL: no known device is at {0}; check the spelling", named))
     return [*lines, *verdict_lines(answer)]
 
 
@@ -162,7 +162,7 @@ class Prices:
         self._desk.days.must_be_sure()
         found = await self._desk.reading(table, lambda desk: read_prices(table, desk.days, places))
         if not 0 < len(found) <= PRICES_MAX:
-            raise ConfigError(say("table: 1 to {0} prices at a time", PRICES_MAX))
+            raise Invalid(say("table: 1 to {0} prices at a time", PRICES_MAX))
         body = built(lambda: PriceList(prices=found))
         return ListedPrices(
             receipt=await self._desk.submit(body),
@@ -189,7 +189,7 @@ class Prices:
         median, times = usual(known), times_usual(asked, known)
         product = product_of(state, code.gtin)
         if quantity and not (product and product.units):
-            raise ConfigError("quantity: nobody has published how many are in a pack")
+            raise Invalid("quantity: nobody has published how many are in a pack")
         may = listed.amount if listed and listed.currency == money_of else None
         return Compared(
             gtin=code.gtin,
@@ -215,7 +215,7 @@ class Prices:
         code = read_code(self._desk, gtin, serial=serial or "", needed=("serial",))
         steps = pedigree(self._desk.state(), code.gtin, code.serial)
         if not steps:
-            raise ConfigError("this pack is unknown here", hint="take it in first")
+            raise NotFound("this pack is unknown here", hint="take it in first")
         money_of = self._currency(code.gtin, currency)
         body = built(
             lambda: PaidPrice(
@@ -252,5 +252,5 @@ class Prices:
         )
         found = typed.strip().upper() or (listed.currency if listed else "")
         if not found:
-            raise ConfigError("currency: which?", hint="such as --currency CNY")
+            raise Invalid("currency: which?", hint="such as --currency CNY")
         return found

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from typing import Final
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.functions.desk import Days
 from p2pmed.functions.finding import calendar_day
 from p2pmed.functions.sheet_tables import Sheet
@@ -56,5 +56,5 @@ def _price(
         until=calendar_day(days, until, f"{where}: until") + 1 if until else 0,
     )
     if price.fault:
-        raise ConfigError(say("{0}: it ends before it begins", where))
+        raise Invalid(say("{0}: it ends before it begins", where))
     return price

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from itertools import islice
 from typing import Annotated, Any, Final
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Conflict, Invalid
 from p2pmed.functions.answers import Written
 from p2pmed.functions.columns import columns, verdict_lines
 from p2pmed.functions.desk import Desk
@@ -114,11 +114,11 @@ class Products:
         me = member(self._desk.state(), self._desk.key)
         makes = me is not None and Role.MANUFACTURER.value in me.roles
         if me is not None and OVERSEERS.isdisjoint(me.roles) and not makes:
-            raise ConfigError("only an authority or the manufacturer says what a GTIN stands for")
+            raise Invalid("only an authority or the manufacturer says what a GTIN stands for")
         maker = me.place if me is not None and makes else ""
         found = await self._desk.by_size(len(table), read_products, table, maker)
         if not 0 < len(found) <= PRODUCTS_MAX:
-            raise ConfigError(say("table: 1 to {0} products at a time", PRODUCTS_MAX))
+            raise Invalid(say("table: 1 to {0} products at a time", PRODUCTS_MAX))
         if me is not None and makes:
             self._are_free(found, me.place)
         body = built(lambda: DescribeProducts(products=found))
@@ -132,7 +132,7 @@ class Products:
         for each in found:
             makers = makers_of(self._desk.state(), each.gtin)
             if makers and place not in makers:
-                raise ConfigError(
+                raise Conflict(
                     say("{0} belongs to {1}", each.gtin, makers[0]),
                     hint="if it is yours, an authority publishes it with you as its maker",
                 )

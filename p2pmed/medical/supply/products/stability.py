@@ -13,7 +13,7 @@ from typing import Annotated, Final
 
 import msgspec
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.functions.typed_numbers import number_meanings
 from p2pmed.sentences import say
 from p2pmed.wire.codec import Wire
@@ -47,7 +47,7 @@ def read_bands(text: str, where: str) -> tuple[Band, ...]:
     for word in plainly(text).split():
         band = _BAND.fullmatch(word)
         if band is None:
-            raise ConfigError(
+            raise Invalid(
                 say("{0}: stability: {1} is no band", where, repr(word[:40])),
                 hint="write 8..25=72h 25..37=24h: how long it may be so warm (min, h or d)",
             )
@@ -67,7 +67,5 @@ def hundredths(text: str) -> int:
     numbers = number_meanings(text.strip().removesuffix("°C"))
     degrees = numbers[0] * 100 if numbers else None  # 1,250 is no thousand degrees
     if degrees is None or not -27_315 <= degrees <= 100_000:
-        raise ConfigError(
-            say("{0} is no temperature", repr(text.strip()[:20])), hint="write it as 4.5"
-        )
+        raise Invalid(say("{0} is no temperature", repr(text.strip()[:20])), hint="write it as 4.5")
     return round(degrees)

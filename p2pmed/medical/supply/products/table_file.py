@@ -11,7 +11,7 @@ import re
 from collections.abc import Mapping
 from typing import Final
 
-from p2pmed.errors import ConfigError, InvalidTransaction
+from p2pmed.errors import Invalid, InvalidTransaction
 from p2pmed.functions.sheet_tables import Sheet
 from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.kinds.fields import check_gtin
@@ -55,21 +55,21 @@ def gtin_in(cell: str, where: str) -> str:
     """A cell's GTIN, with the zeros that a spreadsheet cuts. Raises ``ConfigError``."""
     gtin = re.sub(r"[ '-]", "", plainly(cell))
     if re.fullmatch(r"\d([.,]\d+)?[Ee]\+?\d+", gtin):
-        raise ConfigError(
+        raise Invalid(
             say("{0}: gtin: the spreadsheet has shortened it to {1}", where, gtin[:20]),
             hint="give the column the format Text and type it again, or save the table as .xlsx",
         )
     try:
         check_gtin(gtin and gtin.rjust(DIGITS, "0"))
     except InvalidTransaction as error:
-        raise ConfigError(say("{0}: {1}", where, error), hint="compare it with the pack") from None
+        raise Invalid(say("{0}: {1}", where, error), hint="compare it with the pack") from None
     return gtin.rjust(DIGITS, "0")
 
 
 def _product(where: str, cells: Mapping[str, str], maker: str) -> Product:
     units = whole_number(cells["units"], where)
     if not units:
-        raise ConfigError(say("{0}: units is a whole number: how many are in a pack?", where))
+        raise Invalid(say("{0}: units is a whole number: how many are in a pack?", where))
     try:
         product = Product(
             gtin=gtin_in(cells["gtin"], where),
@@ -82,11 +82,11 @@ def _product(where: str, cells: Mapping[str, str], maker: str) -> Product:
             outside_days=_outside(cells["outside"], where),
         )
     except InvalidTransaction as error:
-        raise ConfigError(say("{0}: {1}", where, error)) from None
+        raise Invalid(say("{0}: {1}", where, error)) from None
     if product.fault:
-        raise ConfigError(say("{0}: {1}", where, product.fault), hint="compare it with the pack")
+        raise Invalid(say("{0}: {1}", where, product.fault), hint="compare it with the pack")
     if len(product.name) < len("ab"):
-        raise ConfigError(say("{0}: name is missing", where))
+        raise Invalid(say("{0}: name is missing", where))
     return product
 
 
@@ -101,7 +101,7 @@ def _keeping_words(cell: str) -> list[str]:
 def _outside(text: str, where: str) -> int:
     days = whole_number(text, where) or 0
     if text not in ("", "0") and days < OUTSIDE_DAYS_MIN:
-        raise ConfigError(
+        raise Invalid(
             say("{0}: outside: for how many days does the label allow up to 40 °C?", where),
             hint=say("a whole number from {0}; empty if it does not", OUTSIDE_DAYS_MIN),
         )
@@ -113,7 +113,7 @@ def keeping_of(words: list[str], where: str) -> tuple[str, ...]:
     strange = [each for each in words if each not in KEEPING]
     if strange:
         hint = say("one or several of {0}", ", ".join(KEEPING))
-        raise ConfigError(
+        raise Invalid(
             say("{0}: keeping: {1} means nothing here", where, repr(strange[0])), hint=hint
         )
     kept = dict.fromkeys(words)

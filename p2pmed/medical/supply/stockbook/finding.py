@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 from typing import Final
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Conflict, Invalid, NotFound
 from p2pmed.functions.desk import Desk
 from p2pmed.medical.supply.drugs import is_hibcc, pack_readings, typed_code, typed_expiry
 from p2pmed.medical.supply.stockbook.bodies import End, Kept, StockItem
@@ -56,7 +56,7 @@ def find_goods(desk: Desk, text: str, lot: str = "", expiry: str = "") -> Goods:
 def refuse_hibcc(text: str) -> None:
     """Raise ``ConfigError`` that names the cause if ``text`` is a HIBCC label."""
     if is_hibcc(text):
-        raise ConfigError(
+        raise Invalid(
             "scan: this label is in HIBCC, and only GS1 is read here",
             hint="type the item and the lot as the pack shows them",
         )
@@ -65,7 +65,7 @@ def refuse_hibcc(text: str) -> None:
 def _scanned(desk: Desk, text: str) -> Goods:
     readings = pack_readings(text) if not text.strip().isdecimal() else ()
     if len(readings) > 1:
-        raise ConfigError(
+        raise Invalid(
             "scan: a code in it has no end", hint="type the item and the lot as the pack shows them"
         )
     typed = text.strip()
@@ -74,9 +74,9 @@ def _scanned(desk: Desk, text: str) -> Goods:
     known = [each for each, names in codes if gtin in names or typed in names]
     if len(known) > 1:
         names = ", ".join(each.name for each in known[:TOLD_MAX])
-        raise ConfigError(say("item: this code belongs to {0}", names), hint="type which one it is")
+        raise Conflict(say("item: this code belongs to {0}", names), hint="type which one it is")
     if not known:
-        raise ConfigError(
+        raise NotFound(
             say("item: {0} has no name here yet", gtin), hint="name it first: `p2pmed stock item`"
         )
     code = readings[0] if readings else None
@@ -98,10 +98,12 @@ def _named(desk: Desk, text: str) -> Goods:
         like = same or [each for each in every if wanted in each.name.casefold()]
         if len(like) > 1:
             names = ", ".join(f"{each.name} ({each.item})" for each in like[:TOLD_MAX])
-            raise ConfigError(say("item: {0} could be {1}", repr(text.strip()[:40]), names))
+            raise Invalid(
+                say("item: {0} could be {1}", repr(text.strip()[:40]), names), code="ambiguous"
+            )
         known = like[0] if like else None
     if known is None:
-        raise ConfigError(
+        raise NotFound(
             say("item: nothing is called {0} here", repr(text.strip()[:40])),
             hint="name it first: `p2pmed stock item`",
         )
@@ -124,7 +126,7 @@ def find_end(desk: Desk, text: str, place: str) -> End:
     to = desk.facility(typed)
     if not any(row.place == to for _, row in MEMBERS.scan(desk.state())):
         hint = "write store, ward 2, team A, waste, lost, outside, or another place's name"
-        raise ConfigError(say("no such place: {0}", repr(typed[:40])), hint=hint)
+        raise NotFound(say("no such place: {0}", repr(typed[:40])), hint=hint)
     return End(place=place, kind=Kept.STORE) if to == place else End(place=to, kind=Kept.WAY)
 
 

@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Iterator
 from typing import TypeAlias
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import day_at, day_text, own_place
 from p2pmed.medical.supply.coldchain import Stay, holds_of
@@ -18,7 +18,7 @@ from p2pmed.medical.supply.stockbook.lineage import carried_holds, coded, warm_p
 from p2pmed.medical.supply.stockbook.queries import expiry_of, history, shelves
 from p2pmed.medical.supply.stockbook.sharing import there
 from p2pmed.medical.supply.stockbook.views import moves_of_lot, passed
-from p2pmed.sentences import error_text, say
+from p2pmed.sentences import error_text, say, say_check
 
 Goods: TypeAlias = tuple[str, str]
 """An item's code, and a lot."""
@@ -101,10 +101,14 @@ def is_held(desk: Desk, code: str, lot: str, place: str) -> str:
 def unfit(desk: Desk, code: str, lot: str, day: int | None = None) -> str:
     """Why a lot that lies here should not be used on ``day``, or today; empty if it may be."""
     if held := is_held(desk, code, lot, own_place(desk)):
-        return error_text(say("This lot is set aside ({0}): do not use it.", held))
+        return error_text(say_check("This lot is set aside ({0}): do not use it.", held))
     last = expiry_of(desk.state(), code, lot)
     expired = last and (desk.days.this_day() if day is None else day) > last
-    return error_text(say("It expired on {0}: do not use it.", day_text(last))) if expired else ""
+    return (
+        error_text(say_check("It expired on {0}: do not use it.", day_text(last)))
+        if expired
+        else ""
+    )
 
 
 def which_lot(desk: Desk, goods: Typed, source: End) -> str:
@@ -127,7 +131,7 @@ def which_lot(desk: Desk, goods: Typed, source: End) -> str:
             if last[lot] >= desk.days.this_day()
             and not is_held(desk, goods.code, lot, source.place)
         ]
-        raise ConfigError(
+        raise Invalid(
             say(
                 "lot: which one? There are {0}", ", ".join(each or "none printed" for each in first)
             ),

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Conflict, Invalid
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import built, own_place
 from p2pmed.medical.supply.stockbook.answers import Moved
@@ -37,8 +37,10 @@ class Asked(Discreet, kw_only=True):
     """It has gone already: also what nobody should use is written down."""
 
 
-class UnfitLot(ConfigError):
+class UnfitLot(Conflict):
     """Goods that are expired, held or recalled would be used, and nobody said that they were."""
+
+    code = "unfit-lot"
 
 
 async def record(desk: Desk, asked: Asked) -> Moved:
@@ -49,18 +51,18 @@ async def record(desk: Desk, asked: Asked) -> Moved:
 def _written(desk: Desk, asked: Asked) -> StockMove:
     """The entry. Raises ``ConfigError`` where something has to be said first."""
     if not asked.quantity:
-        raise ConfigError("quantity: nothing has moved", hint="to say what is there, count it")
+        raise Invalid("quantity: nothing has moved", hint="to say what is there, count it")
     if asked.source == asked.target:
-        raise ConfigError("to: it lies there already")
+        raise Conflict("to: it lies there already")
     why = asked.reason or usual_reason(asked.source, asked.target)
     if why is None:
-        raise ConfigError(
+        raise Invalid(
             "reason: why is it waste?",
             hint="give a reason: expired, broken, spoilt, opened or recalled",
         )
     today = desk.days.this_day()
     if asked.day is not None and asked.day > today:
-        raise ConfigError("day: it has not come yet")
+        raise Invalid("day: it has not come yet")
     lot = fit_lot(desk, asked)
     moves = moves_of(
         desk.state(),

@@ -16,7 +16,7 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.functions.json_tables import Fields
 from p2pmed.kinds.fields import Code, twice_fault
 from p2pmed.kinds.reasons import Rejection
@@ -100,11 +100,11 @@ def read_norms(table: Any) -> StockNorms:
     """The norms of a file. Raises ``ConfigError``."""
     rows = table.get("norms") if isinstance(table, Mapping) else None
     if not rows or not isinstance(rows, list) or not isinstance(table.get("source"), str):
-        raise ConfigError("norms: a file with its source, and a list of norms")
+        raise Invalid("norms: a file with its source, and a list of norms")
     try:
         return msgspec.convert([tuple(map(_norm, rows)), table["source"]], StockNorms)
     except msgspec.ValidationError as error:
-        raise ConfigError(
+        raise Invalid(
             say("norms: {0}", error), hint="each has a name, a value and a text"
         ) from None
 
@@ -115,9 +115,7 @@ def known_names(body: StockNorms) -> StockNorms:
         if each.name not in _start() and not each.name.startswith(OPEN_LISTS):
             near = get_close_matches(each.name, _start(), cutoff=0)
             hint = say("it may have {0}", ", ".join(near))
-            raise ConfigError(
-                say("{0}: nothing is called {1}", each.name, repr(each.name)), hint=hint
-            )
+            raise Invalid(say("{0}: nothing is called {1}", each.name, repr(each.name)), hint=hint)
     return body
 
 
@@ -127,7 +125,7 @@ def _norm(row: Any) -> Norm:
     try:
         msgspec.convert(name, Code)
     except msgspec.ValidationError:
-        raise ConfigError(say("{0}: nothing is called {1}", name[:64], repr(name[:64]))) from None
+        raise Invalid(say("{0}: nothing is called {1}", name[:64], repr(name[:64]))) from None
     return msgspec.convert([name, given.number("value"), given.text("text")], Norm)
 
 

@@ -12,7 +12,7 @@ from collections.abc import Iterable, Mapping
 from functools import partial
 from typing import Annotated, Any, Final
 
-from p2pmed.errors import ConfigError, InvalidTransaction
+from p2pmed.errors import ConfigError, Conflict, Invalid, InvalidTransaction, NotFound
 from p2pmed.functions.answers import Written
 from p2pmed.functions.columns import verdict_lines
 from p2pmed.functions.desk import Desk
@@ -29,7 +29,7 @@ from p2pmed.medical.supply.stockbook.queries import items
 from p2pmed.medical.supply.stockbook.reasons import Why, usual_reason
 from p2pmed.medical.supply.stockbook.sharing import moves_of
 from p2pmed.medical.supply.stockbook.views import moves_of_lot
-from p2pmed.sentences import say
+from p2pmed.sentences import say, say_check
 from p2pmed.values import Value
 
 LINES_MAX: Final = 1_000
@@ -75,7 +75,7 @@ def _plan(desk: Desk, text: str) -> _Plan:
     """What would be written. Raises ``ConfigError`` that names the line."""
     rows = SHEET.find(text).rows
     if not 0 < len(rows) <= LINES_MAX:
-        raise ConfigError(say("table: 1 to {0} lines at a time", LINES_MAX))
+        raise Invalid(say("table: 1 to {0} lines at a time", LINES_MAX))
     state, place, today = desk.state(), own_place(desk), desk.days.this_day()
     outside, store = End(place=place, kind=Kept.OUTSIDE), End(place=place, kind=Kept.STORE)
     named = _Items(items(state))
@@ -86,7 +86,7 @@ def _plan(desk: Desk, text: str) -> _Plan:
             quantity = read_quantity(_quantity(row), item)
             expiry = typed_expiry(row["expiry"], desk.days) if row["expiry"] else 0
             if (item.item, lot) in seen:
-                raise ConfigError("this item and lot stand twice", hint="add them up in one line")
+                raise Invalid("this item and lot stand twice", hint="add them up in one line")
             seen.add((item.item, lot))
             if item.item not in named.exactly:
                 named.add(item)
@@ -113,16 +113,16 @@ def _plan(desk: Desk, text: str) -> _Plan:
                 if 0 < expiry < today:
                     plan.expired.append(f"{item.name} {lot} ({day_text(expiry)})")
         except (ConfigError, InvalidTransaction) as error:
-            raise ConfigError(say("{0}: {1}", where, error), hint=error.hint) from None
+            raise Invalid(say("{0}: {1}", where, error), hint=error.hint) from None
     if not plan.items and not plan.moves:
-        raise ConfigError("table: the book has all of this already", hint="to change it, count it")
+        raise Conflict("table: the book has all of this already", hint="to change it, count it")
     return plan
 
 
 def _lot(cell: str) -> str:
     """Raises ``ConfigError`` for a long number whose last digits a spreadsheet has lost."""
     if re.fullmatch(r"\d([.,]\d+)?[Ee]\+\d+", cell):
-        raise ConfigError(
+        raise Invalid(
             say("lot: the spreadsheet has shortened it to {0}", cell[:20]),
             hint="give the column the format Text and type it again, or save the table as .xlsx",
         )
@@ -141,14 +141,14 @@ def _item(row: Mapping[str, str], named: _Items) -> StockItem:
     by_code = named.by_code[code.casefold()]
     by_name = named.by_name[(name or code).casefold()]
     if name and by_name and by_name != by_code:
-        raise ConfigError(say("name: the item {0} is called so", by_name[0].item))
+        raise Conflict(say("name: the item {0} is called so", by_name[0].item))
     packs = tuple(read_unit(each) for each in row["packs"].replace(";", ",").split(",") if each)
     gtins = (gtin_in(row["gtin"], code),) if row["gtin"] else ()
     known = named.exactly.get(code) or next(iter(by_code + by_name), None)
     if known is not None:
         same = name.casefold() in ("", known.name.casefold())
         if not (same and {*packs} <= {*known.units} and {*gtins} <= {*known.gtins}):
-            raise ConfigError(
+            raise Conflict(
                 say(
                     "{0} is known as {1}, counted as {2}", known.item, known.name, counted(known, 1)
                 ),
@@ -156,14 +156,14 @@ def _item(row: Mapping[str, str], named: _Items) -> StockItem:
             )
         return known
     if not name or not row["unit"]:
-        raise ConfigError(
+        raise NotFound(
             say("item: nothing is called {0} here", repr(code[:40])),
             hint="give a new item a name and a unit",
         )
     units = (read_unit(row["unit"]), *packs)
     item = built(lambda: StockItem(item=code, name=name, units=units, gtins=gtins))
     if item.fault:
-        raise ConfigError(item.fault)
+        raise Invalid(item.fault)
     return item
 
 
@@ -172,9 +172,9 @@ def opened(answer: Mapping[str, Any]) -> list[str]:
     lines = [say("lots booked: {0}; new items: {1}", answer["lots"], answer["items"])]
     if answer["known"]:
         named = ", ".join(answer["known"])
-        lines.append(say("CAREFUL: in the book already, and left as they are: {0}", named))
+        lines.append(say_check("CAREFUL: in the book already, and left as they are: {0}", named))
     if answer["expired"]:
-        lines.append(say("CAREFUL: expired: {0}", ", ".join(answer["expired"])))
+        lines.append(say_check("CAREFUL: expired: {0}", ", ".join(answer["expired"])))
     return [*lines, *left_out_lines(answer), *verdict_lines(answer)]
 
 

@@ -10,7 +10,7 @@ from typing import Any, Final
 
 from aiohttp import web
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.medical.pages.person import person_of
 from p2pmed.medical.pages.storeroom import Button, Form, Told, add_room, told_of
 from p2pmed.medical.supply.stockbook import Why, items
@@ -62,7 +62,7 @@ def add_supplies(site: Site) -> None:
 async def _move(site: Site, typed: Form) -> Told:
     patient = site.handles.patient(typed["for"]) if typed["for"] else None
     if not patient and not typed["to"]:
-        raise ConfigError("where did it go?", hint="a ward, a team, or another place")
+        raise Invalid("where did it go?", hint="a ward, a team, or another place")
     answer = await site.node.stock.move(
         typed["item"],
         typed["quantity"],
@@ -77,7 +77,7 @@ async def _move(site: Site, typed: Form) -> Told:
 
 async def _throw(site: Site, typed: Form) -> Told:
     if typed["reason"] not in tuple(Why):
-        raise ConfigError("why is it waste?", hint="choose a reason")
+        raise Invalid("why is it waste?", hint="choose a reason")
     answer = await site.node.stock.move(
         typed["item"],
         typed["quantity"],
@@ -104,7 +104,7 @@ async def _name(site: Site, typed: Form) -> Told:
     """A new item; its code is made of its name."""
     name, packs = typed["name"], (typed["pack"],) if typed["pack"] else ()
     if not name:
-        raise ConfigError("what is it called?")
+        raise Invalid("what is it called?")
     latin = "".join(each if each.isascii() and each.isalnum() else " " for each in name.lower())
     answer = await site.node.stock.item(
         "-".join(latin.split())[:CODE_CHARS] or f"item-{digest('stock', name.encode()).hex()[:8]}",

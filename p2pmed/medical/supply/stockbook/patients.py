@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 from typing import Final
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.functions.desk import Desk
 from p2pmed.medical.record.envelope import Envelope
 from p2pmed.medical.record.keyring import Wrapped
@@ -20,7 +20,7 @@ def tell_place(desk: Desk, patient: bytes, place: str) -> tuple[Wrapped, ...]:
     """The patient's pseudonym for a place. Raises ``ConfigError`` if nobody there can read it."""
     readers = desk.readers_at(place)[:READERS_MAX]
     if not readers:
-        raise ConfigError(
+        raise Invalid(
             "patient: nobody at this place could read later who it was",
             hint="give it to the ward, or let a clinic's device write it",
         )

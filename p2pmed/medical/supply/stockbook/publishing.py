@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Annotated, Any, Final
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.functions.answers import Written
 from p2pmed.functions.columns import columns, verdict_lines
 from p2pmed.functions.desk import Desk, Receipt
@@ -55,7 +55,7 @@ def _read(table: Mapping[str, Any]) -> tuple[NormsBody, LeftOut | None]:
 def _of_lines(lines: Lines) -> dict[str, Any]:
     for where, row in lines:
         if not {"value", "text"} & set(row):  # it would withdraw the norm
-            raise ConfigError(say("{0}: value is no number", where))
+            raise Invalid(say("{0}: value is no number", where))
     sources = dict.fromkeys(row.pop("source") for _, row in lines if "source" in row)
     return {"source": "; ".join(sources), "norms": [row for _, row in lines]}
 

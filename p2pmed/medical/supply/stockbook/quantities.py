@@ -10,7 +10,7 @@ import re
 from collections.abc import Iterable
 from typing import Final
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.medical.supply.products import singular
 from p2pmed.medical.supply.stockbook.bodies import QUANTITY_MAX, StockItem, Unit
@@ -42,17 +42,17 @@ def read_quantity(text: str, item: StockItem | None) -> int:
     found = _QUANTITY.match(text.strip())
     number = whole_number(found[1], "quantity") if found else None
     if found is None or number is None:
-        raise ConfigError("quantity: a whole number is needed", hint="such as 20, or 2 boxes")
+        raise Invalid("quantity: a whole number is needed", hint="such as 20, or 2 boxes")
     word = (found[2] or "").strip().casefold()
     size = 1
     if word:
         units = item.units if item else (Unit(one="piece", many="pieces", size=1),)
         sizes = {name.casefold(): each.size for each in units for name in (each.one, each.many)}
         if word not in sizes:
-            raise ConfigError(say("quantity: this item is counted in {0}", units_text(units)))
+            raise Invalid(say("quantity: this item is counted in {0}", units_text(units)))
         size = sizes[word]
     if number * size > QUANTITY_MAX:
-        raise ConfigError("quantity: more than can be")
+        raise Invalid("quantity: more than can be")
     return number * size
 
 
@@ -67,7 +67,7 @@ def read_unit(text: str) -> Unit:
     """``dose``, ``vial=10`` or ``foot/feet=3``. Raises ``ConfigError``."""
     found = _UNIT.match(re.sub(r"\d", lambda digit: str(int(digit[0])), text.strip()))
     if found is None or found[3] == "0":
-        raise ConfigError(
+        raise Invalid(
             say("unit: {0} is none", repr(text[:40])), hint="write dose, vial=10, or foot/feet=3"
         )
     one = found[1].strip()

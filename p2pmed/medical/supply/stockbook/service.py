@@ -10,7 +10,7 @@ from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING, Annotated, Final
 
-from p2pmed.errors import ConfigError, Denied
+from p2pmed.errors import ConfigError, Conflict, Denied, Invalid, NotFound
 from p2pmed.functions.asked import Day, Patient
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import built, find_one, own_place
@@ -129,15 +129,15 @@ class Stockbook:
         numbers = tuple(each.strip().rjust(14, "0") for each in gtins)
         body = built(lambda: StockItem(item=code, name=name, units=units, gtins=numbers))
         if body.fault:
-            raise ConfigError(body.fault)
+            raise Invalid(body.fault)
         named = [each.item for each in items(self._desk.state()) if each.name == name]
         if named and named != [code]:
-            raise ConfigError(
+            raise Conflict(
                 say("name: the item {0} is called so", named[0]), hint="give it another name"
             )
         known = item_of(self._desk.state(), code)
         if known and known.units[0].one != units[0].one:
-            raise ConfigError(StockRefusal.UNIT.meaning, hint=say("it is {0}", counted(known, 1)))
+            raise Invalid(StockRefusal.UNIT.meaning, hint=say("it is {0}", counted(known, 1)))
         receipt = await write(self._desk, body)
         return Named(receipt=receipt, item=code, name=name, units=units_text(units))
 
@@ -205,13 +205,13 @@ class Stockbook:
         """
         place = own_place(self._desk)
         if bool(to) == (patient is not None):
-            raise ConfigError("to: where did it go? A place, or a patient")
+            raise Invalid("to: where did it go? A place, or a patient")
         begin = find_end(self._desk, source, place)
         end = End(place=place, kind=Kept.PATIENT) if patient else find_end(self._desk, to, place)
         if end.kind is Kept.WAY and not happened:
             there = [row for _, row in MEMBERS.scan(self._desk.state()) if row.place == end.place]
             if there and all(row.revoked for row in there):
-                raise ConfigError(say("to: {0} is revoked, and receives nothing", end.place))
+                raise Invalid(say("to: {0} is revoked, and receives nothing", end.place))
         goods = find_goods(self._desk, item, lot)
         asked = Asked(
             goods=goods,
@@ -244,7 +244,7 @@ class Stockbook:
         lot, day = fit_lot(desk, asked), asked.day
         is_past = day not in (None, desk.days.this_day())
         if not asked.quantity:
-            raise ConfigError("quantity: nothing has moved", hint="to say what is there, count it")
+            raise Invalid("quantity: nothing has moved", hint="to say what is there, count it")
         wish = Wish(medicine=goods.code, quantity=asked.quantity, lot=lot)
         try:
             receipt, judged = await medicines.give_one(
@@ -300,7 +300,7 @@ class Stockbook:
         desk, place = self._desk, own_place(self._desk)
         end, goods = find_end(desk, at, place), await self._goods(item, lot)
         if end.kind not in SHELVES:
-            raise ConfigError("at: only a store, a ward or a team can be counted")
+            raise Invalid("at: only a store, a ward or a team can be counted")
         await self._node.medicines.loose.book(item=goods.code)
         lot, there = which_lot(desk, goods, end), read_quantity(quantity, goods.item)
         book = balance(desk.state(), end, goods.code, lot)
@@ -343,7 +343,7 @@ class Stockbook:
         if known is None and RECORDS.get(self._desk.state(), entry) is not None:
             return await self._node.medicines.undo(entry)
         if known is None or known.undone:
-            raise ConfigError("entry: it was taken back before" if known else "entry: unknown here")
+            raise Invalid("entry: it was taken back before" if known else "entry: unknown here")
         return await write(self._desk, StockUndo(moved=entry, reason="mistake"))
 
     @act(ANYBODY, words=words.stocked)
@@ -363,7 +363,7 @@ class Stockbook:
         found = lying_at(desk, at, code, below=bool(place), gift=gift, given=given)
         known = (row.place for _, row in MEMBERS.scan(desk.state()))
         if place and not found.lying and not any(covers(at, each) for each in known):
-            raise ConfigError(
+            raise NotFound(
                 say("no place is called {0}", repr(place[:40])), hint="is it an item? --item"
             )
         codes = (each.code for each in found.lying)

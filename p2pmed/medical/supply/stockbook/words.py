@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from p2pmed.functions.columns import columns, verdict_lines, who
 from p2pmed.medical.supply.behind import behind_lines
-from p2pmed.sentences import say, say_code
+from p2pmed.sentences import say, say_code, say_stop
 
 ENDS: Final = {
     "store": say("store"),
@@ -67,7 +67,7 @@ def stocked(answer: Mapping[str, Any]) -> list[str]:
             each["lot"],
             say(each["amount"]),
             each["at"],
-            say("EXPIRED {0}", each["expiry"]) if each["expired"] else each["expiry"],
+            say_stop("EXPIRED {0}", each["expiry"]) if each["expired"] else each["expiry"],
             TO_COUNT.get(each["to_count"], "")
             or (say("use it first") if each["soon"] or each["warm"] else ""),
             say("was warm: {0} % of what its maker allows", each["warm"]) if each["warm"] else "",

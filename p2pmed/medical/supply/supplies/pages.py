@@ -7,7 +7,7 @@ from typing import Any
 
 from aiohttp import web
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.medical.pages.storeroom import (
     Button,
     Form,
@@ -62,7 +62,7 @@ def _gift(site: Site, typed: Form) -> bytes:
 
 async def _pledge(site: Site, typed: Form) -> Told:
     if not typed["giver"]:
-        raise ConfigError("who gives it?")
+        raise Invalid("who gives it?")
     line = f"{typed['item']}={typed['quantity']}"
     answer = await site.node.supplies.pledge(
         typed["giver"],
@@ -75,7 +75,7 @@ async def _pledge(site: Site, typed: Form) -> Told:
 
 async def _decline(site: Site, typed: Form) -> Told:
     if not typed["reason"]:
-        raise ConfigError("why is it declined?", hint="the giver is told")
+        raise Invalid("why is it declined?", hint="the giver is told")
     answer = await site.node.supplies.decline(_gift(site, typed), typed["reason"])
     return told_of(answer, words.decided)
 

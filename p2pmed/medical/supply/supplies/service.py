@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from typing import Annotated, Final
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Conflict, Invalid, NotFound
 from p2pmed.functions.asked import Day
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import built, find_one
@@ -119,7 +119,7 @@ class Supplies:
     def _line(self, text: str) -> Pledged:
         found = _LINE.match(text.strip())
         if found is None:
-            raise ConfigError(
+            raise Invalid(
                 say("items: {0} has no quantity", repr(text[:40])), hint="write it as net=200"
             )
         goods = find_goods(self._desk, found["item"])
@@ -138,7 +138,7 @@ class Supplies:
         row = self._row(gift)
         found = against(self._desk, row.pledge)
         if found and not reason.strip():
-            raise ConfigError(
+            raise Invalid(
                 joined(" ", map(error_text, found)),
                 hint="decline it, or say why it is right all the same (--reason)",
             )
@@ -155,7 +155,7 @@ class Supplies:
         self, gift: bytes, row: GiftRow, *, accepted: bool, reason: str, found: tuple[str, ...]
     ) -> Decided:
         if row.decided:
-            raise ConfigError(GiftRefusal.DECIDED.meaning)
+            raise Conflict(GiftRefusal.DECIDED.meaning)
         body = built(lambda: GiftDecide(pledge=gift, accepted=accepted, reason=reason.strip()))
         receipt = await write(self._desk, body)
         return Decided(receipt=receipt, giver=row.pledge.giver, accepted=accepted, findings=found)
@@ -174,14 +174,12 @@ class Supplies:
         """Receive part or all of a donation."""
         row, place = self._row(gift), own_place(self._desk)
         if not row.accepted:
-            raise ConfigError(GiftRefusal.NOT_ACCEPTED.meaning, hint="`p2pmed supplies accept`")
+            raise Conflict(GiftRefusal.NOT_ACCEPTED.meaning, hint="`p2pmed supplies accept`")
         if row.pledge.place != place:
-            raise ConfigError(say("gift: it was given to {0}", row.pledge.place))
+            raise Invalid(say("gift: it was given to {0}", row.pledge.place))
         goods = find_goods(self._desk, item, lot, expiry)
         if goods.code not in {line.item for line in row.pledge.lines}:
-            raise ConfigError(
-                "item: this gift has none of it", hint="receive it as `stock receive`"
-            )
+            raise NotFound("item: this gift has none of it", hint="receive it as `stock receive`")
         asked = Asked(
             goods=goods,
             quantity=read_quantity(quantity, goods.item),
@@ -215,11 +213,11 @@ class Supplies:
         assert row is not None  # it was found
         said = row.request
         if any(each.request == request for _, each in allocated(state, said.pledge, said.item)):
-            raise ConfigError(GiftRefusal.APPROVED.meaning)
+            raise Conflict(GiftRefusal.APPROVED.meaning)
         goods = find_goods(self._desk, said.item)
         wanted = read_quantity(quantity, goods.item) if quantity else said.quantity
         if wanted > said.quantity:
-            raise ConfigError(
+            raise Conflict(
                 say("quantity: only {0} were asked for", counted(goods.item, said.quantity))
             )
         return await self._allocate(said.pledge, said.item, wanted, said.to, request, second)
@@ -229,9 +227,7 @@ class Supplies:
         """Give another facility a quota of a donation, which it can use offline."""
         goods, end = find_goods(self._desk, item), self._end(place)
         if end.place == own_place(self._desk):
-            raise ConfigError(
-                "place: a quota is for another place", hint="a ward asks for its part"
-            )
+            raise Invalid("place: a quota is for another place", hint="a ward asks for its part")
         wanted = read_quantity(quantity, goods.item)
         return await self._allocate(gift, goods.code, wanted, end, b"", ())
 
@@ -249,7 +245,7 @@ class Supplies:
         left = received(state, gift, item, place) - spent
         goods = find_goods(self._desk, item)
         if quantity > left:
-            raise ConfigError(say("quantity: {0} are left to allocate", counted(goods.item, left)))
+            raise Conflict(say("quantity: {0} are left to allocate", counted(goods.item, left)))
         body = built(
             lambda: GiftAllocate(
                 pledge=gift, item=item, quantity=quantity, to=to, request=request, signed=()
@@ -270,7 +266,7 @@ class Supplies:
         wanted = read_quantity(quantity, goods.item)
         left = left_for(desk, gift, goods.code, place, end)
         if wanted > left:
-            raise ConfigError(
+            raise Conflict(
                 say("quantity: {0} of this gift may go there", counted(goods.item, left)),
                 hint="ask for more: `p2pmed supplies request`; what has gone already is written "
                 "down with `p2pmed stock move`",
@@ -289,7 +285,7 @@ class Supplies:
     def _row(self, gift: bytes) -> GiftRow:
         row = GIFTS.get(self._desk.state(), gift)
         if row is None:
-            raise ConfigError(GiftRefusal.UNKNOWN.meaning)
+            raise NotFound(GiftRefusal.UNKNOWN.meaning)
         return row
 
     def _end(self, text: str) -> End:
@@ -299,4 +295,4 @@ class Supplies:
     def _refuse_ward(self, row: GiftRow, end: End) -> None:
         wards = row.pledge.wards
         if wards and end.kind is Kept.WARD and end.name not in wards:
-            raise ConfigError(say("to: the gift is for {0}", ", ".join(wards)))
+            raise Invalid(say("to: the gift is for {0}", ", ".join(wards)))

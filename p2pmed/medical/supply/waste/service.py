@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Annotated
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Conflict, Invalid, NotFound
 from p2pmed.functions.asked import When
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import built, find_one, moment_text
@@ -79,7 +79,7 @@ class Waste:
         known = {each.name: each for each in classes(desk)[0]}
         waste = known.get(kind.strip().casefold().replace(" ", "-"))
         if waste is None:
-            raise ConfigError(
+            raise Invalid(
                 say("kind: no class {0}", repr(kind[:40])), hint=say("one of {0}", ", ".join(known))
             )
         here = open_bags(desk, own_place(desk))
@@ -116,7 +116,7 @@ class Waste:
         """Hand bags over; whoever takes them signs too."""
         desk, chosen = self._desk, self._chosen(bags)
         if not chosen:
-            raise ConfigError("bags: none is here that could leave")
+            raise Conflict("bags: none is here that could leave")
         body = built(
             lambda: WasteGive(
                 bags=tuple(dict.fromkeys(chosen)),
@@ -161,7 +161,7 @@ class Waste:
             grams[self._one(name, rows)] = read_weight(typed)
         came = [bag for bag in row.give.bags if bag not in lacking]
         if not came:
-            raise ConfigError("missing: then nothing has come")
+            raise Invalid("missing: then nothing has come")
         body = built(
             lambda: WasteTake(
                 give=hand_over,
@@ -195,7 +195,7 @@ class Waste:
         """Note that bags were treated, and are no danger any more."""
         desk, chosen = self._desk, self._chosen(bags)
         if not chosen:
-            raise ConfigError("bags: none is here that could be treated")
+            raise Conflict("bags: none is here that could be treated")
         body = built(
             lambda: WasteTreat(
                 bags=tuple(dict.fromkeys(chosen)),
@@ -222,7 +222,7 @@ class Waste:
     def _moment(self, at: int | None) -> int:
         now = self._desk.now_ms()
         if at is not None and at > now:
-            raise ConfigError("at: that is still to come")
+            raise Invalid("at: that is still to come")
         return now if at is None else at
 
     def _chosen(self, numbers: Sequence[str]) -> list[bytes]:
@@ -249,11 +249,11 @@ class Waste:
         ]
         if len(same) > 1:
             digits = " or ".join(bag.hex()[:DIGITS] for bag in same)
-            raise ConfigError(
+            raise Invalid(
                 say("bag: two have the number {0}", text[:40]), hint=say("type {0}", digits)
             )
         if not same:
-            raise ConfigError(say("bag: none here has the number {0}", repr(text[:40])))
+            raise NotFound(say("bag: none here has the number {0}", repr(text[:40])))
         return same[0]
 
     def _weight(self, bags: Sequence[bytes]) -> str:

@@ -10,7 +10,7 @@ import re
 from collections.abc import Sequence
 from typing import Final
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.functions.typed_numbers import number_meanings, typed_number
 from p2pmed.wire.keyboards import plainly
 
@@ -39,10 +39,10 @@ def read_weight(text: str) -> int:
         weight = typed_number(number, "weight", "." * ("." in number))
         weight = weight and weight * 1_000
     if weight is None or weight.denominator != 1:
-        raise ConfigError("weight: a number of kilograms is needed", hint="such as 2.1, or 800 g")
+        raise Invalid("weight: a number of kilograms is needed", hint="such as 2.1, or 800 g")
     grams = int(weight)
     if not 0 < grams <= GRAMS_MAX:
-        raise ConfigError("weight: no bag weighs that")
+        raise Invalid("weight: no bag weighs that")
     return grams
 
 

@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from p2pmed.functions.columns import columns, moment, verdict_lines
 from p2pmed.medical.supply.waste.ways import Missing
-from p2pmed.sentences import joined, say, say_count
+from p2pmed.sentences import joined, say, say_check, say_count
 
 SHOWN: Final = tuple(Missing)
 """Fixed texts in this function's answers, for ``tools/messages.py`` to collect."""
@@ -19,7 +19,7 @@ def sealed(answer: Mapping[str, Any]) -> list[str]:
     lines += [say("to be treated by {0}", moment(answer["until"]))] if answer["until"] else []
     if answer["twice"]:
         lines.append(
-            say("ANOTHER BAG HAS THIS NUMBER: put a new one on this bag, and seal it again")
+            say_check("ANOTHER BAG HAS THIS NUMBER: put a new one on this bag, and seal it again")
         )
     return [*lines, *verdict_lines(answer)]
 
@@ -28,7 +28,7 @@ def handed_over(answer: Mapping[str, Any]) -> list[str]:
     """How many bags, and what is still open."""
     lines = [say("{0}, {1}, {2}", _bags(answer["bags"]), answer["weight"], say(answer["to"]))]
     lines += [say("not here yet: {0}", joined(", ", answer["left"]))] if answer["left"] else []
-    lines += [say("NOT FINISHED: {0}", say(each)) for each in answer["missing"]]
+    lines += [say_check("NOT FINISHED: {0}", say(each)) for each in answer["missing"]]
     return [*lines, say("number {0}", answer["hand_over"][:8]), *verdict_lines(answer)]
 
 

@@ -24,7 +24,7 @@ from typing import Annotated, Final
 
 import msgspec
 
-from p2pmed.errors import ConfigError, DecodeError
+from p2pmed.errors import ConfigError, DecodeError, NotFound
 from p2pmed.identity.release import Release, version_order
 from p2pmed.sentences import say
 from p2pmed.storage.files import disk_error
@@ -53,7 +53,7 @@ def _wheels(folder: Path) -> list[Path]:
     wheels = (path for path in folder.glob("*.whl") if _WHEEL.fullmatch(path.name))
     found = sorted(wheels, key=lambda path: path.name)
     if not found:
-        raise ConfigError(
+        raise NotFound(
             say("no packages in {0}", folder), hint="a folder made by `make stick` has some"
         )
     return found

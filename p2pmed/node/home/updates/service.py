@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Annotated, Final
 
 import p2pmed
 from p2pmed.aio.threads import in_thread
-from p2pmed.errors import ConfigError, CredentialError, DecodeError, LocalProtocolError
+from p2pmed.errors import ConfigError, CredentialError, DecodeError, LocalProtocolError, NotFound
 from p2pmed.functions.answers import Written
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
@@ -124,7 +124,7 @@ class Updates:
         """
         raw = await in_thread(read_file, folder / RELEASE)
         if raw is None:
-            raise ConfigError(
+            raise NotFound(
                 say("{0} holds no signed release", folder),
                 hint=say("the authority signs it: p2pmed update sign AUTHORITY {0}", folder),
             )
