@@ -39,7 +39,8 @@ if TYPE_CHECKING:
     from p2pmed.functions.roles import StaffRole
     from p2pmed.identity.persons import PersonKeys
     from p2pmed.ledger.state import View
-    from p2pmed.mesh.own_machine import Machine, command
+    from p2pmed.mesh.machines.history import Compacted
+    from p2pmed.mesh.own_machine import Change, Lease, LeaseLost, Machine, Rows, command
     from p2pmed.node.admin.meshes import MeshEngine
     from p2pmed.node.admin.neighbours import Neighbour, PeerBehind, PeerDown, PeerEqual, PeerUp
     from p2pmed.node.application import Application
@@ -65,7 +66,9 @@ except ImportError:
 __all__ = [
     "Alarm",
     "Application",
+    "Change",
     "CommandFailed",
+    "Compacted",
     "Config",
     "ConfigError",
     "Conflict",
@@ -79,6 +82,8 @@ __all__ = [
     "InUse",
     "Invalid",
     "InvalidTransaction",
+    "Lease",
+    "LeaseLost",
     "LocalProtocolError",
     "Locked",
     "Machine",
@@ -97,6 +102,7 @@ __all__ = [
     "PersonKeys",
     "Receipt",
     "RemoteProtocolError",
+    "Rows",
     "StaffRole",
     "StorageError",
     "Topic",
@@ -119,10 +125,14 @@ __all__ = [
 _WHERE = {
     "Alarm": "p2pmed.node.core.events",
     "Application": "p2pmed.node.application",
+    "Change": "p2pmed.mesh.own_machine",
+    "Compacted": "p2pmed.mesh.machines.history",
     "Config": "p2pmed.node.home.config",
     "Draft": "p2pmed.node.core.events",
     "FinalPlace": "p2pmed.aio.receipts",
     "Happening": "p2pmed.node.node",
+    "Lease": "p2pmed.mesh.own_machine",
+    "LeaseLost": "p2pmed.mesh.own_machine",
     "Machine": "p2pmed.mesh.own_machine",
     "MeshEngine": "p2pmed.node.admin.meshes",
     "MeshPolicy": "p2pmed.sync.founding",
@@ -136,6 +146,7 @@ _WHERE = {
     "PeerUp": "p2pmed.node.admin.neighbours",
     "PersonKeys": "p2pmed.identity.persons",
     "Receipt": "p2pmed.aio.receipts",
+    "Rows": "p2pmed.mesh.own_machine",
     "StaffRole": "p2pmed.functions.roles",
     "Topic": "p2pmed.node.joining.topics",
     "View": "p2pmed.ledger.state",

@@ -93,6 +93,9 @@ from p2pmed.limits import PEERS_MAX
 
 Effects = list[GossipEffect]
 
+CLOCK_SET_MS = 500
+"""A wall clock that has moved so far against the monotonic one was set, or has slept."""
+
 
 class GossipEngine:
     """One node's part in its cell. ``me`` is its device key (32 bytes).
@@ -123,7 +126,7 @@ class GossipEngine:
         self._serving = Serving(store)
         self._budgets = Budgets()
         self._now = now
-        self._hlc = self._wall = 0
+        self._hlc = self._wall = self._wall_offset = 0
         self._heads: tuple[Head, ...] = ()
         self.heads_for: Callable[[bytes], Sequence[tuple[bytes, int]] | None] = lambda peer: None
         """What pings tell one peer in place of the ledger heights for all; may be set."""
@@ -166,6 +169,12 @@ class GossipEngine:
     ) -> None:
         """What pings tell: hybrid clock, wall clock (ms), ledger heights. New heights end rests."""
         self._hlc, self._wall = hlc, wall
+        if (
+            abs(wall - now - self._wall_offset) > CLOCK_SET_MS
+        ):  # proposers go by their peers' clocks
+            self._wall_offset = wall - now
+            self._members.tell_again(now)
+            self._deadline.move()
         told = tuple(Head(ledger, height) for ledger, height in heads[:HEADS_MAX])
         if told != self._heads:
             self._heads = told

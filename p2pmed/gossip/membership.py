@@ -210,6 +210,12 @@ class Membership:
         for peer in list(self._resting):
             self._wake(peer, now)
 
+    def tell_again(self, now: Instant) -> None:
+        """Send everybody a whole ping next, and not a mere sign of life."""
+        for live in self._peers.values():
+            live.told = None
+        self.wake(now)
+
     def rests(self, peer: bytes, saying: Said, now: Instant, *, awaited: bool = False) -> bool:
         """Whether a sign of life will do in place of the ping to ``peer`` that is due now.
 

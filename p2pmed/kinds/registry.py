@@ -130,6 +130,9 @@ class Kind(Value, Generic[BodyT], kw_only=True):
     mergeable one is recorded and flagged (``mesh/competence.py``)."""
     prunable: bool = False
     """Whether old entries may be deleted by a retention: nothing later rests on their bytes."""
+    skippable: bool = False
+    """Its code may change without a new edition. A node that gets another result for a certified
+    block with it does not halt, but takes a certified snapshot of a later state."""
     refusals: type[RefusalReason] = Rejection
     """Where ``check`` names reasons of its own beside the general ones."""
     follows: Callable[[BodyT, Readable], Iterable[bytes]] = nothing
@@ -268,6 +271,11 @@ class Registry:
     def prunable(self) -> frozenset[str]:
         """Transaction types whose old entries may be deleted from the disk."""
         return frozenset(kind.name for kind in self if kind.prunable)
+
+    @cached_property
+    def skippable(self) -> frozenset[str]:
+        """Transaction types whose code may change without a new edition."""
+        return frozenset(kind.name for kind in self if kind.skippable)
 
     @cached_property
     def calling(self) -> frozenset[str]:

@@ -1,24 +1,19 @@
 """An application's replicated state machine: a class with commands, as transaction types.
 
-Each command is an ordered type. It runs on a layer above the state, which is kept only if the
-command returns, so one that raises changes nothing. Its outcome is a row, from which the caller
-reads it once the transaction is final. Arguments, rows and results are JSON with sorted keys,
-checked against the class's annotations.
+A command collects its writes, which are kept only if it returns, so one that raises changes
+nothing. Its outcome is a row, from which the caller reads it once the transaction is final.
 
-==========================================  ==========================================
-``x/<machine>/r/`` + key                    a row
-``x/<machine>/n``                           how many rows there are
-``x/<machine>/o/`` + device (32) + slot     transaction id (32) + outcome (1) + JSON
-==========================================  ==========================================
+From edition 7 calls travel in groups (``machines/groups.py``). Before it, each command is a
+transaction type of its own, with a row ``o/`` + device + slot for its outcome; those types stay,
+for they name the application's rules. All rows: ``spec/machines.md``.
 """
 
 from __future__ import annotations
 
-import dataclasses
 import inspect
-import math
-import re
+import traceback
 from collections.abc import (
+    AsyncIterator,
     Callable,
     Coroutine,
     Iterable,
@@ -27,15 +22,17 @@ from collections.abc import (
     MutableMapping,
     Sequence,
 )
-from functools import cached_property, partial
-from itertools import accumulate, pairwise
+from contextlib import AbstractAsyncContextManager
+from functools import cached_property, lru_cache, partial
 from typing import (
+    TYPE_CHECKING,
     Annotated,
     Any,
     ClassVar,
     Concatenate,
     Final,
     Generic,
+    NoReturn,
     ParamSpec,
     Protocol,
     Self,
@@ -59,7 +56,25 @@ from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.ledger.state import Layer, Readable, View
 from p2pmed.ledger.transaction import Entry
+from p2pmed.mesh.machines import groups
+from p2pmed.mesh.machines.groups import RAISED, REFUSED, RETURNED, Effect
+from p2pmed.mesh.machines.history import History
+from p2pmed.mesh.machines.leases import Tokens
+from p2pmed.mesh.machines.rows import KEY_BYTES_MAX, CommandRows, RowStore
+from p2pmed.mesh.machines.schema import (
+    VERSION_MAX,
+    Part,
+    Schema,
+    Type,
+    conflict,
+    fits,
+    narrow,
+    read_schema,
+    type_of,
+)
+from p2pmed.mesh.machines.values import ENCODER, VALUE_BYTES_MAX, Json
 from p2pmed.sentences import say
+from p2pmed.values import Discreet, Value
 from p2pmed.wire.codec import Wire
 
 P = ParamSpec("P")
@@ -69,78 +84,180 @@ M = TypeVar("M", bound="Machine[Any]")
 
 NAME_CHARS_MAX: Final = 30
 """Of a machine and of a command; together they name a transaction type."""
-KEY_BYTES_MAX: Final = 128
-VALUE_BYTES_MAX: Final = 16 * 1024
-"""Of a row, of a result, and of the arguments of one call."""
-WRITES_MAX: Final = 256
-"""Rows that one command may change."""
-DEPTH_MAX: Final = 32
-"""Of nested values: where Python's own limit lies differs between versions."""
+RESERVED: Final = frozenset({"read", "kinds", "rows_max", "_caller", "_calling"})
+"""No command has such a name. One may hide any other method of ``Machine``."""
 SLOTS: Final = 64
-"""Commands that one device may have under way; each has one row for its outcome."""
+"""Before edition 7: commands that one device may have under way, each with a row."""
 REASON_CHARS_MAX: Final = 1_024
-
-_RETURNED, _REFUSED, _RAISED = b"=", b"-", b"!"
-_ENCODER: Final = msgspec.json.Encoder(order="deterministic")
-_BINARY: Final = (bytes, bytearray, memoryview)
-_STRINGS: Final = re.compile(rb'"(?:[^"\\]++|\\.)*+"?', re.DOTALL)
-_BRACKETS: Final = re.compile(rb"[\[\]{}]")
+FAILURES_MAX: Final = 1_024
+"""Exceptions of commands that are kept for their callers."""
 
 
 class Call(Wire):
-    """The body of a command."""
+    """The body of a command before edition 7."""
 
     slot: Annotated[int, msgspec.Meta(ge=0, lt=SLOTS)]
     arguments: Annotated[bytes, msgspec.Meta(max_length=VALUE_BYTES_MAX)]
 
 
-class Caller(Protocol):
-    """Orders the commands of one machine through a running node."""
+class Rows(dict[str, V]):
+    """What ``Machine.read`` returns: a ``dict`` that knows how new it is."""
 
-    async def call(self, name: str, /, *args: Any, **kwargs: Any) -> Any: ...
-    async def current(self) -> Readable: ...
+    def __init__(self, rows: Iterable[tuple[str, V]], revision: int, *, may_be_stale: bool) -> None:
+        super().__init__(rows)
+        self.revision = revision
+        """Of the last change that they include; pass it to ``Machine.watch``."""
+        self.may_be_stale = may_be_stale
+        """Whether they were read without asking a quorum."""
+
+
+class Change(Discreet, Generic[V], kw_only=True):
+    """One changed row, from ``Machine.watch``."""
+
+    key: str
+    value: V | None
+    """``None`` if the row was deleted."""
+    deleted: bool
+    revision: int
+    """The same for all rows that one command changed."""
+
+
+class Lease(Value, kw_only=True):
+    """A lease that this program holds, from ``Machine.lease``."""
+
+    name: str
+    token: int
+    """The fencing token: greater than that of every earlier holder."""
+
+
+class LeaseLost(LocalProtocolError):
+    """A lease could not be renewed in time, so its block was cancelled."""
+
+
+class Caller(Protocol):
+    """Carries out what a program asks of one machine."""
+
+    async def call(
+        self, name: str, args: Sequence[Any], kwargs: Mapping[str, Any], key: bytes
+    ) -> Any: ...
+    async def read(self, prefix: str, *, local: bool) -> Rows[Any]: ...
+    def watch(self, prefix: str, after: int | None) -> AsyncIterator[Change[Any]]: ...
+    def lease(self, name: str, seconds: float) -> AbstractAsyncContextManager[Lease]: ...
+    def waiting_for(self) -> str: ...
 
 
 class Machine(Generic[V]):
     """Base of a replicated state machine: ``rows`` with values of type ``V``, and commands.
 
-    Every node runs every command, so a command may depend only on its arguments, ``rows``,
-    ``sender`` and ``time_ms``. ``node.machine(cls)`` gives the object whose commands are awaited.
+    A command may depend only on its arguments, ``rows``, ``leases``, ``sender`` and ``time_ms``.
+    ``node.machine(cls)`` gives the object whose commands are awaited. An object that you make
+    yourself runs them on its own ``rows``, without a node: use that in unit tests.
+
+    ``class Beds(Machine[Bed], version=2)`` declares a change that needs ``migrate_row``.
     """
 
     rows_max: ClassVar[int] = 100_000
     """A command that would make more rows fails."""
 
-    rows: MutableMapping[str, V]
-    """Inside a command: the state, in the order of its keys. Values are copies: assign them."""
-    sender: bytes
+    sender: bytes = bytes(32)
     """Inside a command: the key of the device that called it."""
-    time_ms: int
+    time_ms: int = 0
     """Inside a command: the block's time, in milliseconds since 1970."""
 
     _caller: Caller | None = None
+    _once_key: bytes = b""
+    _leases_of: Callable[[], Mapping[str, int]] | None = None
+    """Set while a command runs on this object."""
+    _class_version: ClassVar[int] = 1
     _rules: ClassVar[Rules]
+
+    def __init_subclass__(cls, *, version: int | None = None, **others: Any) -> None:
+        super().__init_subclass__(**others)
+        if version is not None:
+            if not isinstance(version, int) or not 1 <= version <= VERSION_MAX:
+                raise ConfigError(say("{0} is a number from 1 to {1}", "version", VERSION_MAX))
+            cls._class_version = version
+
+    if TYPE_CHECKING:
+        rows: MutableMapping[str, V]
+        """Inside a command: the state, in the order of its keys. Values are copies: assign them."""
+        leases: Mapping[str, int]
+        """Inside a command: the fencing token of each lease that is held now."""
+    else:
+
+        @cached_property
+        def rows(self):
+            """Inside a command: the state, in the order of its keys. Assign values to change it."""
+            if self._caller is not None:
+                raise AttributeError("`rows` exists only inside a command: use `await read()`")
+            return {}
+
+        @cached_property
+        def leases(self):
+            """Inside a command: the fencing token of each lease that is held now."""
+            if self._caller is not None:
+                raise AttributeError("`leases` exists only inside a command")
+            return self._leases_of() if self._leases_of else {}
 
     @classmethod
     def kinds(cls) -> tuple[Kind[Any], ...]:
         """Its transaction types, for ``open_node(kinds=...)``; ``join`` registers them itself."""
         return rules_of(cls).kinds
 
-    async def read(self, prefix: str = "") -> dict[str, V]:
-        """The rows whose keys begin with ``prefix``. Linearizable, so it waits for a quorum."""
-        return dict(rules_of(type(self)).rows(await self._calling().current(), prefix))
+    @classmethod
+    def migrate_row(cls, row: Any, version: int) -> Any:
+        """Override it to convert a row that an earlier ``version`` wrote, given as plain JSON."""
+        return row
+
+    async def read(self, prefix: str = "", *, local: bool = False) -> Rows[V]:
+        """The rows whose keys begin with ``prefix``. Linearizable, so it waits for a quorum.
+
+        With ``local`` it returns at once what is final on this node, which may be stale.
+        """
+        return await self._calling().read(prefix, local=local)
+
+    def watch(self, prefix: str = "", *, after: int | None = None) -> AsyncIterator[Change[V]]:
+        """Iterate over the changes of rows in their order, until the node closes.
+
+        It begins above the revision ``after``, or else now. Raises ``Compacted`` if those changes
+        are no longer kept.
+        """
+        return self._calling().watch(prefix, after)
+
+    def once(self, key: str) -> Self:
+        """This machine, for one call that runs only once however often it is repeated with ``key``.
+
+        A repeat, from any node, gets the outcome of the first call.
+        """
+        if not isinstance(key, str) or not 0 < len(key.encode()) <= KEY_BYTES_MAX:
+            raise InvalidTransaction(say("a key is a text of 1 to {0} bytes", KEY_BYTES_MAX))
+        keyed = object.__new__(type(self))
+        keyed._caller, keyed._once_key = self._calling(), key.encode()
+        return keyed
+
+    def lease(self, name: str, seconds: float = 10) -> AbstractAsyncContextManager[Lease]:
+        """Wait for the lease ``name``, renew it while the block runs, and then give it back.
+
+        Another holder gets it ``seconds`` after the last renewal. Before that can happen, the block
+        is cancelled and ``LeaseLost`` is raised.
+        """
+        return self._calling().lease(name, seconds)
+
+    def waiting_for(self) -> str:
+        """Why a call cannot finish now, and what helps; empty if nothing is known to be wrong."""
+        return self._calling().waiting_for()
 
     def _calling(self) -> Caller:
-        if self._caller is None:
+        if self._leases_of is not None:
             raise LocalProtocolError(
                 "commands and `read` are for the object that node.machine() gives",
                 hint="inside a command, use self.rows and plain methods",
             )
-        return self._caller
+        return self._caller or _WithoutNode(self)
 
 
 class Command(Generic[P, R]):
-    """A method marked by ``command``; on the object of ``node.machine`` it is a coroutine."""
+    """A method marked by ``command``; on an object of its machine it is a coroutine."""
 
     def __init__(self, method: Callable[..., R], since: int) -> None:
         self.method = method
@@ -157,7 +274,10 @@ class Command(Generic[P, R]):
         self, machine: Machine[Any], owner: type
     ) -> Callable[P, Coroutine[Any, Any, R]]: ...
     def __get__(self, machine: Machine[Any] | None, owner: type) -> Any:
-        return self if machine is None else partial(machine._calling().call, self.name)
+        if machine is None:
+            return self
+        caller, key = machine._calling(), machine._once_key
+        return lambda *args, **kwargs: caller.call(self.name, args, kwargs, key)
 
     @cached_property
     def signature(self) -> inspect.Signature:
@@ -165,21 +285,62 @@ class Command(Generic[P, R]):
         return inspect.signature(partial(self.method, None))
 
     @cached_property
-    def takes(self) -> Any:
-        """The type of its arguments, as one tuple."""
-        hints = get_type_hints(self.method, include_extras=True)
-        return tuple[tuple(hints.get(name, Any) for name in self.signature.parameters)]  # type: ignore[misc]
+    def _hints(self) -> dict[str, Any]:
+        return get_type_hints(self.method, include_extras=True)
 
     @cached_property
-    def gives(self) -> Any:
-        """The type of its result."""
-        return get_type_hints(self.method, include_extras=True).get("return", Any)
+    def takes(self) -> tuple[Json, ...]:
+        """For each ``n``, its first ``n`` arguments as one tuple."""
+        hints = tuple(self._hints.get(name, Any) for name in self.signature.parameters)
+        return tuple(Json(tuple[hints[:n]]) for n in range(len(hints) + 1))  # type: ignore[misc]
+
+    @cached_property
+    def gives(self) -> Json:
+        """Its result."""
+        return Json(self._hints.get("return", Any))
+
+    @cached_property
+    def types(self) -> tuple[Type, Type]:
+        """Its arguments and its result, for the schema."""
+        parts = tuple(
+            Part(name, type_of(self._hints.get(name, Any)), each.default is not each.empty)
+            for name, each in self.signature.parameters.items()
+        )
+        return Type("tuple", parts), type_of(self.gives.annotation)
+
+    @cached_property
+    def _keywords(self) -> tuple[str, ...]:
+        """The names of its last arguments, which are keyword-only."""
+        parameters = self.signature.parameters.values()
+        return tuple(each.name for each in parameters if each.kind == each.KEYWORD_ONLY)
+
+    def bind(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> tuple[Any, ...]:
+        """All arguments of a call, in order. Raises ``TypeError``."""
+        if not kwargs and not self._keywords and len(args) == len(self.signature.parameters):
+            return tuple(args)
+        bound = self.signature.bind(*args, **kwargs)
+        bound.apply_defaults()
+        return tuple(bound.arguments.values())
+
+    def values(self, arguments: bytes) -> tuple[Any, ...]:
+        """The arguments of a call; those that older code did not send get their defaults."""
+        try:
+            return tuple(self.takes[-1].decode(arguments))
+        except msgspec.ValidationError:
+            sent = len(msgspec.json.decode(arguments, type=list[msgspec.Raw]))
+            rest = [each.default for each in self.signature.parameters.values()][sent:]
+            if not rest or any(each is inspect.Parameter.empty for each in rest):
+                raise
+        return tuple(
+            self.takes[-1].decode(ENCODER.encode((*self.takes[sent].decode(arguments), *rest)))
+        )
 
     def run(self, machine: Machine[Any], arguments: bytes) -> bytes:
         """Run the method; its encoded result."""
-        values = zip(self.signature.parameters, _decode(arguments, self.takes), strict=True)
-        bound = inspect.BoundArguments(self.signature, dict(values))
-        return _encode(self.method(machine, *bound.args, **bound.kwargs), self.gives)
+        values = self.values(arguments)
+        split = len(values) - len(self._keywords)
+        named = dict(zip(self._keywords, values[split:], strict=True)) if self._keywords else {}
+        return self.gives.encode(self.method(machine, *values[:split], **named))
 
 
 class _Marks(Protocol):
@@ -191,7 +352,7 @@ def command(method: Callable[Concatenate[M, P], R], /) -> Command[P, R]: ...
 @overload
 def command(*, since: int) -> _Marks: ...
 def command(method: Callable[..., Any] | None = None, /, *, since: int = 1) -> Any:
-    """Mark a method of a ``Machine`` as a command, which every node runs in the same order.
+    """Mark a method of a ``Machine`` as a command, which the network runs in one order.
 
     A command that is added to a running network gets a ``since`` above all earlier ones.
     """
@@ -202,42 +363,61 @@ class Rules:
     """The transaction types of one ``Machine``. Raises ``ConfigError`` if it cannot have any."""
 
     def __init__(self, machine: type[Machine[Any]]) -> None:
-        self._machine = machine
+        self.machine, self.version = machine, machine._class_version
         self.name = machine.__name__.lower()
-        self._prefix = f"x/{self.name}/".encode()
-        self._value = _value_type(machine)
-        self._commands: dict[str, Command[Any, Any]] = dict(
+        self.prefix = f"x/{self.name}/".encode()
+        values = Json(_value_type(machine))
+        self.store = RowStore(self.prefix, values, self.version, machine.migrate_row)
+        self.commands: dict[str, Command[Any, Any]] = dict(
             inspect.getmembers(machine, lambda member: isinstance(member, Command))
         )
-        if not self._commands or not all(map(self._is_sound, self._commands.values())):
+        if not self.commands or not all(map(self._is_sound, self.commands.values())):
             raise ConfigError(
                 say("{0} is no state machine", machine.__name__),
                 hint="it needs commands: plain methods without *args, not called `read` or "
                 "`kinds`, with names of up to 30 ASCII letters",
             )
-        first = min(each.since for each in self._commands.values())
-        self._kinds = {name: self._kind(name, each.since) for name, each in self._commands.items()}
+        first = min(each.since for each in self.commands.values())
+        self._kinds = {name: self._kind(name, each.since) for name, each in self.commands.items()}
         self._kinds["read"] = self._kind("read", first)
-        self.kinds = tuple(self._kinds.values())
+        self.group: Kind[groups.Group] = Kind(
+            name=f"{self.name}.calls.group",
+            body=self._body("group", groups.Group),
+            check=groups.check,
+            apply=partial(groups.apply, self),
+            changes=groups.weight,
+            since=first,
+            needs=7,
+            skippable=True,
+            prunable=True,
+        )
+        self.kinds = (*self._kinds.values(), self.group)
+        self.failures: dict[tuple[bytes, int], BaseException] = {}
+        """What commands raised here, by entry and place in it."""
+        self.extends = lru_cache(4)(self._extends)
 
     def _is_sound(self, each: Command[Any, Any]) -> bool:
         parameters = each.signature.parameters.values()
         return (
             all(name.isascii() and len(name) <= NAME_CHARS_MAX for name in (self.name, each.name))
-            and not hasattr(Machine, each.name)
+            and each.name not in RESERVED
             and not inspect.iscoroutinefunction(each.method)
             and all(one.kind not in (one.VAR_POSITIONAL, one.VAR_KEYWORD) for one in parameters)
         )
 
+    def _body(self, name: str, base: type[Wire]) -> Any:
+        """The body's module says whose editions ``since`` counts: the application's."""
+        return msgspec.defstruct(name, [], bases=(base,), module=self.machine.__module__)
+
     def _kind(self, name: str, since: int) -> Kind[Any]:
-        each = self._commands.get(name)
+        each = self.commands.get(name)
         return Kind(
             name=f"{self.name}.{name}",
-            # The body's module says whose editions ``since`` counts: the application's.
-            body=msgspec.defstruct(name, [], bases=(Call,), module=self._machine.__module__),
-            check=partial(_check, each.takes if each else tuple[()]),
-            apply=partial(self._apply, each) if each else lambda act, view: None,
+            body=self._body(name, Call),
+            check=partial(_check, each),
+            apply=partial(self._apply, name) if each else lambda act, view: None,
             since=since,
+            skippable=each is not None,
             prunable=True,
         )
 
@@ -245,75 +425,137 @@ class Rules:
         """The type of a command, or that of ``read``."""
         return self._kinds[name]
 
+    @cached_property
+    def schema(self) -> Schema:
+        """The types of this class."""
+        commands = {name: each.types for name, each in self.commands.items()}
+        return Schema(self.version, type_of(self.store.values.annotation), commands)
+
+    @cached_property
+    def schema_json(self) -> bytes:
+        """``schema`` as the ledger records it."""
+        return ENCODER.encode(self.schema)
+
+    def _extends(self, agreed: bytes) -> bool:
+        """Whether this class can act as the one with that schema."""
+        older = read_schema(agreed)
+        return older.version == self.version and not conflict(older, self.schema)
+
+    # --- calling ------------------------------------------------------------------------------
+
     def arguments(self, name: str, args: Sequence[Any], kwargs: Mapping[str, Any]) -> bytes:
         """The arguments of a call, encoded. Raises ``TypeError`` or ``InvalidTransaction``."""
-        each = self._commands[name]
-        bound = each.signature.bind(*args, **kwargs)
-        bound.apply_defaults()
+        each = self.commands[name]
+        values = each.bind(args, kwargs)
         try:
-            return _encode(tuple(bound.arguments.values()), each.takes)
+            return each.takes[-1].encode(values)
         except (TypeError, ValueError, msgspec.MsgspecError) as error:
             raise InvalidTransaction(say("{0}: {1}", name, str(error))) from None
 
-    def _apply(self, each: Command[Any, Any], act: Act[Call], view: View) -> None:
-        if act.context.provisional:
-            return  # nobody reads a machine's rows before they are final
+    def arguments_under(self, agreed: bytes, name: str, arguments: bytes) -> bytes | None:
+        """The same call for seats with the agreed schema; ``None`` if they cannot run it."""
+        if agreed == self.schema_json:
+            return arguments
+        older, each = read_schema(agreed), self.commands[name]
+        if older.version != self.version or name not in older.commands:
+            return None
+        narrowed = narrow(arguments, takes := older.commands[name][0])
+        is_whole = each.values(narrowed) == each.values(arguments)
+        return narrowed if is_whole and fits(msgspec.json.decode(narrowed), takes) else None
+
+    def value_of(self, name: str, outcome: bytes, cause: BaseException | None = None) -> Any:
+        """What a command returned. Raises ``CommandFailed`` if it raised."""
+        mark, rest = outcome[:1], outcome[1:]
+        if mark == REFUSED:
+            raise CommandFailed(rest.decode())
+        if mark == RAISED:
+            text = say("{0} raised {1}, and changed nothing", name, rest.decode())
+            raise CommandFailed(text) from cause
+        return self.commands[name].gives.decode(rest)
+
+    def outcome(self, state: Readable, entry: Entry, slot: int) -> bytes | None:
+        """The outcome of a call that was a transaction of its own; ``None`` if it is gone."""
+        row = state.get(self._outcome_key(entry, slot)) or b""
+        return row[32:] if row[:32] == entry.id else None
+
+    def rows(self, state: Readable, prefix: str = "") -> Iterator[tuple[str, Any]]:
+        """The rows in ``state`` whose keys begin with ``prefix``."""
+        return self.store.scan(state, prefix)
+
+    # --- executing ----------------------------------------------------------------------------
+
+    def execute(
+        self,
+        name: str,
+        arguments: bytes,
+        act: Act[Any],
+        state: Readable,
+        place: int = 0,
+        older: Schema | None = None,
+    ) -> Effect:
+        """Run a command without changing ``state``; with ``older``, as code with those types."""
+        time_ms = act.context.time_ms
+
+        def attempt(caught: type[BaseException]) -> Effect:
+            machine = object.__new__(self.machine)
+            machine.sender, machine.time_ms = act.entry.author, time_ms
+            machine._leases_of = partial(Tokens, state, self.prefix, time_ms)
+            effect, error = self.run(machine, name, arguments, state, older, caught)
+            if error is not None:
+                traceback.clear_frames(error.__traceback__)
+                self.failures[act.entry.id, place] = error
+                if len(self.failures) > FAILURES_MAX:
+                    del self.failures[next(iter(self.failures))]
+            return effect
+
         try:
-            outcome, layer = self._run(each, act, view, Exception)
+            return attempt(Exception)
         except Exception:
             raise  # the clause below is only for what is no ordinary error
         except BaseException as stop:
             # SystemExit or the like. If the command raises it, it does so again, on every node
             # and after every restart. If a signal handler did, it must not get into the state.
-            outcome, layer = self._run(each, act, view, BaseException)
-            if outcome != _raised(stop):
+            effect = attempt(BaseException)
+            if effect[0] != _raised(stop):
                 raise
-        if outcome.startswith(_RETURNED):
-            for key, value in layer.writes.items():
-                if value is None:
-                    view.delete(key)
-                else:
-                    view.put(key, value)
-        view.put(self._outcome_key(act.entry, act.body.slot), act.entry.id + outcome)
+            return effect
 
-    def _run(
-        self, each: Command[Any, Any], act: Act[Call], view: View, caught: type[BaseException]
-    ) -> tuple[bytes, Layer]:
-        """The outcome of a command, and what it would write."""
-        layer = Layer(view)
-        machine = object.__new__(self._machine)
-        machine.rows = _Rows(layer, self._prefix, self._value, self._machine.rows_max)
-        machine.sender, machine.time_ms = act.entry.author, act.context.time_ms
+    def run(
+        self,
+        machine: Machine[Any],
+        name: str,
+        arguments: bytes,
+        state: Readable,
+        older: Schema | None = None,
+        caught: type[BaseException] = Exception,
+    ) -> tuple[Effect, BaseException | None]:
+        """Run a command on ``machine``: what it did, and an error that it did not mean to raise."""
+        agreed = older.rows if older else None
+        machine.rows = rows = CommandRows(self.store, state, self.machine.rows_max, agreed)
         try:
-            outcome = _RETURNED + each.run(machine, act.body.arguments)
+            result = self.commands[name].run(machine, arguments)
         except (StorageError, MemoryError):
             raise  # this node's trouble, which the others do not share
         except CommandFailed as error:
-            outcome = _REFUSED + str(error)[:REASON_CHARS_MAX].encode(errors="replace")
+            return (REFUSED + str(error)[:REASON_CHARS_MAX].encode(errors="replace"), {}, 0), None
         except caught as error:
-            outcome = _raised(error)
-        return outcome, layer
+            return (_raised(error), {}, 0), error
+        result = narrow(result, older.commands[name][1]) if older else result
+        return (RETURNED + result, rows.writes, len(rows) if rows.writes else 0), None
+
+    def _apply(self, name: str, act: Act[Call], view: View) -> None:
+        if act.context.provisional:
+            return  # nobody reads a machine's rows before they are final
+        outcome, writes, count = self.execute(name, act.body.arguments, act, view)
+        if writes:
+            self.store.write(view, writes, count)
+            if (history := History(view, self.prefix)).exists:  # only from edition 7 on
+                history.add(writes)
+                history.save(view)
+        view.put(self._outcome_key(act.entry, act.body.slot), act.entry.id + outcome)
 
     def _outcome_key(self, entry: Entry, slot: int) -> bytes:
-        return self._prefix + b"o/" + entry.author + bytes([slot])
-
-    def result(self, name: str, state: Readable, entry: Entry, slot: int) -> Any:
-        """What a final command returned. Raises ``CommandFailed`` if it raised."""
-        row = state.get(self._outcome_key(entry, slot)) or b""
-        if row[:32] != entry.id:  # only a copy of this home can have used the slot meanwhile
-            raise LocalProtocolError(say("{0} was run, but its result is gone", name))
-        outcome, rest = row[32:33], row[33:]
-        if outcome == _REFUSED:
-            raise CommandFailed(rest.decode())
-        if outcome == _RAISED:
-            raise CommandFailed(say("{0} raised {1}, and changed nothing", name, rest.decode()))
-        return _decode(rest, self._commands[name].gives)
-
-    def rows(self, state: Readable, prefix: str = "") -> Iterator[tuple[str, Any]]:
-        """The rows in ``state`` whose keys begin with ``prefix``."""
-        start = self._prefix + b"r/"
-        for key, raw in state.scan(start + prefix.encode()):
-            yield key[len(start) :].decode(), msgspec.json.decode(raw, type=self._value)
+        return self.prefix + b"o/" + entry.author + bytes([slot])
 
 
 def rules_of(machine: type[Machine[Any]]) -> Rules:
@@ -323,52 +565,65 @@ def rules_of(machine: type[Machine[Any]]) -> Rules:
     return machine._rules
 
 
-class _Rows(MutableMapping[str, Any]):
-    """``Machine.rows``; what exceeds a limit raises ``CommandFailed``."""
+class _Nothing:
+    """A state without rows."""
 
-    def __init__(self, layer: Layer, prefix: bytes, value: Any, rows_max: int) -> None:
-        self._layer = layer
-        self._start = prefix + b"r/"
-        self._count = prefix + b"n"
-        self._value = value
-        self._rows_max = rows_max
+    def get(self, key: bytes) -> bytes | None:
+        return None
 
-    def __getitem__(self, key: str) -> Any:
-        raw = self._layer.get(self._start + key.encode())
-        if raw is None:
-            raise KeyError(key)
-        return msgspec.json.decode(raw, type=self._value)
+    def scan(self, prefix: bytes) -> Iterator[tuple[bytes, bytes]]:
+        return iter(())
 
-    def __setitem__(self, key: str, value: Any) -> None:
-        if len(key.encode()) > KEY_BYTES_MAX:
-            raise _TooLarge("a key of more than {0} bytes", KEY_BYTES_MAX)
-        self._write(key, _encode(value, self._value))
 
-    def __delitem__(self, key: str) -> None:
-        if key not in self:
-            raise KeyError(key)
-        self._write(key, None)
+class _WithoutNode:
+    """Runs commands on the ``rows`` of a plain object, with a node's checks and limits."""
 
-    def _write(self, key: str, raw: bytes | None) -> None:
-        layer, place = self._layer, self._start + key.encode()
-        count = len(self) + (raw is not None) - (layer.get(place) is not None)
-        if count > self._rows_max:
-            raise _TooLarge("more than {0} rows", self._rows_max)
-        if place not in layer.writes and len(layer.writes) > WRITES_MAX:  # one is the count
-            raise _TooLarge("more than {0} rows changed by one command", WRITES_MAX)
-        layer.put(self._count, count.to_bytes(8, "big"))
-        layer.writes[place] = raw
+    def __init__(self, plain: Machine[Any]) -> None:
+        self._plain, self._rules = plain, rules_of(type(plain))
+        self._outcomes: dict[bytes, bytes] = vars(plain).setdefault("_once_outcomes", {})
 
-    def __iter__(self) -> Iterator[str]:
-        return (key[len(self._start) :].decode() for key, _ in self._layer.scan(self._start))
+    def _state(self) -> Layer:
+        state, store, rows = Layer(_Nothing()), self._rules.store, self._plain.rows
+        store.write(state, {key.encode(): store.encode(rows[key]) for key in rows}, len(rows))
+        return state
 
-    def __len__(self) -> int:
-        return int.from_bytes(self._layer.get(self._count) or b"", "big")
+    async def call(
+        self, name: str, args: Sequence[Any], kwargs: Mapping[str, Any], key: bytes
+    ) -> Any:
+        rules, plain = self._rules, self._plain
+        arguments = rules.arguments(name, args, kwargs)
+        if key in self._outcomes:
+            return rules.value_of(name, self._outcomes[key])
+        machine = object.__new__(rules.machine)
+        machine.sender, machine.time_ms = plain.sender, plain.time_ms
+        machine._leases_of = lambda: plain.leases
+        (outcome, writes, _), error = rules.run(machine, name, arguments, self._state())
+        for changed, raw in writes.items():
+            if raw is None:
+                plain.rows.pop(changed.decode(), None)
+            else:
+                plain.rows[changed.decode()] = rules.store.decode(raw)
+        if key:
+            self._outcomes[key] = outcome
+        return rules.value_of(name, outcome, error)
+
+    async def read(self, prefix: str, *, local: bool) -> Rows[Any]:
+        return Rows(self._rules.rows(self._state(), prefix), 0, may_be_stale=local)
+
+    def watch(self, *_: object) -> NoReturn:
+        raise LocalProtocolError(
+            "watches and leases need a node", hint="use the object that node.machine() gives"
+        )
+
+    lease = watch
+
+    def waiting_for(self) -> str:
+        return ""
 
 
 def _raised(error: BaseException) -> bytes:
     """Only its class: the text may differ between Pythons, and the state must not."""
-    return _RAISED + type(error).__name__[:REASON_CHARS_MAX].encode()
+    return RAISED + type(error).__name__[:REASON_CHARS_MAX].encode()
 
 
 def _value_type(machine: type) -> Any:
@@ -378,60 +633,12 @@ def _value_type(machine: type) -> Any:
     return Any if isinstance(given, TypeVar) else given
 
 
-def _check(takes: Any, act: Act[Call], view: View) -> Checked:
+_NO_ARGUMENTS: Final = Json(tuple[()])
+
+
+def _check(each: Command[Any, Any] | None, act: Act[Call], view: View) -> Checked:
     try:
-        _decode(act.body.arguments, takes)
+        (each.takes[-1] if each else _NO_ARGUMENTS).decode(act.body.arguments)
     except (ValueError, msgspec.MsgspecError):
         return Rejection.MALFORMED
     return None
-
-
-def _encode(value: Any, kind: Any) -> bytes:
-    """JSON that reads back as ``kind``."""
-    raw = _ENCODER.encode(value)
-    _decode(raw, kind)
-    _check_writable(value)
-    # JSON alone takes bytes and their Base64 text for each other.
-    msgspec.convert(msgspec.to_builtins(value, builtin_types=_BINARY), kind, builtin_types=_BINARY)
-    return raw
-
-
-def _check_writable(value: Any) -> None:
-    """Refuse NaN, which would become None, and sets of sets, whose order differs between nodes."""
-    if isinstance(value, float) and not math.isfinite(value):
-        raise msgspec.ValidationError("Expected a finite `float`")
-    if isinstance(value, set | frozenset) and not all(a < b for a, b in pairwise(sorted(value))):
-        raise msgspec.ValidationError("Expected a `set` that can be sorted")
-    for part in _parts(value):
-        _check_writable(part)
-
-
-def _parts(value: Any) -> Iterable[Any]:
-    if isinstance(value, dict):
-        return value.values()
-    if isinstance(value, list | tuple | set | frozenset):
-        return value
-    if isinstance(value, msgspec.Struct):
-        return msgspec.structs.astuple(value)
-    fields = (
-        dataclasses.fields(value)
-        if dataclasses.is_dataclass(value)
-        else getattr(value, "__attrs_attrs__", ())
-    )
-    return [getattr(value, field.name, None) for field in fields]
-
-
-def _decode(raw: bytes, kind: Any) -> Any:
-    if len(raw) > VALUE_BYTES_MAX:
-        raise _TooLarge("a value of more than {0} bytes", VALUE_BYTES_MAX)
-    brackets = _BRACKETS.findall(_STRINGS.sub(b"", raw))
-    if max(accumulate(1 if each in b"[{" else -1 for each in brackets), default=0) > DEPTH_MAX:
-        raise _TooLarge("a value nested more than {0} deep", DEPTH_MAX)
-    return msgspec.json.decode(raw, type=kind)
-
-
-class _TooLarge(CommandFailed, ValueError):
-    """A limit was exceeded. The text is part of the state, so it must never be reworded."""
-
-    def __init__(self, text: str, limit: int) -> None:
-        super().__init__(text.format(limit))

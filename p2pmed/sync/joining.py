@@ -64,9 +64,13 @@ class _Peer(Mutable):
 
 
 class Joining:
-    """One attempt. ``executed``: up to where the ledger is executed here, which is of no use."""
+    """One attempt. ``executed``: up to where the ledger is executed here, which is of no use.
 
-    def __init__(self, gathered: Gathering, executed: int) -> None:
+    A node that ``is_astray`` cannot execute its way on, and says so by naming that height.
+    """
+
+    def __init__(self, gathered: Gathering, executed: int, *, is_astray: bool = False) -> None:
+        self._above = executed if is_astray else 0
         self.gathered = gathered
         self._executed = executed
         self._peers: dict[bytes, _Peer] = {}
@@ -125,7 +129,7 @@ class Joining:
         if state.following is not None and not any(isinstance(ask, OutlineAsk) for ask in asked):
             fresh = peer != self._giver and self._giver not in self._peers
             if fresh or peer == self._giver:
-                height, start = (0, b"") if fresh else (state.height, state.following)
+                height, start = (self._above, b"") if fresh else (state.height, state.following)
                 return OutlineAsk(ledger=state.ledger, height=height, start=start)
         if state.awaited is not None and not any(isinstance(ask, OrderAsk) for ask in asked):
             ledger, ordered = state.awaited

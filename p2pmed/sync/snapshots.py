@@ -53,7 +53,7 @@ class OutlineAsk(Wire, tag=70):
 
     ledger: Bytes32
     height: Count
-    """Of the state that is being read; 0 to begin."""
+    """Of the state that is being read. To begin: 0, or a height that the state must be above."""
     start: StateKey
 
 
@@ -208,6 +208,9 @@ class Giving:
         home = self._home()
         if home is None or home.ledger != ask.ledger or home.height == 0:
             return Outline(ledger=ask.ledger, height=0, start=b"", parts=(), following=b"")
+        held = home.state.held
+        if held is not None and not ask.start and held.height <= ask.height < home.height:
+            home.state.held = None  # the asker has that state, and cannot execute the next block
         held = self._read(home, ask.height, now)
         start = ask.start if ask.height == held.height else b""
         parts: list[PartRef] = []

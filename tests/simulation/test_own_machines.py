@@ -5,10 +5,12 @@ from __future__ import annotations
 from random import Random
 from typing import Any
 
+import msgspec
 import pytest
 from linearizable import Operation, Register, check
 
 import p2pmed
+from p2pmed.mesh.machines.groups import ANNOUNCE, outcomes_of
 from p2pmed.mesh.own_machine import rules_of
 from p2pmed.mesh.posts import Post
 from p2pmed.node.core import events
@@ -62,9 +64,12 @@ class Client:
             self.end(self.value())
         elif name == "read" and node.home.engine is not None:
             self.request = sim.command(node, events.ReadBarrier)
+        elif name == "read":
+            self.request = sim.submit(node, p2pmed.Draft(body=RULES.kind(name).body(0, b"[]")))
         else:
-            raw = b"[]" if name == "read" else RULES.arguments(name, arguments, {})
-            self.request = sim.submit(node, p2pmed.Draft(body=RULES.kind(name).body(0, raw)))
+            call = name, RULES.arguments(name, arguments, {}), b""
+            raw = msgspec.msgpack.encode([(ANNOUNCE, RULES.schema_json, b""), call])
+            self.request = sim.submit(node, p2pmed.Draft(body=RULES.group.body(1, raw)))
 
     def look(self) -> None:
         node, reply, name = self.node, self.sim.replies.get(self.request), self.call[0]
@@ -81,7 +86,8 @@ class Client:
             finals = [each for each in node.notices[self.seen :] if isinstance(each, events.Final)]
             if any(entry.id == each.id for final in finals for each in final.entries):
                 state = node.home.chain.state
-                self.end(self.value() if name == "read" else RULES.result(name, state, entry, 0))
+                got = outcomes_of(state, RULES.prefix, node.key, entry.id)
+                self.end(self.value() if name == "read" else RULES.value_of(name, got[1]))
 
     def end(self, output: Any) -> None:
         self.note(ended=self.sim.now, output=output)

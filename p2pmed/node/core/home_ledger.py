@@ -154,6 +154,7 @@ class HomeLedger:
             weight=anchoring.registry.weight,
         )
         self.proven = ProvenBlocks(self.chain, carried_height(world.disk, self.ledger), end)
+        self._skippable, self._astray_at = anchoring.registry.skippable, 0
         self._room = ENTRIES_A_TURN
         """What weight of proven blocks may be applied before the next flush."""
         if not self.chain.knows_rules:
@@ -338,10 +339,13 @@ class HomeLedger:
 
     def advance(self, turn: Turn) -> None:
         """Apply proven blocks as far as their bodies are here, and one turn's worth at a time."""
-        while not self.halted and self._room > 0:
+        while not self.halted and not self.is_astray and self._room > 0:
             run, invalid = self.proven.next_run()
             if invalid:
                 height, kinds = self.chain.differing
+                if height == invalid and not self._skippable.isdisjoint(kinds):
+                    self._astray_at = invalid
+                    return
                 cause = f": {other_result(kinds)}" if kinds and height == invalid else ""
                 self.halt(turn, f"certified block {invalid} is invalid{cause}")
             if not run:
@@ -351,6 +355,14 @@ class HomeLedger:
                 self._apply(turn, stored)
             if self._room <= 0:
                 turn.when_durable(self._go_on)
+
+    @property
+    def is_astray(self) -> bool:
+        """Whether the application's code gives another result than a certified block states.
+
+        Only a snapshot leads on (``snapshots.py``).
+        """
+        return self._astray_at > self.chain.height
 
     @property
     def rests(self) -> bool:

@@ -9,7 +9,8 @@ successor (``succession.py``), of the last one of these, in which it then lives.
 
 When: a peer claims ``BLOCKS_BEHIND`` blocks more than are executed here; or any more, and nothing
 was executed for ``STUCK_MS``: what the next block orders may be pruned wherever one asks.
-Where entries expire, as soon as the next block is that old.
+Where entries expire, as soon as the next block is that old. With an application's machines, if it
+is a newcomer, or if their present code does not give what a certified block states.
 
 What is synced before what is said: a part of the new state before the next one is staged; its
 sum, the ends of the logs and the holes in them in one commit, before a vote or a frontier rests on
@@ -61,6 +62,8 @@ if TYPE_CHECKING:
 
 BLOCKS_BEHIND: Final = 1_024
 """Executing fewer is sooner done than fetching a state."""
+NEWCOMER_BLOCKS: Final = 16
+"""A node with machines that has executed fewer takes a snapshot if it is as many behind."""
 STUCK_MS: Final = 300_000
 LOOK_MS: Final = 250
 """Between two looks at what peers tell: each asks the disk, and a hostile member tells at will."""
@@ -74,6 +77,7 @@ class Snapshots:
         self.joining: Joining | None = None
         self.blocks_behind = BLOCKS_BEHIND
         """From how many on this node does not execute what it missed; may be set."""
+        self._has_machines = bool(replica.registry.skippable)
         self._disk = disk
         self._logs = replica.logs
         self._chains = replica.chains
@@ -114,9 +118,17 @@ class Snapshots:
             self.missing.deadline,
             self.pruning.deadline,
             self.from_file.deadline,
-            self._look_at,
+            self._look_due,
             joining,
         )
+
+    @property
+    def _look_due(self) -> Instant | None:
+        home = self._ledgers.home
+        is_free = self.joining is None and self.from_file.gathered is None and bool(self._links)
+        if home is not None and home.is_astray and is_free and not (home.halted or home.rests):
+            return self._again_at
+        return self._look_at
 
     def on_deadline(self, turn: Turn) -> None:
         """Let each core act that is due."""
@@ -124,7 +136,7 @@ class Snapshots:
             self.giving.on_deadline(turn.now)
         if turn.due(self.missing.deadline):
             self.missing.ask(turn)
-        if turn.due(self._look_at):
+        if turn.due(self._look_due):
             self._look_at = None
             self.look(turn)
         self.pruning.on_deadline(turn)
@@ -216,7 +228,8 @@ class Snapshots:
         if behind > 0 and self.expiry.days is not None:
             stuck = stuck or self.expiry.has_block_passed(home.proven.following())
             self._look_at = self._again_at
-        if behind >= self.blocks_behind or stuck:
+        is_new = self._has_machines and height < NEWCOMER_BLOCKS <= behind
+        if behind >= self.blocks_behind or stuck or is_new or home.is_astray:
             self._begin(turn, home, line)
         elif behind <= 0 and self._litter:
             self._sweep(turn)
@@ -224,7 +237,8 @@ class Snapshots:
     def _begin(self, turn: Turn, home: HomeLedger, line: Line) -> None:
         """Ask for the state of the last ledger of ``line``."""
         gathered = self.gather(turn, home, line)
-        self.joining = Joining(gathered, home.chain.height if len(line) == 1 else 0)
+        executed = home.chain.height if len(line) == 1 else 0
+        self.joining = Joining(gathered, executed, is_astray=home.is_astray)
         for peer in self._links:
             self.joining.up(peer)
         self._join(turn)
@@ -264,7 +278,7 @@ class Snapshots:
         more = self._chains.claimed(home.ledger) > self._chains.height(home.ledger)
         if joining.is_vain and not (more and self._ledgers.succession.is_open(home)):
             self._give_up(turn)
-            self._again_at = Instant(turn.now + HOLD_MS)
+            self._again_at = Instant(turn.now + (4 * LOOK_MS if home.is_astray else HOLD_MS))
             return
         try:
             total = joining.proven()

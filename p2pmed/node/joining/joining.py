@@ -8,7 +8,6 @@ discards it.
 from __future__ import annotations
 
 import asyncio
-import logging
 from collections.abc import AsyncIterator, Collection, Iterable
 from contextlib import asynccontextmanager
 from pathlib import Path
@@ -22,13 +21,13 @@ from p2pmed.kinds.retention import DAYS_MAX, Retention
 from p2pmed.kinds.roles import SUPERVISORS
 from p2pmed.limits import VALIDATORS_MAX
 from p2pmed.mesh.posts import POST
-from p2pmed.node.core.events import Alarm
-from p2pmed.node.core.home_ledger import OTHER_RULES, other_result
+from p2pmed.node.core.home_ledger import OTHER_RULES
 from p2pmed.node.home.config import Config, read_config
 from p2pmed.node.home.kinds import has_medicine
 from p2pmed.node.joining import invitations, settling
 from p2pmed.node.joining.folders import is_vacant
 from p2pmed.node.joining.invitations import JOINING, Invitation
+from p2pmed.node.joining.machines import catch_up, check_changes, tend
 from p2pmed.node.joining.settling import ANYBODY, Village, is_refused, loyal, own_village
 from p2pmed.node.laptops.issuing import own_credential
 from p2pmed.node.node import Node, open_node
@@ -41,10 +40,7 @@ from p2pmed.wire import codec
 if TYPE_CHECKING:
     from p2pmed.mesh.own_machine import Machine
 
-log = logging.getLogger("p2pmed.node")
-
 LOOK_S: Final = 0.02
-WATCH_S: Final = 1.0
 MB_MAX: Final = 100_000_000
 REFUSED_S: Final = 3.0
 """A refusal has no words, and a peer that stops looks alike: only one that lasts is believed."""
@@ -83,9 +79,9 @@ async def join(
     ``topics`` gives a medical node topics, which changes its rules. ``loopback`` keeps the node on
     this machine. ``config`` overrides ``p2pmed.toml``.
 
-    Raises ``ConfigError`` (a damaged invitation, one of another network, nobody in reach),
-    ``CredentialError`` (a closed one) and what ``open_node`` raises. A first join that fails leaves
-    no folder.
+    Raises ``ConfigError`` (a damaged invitation, one of another network, nobody in reach, a class
+    that has changed in a way that cannot work), ``CredentialError`` (a closed invitation) and what
+    ``open_node`` raises. A first join that fails leaves no folder.
     """
     home = Path(folder)
     is_known = invitation is None and (home / HomeFile.KEYSTORE).exists()
@@ -108,10 +104,13 @@ async def join(
             config=_settings(settings, replace(kept, max_mb=max_mb), engine),
         ) as node:
             await _settled(node, village, patience_s)
+            if machines and (home / JOINING).exists():
+                await catch_up(node, patience_s)
+            check_changes(node, machines)
             _check_ledger(node, engine)
             await in_thread(_admit, home)
             node.inner.ends_at_halt = True
-            async with _keeping(node, {kind.name for kind in kinds} - {POST.name}):
+            async with _keeping(node, machines):
                 yield node
     except Exception as error:
         if not isinstance(error, InUse):
@@ -246,32 +245,10 @@ def _check_ledger(node: Node, engine: str | None) -> None:
         )
 
 
-async def _watch(node: Node, commands: Collection[str]) -> None:
-    """Background task: log a halt, and raise an alarm for a command that differs here.
-
-    A seat refuses such a block without halting, so without the alarm calls would only wait.
-    """
-    told = ""
-    while True:
-        await asyncio.sleep(WATCH_S)
-        home = node.inner.replica.home
-        _, kinds = home.chain.differing if home else (0, ())
-        differing = [kind for kind in kinds if kind in commands]
-        if halted := node.inner.halted:
-            trouble = f"the ledger is halted: {halted}"
-        else:
-            trouble = other_result(differing) if differing else ""
-        if trouble and trouble != told:
-            log.error("%s", trouble)
-            if not halted:
-                node.on_notice(Alarm("other_result", (), trouble))
-        told = trouble
-
-
 @asynccontextmanager
-async def _keeping(node: Node, commands: Collection[str]) -> AsyncIterator[None]:
+async def _keeping(node: Node, machines: Collection[type[Machine[Any]]]) -> AsyncIterator[None]:
     with node.sessions.unattended():  # a task takes the context in which it was made
-        chores = [_watch(node, commands)]
+        chores = [tend(node, machines)]
         tasks = [asyncio.create_task(chore) for chore in chores]
     try:
         yield

@@ -1,25 +1,51 @@
-"""``node.machine``: call the commands of a replicated state machine, and read its rows."""
+"""``node.machine``: call, read, watch and lease a replicated state machine through a node."""
 
 from __future__ import annotations
 
 import asyncio
-from contextlib import suppress
+import logging
+import secrets
+import traceback
+from collections.abc import AsyncIterator, Collection, Iterator, Mapping, Sequence
+from contextlib import asynccontextmanager, contextmanager, suppress
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
-from p2pmed.aio.receipts import Receipt
-from p2pmed.errors import CommandFailed, ConfigError, LocalProtocolError
+import msgspec
+
+from p2pmed.errors import ConfigError, InvalidTransaction, LocalProtocolError, P2pmedError
 from p2pmed.ledger.state import Readable
-from p2pmed.mesh.own_machine import SLOTS, Machine, Rules, rules_of
+from p2pmed.mesh.machines import groups, leases
+from p2pmed.mesh.machines.history import History
+from p2pmed.mesh.machines.rows import KEY_BYTES_MAX
+from p2pmed.mesh.machines.schema import conflict, read_schema
+from p2pmed.mesh.membership import member
+from p2pmed.mesh.own_machine import Change, Lease, LeaseLost, Machine, Rows, Rules, rules_of
+from p2pmed.node.core.events import Alarm
 from p2pmed.node.joining.allowance import Allowance
+from p2pmed.node.joining.calls import CallQueue
+from p2pmed.node.joining.obstacles import differing_commands
 from p2pmed.sentences import say
 
 if TYPE_CHECKING:
+    from p2pmed.node.node import Node
     from p2pmed.node.ports import Operator
+
+log = logging.getLogger("p2pmed.node")
 
 M = TypeVar("M", bound=Machine[Any])
 
-BARRIER_S: Final = 10.0
+BARRIER_S: Final = 3.0
 """After so long a reader looks again whether its node still has a seat."""
+COMPLAIN_S: Final = 5.0
+"""When nothing that waits has finished for so long, the log says why."""
+WATCH_S: Final = 0.5
+LOOK_S: Final = 0.05
+LEASE_USED: Final = 0.9
+"""The part of a lease that its holder uses: clocks drift, and cancelling takes time."""
+RELEASE_S: Final = 2.0
+NO_CAUSE: Final = (
+    "enough seats are in reach, but they have not decided; `p2pmed doctor` on each may tell why"
+)
 
 
 def bind(node: Operator, machine: type[M], allowance: Allowance) -> M:
@@ -40,54 +66,264 @@ class _Caller:
     """Each call waits as long as there is no quorum. A cancelled one may still be run later."""
 
     def __init__(self, node: Operator, rules: Rules, allowance: Allowance) -> None:
-        self._allowance = allowance
-        self._node = node
-        self._rules = rules
-        # The last one freed is used next, so that few rows hold outcomes. A cancelled call frees
-        # its slot at once: its log orders it before the next one.
-        self._slots = list(reversed(range(SLOTS)))
-        self._turns = asyncio.Semaphore(SLOTS)
-        """Serves callers in order; from a queue, a task that frees a slot would take it again."""
+        self._node, self._rules = node, rules
+        self.queue = CallQueue(node, rules, allowance)
+        self._under_way = self._finished = 0
+        self._timer: asyncio.TimerHandle | None = None
+        self._complained = ""
 
-    async def call(self, name: str, /, *args: Any, **kwargs: Any) -> Any:
-        arguments = self._rules.arguments(name, args, kwargs)
-        async with self._turns:
-            slot = self._slots.pop()
-            try:
-                receipt = await self._order(name, slot, arguments)
-                return self._rules.result(name, self._node.final_state(), receipt.entry, slot)
-            finally:
-                self._slots.append(slot)
+    def waiting_for(self) -> str:
+        return self.queue.obstacle()
 
-    async def current(self) -> Readable:
-        """The state, with all that was final anywhere before this call."""
-        node = self._node
+    @contextmanager
+    def _explained(self, what: str) -> Iterator[None]:
+        """While the block waits too long, log why; if it is cancelled, say so in the traceback."""
+        self._under_way += 1
+        if self._timer is None:
+            self._complain(None)
+        try:
+            yield
+            self._finished += 1
+        except asyncio.CancelledError as cancelled:
+            with suppress(P2pmedError):  # the node has closed
+                cancelled.add_note(f"{what} was waiting: {self.waiting_for() or NO_CAUSE}")
+            raise
+        finally:
+            self._under_way -= 1
+
+    def _complain(self, finished: int | None) -> None:
+        self._timer = None
+        if not self._under_way or self._node.inner.shell.stopped.done():
+            self._complained = ""
+            return
+        cause = (self.waiting_for() or NO_CAUSE) if finished == self._finished else ""
+        if cause and cause != self._complained:
+            log.warning("calls of %s wait: %s", self._rules.machine.__name__, cause)
+        self._complained = cause
+        loop = asyncio.get_running_loop()
+        self._timer = loop.call_later(COMPLAIN_S, self._complain, self._finished)
+
+    async def call(
+        self, name: str, args: Sequence[Any], kwargs: Mapping[str, Any], key: bytes
+    ) -> Any:
+        rules = self._rules
+        arguments = rules.arguments(name, args, kwargs)
+        with self._explained(name):
+            outcome, cause = await self.queue.put(name, arguments, key)
+        if cause is not None and outcome.startswith(groups.RAISED):
+            # Without the exception's text, which may quote a row.
+            frames = "".join(traceback.format_tb(cause.__traceback__))
+            text = "%s.%s failed\nTraceback (most recent call last):\n%s%s"
+            log.error(text, rules.machine.__name__, name, frames, type(cause).__name__)
+        return rules.value_of(name, outcome, cause)
+
+    # --- reading ------------------------------------------------------------------------------
+
+    async def read(self, prefix: str, *, local: bool) -> Rows[Any]:
+        if not local:
+            with self._explained("read"):
+                await self._barrier()
+        state, rules = await self._state(), self._rules
+        revision = History(state, rules.prefix).revision
+        return Rows(rules.rows(state, prefix), revision, may_be_stale=local)
+
+    async def _state(self) -> Readable:
+        """The final state, once no snapshot is half in place."""
+        inner = self._node.inner
+        inner.refuse_if_stopped()
+        while inner.replica.snapshots.is_placing:
+            await asyncio.sleep(LOOK_S)
+            inner.refuse_if_stopped()
+        return self._node.final_state()
+
+    async def _barrier(self) -> None:
+        """Wait until all that was final anywhere before this call is final here."""
+        node, kind = self._node, self._rules.kind("read")
         while (home := node.inner.replica.home) and home.engine is not None and not home.halted:
             try:
                 with suppress(TimeoutError):
                     await node.read_barrier(timeout=BARRIER_S)
-                    return node.final_state()
+                    return
             except LocalProtocolError:
                 break  # it has just lost its seat
-        await self._order("read", 0, b"[]")  # only seats may ask for a barrier
-        return node.final_state()
-
-    async def _order(self, name: str, slot: int, arguments: bytes) -> Receipt:
-        node, kind = self._node, self._rules.kind(name)
-        while True:  # a ledger takes new commands once all its seats have them
-            heard, home = node.heard, node.inner.replica.home
+        while True:  # only seats may ask for a barrier: order an empty transaction
+            heard = node.heard
             node.inner.refuse_if_stopped()
             node.inner.refuse_if_halted()
-            if home and node.desk.knows(kind.name, kind.version):
+            if node.inner.replica.home and node.desk.knows(kind.name, kind.version):
                 break
             await node.news(heard)
-        receipt = await self._allowance.submit(kind.body(slot, arguments), len(arguments))
-        await node.inner.waiters.until(
-            receipt.entry, lambda: bool(receipt.final_place or node.inner.halted), None
-        )
-        if (place := receipt.final_place) is None:
+        await self.queue.order(kind.body(0, b"[]"), 2)
+
+    def watch(self, prefix: str, after: int | None) -> AsyncIterator[Change[Any]]:
+        if after is None:
+            after = History(self._node.final_state(), self._rules.prefix).revision
+        return self._changes(prefix.encode(), after)
+
+    async def _changes(self, prefix: bytes, revision: int) -> AsyncIterator[Change[Any]]:
+        node, rules = self._node, self._rules
+        while not node.inner.shell.stopped.cancelled():
+            state, heard = await self._state(), node.heard
             node.inner.refuse_if_halted()
-        verdict = (place or await receipt.final()).verdict
-        if not verdict.applied:
-            raise CommandFailed(node.meaning(verdict.code) or verdict.code)
-        return receipt
+            history = History(state, rules.prefix)
+            written = history.after(revision)
+            revision = written[-1][0] if written else max(revision, history.revision)
+            for at, key, raw in written:
+                if key.startswith(prefix):
+                    value = None if raw is None else rules.store.decode(raw)
+                    yield Change(key=key.decode(), value=value, deleted=raw is None, revision=at)
+            await (asyncio.sleep(0) if written else node.news(heard))
+
+    # --- leases -------------------------------------------------------------------------------
+
+    @asynccontextmanager
+    async def lease(self, name: str, seconds: float) -> AsyncIterator[Lease]:
+        if not isinstance(name, str) or not 0 < len(name.encode()) <= KEY_BYTES_MAX:
+            raise InvalidTransaction(say("a key is a text of 1 to {0} bytes", KEY_BYTES_MAX))
+        most = leases.LEASE_MS_MAX // 1000
+        if not isinstance(seconds, int | float) or not 1 <= seconds <= most:
+            raise ConfigError(say("{0} is a number from 1 to {1}", "seconds", most))
+        request = leases.Request(name.encode(), secrets.token_bytes(16), round(seconds * 1000))
+        is_held = False
+        try:
+            token, until = await self._acquire(request)
+            try:
+                async with asyncio.timeout_at(until) as limit:
+                    is_held, renewal = True, asyncio.create_task(self._renew(request, token, limit))
+                    try:
+                        yield Lease(name=name, token=token)
+                    finally:
+                        renewal.cancel()
+            except TimeoutError:
+                if not limit.expired():
+                    raise
+                is_held = False
+                raise LeaseLost(
+                    "a lease was not renewed in time", hint=self.waiting_for() or NO_CAUSE
+                ) from None
+        finally:
+            # Also after a cancelled attempt, which the ledger may still grant.
+            back = msgspec.msgpack.encode(msgspec.structs.replace(request, ms=0))
+            released = self.queue.put(groups.LEASE, back)
+            released.add_done_callback(lambda done: done.cancelled() or done.exception())
+            if is_held:
+                await asyncio.wait({released}, timeout=RELEASE_S)
+
+    async def _request(self, request: leases.Request) -> tuple[int, float]:
+        """The token and until when it may be used; or 0, and when the other holder's time ends."""
+        now = asyncio.get_running_loop().time
+        began = now()
+        with self._explained("lease"):
+            outcome, _ = await self.queue.put(groups.LEASE, msgspec.msgpack.encode(request))
+        token, left_ms = msgspec.json.decode(outcome[1:])
+        return token, began + request.ms / 1000 * LEASE_USED if token else now() + left_ms / 1000
+
+    async def _acquire(self, request: leases.Request) -> tuple[int, float]:
+        node, now = self._node, asyncio.get_running_loop().time
+        while True:
+            token, until = await self._request(request)
+            if token and until - now() > request.ms / 2000:
+                return token, until
+            with suppress(TimeoutError):
+                async with asyncio.timeout_at(max(until, now() + LOOK_S)):
+                    while not token:
+                        state, heard = await self._state(), node.heard
+                        if leases.held(state, self._rules.prefix, request.name) is None:
+                            break
+                        await node.news(heard)
+
+    async def _renew(self, request: leases.Request, token: int, limit: asyncio.Timeout) -> None:
+        with suppress(P2pmedError):  # then the lease runs out
+            while True:
+                await asyncio.sleep(request.ms / 4000)
+                renewed, until = await self._request(request)
+                if limit.expired():
+                    return
+                limit.reschedule(until if renewed == token else 0)
+
+
+# --- what ``join`` does for its machines ----------------------------------------------------------
+
+
+async def catch_up(node: Node, seconds: float) -> None:
+    """Give a newcomer time to learn its network's types: until the ledger knows it as a member.
+
+    That needs a quorum. Without one, the height that its peers tell of will do.
+    """
+    now = asyncio.get_running_loop().time
+    start = now()
+    while now() - start < seconds and not node.inner.halted:
+        node.inner.refuse_if_stopped()
+        replica = node.inner.replica
+        if (home := replica.home) and not replica.snapshots.is_placing:
+            is_level = home.chain.height >= replica.chains.claimed(home.ledger)
+            if member(home.chain.state, node.key) or (is_level and now() - start > BARRIER_S):
+                return
+        await asyncio.sleep(LOOK_S / 2)
+
+
+def check_changes(node: Node, machines: Collection[type[Machine[Any]]]) -> None:
+    """Raise ``ConfigError`` if a class has changed in a way that its network cannot follow."""
+    if node.inner.replica.snapshots.is_placing:
+        return
+    for machine in machines:
+        fault, hint = _fault(node.final_state(), rules_of(machine), halted=node.inner.halted)
+        if fault:
+            text = say("{0} does not fit its network: {1}", machine.__name__, fault)
+            raise ConfigError(text, hint=hint)
+
+
+def _fault(state: Readable, rules: Rules, *, halted: str) -> tuple[str, str]:
+    """What is wrong with a class, and what helps."""
+    agreed = groups.agreed_schema(state, rules.prefix)
+    if agreed == rules.schema_json:
+        return "", ""
+    migrate = "use the network's newest class, or raise the class's `version` to migrate"
+    if agreed is not None:
+        older = read_schema(agreed)
+        if fault := conflict(older, rules.schema):
+            is_gone = not older.commands.keys() <= rules.commands.keys()
+            return (
+                fault,
+                "a command keeps its name, if need be with no body" if is_gone else migrate,
+            )
+        newest = max(rules.commands[name].since for name in older.commands or rules.commands)
+        for name in sorted(rules.commands.keys() - older.commands.keys()) if halted else ():
+            if rules.commands[name].since <= newest:
+                return f"the command `{name}` is new", f"mark it @command(since={newest + 1})"
+    try:
+        for _ in rules.rows(state):
+            pass
+    except (ValueError, LookupError, TypeError, AttributeError, LocalProtocolError) as error:
+        is_typed = isinstance(error, msgspec.ValidationError)
+        cause = str(error) if is_typed else f"`migrate_row` raises {type(error).__name__}"
+        return f"a stored row cannot be read: {cause}", migrate
+    return "", ""
+
+
+async def tend(node: Node, machines: Collection[type[Machine[Any]]]) -> None:
+    """Background task: announce changed classes; log a halt, and commands that differ here.
+
+    A seat refuses such a block without halting, so without the alarm calls would only wait.
+    """
+    callers = [node.machine(machine)._caller for machine in machines]
+    queues = {
+        rules_of(m): c.queue
+        for m, c in zip(machines, callers, strict=True)
+        if isinstance(c, _Caller)
+    }
+    announcing: dict[Rules, asyncio.Future[Any]] = {}
+    told = ""
+    while True:
+        for rules, queue in queues.items():
+            if (rules not in announcing or announcing[rules].done()) and queue.must_announce():
+                announcing[rules] = queue.put(groups.ANNOUNCE, rules.schema_json)
+                announcing[rules].add_done_callback(lambda f: f.cancelled() or f.exception())
+        await asyncio.sleep(WATCH_S)
+        halted = node.inner.halted
+        trouble = f"the ledger is halted: {halted}" if halted else differing_commands(node)
+        if trouble and trouble != told:
+            log.error("%s", trouble)
+            if not halted:
+                node.on_notice(Alarm("other_result", (), trouble))
+        told = trouble

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import itertools
 import json
 import math
 import subprocess
@@ -38,8 +37,6 @@ class Counter(p2pmed.Machine[int]):
 
 
 class Odd(p2pmed.Machine[float | None]):
-    runs = itertools.count()
-
     @p2pmed.command
     def square(self, number: float | None, text: str = "", data: bytes = b"") -> bytes:
         self.rows["n"] = number and number * number
@@ -53,10 +50,6 @@ class Odd(p2pmed.Machine[float | None]):
     def stop(self, cancel: bool) -> None:
         self.rows["stop"] = 1
         raise asyncio.CancelledError if cancel else SystemExit
-
-    @p2pmed.command
-    def differ(self) -> int:
-        return next(self.runs)
 
 
 def joined(folder: Path, text: str, *machines: Any, near: Any = (), **options: Any) -> Any:
@@ -136,61 +129,6 @@ async def test_a_command_that_exits_stops_no_node(tmp_path: Path) -> None:
             with pytest.raises(p2pmed.CommandFailed, match=why):
                 await asyncio.wait_for(node.machine(Odd).stop(cancel), 60)
         assert await node.machine(Odd).read() == {}
-
-
-async def test_a_call_ends_when_its_ledger_halts(tmp_path: Path) -> None:
-    """The caller of a command that is not deterministic does not wait for ever."""
-    text = p2pmed.invite(tmp_path / "a")
-    async with (
-        joined(tmp_path / "a", text, Odd, engine="raft") as a,
-        joined(tmp_path / "b", text, Odd, near=[a]) as b,
-    ):
-        for call in (b.machine(Odd).differ, b.machine(Odd).read):
-            with pytest.raises(p2pmed.LocalProtocolError, match="halted"):
-                await asyncio.wait_for(call(), 60)
-
-
-def changed_counter() -> Any:
-    def add(self: Counter, amount: int, *, key: str = "n") -> int:
-        return -amount
-
-    return type("Counter", (Counter,), {"add": p2pmed.command(add)})
-
-
-async def test_a_changed_class_is_named_when_it_halts_a_newcomer(tmp_path: Path) -> None:
-    """``ended``, calls and the status name the command; with the right class the node goes on."""
-    text, changed = p2pmed.invite(tmp_path / "a"), changed_counter()
-    cause = r"counter\.add gives another result here.*the code differs"
-    async with joined(tmp_path / "a", text, Counter) as a:
-        await a.machine(Counter).add(1)
-        async with joined(tmp_path / "b", text, changed, near=[a]) as b:
-            for call in (b.ended, b.machine(changed).read):
-                with pytest.raises(p2pmed.LocalProtocolError, match=cause):
-                    await asyncio.wait_for(call(), 60)
-            assert "counter.add" in b.status()["halted"]
-            waiting = asyncio.ensure_future(b.ended(at_halt=False))
-        assert await waiting is None
-        async with joined(tmp_path / "b", text, Counter, near=[a]) as b:
-            assert await b.machine(Counter).add(1) == 2
-            waiting = asyncio.ensure_future(b.ended())
-            await asyncio.sleep(0)
-        assert await waiting is None
-
-
-@pytest.mark.parametrize("engine", ["raft", "bft"])
-async def test_a_changed_class_on_a_seat_raises_an_alarm(tmp_path: Path, engine: str) -> None:
-    """Two seats that disagree decide nothing, so neither halts; one of them says why."""
-    text, options = p2pmed.invite(tmp_path / "a"), {"engine": engine, "seats": 2}
-    async with (
-        joined(tmp_path / "a", text, Counter, **options) as a,
-        joined(tmp_path / "b", text, changed_counter(), near=[a], **options) as b,
-    ):
-        await seated(2, a, b)
-        call = asyncio.ensure_future(a.machine(Counter).add(1))
-        await until(
-            lambda: any("counter.add" in each.text for each in (*a.alarms, *b.alarms)), "an alarm"
-        )
-        call.cancel()
 
 
 async def test_a_backup_without_a_passphrase_is_not_called_safe(
@@ -273,7 +211,7 @@ async def test_old_messages_and_commands_expire_on_every_node(
         days()
         fresh = [b"%d" % number for number in range(300)]
         await (await asyncio.gather(*map(news.publish, fresh)))[-1].final()
-        assert (await a.prune())[0] == 6
+        assert (await a.prune())[0] == 7
         assert [a.find(each.id) for each in old] == [None] * 3
         for name, total in (("new", 3), ("away", 4)):
             assert "missed messages" not in caplog.text

@@ -1,0 +1,232 @@
+"""``<machine>.calls.group``: the calls that waited together on one device, as one transaction.
+
+Calls run in their order, and each has its own outcome. A group stops early when its outcomes and
+writes have grown large, or when this code is not the version that the ledger has agreed on; the
+caller sends the rest again. Under Raft only the leader runs the application's code, and the other
+seats apply its effects. Byte-exact: ``spec/machines.md``.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import TYPE_CHECKING, Annotated, Final
+
+import msgspec
+
+from p2pmed.kinds.reasons import Rejection
+from p2pmed.kinds.registry import Act, Checked
+from p2pmed.ledger.epochs import epoch_of
+from p2pmed.ledger.state import Readable, View
+from p2pmed.mesh.machines import leases
+from p2pmed.mesh.machines.history import History
+from p2pmed.mesh.machines.rows import KEY_BYTES_MAX, Writes
+from p2pmed.mesh.machines.schema import VERSION_MAX, Schema, read_schema
+from p2pmed.mesh.machines.values import ENCODER
+from p2pmed.wire.codec import Wire
+from p2pmed.wire.hashing import digest
+
+if TYPE_CHECKING:
+    from p2pmed.mesh.own_machine import Rules
+
+GROUP_BYTES_MAX: Final = 60 * 1024
+GROUP_CALLS_MAX: Final = 1_024
+EFFECT_BYTES: Final = 72 * 1024
+"""Of outcomes and writes; the call that exceeds it is the last of its group that runs."""
+KEYS_MAX: Final = 100_000
+"""Keys of ``Machine.once`` that are remembered."""
+
+ANNOUNCE, LEASE = ":schema", ":lease"
+"""Calls that every machine has; no method can have such a name."""
+RETURNED, REFUSED, RAISED = b"=", b"-", b"!"
+"""The first byte of an outcome. JSON, the reason, or the exception's class follows."""
+# Outcomes are part of the state: these texts must never be reworded.
+_MALFORMED: Final = REFUSED + b"the call is malformed"
+_KEY_REUSED: Final = REFUSED + b"this key was used for another call"
+
+Call = tuple[str, bytes, Annotated[bytes, msgspec.Meta(max_length=KEY_BYTES_MAX)]]
+"""A command's name, its arguments, and the key of ``Machine.once`` or nothing."""
+Effect = tuple[bytes, Writes, int]
+"""What a command did: its outcome, its writes, and how many rows there are after them."""
+_CALLS: Final = msgspec.msgpack.Decoder(
+    Annotated[list[Call], msgspec.Meta(max_length=GROUP_CALLS_MAX)]
+)
+_EFFECTS: Final = msgspec.msgpack.Decoder(list[Effect])
+_OUTCOMES: Final = msgspec.msgpack.Decoder(list[bytes])
+_ARGUMENTS: Final = msgspec.json.Decoder(list[msgspec.Raw])
+_UNREADABLE: Final = (ValueError, RecursionError, msgspec.MsgspecError)
+
+
+class Group(Wire):
+    """The body of a group: the version of the caller's class, and its calls as MessagePack."""
+
+    version: Annotated[int, msgspec.Meta(ge=1, le=VERSION_MAX)]
+    calls: Annotated[bytes, msgspec.Meta(max_length=GROUP_BYTES_MAX)]
+
+
+def check(act: Act[Group], view: View) -> Checked:
+    """Only a list that cannot be read refuses the whole group."""
+    try:
+        _CALLS.decode(act.body.calls)
+    except _UNREADABLE:
+        return Rejection.MALFORMED
+    return None
+
+
+def weight(body: Group, state: Readable) -> int:
+    """For ``Kind.changes``: two full groups fill a block, whose effects must fit one frame."""
+    return len(body.calls) // 900
+
+
+def outcomes_of(state: Readable, prefix: bytes, device: bytes, entry: bytes) -> list[bytes] | None:
+    """The outcomes of the calls that ran, if ``entry`` is the last group of ``device``."""
+    row = state.get(prefix + b"g/" + device) or b""
+    return _OUTCOMES.decode(row[32:]) if row[:32] == entry else None
+
+
+def agreed_schema(state: Readable, prefix: bytes) -> bytes | None:
+    """The schema by which the machine runs; ``None`` before its first group."""
+    return state.get(prefix + b"s")
+
+
+def announced(state: Readable, prefix: bytes, device: bytes) -> bytes:
+    """The hash of the schema that ``device`` announced last; empty if none."""
+    return state.get(prefix + b"s/" + device) or b""
+
+
+def schema_hash(raw: bytes) -> bytes:
+    """What ``announced`` gives for a schema."""
+    return digest("machine schema", raw)
+
+
+def seats_without(state: Readable, prefix: bytes, raw: bytes) -> list[bytes]:
+    """The seats that have not announced this schema."""
+    epoch, hashed = epoch_of(state), schema_hash(raw)
+    seats = [each.node for each in epoch.validators] if epoch else []
+    return [seat for seat in seats if announced(state, prefix, seat) != hashed]
+
+
+def apply(rules: Rules, act: Act[Group], view: View) -> None:
+    """Run the calls of a group, and store their outcomes."""
+    if not act.context.provisional:  # nobody reads a machine's rows before they are final
+        _Execution(rules, act, view).run()
+
+
+def _fingerprint(name: str, arguments: bytes, most: int = 255) -> bytes:
+    """How many arguments a call has (1), and a hash of them and its name (32)."""
+    try:
+        parts = [*map(bytes, _ARGUMENTS.decode(arguments)[:most])]
+    except _UNREADABLE:
+        parts = []
+    return bytes([len(parts)]) + digest("machine call", msgspec.msgpack.encode([name, parts]))
+
+
+def _is_repeat(remembered: bytes, name: str, arguments: bytes) -> bool:
+    """Whether it is the same call; an update may have added arguments since."""
+    return remembered[:33] == _fingerprint(name, arguments, remembered[0])
+
+
+class _Execution:
+    def __init__(self, rules: Rules, act: Act[Group], view: View) -> None:
+        self._rules, self._act, self._view, self._prefix = rules, act, view, rules.prefix
+        self._history = History(view, rules.prefix)
+        self._agreed = agreed_schema(view, rules.prefix)
+        effects = act.context.effects
+        given = effects.given.get(act.entry.id) if effects else None
+        self._given: Iterator[Effect] | None = iter(_EFFECTS.decode(given)) if given else None
+        self._made: list[Effect] = []
+        self._size = 0
+
+    def run(self) -> None:
+        entry, effects, outcomes = self._act.entry, self._act.context.effects, []
+        for place, call in enumerate(_CALLS.decode(self._act.body.calls)):
+            outcome = self._outcome(place, *call) if self._size < EFFECT_BYTES else None
+            if outcome is None:
+                break
+            outcomes.append(outcome)
+            self._size += len(outcome) + 8
+        self._history.save(self._view)
+        row = entry.id + msgspec.msgpack.encode(outcomes)
+        self._view.put(self._prefix + b"g/" + entry.author, row)
+        if effects is not None and self._given is None:
+            effects.made[entry.id] = msgspec.msgpack.encode(self._made)
+
+    def _outcome(self, place: int, name: str, arguments: bytes, key: bytes) -> bytes | None:
+        """``None`` if the call cannot run now."""
+        if name in (ANNOUNCE, LEASE):
+            try:
+                return (self._announce if name == ANNOUNCE else self._lease)(arguments)
+            except _UNREADABLE:
+                return _MALFORMED
+        if not key:
+            return self._command(place, name, arguments)
+        if (before := self._view.get(self._prefix + b"k/" + key)) is not None:
+            return before[33:] if _is_repeat(before, name, arguments) else _KEY_REUSED
+        if (outcome := self._command(place, name, arguments)) is not None:
+            self._remember(key, _fingerprint(name, arguments) + outcome)
+        return outcome
+
+    def _command(self, place: int, name: str, arguments: bytes) -> bytes | None:
+        rules = self._rules
+        if self._given is not None:
+            effect = next(self._given, None)
+            if effect is not None and effect[0].startswith(RAISED) and self._can_run(name):
+                self._execute(place, name, arguments)  # only for the caller's traceback
+        else:
+            effect = self._execute(place, name, arguments) if self._can_run(name) else None
+        if effect is None:
+            return None
+        self._made.append(effect)
+        outcome, writes, count = effect
+        if writes:
+            rules.store.write(self._view, writes, count)
+            self._history.add(writes)
+            self._size += sum(len(key) + len(raw or b"") + 8 for key, raw in writes.items())
+        return outcome
+
+    def _can_run(self, name: str) -> bool:
+        rules, agreed = self._rules, self._agreed
+        if agreed is None or self._act.body.version != rules.version:
+            return False
+        if agreed == rules.schema_json:
+            return name in rules.commands
+        return rules.extends(agreed) and name in read_schema(agreed).commands
+
+    def _execute(self, place: int, name: str, arguments: bytes) -> Effect:
+        assert self._agreed is not None
+        older = None if self._agreed == self._rules.schema_json else read_schema(self._agreed)
+        return self._rules.execute(name, arguments, self._act, self._view, place, older)
+
+    def _remember(self, key: bytes, row: bytes) -> None:
+        """Keep a key's outcome in place of the oldest one."""
+        view, prefix = self._view, self._prefix
+        count = int.from_bytes(view.get(prefix + b"q") or b"", "big")
+        place = prefix + b"q/" + (count % KEYS_MAX).to_bytes(4, "big")
+        if count >= KEYS_MAX:
+            view.delete(prefix + b"k/" + (view.get(place) or b""))
+        view.put(place, key)
+        view.put(prefix + b"k/" + key, row)
+        view.put(prefix + b"q", (count + 1).to_bytes(8, "big"))
+
+    def _announce(self, raw: bytes) -> bytes:
+        """Note the caller's schema. It is agreed if it is the first, or if every seat has it."""
+        if ENCODER.encode(msgspec.json.decode(raw, type=Schema)) != raw:
+            return _MALFORMED
+        view, prefix = self._view, self._prefix
+        view.put(prefix + b"s/" + self._act.entry.author, schema_hash(raw))
+        if self._agreed is None or not seats_without(view, prefix, raw):
+            self._agreed = raw
+            view.put(prefix + b"s", raw)
+        return RETURNED
+
+    def _lease(self, raw: bytes) -> bytes:
+        entry = self._act.entry
+        answer = leases.grant(
+            self._view,
+            self._prefix,
+            msgspec.msgpack.decode(raw, type=leases.Request),
+            device=entry.author,
+            time_ms=self._act.context.time_ms,
+            called_ms=entry.envelope.wall,
+            new_token=lambda: self._history.add({}),
+        )
+        return RETURNED + ENCODER.encode(answer)

@@ -1,0 +1,114 @@
+"""The newest changes of a machine's rows, kept in the ledger's state so that anybody can watch.
+
+Each command that changes rows raises the machine's *revision* by one. Changes are stored in
+numbered chunks, and the oldest chunks go when there are too many or they are too large.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from collections.abc import Mapping
+from typing import Final
+
+import msgspec
+
+from p2pmed.errors import LocalProtocolError
+from p2pmed.ledger.state import Readable, View
+from p2pmed.sentences import say
+
+CHUNK_BYTES: Final = 32 * 1024
+CHUNKS_MAX: Final = 4_096
+BYTES_MAX: Final = 4 * 1024 * 1024
+
+Written = tuple[int, bytes, bytes | None]
+"""Revision, key, and the row as it is stored; ``None`` if it was deleted."""
+_CHUNK: Final = msgspec.msgpack.Decoder(list[Written])
+
+
+class Compacted(LocalProtocolError):
+    """The changes that a watch asks for are no longer kept: read the rows again."""
+
+
+class _Head(msgspec.Struct, array_like=True):
+    revision: int = 0
+    floor: int = 0
+    """Every change above this revision is kept."""
+    first: int = 0
+    end: int = 0
+    """The chunks are ``first <= number < end``."""
+    size: int = 0
+
+
+_HEAD: Final = msgspec.msgpack.Decoder(_Head)
+
+
+class History:
+    """The history of the machine whose rows begin with ``prefix``."""
+
+    def __init__(self, state: Readable, prefix: bytes) -> None:
+        self._state, self._prefix = state, prefix
+        raw = state.get(prefix + b"h")
+        self.exists = raw is not None
+        self._head = _HEAD.decode(raw) if raw else _Head()
+        self._chunks: list[list[Written]] = []
+        self._room = 0
+
+    @property
+    def revision(self) -> int:
+        """The number of the last change."""
+        return self._head.revision
+
+    def add(self, writes: Mapping[bytes, bytes | None]) -> int:
+        """Note what one command wrote; its revision."""
+        self._head.revision += 1
+        for key, raw in writes.items():
+            if self._room <= 0:
+                self._chunks.append([])
+                self._room = CHUNK_BYTES
+            self._chunks[-1].append((self._head.revision, key, raw))
+            self._room -= len(key) + len(raw or b"") + 16
+        return self._head.revision
+
+    def save(self, view: View) -> None:
+        """Store what was added, and delete the oldest chunks beyond the limits."""
+        head = self._head
+        for chunk in self._chunks:
+            raw = msgspec.msgpack.encode(chunk)
+            view.put(self._key(head.end), raw)
+            head.end, head.size = head.end + 1, head.size + len(raw)
+        while head.size > BYTES_MAX or head.end - head.first > CHUNKS_MAX:
+            raw = view.get(self._key(head.first)) or b""
+            view.delete(self._key(head.first))
+            head.floor = _CHUNK.decode(raw)[-1][0]
+            head.first, head.size = head.first + 1, head.size - len(raw)
+        view.put(self._prefix + b"h", msgspec.msgpack.encode(head))
+
+    def after(self, revision: int) -> list[Written]:
+        """The next changes above ``revision``, each command's whole. Raises ``Compacted``."""
+        head = self._head
+        if revision < head.floor:
+            raise Compacted(
+                say("changes up to revision {0} are no longer kept", head.floor),
+                hint="read() the rows again, and watch after their revision",
+            )
+        if revision >= head.revision:
+            return []
+        numbers = range(head.first, head.end)
+        start = bisect_right(numbers, revision, key=lambda number: self._chunk(number)[-1][0])
+        found: list[Written] = []
+        for number in numbers[start:]:
+            chunk = self._chunk(number)
+            if found and chunk[0][0] > found[-1][0]:
+                break
+            found += [each for each in chunk if each[0] > revision]
+            if len(found) > len(chunk):  # the rest of a command came; what follows may be cut too
+                whole = [each for each in found if each[0] < found[-1][0]]
+                if whole:
+                    return whole
+        return found
+
+    def _chunk(self, number: int) -> list[Written]:
+        return _CHUNK.decode(self._state.get(self._key(number)) or b"")
+
+    def _key(self, number: int) -> bytes:
+        return self._prefix + b"c/" + number.to_bytes(8, "big")

@@ -1,0 +1,117 @@
+"""A machine's rows in the ledger's state: their stored form, and ``Machine.rows`` in a command."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping, MutableMapping
+from typing import Any, Final
+
+import msgspec
+
+from p2pmed.errors import LocalProtocolError
+from p2pmed.ledger.state import Layer, Readable, View
+from p2pmed.mesh.machines.schema import Type, narrow
+from p2pmed.mesh.machines.values import Json, TooLarge
+from p2pmed.sentences import say
+
+KEY_BYTES_MAX: Final = 128
+WRITES_MAX: Final = 256
+"""Rows that one command may change."""
+_STAMP: Final = b"\x00"
+"""Begins a row of a version above 1, before that version (2); no JSON begins so."""
+
+Writes = dict[bytes, bytes | None]
+
+
+class RowStore:
+    """Where and how the rows of one machine are stored."""
+
+    def __init__(
+        self, prefix: bytes, values: Json, version: int, migrate: Callable[[Any, int], Any]
+    ) -> None:
+        self.start, self.values = prefix + b"r/", values
+        self._count = prefix + b"n"
+        self._version, self._migrate = version, migrate
+        self._stamp = _STAMP + version.to_bytes(2, "big") if version > 1 else b""
+
+    def encode(self, value: Any, agreed: Type | None = None) -> bytes:
+        """A row as it is stored; with ``agreed``, as code with that older type would store it."""
+        raw = self.values.encode(value)
+        return self._stamp + (raw if agreed is None else narrow(raw, agreed))
+
+    def decode(self, raw: bytes) -> Any:
+        """The value of a stored row, migrated if an earlier version wrote it."""
+        version = 1
+        if raw.startswith(_STAMP):
+            version, raw = int.from_bytes(raw[1:3], "big"), raw[3:]
+        if version > self._version:
+            raise LocalProtocolError(
+                say("a row was written by version {0} of its machine", version),
+                hint="update this program",
+            )
+        if version < self._version:
+            raw = msgspec.json.encode(self._migrate(msgspec.json.decode(raw), version))
+        return self.values.decode(raw)
+
+    def scan(self, state: Readable, prefix: str = "") -> Iterator[tuple[str, Any]]:
+        """The rows in ``state`` whose keys begin with ``prefix``."""
+        for key, raw in state.scan(self.start + prefix.encode()):
+            yield key[len(self.start) :].decode(), self.decode(raw)
+
+    def count(self, state: Readable) -> int:
+        """How many rows there are."""
+        return int.from_bytes(state.get(self._count) or b"", "big")
+
+    def write(self, view: View, writes: Mapping[bytes, bytes | None], count: int) -> None:
+        """Store what a command wrote, after which there are ``count`` rows."""
+        view.put(self._count, count.to_bytes(8, "big"))
+        for key, raw in writes.items():
+            if raw is None:
+                view.delete(self.start + key)
+            else:
+                view.put(self.start + key, raw)
+
+
+class CommandRows(MutableMapping[str, Any]):
+    """``Machine.rows``: collects writes. What exceeds a limit raises ``CommandFailed``."""
+
+    def __init__(self, store: RowStore, state: Readable, rows_max: int, agreed: Type | None):
+        self._store, self._state, self._rows_max, self._agreed = store, state, rows_max, agreed
+        self._count: int | None = None
+        self.writes: Writes = {}
+
+    def _raw(self, key: bytes) -> bytes | None:
+        return self.writes[key] if key in self.writes else self._state.get(self._store.start + key)
+
+    def __getitem__(self, key: str) -> Any:
+        raw = self._raw(key.encode())
+        if raw is None:
+            raise KeyError(key)
+        return self._store.decode(raw)
+
+    def __setitem__(self, key: str, value: Any) -> None:
+        if len(key.encode()) > KEY_BYTES_MAX:
+            raise TooLarge("a key of more than {0} bytes", KEY_BYTES_MAX)
+        self._write(key.encode(), self._store.encode(value, self._agreed))
+
+    def __delitem__(self, key: str) -> None:
+        if key not in self:
+            raise KeyError(key)
+        self._write(key.encode(), None)
+
+    def _write(self, key: bytes, raw: bytes | None) -> None:
+        count = len(self) + (raw is not None) - (self._raw(key) is not None)
+        if count > self._rows_max:
+            raise TooLarge("more than {0} rows", self._rows_max)
+        if key not in self.writes and len(self.writes) >= WRITES_MAX:
+            raise TooLarge("more than {0} rows changed by one command", WRITES_MAX)
+        self._count, self.writes[key] = count, raw
+
+    def __iter__(self) -> Iterator[str]:
+        start, layer = self._store.start, Layer(self._state)
+        layer.writes.update((start + key, raw) for key, raw in self.writes.items())
+        return (key[len(start) :].decode() for key, _ in layer.scan(start))
+
+    def __len__(self) -> int:
+        if self._count is None:
+            self._count = self._store.count(self._state)
+        return self._count

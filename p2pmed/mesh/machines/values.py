@@ -1,0 +1,99 @@
+"""A machine's arguments, rows and results as JSON with sorted keys, checked against annotations."""
+
+from __future__ import annotations
+
+import dataclasses
+import math
+import re
+from collections.abc import Iterable
+from functools import cached_property
+from itertools import accumulate, pairwise
+from typing import Any, Final
+
+import msgspec
+
+from p2pmed.errors import CommandFailed
+
+VALUE_BYTES_MAX: Final = 16 * 1024
+"""Of a row, of a result, and of the arguments of one call."""
+DEPTH_MAX: Final = 32
+"""Of nested values: where Python's own limit lies differs between versions."""
+
+ENCODER: Final = msgspec.json.Encoder(order="deterministic")
+_BINARY: Final = (bytes, bytearray, memoryview)
+_PLAIN: Final = frozenset({str, int, bool, type(None)})
+_STRINGS: Final = re.compile(rb'"(?:[^"\\]++|\\.)*+"?', re.DOTALL)
+_BRACKETS: Final = re.compile(rb"[\[\]{}]")
+
+
+class TooLarge(CommandFailed, ValueError):
+    """A limit was exceeded. The text is part of the state, so it must never be reworded."""
+
+    def __init__(self, text: str, limit: int) -> None:
+        super().__init__(text.format(limit))
+
+
+class Json:
+    """Writes and reads the values of one annotation."""
+
+    def __init__(self, annotation: Any) -> None:
+        self.annotation = annotation
+
+    @cached_property
+    def _decoder(self) -> msgspec.json.Decoder[Any]:
+        return msgspec.json.Decoder(self.annotation)
+
+    def encode(self, value: Any) -> bytes:
+        """JSON that reads back as the annotation."""
+        raw = ENCODER.encode(value)
+        back = self.decode(raw)
+        if not _is_same_plain(value, back):
+            _check_writable(value)
+            # JSON alone takes bytes and their Base64 text for each other.
+            plain = msgspec.to_builtins(value, builtin_types=_BINARY)
+            msgspec.convert(plain, self.annotation, builtin_types=_BINARY)
+        return raw
+
+    def decode(self, raw: bytes) -> Any:
+        """The value of JSON that is within the limits."""
+        if len(raw) > VALUE_BYTES_MAX:
+            raise TooLarge("a value of more than {0} bytes", VALUE_BYTES_MAX)
+        if len(raw) > DEPTH_MAX and raw.count(b"[") + raw.count(b"{") > DEPTH_MAX:
+            brackets = _BRACKETS.findall(_STRINGS.sub(b"", raw))
+            depths = accumulate(1 if each in b"[{" else -1 for each in brackets)
+            if max(depths, default=0) > DEPTH_MAX:
+                raise TooLarge("a value nested more than {0} deep", DEPTH_MAX)
+        return self._decoder.decode(raw)
+
+
+def _is_same_plain(value: Any, back: Any) -> bool:
+    """Whether texts, integers and the like came back as such: then no further check can fail."""
+    if type(value) is tuple and type(back) is tuple and len(value) == len(back):
+        return all(map(_is_same_plain, value, back))
+    return type(value) is type(back) and type(value) in _PLAIN
+
+
+def _check_writable(value: Any) -> None:
+    """Refuse NaN, which would become None, and sets of sets, whose order differs between nodes."""
+    if isinstance(value, float) and not math.isfinite(value):
+        raise msgspec.ValidationError("Expected a finite `float`")
+    if isinstance(value, set | frozenset) and not all(a < b for a, b in pairwise(sorted(value))):
+        raise msgspec.ValidationError("Expected a `set` that can be sorted")
+    for part in _parts(value):
+        if type(part) not in _PLAIN:
+            _check_writable(part)
+
+
+def _parts(value: Any) -> Iterable[Any]:
+    if isinstance(value, dict):
+        return value.values()
+    if isinstance(value, list | tuple | set | frozenset):
+        return value
+    if isinstance(value, msgspec.Struct):
+        return msgspec.structs.astuple(value)
+    fields = (
+        dataclasses.fields(value)
+        if dataclasses.is_dataclass(value)
+        else getattr(value, "__attrs_attrs__", ())
+    )
+    return [getattr(value, field.name, None) for field in fields]

@@ -1,0 +1,244 @@
+"""The calls of one machine on one node: they wait in a queue, and go to the ledger in groups.
+
+One group is under way at a time, so calls run in the order in which they were made. There is no
+timer: a lone call goes at once, and what comes meanwhile is the next group.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections import deque
+from contextlib import suppress
+from contextvars import Context
+from typing import TYPE_CHECKING, Final
+
+import msgspec
+
+from p2pmed.errors import CommandFailed, LocalProtocolError
+from p2pmed.ledger.transaction import Entry
+from p2pmed.mesh.machines import groups
+from p2pmed.mesh.machines.schema import conflict, read_schema
+from p2pmed.mesh.own_machine import SLOTS, Rules
+from p2pmed.node.joining.allowance import Allowance
+from p2pmed.node.joining.obstacles import ledger_obstacle, names_of
+from p2pmed.sentences import say
+from p2pmed.values import Mutable
+from p2pmed.wire.codec import Wire
+
+if TYPE_CHECKING:
+    from p2pmed.node.ports import Operator
+
+AGAIN_S: Final = 0.5
+"""Before calls that the seats could not run are sent again."""
+CALL_BYTES: Final = 16
+"""What a call takes in its group beside its name, arguments and key, at most."""
+
+Answer = tuple[bytes, BaseException | None]
+"""A call's outcome, and the exception behind it if this node has seen that."""
+
+
+class _Call(Mutable):
+    name: str
+    arguments: bytes
+    key: bytes
+    answer: asyncio.Future[Answer]
+
+
+class CallQueue:
+    """A call that is cancelled before its group leaves is dropped; after that it may still run."""
+
+    def __init__(self, node: Operator, rules: Rules, allowance: Allowance) -> None:
+        self._node, self._rules, self._allowance = node, rules, allowance
+        self._waiting: deque[_Call] = deque()
+        self._sender: asyncio.Task[None] | None = None
+        self._came = asyncio.Event()
+        self._most = groups.GROUP_CALLS_MAX - 1
+        """Calls for the next group: fewer after one that stopped early."""
+        self._own_hash = groups.schema_hash(rules.schema_json)
+        self.held_by = ""
+        """Why calls cannot be sent, if that is for the application's classes."""
+
+    def put(self, name: str, arguments: bytes, key: bytes = b"") -> asyncio.Future[Answer]:
+        """Queue a call."""
+        call = _Call(name, arguments, key, asyncio.get_running_loop().create_future())
+        self._waiting.append(call)
+        self._came.set()
+        if self._sender is None:
+            self._sender = asyncio.create_task(self._send_all(), context=Context())
+        return call.answer
+
+    def must_announce(self) -> bool:
+        """Whether this seat has to tell the ledger of its class's types."""
+        node, rules, own = self._node, self._rules, self._rules.schema_json
+        home, state = node.inner.replica.home, node.final_state()
+        agreed = groups.agreed_schema(state, rules.prefix)
+        if home is None or home.halted or home.seat is None or agreed is None:
+            return False
+        told = groups.announced(state, rules.prefix, node.key)
+        if agreed == own:
+            return told not in (b"", self._own_hash)  # it has gone back to the agreed class
+        if conflict(read_schema(agreed), rules.schema):
+            return False
+        return told != self._own_hash or not groups.seats_without(state, rules.prefix, own)
+
+    async def _send_all(self) -> None:
+        inner, sent = self._node.inner, []
+        try:
+            while self._waiting:
+                heard, sent = self._node.heard, []
+                self._came.clear()
+                inner.refuse_if_stopped()
+                inner.refuse_if_halted()
+                is_grouped = self._knows(self._rules.group.name)
+                sent, calls = self._take(is_grouped=is_grouped)
+                if not sent:
+                    await self._change(heard)
+                    continue
+                try:
+                    await (self._send_group(sent, calls) if is_grouped else self._send_each(sent))
+                except Exception as error:  # it belongs to these callers
+                    _fail(sent, error)
+        except Exception as error:
+            _fail(self._waiting, error)
+        finally:
+            for call in (*sent, *self._waiting):
+                call.answer.cancel()
+            self._waiting.clear()
+            self._sender = None
+
+    async def _change(self, heard: asyncio.Event) -> None:
+        """Wait for news of the node, or for another call."""
+        waits = {asyncio.create_task(each.wait()) for each in (heard, self._came)}
+        try:
+            if self._waiting:
+                await asyncio.wait(waits, timeout=AGAIN_S, return_when=asyncio.FIRST_COMPLETED)
+        finally:
+            for each in waits:
+                each.cancel()
+
+    def _knows(self, kind: str) -> bool:
+        home = self._node.inner.replica.home
+        return home is not None and not home.halted and self._node.desk.knows(kind, 1)
+
+    def _take(self, *, is_grouped: bool) -> tuple[list[_Call], list[groups.Call]]:
+        """The next calls that the seats can run, also as they go into a group."""
+        rules, waiting = self._rules, self._waiting
+        agreed = groups.agreed_schema(self._node.final_state(), rules.prefix) or rules.schema_json
+        if agreed != rules.schema_json and read_schema(agreed).version > rules.version:
+            raise LocalProtocolError(
+                say("the network runs a newer version of {0}", rules.machine.__name__),
+                hint="update this program",
+            )
+        taken: list[_Call] = []
+        calls: list[groups.Call] = []
+        held: list[_Call] = []
+        known: dict[str, bool] = {}
+        room = groups.GROUP_BYTES_MAX - CALL_BYTES
+        while waiting and len(taken) < (self._most if is_grouped else SLOTS):
+            call = waiting.popleft()
+            if call.answer.done():
+                continue
+            name = call.name
+            arguments: bytes | None = call.arguments
+            if name in rules.commands:
+                if name not in known:
+                    known[name] = self._knows(rules.kind(name).name)
+                is_plain = not call.key and rules.version == 1
+                can_go = known[name] and (is_grouped or is_plain)
+                arguments = rules.arguments_under(agreed, name, call.arguments) if can_go else None
+            elif not is_grouped:
+                arguments = None
+            if arguments is None:
+                held.append(call)
+                continue
+            room -= len(name) + len(arguments) + len(call.key) + CALL_BYTES
+            if room < 0 and taken:
+                waiting.appendleft(call)
+                break
+            taken.append(call)
+            calls.append((name, arguments, call.key))
+        waiting.extendleft(reversed(held))
+        self.held_by = self._needs_update(is_grouped=is_grouped) if held else ""
+        return taken, calls
+
+    def _needs_update(self, *, is_grouped: bool) -> str:
+        node, rules = self._node, self._rules
+        if not is_grouped:
+            return f"every seat must first run this version of p2pmed, and {rules.machine.__name__}"
+        seats = groups.seats_without(node.final_state(), rules.prefix, rules.schema_json)
+        lacking = f"; update {names_of(node, seats)}" if seats else ""
+        return f"every seat must first have this {rules.machine.__name__} class{lacking}"
+
+    async def _send_group(self, sent: list[_Call], calls: list[groups.Call]) -> None:
+        node, rules = self._node, self._rules
+        if groups.agreed_schema(node.final_state(), rules.prefix) is None:
+            await self._order_group([(groups.ANNOUNCE, rules.schema_json, b"")])
+            self._waiting.extendleft(reversed(sent))  # another class may have come first
+            sent.clear()
+            return
+        entry, outcomes = await self._order_group(calls)
+        for place, (call, outcome) in enumerate(zip(sent, outcomes, strict=False)):
+            if not call.answer.done():
+                call.answer.set_result((outcome, rules.failures.get((entry.id, place))))
+        rest, sent[:] = sent[len(outcomes) :], []
+        self._waiting.extendleft(reversed(rest))
+        grown = len(outcomes) + 1 if rest else 2 * self._most
+        self._most = min(grown, groups.GROUP_CALLS_MAX)
+        if not outcomes:
+            self.held_by = f"the seats run different versions of {rules.machine.__name__}"
+            await asyncio.sleep(AGAIN_S)
+
+    async def _order_group(self, calls: list[groups.Call]) -> tuple[Entry, list[bytes]]:
+        node, rules = self._node, self._rules
+        if self.must_announce() and calls[0][0] != groups.ANNOUNCE:
+            await self._order_group([(groups.ANNOUNCE, rules.schema_json, b"")])
+        raw = msgspec.msgpack.encode(calls)
+        entry = await self.order(rules.group.body(rules.version, raw), len(raw))
+        outcomes = groups.outcomes_of(node.final_state(), rules.prefix, node.key, entry.id)
+        if outcomes is None:  # only a copy of this home can have written since
+            raise LocalProtocolError(say("{0} was run, but its result is gone", calls[0][0]))
+        return entry, outcomes
+
+    async def _send_each(self, sent: list[_Call]) -> None:
+        """Before edition 7: one transaction for each call."""
+
+        async def send(slot: int, call: _Call) -> None:
+            rules, arguments = self._rules, call.arguments
+            try:
+                entry = await self.order(
+                    rules.kind(call.name).body(slot, arguments), len(arguments)
+                )
+                outcome = rules.outcome(self._node.final_state(), entry, slot)
+                if outcome is None:
+                    raise LocalProtocolError(say("{0} was run, but its result is gone", call.name))
+            except LocalProtocolError as error:
+                _fail([call], error)
+            else:
+                with suppress(asyncio.InvalidStateError):
+                    call.answer.set_result((outcome, rules.failures.get((entry.id, 0))))
+
+        await asyncio.gather(*(send(slot, call) for slot, call in enumerate(sent)))
+
+    async def order(self, body: Wire, size: int) -> Entry:
+        """Write a transaction, and wait until it is final. Raises ``CommandFailed`` if refused."""
+        node = self._node
+        receipt = await self._allowance.submit(body, size)
+        await node.inner.waiters.until(
+            receipt.entry, lambda: bool(receipt.final_place or node.inner.halted), None
+        )
+        if (place := receipt.final_place) is None:
+            node.inner.refuse_if_halted()
+        verdict = (place or await receipt.final()).verdict
+        if not verdict.applied:
+            raise CommandFailed(node.meaning(verdict.code) or verdict.code)
+        return receipt.entry
+
+    def obstacle(self) -> str:
+        """Why calls wait, and what helps; empty if nothing is known to be wrong."""
+        return ledger_obstacle(self._node) or (self.held_by if self._sender else "")
+
+
+def _fail(calls: list[_Call] | deque[_Call], error: Exception) -> None:
+    for call in calls:
+        if not call.answer.done():
+            call.answer.set_exception(error)

@@ -1,0 +1,55 @@
+"""Says why a node's ledger makes nothing final, for the caller that waits."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import TYPE_CHECKING
+
+from p2pmed.mesh.membership import member
+from p2pmed.mesh.seats import nodes_of
+from p2pmed.node.core.home_ledger import other_result
+
+if TYPE_CHECKING:
+    from p2pmed.node.ports import Operator
+
+
+def names_of(node: Operator, devices: Iterable[bytes]) -> str:
+    """The devices' names, or the beginnings of their keys."""
+    state = node.final_state()
+    return ", ".join(m.name if (m := member(state, each)) else each.hex()[:8] for each in devices)
+
+
+def differing_commands(node: Operator) -> str:
+    """That the next block gives another result here, if it has calls of a machine; else empty."""
+    replica = node.inner.replica
+    height, kinds = replica.home.chain.differing if replica.home else (0, ())
+    own = sorted(replica.registry.skippable.intersection(kinds))
+    return other_result(own) if replica.home and own and height > replica.home.chain.height else ""
+
+
+def ledger_obstacle(node: Operator) -> str:
+    """The cause and the way out; empty if nothing is known to be wrong."""
+    replica = node.inner.replica
+    home = replica.home
+    if home is None:
+        return "this node has no ledger yet"
+    if halted := node.inner.halted:
+        return f"its ledger is halted: {halted}"
+    if replica.snapshots.is_placing or replica.snapshots.joining is not None:
+        return "this node is fetching a snapshot"
+    if home.seat is not None and replica.identity.muted:
+        return (
+            "this folder is a copy (it was moved or restored), so its seat does not vote: if the "
+            "original will never run again, call `await node.mesh.resume()`"
+        )
+    seats, quorum = nodes_of(home.epoch), home.epoch.quorum
+    away = [seat for seat in seats if seat != node.key and seat not in replica.links]
+    if len(seats) - len(away) < quorum:
+        return (
+            f"a quorum needs {quorum} of {len(seats)} seats, and these are out of reach: "
+            f"{names_of(node, away)}"
+        )
+    if differing := differing_commands(node):
+        return differing
+    behind = replica.chains.claimed(home.ledger) - home.chain.height
+    return f"this node is catching up: {behind} blocks to go" if behind > 0 else ""

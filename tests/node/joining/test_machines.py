@@ -1,0 +1,308 @@
+"""State machines whose classes change, and their watches, leases and keys, on real nodes."""
+
+import asyncio
+import dataclasses
+import enum
+import itertools
+import shutil
+from contextlib import AsyncExitStack, aclosing
+
+import pytest
+
+import p2pmed
+from p2pmed.mesh.machines import history
+from p2pmed.mesh.machines.schema import conflict
+from p2pmed.mesh.own_machine import rules_of
+from p2pmed.testing import until
+
+
+@dataclasses.dataclass
+class Bed:
+    who: str
+
+
+@dataclasses.dataclass
+class NotedBed:
+    who: str
+    note: str = ""
+
+
+def ward(row=Bed, version=1, **methods):
+    """A class of the name ``Ward``, as one release of an application has it."""
+
+    class Ward(p2pmed.Machine[row], version=version):
+        @p2pmed.command
+        def put(self, key: str, who: str) -> int:
+            self.rows[key] = row(who)
+            return len(self.rows)
+
+        vars().update(methods)
+
+    return Ward
+
+
+def put_with_note(self, key: str, who: str, note: str = "") -> int:
+    self.rows[key] = NotedBed(who, note)
+    return len(self.rows)
+
+
+def noted_ward():
+    return ward(NotedBed, put=p2pmed.command(put_with_note))
+
+
+class Store(p2pmed.Machine[int]):
+    @p2pmed.command
+    def add(self, key: str, amount: int = 1) -> int:
+        self.rows[key] = self.rows.get(key, 0) + amount
+        return self.rows[key]
+
+    @p2pmed.command
+    def take(self, key: str) -> int:
+        return self.rows.pop(key)
+
+    @p2pmed.command
+    def holds(self, name: str, token: int) -> bool:
+        return self.leases.get(name) == token
+
+    @p2pmed.command
+    def pad(self, length: int) -> tuple[int, str]:
+        self.rows["pads"] = self.rows.get("pads", 0) + 1
+        return self.rows["pads"], "x" * length
+
+
+class Network(AsyncExitStack):
+    """Programs that can be restarted one by one, each with a class of its own."""
+
+    def __init__(self, folder, **options):
+        super().__init__()
+        self.folder, self.options, self.text = folder, options, p2pmed.invite(folder / "a")
+        self.nodes, self._stacks = {}, {}
+
+    async def start(self, name, machine):
+        await self.stop(name)
+        stack = self._stacks[name] = await self.enter_async_context(AsyncExitStack())
+        peers = tuple(f"127.0.0.1:{node.port}" for node in self.nodes.values())
+        config = p2pmed.Config(host="127.0.0.1", port=0, discovery=False, peers=peers)
+        opening = p2pmed.join(self.folder / name, self.text, machine, config=config, **self.options)
+        self.nodes[name] = await stack.enter_async_context(opening)
+        return self.nodes[name].machine(machine)
+
+    async def seated(self):
+        def counts():
+            return {len(node.inner.replica.home.epoch.validators) for node in self.nodes.values()}
+
+        await until(lambda: counts() == {self.options["seats"]}, "the seats", seconds=90)
+
+    async def stop(self, name):
+        if self.nodes.pop(name, None):
+            await self._stacks.pop(name).aclose()
+
+
+@pytest.mark.parametrize("engine", ["raft", "bft"])
+async def test_a_new_field_and_argument_survive_a_rolling_update(tmp_path, engine):
+    """Old and new seats decide together; a call that needs the new class waits, and says why."""
+    old, new = ward(), noted_ward()
+    async with Network(tmp_path, engine=engine, seats=2) as net:
+        a, b = await net.start("a", old), await net.start("b", old)
+        await net.seated()
+        assert await a.put("1", "Wang") == 1
+        a = await net.start("a", new)
+        noting = asyncio.ensure_future(a.put("4", "Zhao", note="fasting"))
+        assert (await a.put("2", "Li"), await b.put("3", "Chen")) == (2, 3)
+        await until(lambda: "update b" in a.waiting_for(), "the cause")
+        assert await a.read("2") == {"2": NotedBed("Li")}
+        b = await net.start("b", new)
+        assert await noting == 4
+        c = await net.start("c", new)
+        assert await c.read("4") == {"4": NotedBed("Zhao", "fasting")}
+        with pytest.raises(p2pmed.ConfigError, match=r"`rows\.note` is missing"):
+            await net.start("d", old)
+        assert not (tmp_path / "d").exists()
+
+
+async def test_an_impossible_change_is_refused_and_a_version_migrates(tmp_path):
+    """The refusal names the change and writes nothing; ``migrate_row`` then converts the rows."""
+    renamed = dataclasses.make_dataclass("Bed", [("patient", str)])
+    convert = staticmethod(lambda row, version: {"patient": row["who"]})
+    async with Network(tmp_path) as net:
+        await (await net.start("a", ward())).put("1", "Wang")
+        written = net.nodes["a"].status()["own_next"]
+        for machine, why in (
+            (ward(renamed), r"Ward does not fit its network: `rows\.who` is missing"),
+            (ward(renamed, 2), "a stored row cannot be read.*patient"),
+            (ward(also=p2pmed.command(lambda self: None)), "the command `also` is new"),
+        ):
+            with pytest.raises(p2pmed.ConfigError, match=why):
+                await net.start("a", machine)
+        a = await net.start("a", ward(renamed, 2, migrate_row=convert))
+        assert net.nodes["a"].status()["own_next"] <= written + 1  # its announcement
+        await a.put("2", "Li")
+        assert await a.read() == {"1": renamed("Wang"), "2": renamed("Li")}
+        with pytest.raises(p2pmed.ConfigError, match="version 1, and the network 2"):
+            await net.start("a", ward())
+
+
+def _takes(annotation):
+    def put(self, key: str, who: annotation) -> int: ...
+
+    return rules_of(ward(put=p2pmed.command(put))).schema
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "why"),
+    [
+        (int, int | None, ""),
+        (list[Bed], list[NotedBed], ""),
+        (enum.StrEnum("Kind", "a"), enum.StrEnum("Kind", "a b"), ""),
+        (enum.StrEnum("Kind", "a b"), enum.StrEnum("Kind", "a"), "`put().who` no longer takes 'b'"),
+        (int, str, "`put().who` no longer takes int"),
+        (dict[str, NotedBed], dict[str, Bed], "`put().who.note` is missing"),
+        (tuple[int], tuple[int, int], "`put().who.1` is new and has no default"),
+    ],
+)
+def test_types_may_grow_and_not_shrink(old, new, why):
+    """Every old value must still be one of the new type."""
+    assert conflict(_takes(old), _takes(new)) == why
+
+
+async def test_under_raft_the_leaders_result_stands(tmp_path, caplog):
+    """A command that is not deterministic stops neither the seats nor a follower, which says so."""
+    runs = itertools.count()
+
+    def put(self, key: str, who: str) -> int:
+        self.rows[key] = Bed(str(next(runs)))
+        return len(self.rows)
+
+    fickle = ward(put=p2pmed.command(put))
+    async with Network(tmp_path, engine="raft", seats=2) as net:
+        a, b = await net.start("a", fickle), await net.start("b", fickle)
+        await net.seated()
+        c = await net.start("c", fickle)
+        assert [await each.put(str(n), "") for n, each in enumerate((a, b, c, c))] == [1, 2, 3, 4]
+        assert await a.read() == await b.read() == await c.read()
+        await until(lambda: "gives another result here" in caplog.text, "a log entry")
+        assert await (await net.start("d", ward())).read() == await a.read()
+
+
+async def test_under_bft_seats_that_disagree_say_so_and_go_on_when_mended(tmp_path):
+    """Two seats decide nothing while their code differs."""
+
+    def put(self, key: str, who: str) -> int:
+        return -1
+
+    async with Network(tmp_path, engine="bft", seats=2) as net:
+        a = await net.start("a", ward())
+        await net.start("b", ward(put=p2pmed.command(put)))
+        await net.seated()
+        call = asyncio.ensure_future(a.put("1", "Wang"))
+        alarms = [node.alarms for node in net.nodes.values()]
+        await until(lambda: any("ward." in x.text for each in alarms for x in each), "an alarm")
+        await net.start("b", ward())
+        assert await call == 1
+
+
+async def test_calls_that_wait_together_share_a_transaction(tmp_path, caplog):
+    """Each keeps its place, its result and its failure, also where results overflow a group."""
+    async with Network(tmp_path, engine="raft") as net:
+        store = await net.start("a", Store)
+        await store.add("n")
+        before = net.nodes["a"].status()["own_next"]
+        calls = [store.take("none") if n == 7 else store.add("n") for n in range(300)]
+        results = await asyncio.gather(*calls, return_exceptions=True)
+        assert net.nodes["a"].status()["own_next"] == before + 1
+        failure = results.pop(7)
+        assert results == list(range(2, 301))
+        assert isinstance(failure.__cause__, KeyError)
+        assert "return self.rows.pop(key)" in caplog.text
+        assert "none" not in caplog.text
+        pads = await asyncio.gather(*(store.pad(15_000) for _ in range(30)))
+        assert [number for number, _ in pads] == list(range(1, 31))
+
+
+async def test_a_key_makes_a_call_run_once(tmp_path):
+    """Also after a restart, and from another node; with other arguments it is refused."""
+    async with Network(tmp_path) as net:
+        a = await net.start("a", Store)
+        assert await asyncio.gather(a.once("k").add("n"), a.once("k").add("n")) == [1, 1]
+        a, b = await net.start("a", Store), await net.start("b", Store)
+        assert [await a.add("n"), await b.once("k").add("n")] == [2, 1]
+        with pytest.raises(p2pmed.CommandFailed, match="another call"):
+            await b.once("k").add("n", 5)
+        assert await b.read() == {"n": 2}
+
+
+async def test_a_watch_gives_every_change_after_a_revision(tmp_path, monkeypatch):
+    """Past ones and new ones alike, until they are too old."""
+    monkeypatch.setattr(history, "CHUNKS_MAX", 5)
+    async with Network(tmp_path) as net:
+        store = await net.start("a", Store)
+        await store.add("bed/1")
+        rows = await store.read()
+        await asyncio.gather(store.add("bed/1"), store.add("other"), store.take("bed/1"))
+        async with aclosing(store.watch("bed/", after=rows.revision)) as changes:
+            seen = [await anext(changes), await anext(changes)]
+            seen.append((await asyncio.gather(anext(changes), store.add("bed/2")))[0])
+        assert [(c.key, c.value, c.deleted, c.revision - rows.revision) for c in seen] == [
+            ("bed/1", 2, False, 1),
+            ("bed/1", None, True, 3),
+            ("bed/2", 1, False, 4),
+        ]
+        for _ in range(5):
+            await store.add("other")
+        with pytest.raises(p2pmed.Compacted):
+            await anext(store.watch(after=rows.revision))
+
+
+async def test_a_lease_has_one_holder_and_ends_without_a_quorum(tmp_path):
+    """Tokens rise, a command sees the current one, and a local read still answers."""
+    async with Network(tmp_path, engine="raft", seats=2) as net:
+        a, b = await net.start("a", Store), await net.start("b", Store)
+        await net.seated()
+        steps = []
+
+        async def work(store):
+            async with store.lease("printer", 60) as lease:
+                steps.append(lease.token)
+                assert await store.holds("printer", lease.token)
+                steps.append(lease.token)
+
+        await asyncio.gather(work(a), work(b), work(a))
+        assert steps == sorted(steps)
+        assert len(set(steps)) == 3
+        assert not await a.holds("printer", steps[-1])
+        await a.add("n")
+        with pytest.raises(p2pmed.LeaseLost):  # noqa: PT012
+            async with a.lease("printer", 2):
+                await net.stop("b")
+                await asyncio.Event().wait()
+        rows = await a.read(local=True)
+        assert (rows, rows.may_be_stale) == ({"n": 1}, True)
+        with pytest.raises(TimeoutError) as late:
+            await asyncio.wait_for(a.add("n"), 0.01)
+        assert "2 of 2 seats, and these are out of reach: b" in late.value.__cause__.__notes__[0]
+
+
+async def test_a_moved_folder_says_how_to_go_on(tmp_path):
+    """Its seat does not vote until the program says that the original is gone."""
+    async with Network(tmp_path, engine="raft") as net:
+        await (await net.start("a", Store)).add("n")
+        await net.stop("a")
+        shutil.copytree(tmp_path / "a", tmp_path / "moved")
+        store = await net.start("moved", Store)
+        call = asyncio.ensure_future(store.add("n"))
+        assert "node.mesh.resume()" in store.waiting_for()
+        await net.nodes["moved"].mesh.resume()
+        assert await call == 2
+
+
+async def test_commands_run_without_a_node():
+    """On the object's own rows, with a node's checks."""
+    store = Store()
+    store.rows, store.leases = {"n": 4}, {"printer": 7}
+    assert [await store.once("k").add("n"), await store.once("k").add("n")] == [5, 5]
+    assert await store.holds("printer", 7)
+    with pytest.raises(p2pmed.InvalidTransaction):
+        await store.add("n", "1")
+    with pytest.raises(p2pmed.CommandFailed, match="KeyError"):
+        await store.take("m")
+    assert store.rows == await store.read() == {"n": 5}
