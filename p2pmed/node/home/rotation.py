@@ -28,7 +28,8 @@ DUE_MS: Final = 20 * 3_600_000
 """So that a clinic which opens a little earlier each day misses none."""
 KEPT: Final = 3
 """On each target, beside the last whole one."""
-COUNTER: Final = r"(?:-n(?P<number>\d{1,9}))?(?P<damaged>-damaged)?"
+DAMAGED: Final = "-damaged"
+COUNTER: Final = rf"(?:-n(?P<number>\d{{1,9}}))?(?P<damaged>{DAMAGED})?"
 """How a backup's name ends. Those of version 0.3.0 have no counter, and come first."""
 
 
@@ -52,7 +53,7 @@ class Backup(NamedTuple):
     @property
     def ending(self) -> str:
         """The end of a new backup's name, as ``COUNTER`` reads it."""
-        return f"-n{self.number}{'-damaged' if self.damaged else ''}"
+        return f"-n{self.number}{DAMAGED if self.damaged else ''}"
 
 
 class Target(Protocol):
