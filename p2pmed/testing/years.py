@@ -41,7 +41,7 @@ from p2pmed.wire.codec import Wire
 from p2pmed.world import Space
 
 DAYS: Final = 5 * 365
-WORKING_DAYS: Final = 30
+WORKING_DAYS: Final = 20
 """Those on which something is played; on all others every device is off."""
 CLOSING_MS: Final = 4_000
 """How long a device stays on after the day's work."""

@@ -21,6 +21,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import suppress
+from heapq import merge
+from itertools import islice
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.engine import Entropy, Instant, earliest
@@ -28,7 +30,7 @@ from p2pmed.errors import LocalProtocolError, RottenRow
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.genesis import Founding, ledger_id, sign_genesis
-from p2pmed.ledger.logs import Lane, Logs
+from p2pmed.ledger.logs import Logs
 from p2pmed.ledger.stored import STATE_SUM
 from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.limits import REFS_MAX
@@ -38,7 +40,7 @@ from p2pmed.mesh.merging import admissions
 from p2pmed.mesh.outcomes import outcome_of
 from p2pmed.mesh.reclaiming import EntryReclaim, is_reclaimable, reclaims
 from p2pmed.mesh.seats import nodes_of
-from p2pmed.node.core.home_ledger import LEDGER_FORKED, HomeLedger
+from p2pmed.node.core.home_ledger import LEDGER_FORKED, OTHER_RULES, PLACING, HomeLedger
 from p2pmed.node.core.step import Turn
 from p2pmed.node.core.succession import CHOSEN
 from p2pmed.node.core.vote_keys import WENT_BACK
@@ -131,8 +133,11 @@ class Restoring:
 
     def must_restart(self, home: HomeLedger) -> bool:
         """Whether this device is the only seat, and may have signed blocks that it lacks."""
-        is_unsure = home.halted == LEDGER_FORKED or (home.muted and not home.halted)
-        return is_unsure and home.seat is not None and len(home.epoch.validators) == 1
+        if home.seat is None or len(home.epoch.validators) > 1:
+            return False
+        return home.halted == LEDGER_FORKED or (
+            home.muted and home.halted not in (OTHER_RULES, PLACING)
+        )
 
     def _restart_when_due(self, turn: Turn, home: HomeLedger) -> None:
         height = home.chain.height
@@ -230,42 +235,35 @@ class Restoring:
     # --- reclaims ---------------------------------------------------------------------------
 
     def _reclaim(self, turn: Turn, home: HomeLedger) -> None:
-        """Read on in this device's logs, the oldest first, and reclaim what counts nowhere yet."""
+        """Read on in its own logs, in the order of writing; reclaim what counts nowhere yet."""
         rules = registry_under(self._anchoring.registry, home.chain.rules)
         is_own = self._went_back or self._chains.is_restart(home.ledger)
         if rules is None or not reclaims(rules) or not is_own:
             return
-        if not (unread := list(self._unread(home))):
+        unread = merge(*self._unread(home), key=lambda entry: entry.envelope.hlc)
+        if not (entries := list(islice(unread, READ_MAX))):
             return
-        log, start, end = min(unread, key=lambda each: self._begun(each[0]))
-        stop, spends = min(end, start + READ_MAX), []
-        for entry in self._logs.entries(log.key, start, stop):
-            if is_reclaimable(rules, entry, home.ledger) and self._is_stranded(home, entry):
-                spends.append(entry.id)
-            elif entry.envelope.ledger == home.ledger and self._is_present(log):
-                stop = _ALL
-                break
+        spends = [
+            entry.id
+            for entry in entries
+            if is_reclaimable(rules, entry, home.ledger) and self._is_stranded(home, entry)
+        ]
         runs = (tuple(spends[at : at + REFS_MAX]) for at in range(0, len(spends), REFS_MAX))
         if spends:
             self._write(turn, tuple(Draft(body=EntryReclaim(), refs=run) for run in runs))
-        key = _READ + home.ledger + log.key.incarnation
-        self._disk.stage(Space.LOCAL, key, stop.to_bytes(8, "big"))
+        for incarnation, last in {entry.lane.incarnation: entry for entry in entries}.items():
+            is_present = incarnation == self._ledgers.identity.incarnation
+            seq = _ALL if is_present and last.envelope.ledger == home.ledger else last.seq + 1
+            self._disk.stage(Space.LOCAL, _READ + home.ledger + incarnation, seq.to_bytes(8, "big"))
         turn.staged, self.deadline = True, Instant(turn.now + 1)
 
-    def _unread(self, home: HomeLedger) -> Iterator[tuple[Lane, int, int]]:
-        """Own logs that the home has ordered further than they were read: from where to where."""
+    def _unread(self, home: HomeLedger) -> Iterator[Iterator[Entry]]:
+        """Of each of its own logs, what the home has ordered and was not read yet."""
         for log in self._logs.of_author(self._me):
             raw = self._disk.get(Space.LOCAL, _READ + home.ledger + log.key.incarnation)
             start, end = int.from_bytes(raw or b"", "big"), home.chain.ordered_next(log.key)
             if start < end:
-                yield log, start, end
-
-    def _begun(self, log: Lane) -> int:
-        opening = self._logs.entry(log.key, 0)
-        return opening.envelope.hlc if opening else 0
-
-    def _is_present(self, log: Lane) -> bool:
-        return log.key.incarnation == self._ledgers.identity.incarnation
+                yield self._logs.entries(log.key, start, end)
 
     def _is_stranded(self, home: HomeLedger, entry: Entry) -> bool:
         """Whether a spend would count nowhere, or not at a county, without a reclaim."""
