@@ -28,11 +28,12 @@ from p2pmed.medical.fhir.display import standing
 from p2pmed.medical.fhir.display.codes import VISITS, concept_text
 from p2pmed.medical.fhir.display.elements import LABELS
 from p2pmed.medical.oversight.discrepancies import deciding
-from p2pmed.medical.pages import dose_words as doses
+from p2pmed.medical.pages import record_words as doses
+from p2pmed.medical.pages.record_words import COMPLAINT
 from p2pmed.medical.supply.supplies import judging
 from p2pmed.node.functions import functions
 from p2pmed.web.catalogues import ANSWER, BEGUN, CHOICE, ERROR, FIELD, LOCALE, NAME
-from p2pmed.web.pages.languages import CARE, COMPLAINT
+from p2pmed.web.pages.languages import CARE
 from p2pmed.web.pages.site import template_folders
 
 sys.path.append(str(Path(__file__).parent))

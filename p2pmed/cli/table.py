@@ -169,6 +169,8 @@ _PARTS: Final = {
 }
 """Attributes that ``Medicine.attach`` gives a node."""
 _IN_SIGNATURES: Final = (
+    "care.visits.unfinished:Unfinished",
+    "pages.person:Person",
     "patient.attachments.service:Attachments",
     "record.access.patient_keys:Hand",
     "record.attachments:Link",

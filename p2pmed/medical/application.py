@@ -27,6 +27,7 @@ if TYPE_CHECKING:
     from p2pmed.node.core.record_rules import RecordRules
     from p2pmed.node.desk import NodeDesk
     from p2pmed.node.node import Node
+    from p2pmed.web.pages.frame import Frame
     from p2pmed.web.pages.site import Site
     from p2pmed.wire.codec import Wire
 
@@ -170,6 +171,11 @@ class Medicine(Application):
 
         add_fhir(app, node)
         add_epcis(app, node)
+
+    def frame(self, site: Site) -> Frame:
+        from p2pmed.medical.pages.frame import ClinicFrame
+
+        return ClinicFrame(site)
 
     def pages(self, site: Site) -> None:
         from p2pmed.medical.pages.first import add_pages

@@ -26,6 +26,7 @@ if TYPE_CHECKING:
     from p2pmed.node.node import Node
     from p2pmed.node.service_types import Vault
     from p2pmed.storage.shelf import Shelf
+    from p2pmed.web.pages.frame import Frame
     from p2pmed.web.pages.site import Site
     from p2pmed.wire.codec import Wire
 
@@ -106,8 +107,12 @@ class Application:
     def routes(self, app: web.Application, node: Node) -> None:
         """Add HTTP routes beside ``/v1``."""
 
+    def frame(self, site: Site) -> Frame | None:
+        """What every page has, such as menus; a node takes the first that is not ``None``."""
+        return None
+
     def pages(self, site: Site) -> None:
-        """Add pages, and what they share, before those of the program's functions."""
+        """Add pages, before those of the program's functions."""
 
     def notices(self) -> Iterable[str]:
         """Transaction types, such as recalls, that a county repeats in the villages it adopted."""

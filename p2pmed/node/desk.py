@@ -520,6 +520,18 @@ class NodeDesk:
         """What all transactions about ``subject`` follow; ``None`` if ``so_far`` cannot tell."""
         return ()
 
+    def watching(self, opened: Callable[[bytes], None]) -> AbstractContextManager[None]:
+        """A block in which ``opened`` is told each subject whose records are read."""
+        return nullcontext()
+
+    def rights(self, subject: bytes) -> Iterable[bytes]:
+        """Ids of the grants by which this device reads ``subject`` now. Raises ``Locked``."""
+        return ()
+
+    def is_closed(self, entry: Entry, subjects: set[bytes]) -> bool:
+        """Whether a transaction about one of ``subjects`` has been closed to this device."""
+        return False
+
     async def writing_about(self, patient: bytes) -> AbstractContextManager[None]:
         """A block in which people's words are filed as this patient has chosen."""
         return nullcontext()

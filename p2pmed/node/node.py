@@ -156,7 +156,7 @@ class Node(MedicalServices):
         self._submissions = Submissions(inner)
         self._machines: dict[type, object] = {}
         vault = first(each.vault(self, apart=apart) for each in applications)
-        self.sessions = Sessions(self, home=parts.opened.path, vault=vault, idle_s=idle_s)
+        self.sessions: Sessions = Sessions(self, home=parts.opened.path, vault=vault, idle_s=idle_s)
         self.neighbours = Neighbours(self)
         self.findings = Findings(self)
         self.root_news = Upkeep(self, "roots.retire")

@@ -27,6 +27,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.care.traditional.service import Traditional
     from p2pmed.medical.care.vaccines.service import Vaccines
     from p2pmed.medical.care.visits.service import Visits
+    from p2pmed.medical.care.visits.unfinished import Unfinished
     from p2pmed.medical.exchange.couriers.service import Couriers
     from p2pmed.medical.exchange.epcis.service import Epcis
     from p2pmed.medical.exchange.fhir_files.exchange import Exports, Imports
@@ -45,6 +46,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.oversight.qualifications.service import Qualifications
     from p2pmed.medical.oversight.reports.service import Reports
     from p2pmed.medical.oversight.supervision.service import Supervision
+    from p2pmed.medical.pages.person import Person
     from p2pmed.medical.patient.attachments.service import Attachments
     from p2pmed.medical.patient.audit.service import Audit
     from p2pmed.medical.patient.cards.service import Cards
@@ -101,6 +103,8 @@ __all__ = [
     "Library",
     "Link",
     "MedicalServices",
+    "Person",
+    "Unfinished",
     "Vault",
     "Views",
 ]

@@ -9,8 +9,7 @@ and while no entry that it shows has been closed to this device.
 from __future__ import annotations
 
 import re
-from collections.abc import Awaitable, Callable, Iterable, Iterator
-from contextlib import contextmanager
+from collections.abc import Awaitable, Callable, Iterable
 from typing import TYPE_CHECKING, Final
 
 import msgspec
@@ -18,12 +17,10 @@ from aiohttp import web
 
 from p2pmed.errors import Locked, P2pmedError
 from p2pmed.functions.roles import ANYBODY
-from p2pmed.medical.record.access.refiled import is_closed_now
 from p2pmed.node.access.staff_roles import own_roles
-from p2pmed.node.repeats import Attempt, Repeats
+from p2pmed.node.repeats import Repeats
 
 if TYPE_CHECKING:
-    from p2pmed.medical.record.access.opened import Opening
     from p2pmed.node.node import Node
 
 HEADER: Final = "Idempotency-Key"
@@ -83,7 +80,7 @@ class Idempotent:
         async with repeats.attempt(key, digest) as attempt:
             roles = self._roles()
             try:
-                with self._watching(attempt):
+                with self._node.desk.watching(attempt.concerns):
                     answer = await serve()
             except P2pmedError as error:
                 if not attempt.has_booked:
@@ -98,27 +95,13 @@ class Idempotent:
                 await self._node.desk.flush()
             return answer
 
-    @contextmanager
-    def _watching(self, attempt: Attempt) -> Iterator[None]:
-        """Note whose records the request opens: a prescription's transaction names nobody."""
-
-        def heard(opening: Opening) -> None:
-            attempt.concerns(opening.patient)
-
-        self._node.opener.watchers.append(heard)
-        try:
-            yield
-        finally:
-            self._node.opener.watchers.remove(heard)
-
     def _roles(self) -> list[str]:
         return [each.value for each in own_roles(self._node.sessions) or ANYBODY]
 
     def _rights(self, subjects: Iterable[bytes]) -> list[tuple[bytes, bytes]]:
         """Each grant and emergency by which these are read now, with its patient."""
-        opener = self._node.opener
         try:
-            return [(each, right) for each in subjects for right in opener.leave(each)[0]]
+            return [(each, right) for each in subjects for right in self._node.desk.rights(each)]
         except Locked:
             return []
 
@@ -136,7 +119,7 @@ class Idempotent:
         for name in dict.fromkeys(await node.desk.by_size(len(body), _ID.findall, body)):
             await node.desk.give_way()
             entry = node.find(bytes.fromhex(name.decode()))
-            if entry and entry.envelope.subject and is_closed_now(node, entry, patients):
+            if entry and entry.envelope.subject and node.desk.is_closed(entry, patients):
                 return True
         return False
 

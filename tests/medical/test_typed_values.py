@@ -27,6 +27,7 @@ from p2pmed.functions.typed_numbers import (
 from p2pmed.medical.care.appointments.service import _minute
 from p2pmed.medical.care.visits.numbers import shown
 from p2pmed.medical.oversight.reports.periods import period_named
+from p2pmed.medical.pages.record_words import ClinicLanguage
 from p2pmed.medical.patient.roster.lines import read_sheets
 from p2pmed.medical.supply.medicines.quantities import exact
 from p2pmed.medical.supply.prices.table_file import SHEET as PRICES
@@ -34,7 +35,6 @@ from p2pmed.medical.supply.products import hundredths
 from p2pmed.medical.supply.products.stability import read_bands
 from p2pmed.medical.supply.stockbook.quantities import counted, read_quantity
 from p2pmed.web.catalogues import LANGUAGES as PAGE_LANGUAGES
-from p2pmed.web.pages.languages import Language
 
 LANGUAGES = ("en", "fr", "es", "zh", "ar")
 TODAY = date(2026, 12, 23)
@@ -63,7 +63,7 @@ def test_a_printed_date_is_read_again(language: str, length: str) -> None:
 def test_whatever_number_is_printed_is_read_again(count: int, places: int) -> None:
     """Counts in every language, money with 0 to 3 decimals, quantities and measurements."""
     for code in PAGE_LANGUAGES:
-        assert whole_number(Language(code).number(count), "count") == count
+        assert whole_number(ClinicLanguage(code).number(count), "count") == count
     for currency in ("JPY", "CNY", "KWD"):
         assert minor_units(money(count, currency).split()[0], currency) == count
     assert read_quantity(counted(None, count % 10**9), None) == count % 10**9
@@ -78,9 +78,9 @@ def test_whatever_day_is_printed_is_read_again(code: str, day: date) -> None:
     """In every calendar, with long and short months, alone and with a time."""
     for calendar in Calendar:
         for month in ("MMMM", "MMM"):
-            printed = Language(code, calendar).day(day, month)
+            printed = ClinicLanguage(code, calendar).day(day, month)
             assert typed_date(printed, calendar, TODAY) == day.isoformat(), printed
-        stamp = read_stamp(Language(code, calendar).at(f"{day} 14:30"))
+        stamp = read_stamp(ClinicLanguage(code, calendar).at(f"{day} 14:30"))
         assert (typed_date(stamp.date, calendar, TODAY), stamp.second) == (str(day), 52_200)
 
 

@@ -20,6 +20,7 @@ from p2pmed.medical.insurance.claims.adjudication import PRODUCTS
 from p2pmed.medical.insurance.claims.answers import Claim
 from p2pmed.medical.insurance.claims.spelled_rules import spelled_rule
 from p2pmed.medical.insurance.claims.views import unsettled
+from p2pmed.medical.pages.mesh import news_of
 from p2pmed.medical.supply.drugs.answers import RecalledLot
 from p2pmed.medical.supply.drugs.packs import Recall
 from p2pmed.medical.supply.drugs.queries import holders_of_lot
@@ -28,7 +29,6 @@ from p2pmed.medical.supply.products import product_of
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.node.node import Node
 from p2pmed.values import Value
-from p2pmed.web.pages.mesh import news_of
 from p2pmed.web.pages.rights import may_write
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.tables import tables_of

@@ -7,7 +7,9 @@ from aiohttp import web
 from p2pmed.functions.hooks import load
 from p2pmed.medical.pages.allergy import add_allergy
 from p2pmed.medical.pages.county import add_county
+from p2pmed.medical.pages.desks import desks_of
 from p2pmed.medical.pages.find import add_finding
+from p2pmed.medical.pages.mesh import add_mesh
 from p2pmed.medical.pages.own import add_own
 from p2pmed.medical.pages.record import add_record
 from p2pmed.medical.pages.smart import add_smart
@@ -16,8 +18,6 @@ from p2pmed.medical.pages.ward import add_ward
 from p2pmed.node.functions import functions
 from p2pmed.web.pages.acts import add_acts
 from p2pmed.web.pages.laptops import add_laptops
-from p2pmed.web.pages.mesh import add_mesh
-from p2pmed.web.pages.rights import desks_of
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.tables import add_tables
 

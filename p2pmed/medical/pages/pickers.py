@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any, Final, TypeVar, get_args
 
 from p2pmed.errors import P2pmedError
-from p2pmed.functions.asked import DeviceKey, Facility, Patient, ReaderKey
+from p2pmed.functions.asked import DeviceKey, Facility, ReaderKey
 from p2pmed.functions.finding import day_text
 from p2pmed.functions.function import Act, Parameter
 from p2pmed.kinds.fields import DAY_MS
@@ -25,8 +25,6 @@ from p2pmed.web.pages.site import Site
 
 Options = Callable[[Node], Iterator[tuple[str, str]]]
 """Each value as the act takes it, with its name for people."""
-CHOSEN: Final = "{} chosen"
-"""The field of the patient who was picked, beside the one for typing."""
 OPTIONS_MAX: Final = 500
 T = TypeVar("T")
 
@@ -155,11 +153,6 @@ SUGGESTED: Final[Mapping[str, Options]] = {
 """By the field, or its name alone; something else may be typed or scanned there."""
 ANYWHERE: Final = frozenset({"certificate", "vaccines"})
 """Functions whose ``place`` is any place on earth."""
-
-
-def is_patient(parameter: Parameter) -> bool:
-    """Whether the field names one patient."""
-    return parameter.says.find is _finder(Patient) and not parameter.many
 
 
 def options(node: Node, act: Act, parameter: Parameter) -> list[tuple[str, str]]:

@@ -25,6 +25,7 @@ from p2pmed.medical.care.visits.day import SHOWN, SHOWN_MAX
 from p2pmed.medical.care.visits.follow_up import offered
 from p2pmed.medical.care.visits.lists import ANSWER
 from p2pmed.medical.clinic_time import today
+from p2pmed.medical.pages.desks import oversees
 from p2pmed.medical.pages.recalls import recalled_here
 from p2pmed.medical.patient.chart import spoken_age
 from p2pmed.medical.record.keyring import Category
@@ -32,7 +33,7 @@ from p2pmed.medical.record.typed_fields import DIED
 from p2pmed.node.access.staff_roles import has_role, require
 from p2pmed.node.node import Node
 from p2pmed.values import Discreet
-from p2pmed.web.pages.rights import is_of_here, may_write, oversees
+from p2pmed.web.pages.rights import is_of_here, may_write
 from p2pmed.web.pages.site import Site
 
 ChoiceT = TypeVar("ChoiceT", bound=Enum)

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from contextlib import AbstractContextManager
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, contextmanager
 from functools import cached_property
 from typing import TYPE_CHECKING
 
@@ -11,6 +11,7 @@ from p2pmed.errors import ConfigError, LocalProtocolError
 from p2pmed.functions.finding import find_one
 from p2pmed.medical.patient.search.naming import named_patient
 from p2pmed.medical.record.access.case_texts import facility_parties
+from p2pmed.medical.record.access.refiled import is_closed_now
 from p2pmed.medical.record.typed_fields import check_patient
 from p2pmed.medical.runtime.library import Library, open_library
 from p2pmed.node.desk import NodeDesk
@@ -19,6 +20,8 @@ from p2pmed.node.lookup import FACILITY
 if TYPE_CHECKING:
     from p2pmed.aio.receipts import Receipt
     from p2pmed.identity.sealing import BoxSecret
+    from p2pmed.ledger.transaction import Entry
+    from p2pmed.medical.record.access.opened import Opening
     from p2pmed.node.service_types import Clinical, Hand, KeyRing, Views
 
 
@@ -80,6 +83,23 @@ class MedicalDesk(NodeDesk):
     def subject_refs(self, subject: bytes, *, so_far: bool = False) -> Sequence[bytes] | None:
         patients = self._node.patients
         return patients.refs_so_far(subject) if so_far else patients.refs(subject)
+
+    @contextmanager
+    def watching(self, opened: Callable[[bytes], None]) -> Iterator[None]:
+        def heard(opening: Opening) -> None:
+            opened(opening.patient)
+
+        self._node.opener.watchers.append(heard)
+        try:
+            yield
+        finally:
+            self._node.opener.watchers.remove(heard)
+
+    def rights(self, subject: bytes) -> Iterable[bytes]:
+        return self._node.opener.leave(subject)[0]
+
+    def is_closed(self, entry: Entry, subjects: set[bytes]) -> bool:
+        return is_closed_now(self._node, entry, subjects)
 
     async def writing_about(self, patient: bytes) -> AbstractContextManager[None]:
         return await self._node.visits.as_closed(patient)

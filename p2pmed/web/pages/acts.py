@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from itertools import islice
 from pathlib import Path
-from typing import Any, TypeAlias
+from typing import Any, Final, TypeAlias, get_args
 
 from aiohttp import web
 from multidict import MultiDict
@@ -18,23 +18,25 @@ from multidict import MultiDict
 from p2pmed.aio.threads import in_thread
 from p2pmed.aio.workbooks import table_text
 from p2pmed.errors import ConfigError, P2pmedError
+from p2pmed.functions.asked import Patient
 from p2pmed.functions.function import Act, Function, Parameter
 from p2pmed.functions.roles import ANYBODY
 from p2pmed.functions.saved_tables import json_or_sheet, read_json
 from p2pmed.functions.typed_numbers import whole_number
-from p2pmed.medical.pages import pickers
-from p2pmed.medical.pages.outcomes import outcome
 from p2pmed.mesh.membership import member
 from p2pmed.node.access.staff_roles import own_roles, require_role
 from p2pmed.node.functions import act_named
 from p2pmed.node.operations import Arguments, carry_out, judges_words
 from p2pmed.sentences import joined, say
 from p2pmed.web.pages.field_words import asked, called, offered, passed_over
+from p2pmed.web.pages.outcomes import outcome
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.uploads import Sent, sent
 from p2pmed.wire.saved_text import saved_text
 
 Listed: TypeAlias = tuple[Function, list[Act]]
+CHOSEN: Final = "{} chosen"
+"""The field of the patient who was picked, beside the one for typing."""
 
 
 def add_acts(site: Site) -> None:
@@ -53,7 +55,7 @@ def add_acts(site: Site) -> None:
                 act
                 for act in each.acts()
                 if roles.intersection(act.roles)
-                and (not handle or any(map(pickers.is_patient, act.parameters)))
+                and (not handle or any(map(_is_patient, act.parameters)))
             ]
             needed = own is None or each.is_offered(own.roles, ())
             (here if needed else elsewhere).append((each, acts))
@@ -74,8 +76,8 @@ def add_acts(site: Site) -> None:
             for each in act.parameters
             if each.usual is not None and not asked(act, each)
         }
-        for each in islice(filter(pickers.is_patient, act.parameters), 1):
-            usual[pickers.CHOSEN.format(each.name)] = request.query.get("for", "")
+        for each in islice(filter(_is_patient, act.parameters), 1):
+            usual[CHOSEN.format(each.name)] = request.query.get("for", "")
         return await _form(site, request, function, act, usual, "")
 
     async def done(request: web.Request) -> web.StreamResponse:
@@ -112,10 +114,10 @@ async def _form(
     is_unclear: bool = False,
 ) -> web.StreamResponse:
     given, patients = dict(given), {}
-    for each in filter(pickers.is_patient, act.parameters):
-        chosen, typed = pickers.CHOSEN.format(each.name), given.get(each.name, "").strip()
-        patients[each.name] = await pickers.patients_for(
-            site, typed if is_unclear else "", "" if typed else given.get(chosen, "")
+    for each in filter(_is_patient, act.parameters):
+        chosen, typed = CHOSEN.format(each.name), given.get(each.name, "").strip()
+        patients[each.name] = await site.frame.candidates(
+            typed if is_unclear else "", "" if typed else given.get(chosen, "")
         )
         if typed and patients[each.name]:  # nobody is chosen for being likelier
             given |= {each.name: "", chosen: ""}
@@ -131,10 +133,10 @@ async def _form(
         asks=asks,
         kind=_kind,
         writes_words=function.context == "records" and (judges_words(act) or act.writes_words),
-        audience=_audience(site, given.get(pickers.CHOSEN.format("patient"), "")),
+        audience=_audience(site, given.get(CHOSEN.format("patient"), "")),
         patients=patients,
-        options=partial(pickers.options, site.node, act),
-        suggestions=partial(pickers.suggestions, site.node, act),
+        options=partial(site.frame.options, act),
+        suggestions=partial(site.frame.suggestions, act),
         fields=sorted(act.parameters, key=lambda each: each.is_document and not each.needed),
         called=partial(called, act),
         offered=offered,
@@ -148,9 +150,11 @@ async def _form(
 
 def _audience(site: Site, handle: str) -> Callable[[], Any] | None:
     """Finds who reads the chosen patient's record, if one is chosen."""
-    if handle not in site.handles:
-        return None
-    return partial(site.node.closing.audience, site.handles.patient(handle))
+    return site.frame.audience(site.handles.patient(handle)) if handle in site.handles else None
+
+
+def _is_patient(parameter: Parameter) -> bool:
+    return parameter.says.find is get_args(Patient)[1].find and not parameter.many
 
 
 def _kind(parameter: Parameter) -> str:
@@ -182,9 +186,7 @@ async def _done(site: Site, request: web.Request, form: Sent) -> web.StreamRespo
         else form.texts.get(each.name, "")
         for each in shown
     }
-    picked = {
-        each.name: pickers.CHOSEN.format(each.name) for each in shown if pickers.is_patient(each)
-    }
+    picked = {each.name: CHOSEN.format(each.name) for each in shown if _is_patient(each)}
     given |= {field: form.texts.get(field, "") for field in picked.values()}
     try:
         for each in shown:
@@ -226,7 +228,7 @@ async def _asked_first(
     if not act.deletes or not values.get("patient"):
         return []
     patient = await site.node.desk.patient(str(values["patient"]))
-    people = await site.node.visits.people([patient])
+    people = await site.frame.people([patient])
     return [
         joined(", ", filter(None, (each.name, each.birth_date))) for each in people.values()
     ] or [say("nobody here can read who this is: {0}", patient.hex())]

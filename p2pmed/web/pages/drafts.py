@@ -15,15 +15,13 @@ import re
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from contextvars import ContextVar
 from html import escape
-from typing import Final
+from typing import TYPE_CHECKING, Final
 from urllib.parse import unquote, urlsplit
 
 from aiohttp import web
 
 from p2pmed.errors import Locked
-from p2pmed.medical.care.visits.unfinished import FORMS, KEPT_MS, NOBODY
-from p2pmed.medical.record.patients import patient_row
-from p2pmed.medical.record.shredding import is_erased
+from p2pmed.functions.form_rows import KEPT_MS, NOBODY, PREFIX
 from p2pmed.node.node import Node
 from p2pmed.node.repeats import Repeats
 from p2pmed.values import Discreet
@@ -33,6 +31,9 @@ from p2pmed.web.pages.handles import Handles
 from p2pmed.web.pages.once import FIELD
 from p2pmed.web.pages.uploads import BYTES_MAX, parts
 from p2pmed.world import Space
+
+if TYPE_CHECKING:
+    from p2pmed.node.service_types import Unfinished
 
 HEADER: Final = "P2pmed-Draft"
 """Marks a request as a draft; its value is the page's title."""
@@ -81,9 +82,10 @@ async def texts_sent(request: web.Request) -> Typed:
 
 
 class Drafts:
-    """The drafts of one site, kept as ``node.visits.unfinished``."""
+    """The drafts of one site."""
 
-    def __init__(self, node: Node, handles: Handles) -> None:
+    def __init__(self, node: Node, handles: Handles, store: Unfinished) -> None:
+        self._store = store
         self._node = node
         self._handles = handles
         self._digest = Repeats(node).digest
@@ -99,13 +101,13 @@ class Drafts:
 
         ``shared`` is its name if it is everybody's.
         """
-        store, patient = self._node.visits.unfinished, self._patient(request, typed)
+        store, patient = self._store, self._patient(request, typed)
         fields = {name: values for name, values in typed.items() if not _is_secret(name, person)}
         came = urlsplit(request.headers.get("Referer", ""))
         is_ours = came.netloc == request.host and not came.path.startswith("//")
         page = came._replace(scheme="", netloc="").geturl() if is_ours else request.path_qs
         is_typed = any(any(values) for name, values in fields.items() if name != FIELD)
-        if is_erased(self._node.state(), patient):
+        if store.is_erased(patient):
             return "/"
         if shared is not None:
             fields.pop(FIELD, None)
@@ -165,9 +167,9 @@ class Drafts:
         self, request: web.Request, typed: Typed | None, shared: bytes | None, person: bytes
     ) -> list[bytes]:
         """The keys of the drafts that sending this form finishes; ``None``: it was not read."""
-        store = self._node.visits.unfinished
+        store = self._store
         if shared is not None:
-            return [FORMS.prefix + self._patient(request, {}) + shared]
+            return [PREFIX + self._patient(request, {}) + shared]
         if typed is None:
             found = store.forms(self._of(person) + self._address(request))
         else:  # the button that was pressed is not part of a draft
@@ -175,15 +177,15 @@ class Drafts:
             names = {self._name(request, each, person) for each in (typed, unpressed)}
             patient = self._patient(request, typed)
             found = [each for each in store.forms(DRAFT, patient) if each[1] in names]
-        return [FORMS.prefix + patient + name for patient, name in found]
+        return [PREFIX + patient + name for patient, name in found]
 
     def count(self) -> int:
         """How many drafts this person has."""
-        return len(self._node.visits.unfinished.forms(self._of(self._node.sessions.person)))
+        return len(self._store.forms(self._of(self._node.sessions.person)))
 
     def own(self, person: bytes = b"") -> Iterator[Draft]:
         """The drafts of ``person``, or of whoever is signed in, the oldest first."""
-        store, renewed = self._node.visits.unfinished, self._handles.renewed
+        store, renewed = self._store, self._handles.renewed
         for patient, name in store.forms(self._of(person or self._node.sessions.person)):
             if fields := store.fields(patient, name):
                 action, page, title, *names = map(renewed, fields[ABOUT])
@@ -194,7 +196,7 @@ class Drafts:
 
     async def drop(self, name: bytes, person: bytes = b"") -> None:
         """Discard one of this person's drafts."""
-        store = self._node.visits.unfinished
+        store = self._store
         for patient, found in store.forms(self._of(person or self._node.sessions.person)):
             if found == name:
                 await store.drop(patient, name)
@@ -243,8 +245,7 @@ class Drafts:
     def _patient(self, request: web.Request, typed: Typed) -> bytes:
         named = [*self._handles.named(request.path_qs), *self._named(typed, "for")]
         named = [each[: len(NOBODY)] if _is_patient(each) else each for each in named]
-        state = self._node.state()
-        return next((n for n in named if len(n) == len(NOBODY) and patient_row(state, n)), NOBODY)
+        return next(filter(self._store.is_patient, named), NOBODY)
 
 
 def _is_patient(author: bytes) -> bool:

@@ -9,7 +9,6 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 from datetime import UTC, date, datetime
-from functools import cache, cached_property
 from typing import Any, Final
 
 from babel.dates import format_date, format_time
@@ -17,14 +16,11 @@ from babel.numbers import format_decimal
 from markupsafe import Markup, escape
 
 from p2pmed.functions.calendars import Calendar, calendar_day
-from p2pmed.medical.care.visits.danger import THIN
-from p2pmed.medical.care.visits.usual import usual
-from p2pmed.medical.pages.dose_words import amount_in, amounts_in, dose_in
-from p2pmed.sentences import ErrorText, Sentence, in_words, say, sentence_of
+from p2pmed.sentences import ErrorText, Sentence, in_words, sentence_of
 from p2pmed.web.catalogues import BEGUN, CHOICE, FIELD, LANGUAGES, catalogue, chosen
 from p2pmed.web.pages.commands import linked
 
-__all__ = ["CARE", "COMPLAINT", "LANGUAGES", "Language", "chosen", "warns"]
+__all__ = ["CARE", "LANGUAGES", "Language", "chosen", "warns"]
 
 RIGHT_TO_LEFT: Final = frozenset({"ar"})
 PRINTED_DAY: Final = re.compile(r"(?<=, born )\d{4}$|(?<![\w-])\d{4}-\d\d(?:-\d\d)?(?![\w-])")
@@ -37,10 +33,6 @@ WRITTEN: Final = re.compile(
 """What a sentence in Arabic would turn round: a value in its blank, a date as it is to be typed."""
 FLAG: Final = re.compile(r"\s*[(（]--[^)）]*[)）]")
 """What a terminal needs besides a sentence, and a page does not."""
-UNMEASURED: Final = re.compile(
-    r"^(?:no value|typed): | typed, not taken as a value$|^lot .*, pack |^a series of "
-)
-"""How records say that what was typed is no number."""
 WARNS: Final = re.compile(
     r"\b(?:ALERT|ANOTHER|CAREFUL|CHECK|CHECKED|DO|DOSE|EXPIRED|HELD|HOLD|LOOK|NOT|RECALLED|SERIOUS"
     r"|TWICE|USE|WARN|[Dd]o not)\b"
@@ -48,25 +40,14 @@ WARNS: Final = re.compile(
 """As answers warn."""
 STOPS: Final = re.compile(r"\b(?:ALERT|DO NOT|EXPIRED|HELD|HOLD|RECALLED)\b")
 """As answers say that something must not be used."""
-REPORTED: Final = re.compile(r"(\d{4}-\d\d-\d\d) ([^:]*)(?:: (.*))?", re.DOTALL)
-"""What came back of a referral: its day, what it is, and what it says."""
-DAY_LAST: Final = re.compile(r"(.+), (\d{4}-\d\d-\d\d)", re.DOTALL)
-"""A record with its day behind it."""
-MARKS_LAST: Final = re.compile(r"(.+) \[([a-z ]+)\]", re.DOTALL)
-"""The same with how it stands."""
 WHOLE: Final = re.compile(
     r"(?<![\w.-])(?:\d{4}-\d\d-\d\d(?:[ T]\d\d:\d\d)?|\+\d[\d ]{6,18}\d"
     r"|\d[\d.,]{0,32} (?:[mµ]?g|kg|ml|mmHg|[A-Z]{3}))(?![\w-])"
 )
 """What is read wrongly if it is broken over two lines: a moment, a telephone, a dose, a sum."""
 SENTENCES: Final = re.compile(r"(?<=[.?]) (?=[A-Z0-9])")
-PRESSURE: Final = re.compile(r"\bupper\s([\d.]+)\smmHg; lower\s([\d.]+)\smmHg")
-"""How records of visits say a blood pressure; nurses of all languages read ``138/84``."""
 CARE: Final = "care"
 """The context of sentences that can harm when they are translated wrongly."""
-HOW_OLD: Final = re.compile(r"How old\? For a \w+ this is a danger sign: (.+)")
-COMPLAINT: Final = "complaint"
-"""The context of why people come: a fit is something else on a certificate."""
 
 
 class Language:
@@ -99,20 +80,12 @@ class Language:
 
     def _for_page(self, english: str, translated: str) -> str:
         said = FLAG.sub("", translated)
-        return self._turned(said if said == english else amounts_in(self._words, said))
-
-    def asked(self, question: str) -> str:
-        """What a number is asked about, with its name."""
-        said = self.told(question)
-        names = (each.label for each in usual().measurements if question.startswith(each.label))
-        for name in names:
-            said = said.replace(name, self.gettext(name), 1)
-        return said
+        return self._turned(said if said == english else self.amounts(said))
 
     def said(self, line: str) -> str:
         """A line of an answer, in which only the words are ours; a warning with its English."""
         said = in_words(line, self)
-        return _beside(said, line) if self.code != "en" and warns(line) else said
+        return beside(said, line) if self.code != "en" and warns(line) else said
 
     def sentence(self, english: str) -> str:
         """Of an answer."""
@@ -140,7 +113,7 @@ class Language:
             return said
         if said == english:
             return Markup('<span lang="en" dir="ltr">{}</span>').format(english)
-        return _beside(said, english)
+        return beside(said, english)
 
     def npgettext(self, context: str, one: str, many: str, count: int) -> str:
         """Both of it."""
@@ -189,24 +162,6 @@ class Language:
         """A FHIR date as it would be typed: in a picture no script turns it round."""
         return calendar_day(day.partition("T")[0], self._calendar)
 
-    def value(self, text: str) -> str:
-        """What a record found, or how a medicine is taken."""
-        if UNMEASURED.search(text):
-            return self.told(text)
-        if text in results():
-            return self.gettext(text)
-        dose, semicolon, amount = text.partition("; ")
-        if (said := self.dose(dose)) != dose:
-            return said + semicolon + self.amount(amount)
-        return PRESSURE.sub(r"\1/\2 mmHg", text)
-
-    def dose(self, text: str) -> str:
-        """How a medicine is taken, with the English beside the translation."""
-        said, sentence = dose_in(self._words, text)
-        if not said or sentence in self._confirmed:
-            return said or text
-        return _beside(said, text)
-
     def warning(self, text: str | BaseException) -> str:
         """What speaks against a medicine, sentence by sentence, with the English beside it."""
         if isinstance(text, BaseException):
@@ -214,12 +169,12 @@ class Language:
         if self.code == "en":
             return text
         if isinstance(text, ErrorText):
-            return _beside(in_words(text, self), text)
+            return beside(in_words(text, self), text)
         head, colon, rest = text.partition(": ")
         parts = SENTENCES.split(rest if head.isupper() else text)
         if head.isupper():
             parts.insert(0, head + colon.strip())
-        return _beside(" ".join(map(self._sentence, parts)), text)
+        return beside(" ".join(map(self._sentence, parts)), text)
 
     def _sentence(self, text: str) -> str:
         bare = text.rstrip(".:")
@@ -232,31 +187,6 @@ class Language:
         what, colon, why = text.partition(": ")  # of several things that were typed or scanned
         return f"{self.told(what)}{colon}{self.told(why)}"
 
-    def complaint(self, text: str) -> str:
-        """Why somebody comes, where it is said in usual words; several have commas between them."""
-        return ", ".join(map(self._complaint, text.split(", ")))
-
-    def suggested(self, words: str) -> str:
-        """A usual complaint as it is put into a field: translated, if that can be read back."""
-        said = self._complaint(words)
-        return said if self.usual_words(said) == words else words
-
-    def usual_words(self, typed: str) -> str:
-        """A typed reason with its usual complaints in English, by which codes and plans go."""
-        return ", ".join(self._english.get(each.strip(), each) for each in typed.split(", "))
-
-    @cached_property
-    def _english(self) -> dict[str, str]:
-        """Usual complaints by their translation, unless two have the same."""
-        every = {words for several in usual().complaints.values() for words, _, _ in several}
-        said = [self._complaint(words) for words in every]
-        pairs = zip(said, every, strict=True)
-        return {own: words for own, words in pairs if said.count(own) == 1 and own not in every}
-
-    def _complaint(self, words: str) -> str:
-        said = self._words.pgettext(COMPLAINT, words)
-        return said if said != words else self.gettext(words)
-
     def coded(self, text: str) -> str:
         """A reason or a kind that is kept as a code: its letters are its words."""
         english = text.replace("-", " ").replace("_", " ")
@@ -264,40 +194,12 @@ class Language:
         return said if said != english else self.sentence(english)
 
     def amount(self, text: str) -> str:
-        """So many tablets."""
-        return amount_in(self._words, text)
+        """A number with its unit."""
+        return text
 
-    def paper(self, text: str) -> str:
-        """What a certificate says, as the record keeps it: its lines in one."""
-        return ". ".join(map(self.printed, text.split(". ")))
-
-    def printed(self, line: str) -> str:
-        """A line of a certificate, with its days as the clinic writes them; a lot is no date."""
-        return self.told(line if line.startswith("Lot: ") else self.dated(line))
-
-    def recorded(self, line: str) -> str:
-        """A line of somebody's record: its danger signs and doses are said with their English."""
-        if found := DAY_LAST.fullmatch(line):
-            return Markup("{}, {}").format(self.recorded(found[1]), self.day(found[2]))
-        parts = line.split(", ")
-        if signs().issuperset(parts):
-            return Markup(", ").join(map(self.care, parts))
-        if found := MARKS_LAST.fullmatch(line):
-            return Markup("{} [{}]").format(self.recorded(found[1]), self.gettext(found[2]))
-        what, colon, value = line.rpartition(": ")
-        what, value = (what, value) if colon else (line, "")
-        said = Markup("<bdi>{}</bdi>").format(self.dated(self._complaint(what)))
-        if not colon:
-            return said
-        return said + Markup(': <bdi class="value">{}</bdi>').format(self.value(self.dated(value)))
-
-    def reported(self, line: str) -> str:
-        """A line of what came back of a referral."""
-        found = REPORTED.fullmatch(line)
-        if found is None:
-            return self.told(line)
-        said = Markup("{}, {}").format(self.day(found[1]), self.told(found[2]))
-        return said + Markup(": <bdi>{}</bdi>").format(found[3]) if found[3] else said
+    def amounts(self, sentence: str) -> str:
+        """A translated sentence, with the amounts in it translated too."""
+        return sentence
 
     def dated(self, line: str) -> str:
         """A line of somebody's record, with its days as the clinic writes them."""
@@ -332,18 +234,6 @@ class Language:
 
     def care(self, english: str) -> str:
         """What is no sentence of a template, such as a danger sign, as ``pgettext`` of care."""
-        if self.is_translated and ", " in english and len(parts := _signs_in(english)) > 1:
-            return Markup(", ").join(map(self.care, parts))
-        if self.is_translated and (asked := HOW_OLD.fullmatch(english)):
-            question = say("How old? For a small child this is a danger sign:")
-            return Markup("{} {}").format(
-                _beside(in_words(question, self), question), self.care(asked[1])
-            )
-        label, value = _measured(english)
-        if label and (said := self.gettext(label)) != label:
-            number, _, unit = value.partition(" ")
-            amount = self.kept(f"{number} {self.gettext(unit)}".strip())
-            return _beside(f"{said} {amount}", english)
         return self.pgettext(CARE, english)
 
     def field(self, name: str) -> str:
@@ -367,41 +257,9 @@ class Language:
         yield "said", lambda line: _whole(linked(self.said(line), self.told))
         yield "warns", warns
         yield "begin", lambda text: text[:1].upper() + text[1:]
-        names = (
-            "amount asked at coded complaint dated day digits dose moment number paper printed "
-            "recorded reported short suggested value warning"
-        )
+        names = "amount at coded dated day digits moment number short warning"
         for name in names.split():
             yield name, getattr(self, name)
-
-
-@cache
-def results() -> frozenset[str]:
-    """What visits offer as the result of a test."""
-    return frozenset(text for each in usual().tests.values() for text in each)
-
-
-@cache
-def signs() -> frozenset[str]:
-    """Words of danger that visits offer."""
-    return frozenset(text for each in usual().signs for text in each.words)
-
-
-def _signs_in(text: str) -> list[str]:
-    """The danger signs that commas join in ``text``; none if a part is not a known sign."""
-    known = sorted(map(re.escape, (*signs(), THIN)), key=len, reverse=True)
-    measured = (rf"{re.escape(each.label)} \d[^,]*" for each in usual().measurements)
-    parts: list[str] = re.findall(rf"(?:{'|'.join((*known, *measured))})(?=, |$)", text)
-    return parts if ", ".join(parts) == text else []
-
-
-def _measured(sign: str) -> tuple[str, str]:
-    """The measurement and the value of a sign such as ``Breaths 62 a minute``; else both empty."""
-    for each in usual().measurements:
-        value = sign.removeprefix(f"{each.label} ")
-        if value != sign and value[:1].isdecimal():
-            return each.label, value
-    return "", ""
 
 
 def warns(line: object) -> str:
@@ -427,6 +285,6 @@ def _whole(said: str) -> str:
     return Markup(marked)  # noqa: S704
 
 
-def _beside(said: str, english: str) -> Markup:
+def beside(said: str, english: str) -> Markup:
     """A translation that nobody has confirmed, and what it was made from."""
     return Markup('{} <span lang="en" dir="ltr">({})</span>').format(said, english)

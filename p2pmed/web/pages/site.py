@@ -8,11 +8,11 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
-from contextlib import AbstractContextManager, nullcontext
+from contextlib import AbstractContextManager
 from functools import cache, partial
 from importlib import import_module
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import TYPE_CHECKING, Any, Final, TypeVar
 from urllib.parse import quote, urlsplit
 
 from aiohttp import web
@@ -22,14 +22,12 @@ from p2pmed.errors import ConfigError, Locked, P2pmedError
 from p2pmed.extras import Extra
 from p2pmed.functions.calendars import Calendar
 from p2pmed.functions.columns import is_dated_ahead
+from p2pmed.functions.form_rows import NOBODY
 from p2pmed.functions.function import Function, admitting
 from p2pmed.functions.hooks import load
 from p2pmed.functions.roles import ANYBODY, CARE, StaffRoles
-from p2pmed.medical.care.visits.unfinished import NOBODY
-from p2pmed.medical.fhir.display.elements import spaced
-from p2pmed.medical.fhir.secrecy import choosing
-from p2pmed.medical.pages.person import Person, person_of
 from p2pmed.node.access.staff_roles import allowed, has_role, require_role
+from p2pmed.node.application import first
 from p2pmed.node.functions import functions, not_offered
 from p2pmed.node.home.envelope import as_printed
 from p2pmed.node.home.staff_files import ENVELOPE
@@ -38,12 +36,16 @@ from p2pmed.values import Value
 from p2pmed.web.guard import is_ours
 from p2pmed.web.pages.drafts import HEADER, Drafts, texts_sent
 from p2pmed.web.pages.filling import Typed
+from p2pmed.web.pages.frame import Frame
 from p2pmed.web.pages.handles import Handles, UnknownHandle
 from p2pmed.web.pages.languages import LANGUAGES, Language, chosen
 from p2pmed.web.pages.once import FIELD, Once, SentBefore, with_tokens
-from p2pmed.web.pages.rights import desks_of, place_named
-from p2pmed.web.pages.uploads import CHOSEN, check_button, take_choices
+from p2pmed.web.pages.rights import place_named
+from p2pmed.web.pages.uploads import CHOSEN, check_button
 from p2pmed.web.pages.visitors import Visitors
+
+if TYPE_CHECKING:
+    from p2pmed.node.service_types import Person
 
 log = logging.getLogger(__name__)
 
@@ -71,7 +73,12 @@ def template_folders(declared: Iterable[Function]) -> tuple[Path, ...]:
 
 
 @cache
-def templates_in(code: str, calendar: Calendar, folders: tuple[Path, ...]) -> Environment:
+def templates_in(
+    code: str,
+    calendar: Calendar,
+    folders: tuple[Path, ...],
+    words: Callable[[str, Calendar], Language] = Language,
+) -> Environment:
     """The templates in one language, with dates in one calendar."""
     made = Environment(
         loader=FileSystemLoader(folders),
@@ -81,7 +88,7 @@ def templates_in(code: str, calendar: Calendar, folders: tuple[Path, ...]) -> En
         lstrip_blocks=True,
         extensions=["jinja2.ext.i18n"],
     )
-    language = Language(code, calendar)
+    language = words(code, calendar)
     made.install_gettext_callables(  # type: ignore[attr-defined]
         language.gettext,
         language.ngettext,
@@ -90,7 +97,6 @@ def templates_in(code: str, calendar: Calendar, folders: tuple[Path, ...]) -> En
         npgettext=language.npgettext,
     )
     made.filters.update(language.filters())
-    made.filters["spaced"] = spaced
     made.tests["dated_ahead"] = is_dated_ahead
     made.globals.update(language=language, languages=LANGUAGES, person=None)
     made.globals["can_read_photos"] = Extra.PHOTO.is_installed
@@ -124,9 +130,10 @@ class Site:
         self.visitors = Visitors(node)
         self.handles = Handles(node)
         self.functions = (*functions(), *node.functions)
-        self._folders = template_folders(self.functions)
+        self.frame = first(each.frame(self) for each in node.applications) or Frame(self)
+        self._folders = (*template_folders(self.functions), *self.frame.folders)
         self._once = Once(node, self.handles)
-        self.drafts = Drafts(node, self.handles)
+        self.drafts = Drafts(node, self.handles, self.frame.drafts)
         self.app = app
         self.unencrypted: dict[tuple[str, str], Page] = {}
         """What is served without TLS too, by method and path."""
@@ -341,21 +348,16 @@ class Site:
             "for_patients": for_patients,
             "path": request.path,
             "works_with": offered,
-            "outbreak_alerts": lambda: self.node.outbreaks.alerts(),  # noqa: PLW0108 (if offered)
-            "safety_reports": lambda: self.node.trials.reports(),  # noqa: PLW0108 (if offered)
-            "disputes_due": lambda: self.node.arbitration.due(),  # noqa: PLW0108 (if offered)
             "menu": [link for each in self.functions if each.name in offered for link in each.menu],
             "may": lambda act: has_role(self.node.sessions, self.roles(act)),
             "reads_records": self.node.desk.reads_records(),
             "is_public": self._is_public(request.path),
-            "closing": self.node.closing,
             "chosen_texts": CHOSEN.get(),
             "adds_laptops": lambda: self.node.laptops.has_key,
             "place_named": partial(place_named, self.node),
         }
         with self._serving(request):
-            desks = desks_of(self.node) if known["staff"] else []
-            return known | {"desks": desks, "asks_to_open": self._asks_to_open}
+            return {**known, **self.frame.variables(is_staff=bool(known["staff"]))}
 
     def _answer(self, request: web.Request, text: str, status: int, author: bytes) -> web.Response:
         """The page, with the drafts of its staff member, or of its ``author`` who is a patient."""
@@ -375,13 +377,6 @@ class Site:
                 text = text.replace(MAIN, MAIN + notice, 1)
         return web.Response(text=text, status=status, content_type="text/html")
 
-    def _asks_to_open(self) -> int:
-        """How many colleagues wait for this person to agree to an emergency."""
-        sessions = self.node.sessions
-        if not has_role(sessions, allowed("emergency.second")):
-            return 0
-        return sum(each.row.first != sessions.person for each in self.node.emergency.asks.waiting())
-
     def _serving(self, request: web.Request) -> AbstractContextManager[None]:
         return self.node.sessions.serving(self.visitors.who(request))
 
@@ -391,7 +386,7 @@ class Site:
         ``strip``: for a page that shows nothing else of the record.
         """
         handle = request.match_info["handle"]
-        return await person_of(self.node, self.handles.patient(handle), handle, strip=strip)
+        return await self.frame.person(self.handles.patient(handle), handle, strip=strip)
 
     def language(self, request: web.Request) -> str:
         """The code of the language in which a request is answered."""
@@ -401,7 +396,7 @@ class Site:
         code = self.language(request)
         resource = request.match_info.route.resource
         folders = self._own_folders.get(resource.canonical if resource else "", self._folders)
-        return templates_in(code, self.node.desk.settings.calendar, folders)
+        return templates_in(code, self.node.desk.settings.calendar, folders, self.frame.language)
 
     def _is_public(self, path: str) -> bool:
         """Whether the page's form writes what every member reads."""
@@ -419,21 +414,12 @@ class Site:
         self, request: web.Request, page: Page, ends: Sequence[bytes] = ()
     ) -> web.StreamResponse:
         try:
-            with choosing(), self.node.reader.once():
-                await take_choices(request)
-                with await self._as_closed(request):
-                    return await self._once.serve(request, page, ends)
+            async with self.frame.serving(request):
+                return await self._once.serve(request, page, ends)
         except SentBefore as again:
             if again.led_to:
                 raise web.HTTPSeeOther(again.led_to) from None
             return self.show(request, "sent.html")
-
-    async def _as_closed(self, request: web.Request) -> AbstractContextManager[None]:
-        """A form about a patient closes the words of diagnoses that were closed by hand."""
-        handle = request.match_info.get("handle", "") if request.path.startswith("/p/") else ""
-        if request.method != "POST" or handle not in self.handles:
-            return nullcontext()
-        return await self.node.visits.as_closed(self.handles.patient(handle))
 
     def _for_staff(
         self, page: Page, shared: Shared | None = None, *, of: str = "", keeps: bool = False
@@ -455,8 +441,7 @@ class Site:
             try:
                 if of and of not in self._offered():
                     raise not_offered(of)
-                # a booking or a prescription may follow any page: a pseudonym would tell whose
-                with self.node.sessions.hurrying(), self.node.reader.nameless():
+                with self.node.sessions.hurrying(), self.frame.for_staff():
                     if request.method != "POST":
                         return await self._served_once(request, page)
                     return await self.drafts.serve(
@@ -511,7 +496,7 @@ class Site:
 
     async def _unfinished(self, request: web.Request) -> web.StreamResponse:
         drafts = [*self.drafts.own()]
-        people = await self.node.visits.people(
+        people = await self.frame.people(
             [each.patient for each in drafts if each.patient != NOBODY]
         )
         rows = [(each, people.get(each.patient), self.handles.handle(each.name)) for each in drafts]

@@ -19,7 +19,6 @@ from aiohttp import BodyPartReader, web
 from multidict import MultiDict
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.fhir.secrecy import choose
 from p2pmed.sentences import say
 from p2pmed.values import Discreet
 from p2pmed.web.pages.once import FIELD, claim
@@ -49,6 +48,7 @@ CHOSEN_CHARS_MAX: Final = 65_536
 
 
 _admit: Final = ContextVar[Callable[[str], None]]("admit")
+_heed: Final = ContextVar[Callable[..., object]]("heed")
 
 
 async def check_button(request: web.Request, admit: Callable[[str], None]) -> None:
@@ -59,8 +59,9 @@ async def check_button(request: web.Request, admit: Callable[[str], None]) -> No
             admit(str(button).strip())
 
 
-async def take_choices(request: web.Request) -> None:
-    """Heed what a form without files closes or opens; ``parts`` does it for the others."""
+async def take_choices(request: web.Request, choose: Callable[..., object]) -> None:
+    """Tell ``choose`` what a form closes or opens: now, or when ``parts`` reads the form."""
+    _heed.set(choose)
     is_form = request.method == "POST" and not request.content_type.startswith("multipart/")
     fields = (await request.post()).items() if is_form else ()
     CHOSEN.set(())
@@ -78,6 +79,7 @@ def _choose(field: str, text: str) -> None:
     if sum(len(each) for _, each in chosen) > CHOSEN_CHARS_MAX:
         raise ConfigError(say("{0}: longer than {1} characters", field, CHOSEN_CHARS_MAX))
     CHOSEN.set(chosen)
+    choose: Callable[..., object] = _heed.get(lambda **texts: None)
     if field == CLOSE:
         choose(close=[text])
     else:

@@ -7,9 +7,9 @@ from typing import Any
 
 import pytest
 
+from p2pmed.medical.pages.record_words import ClinicLanguage
 from p2pmed.sentences import error_text, say, say_count
 from p2pmed.web.catalogues import catalogue
-from p2pmed.web.pages.languages import Language
 from tests.medical.care.prescriptions.test_pages import _patient
 
 
@@ -52,22 +52,24 @@ def test_a_refusal_says_its_field_and_its_noun_in_the_language() -> None:
     ):
         said = re.sub(r"ffff|mr1|8m", "", arabic.told(english))
         assert not re.search("[A-Za-z]", said), said
-    assert "tablets" not in Language("ar").told("Only 2 tablets are left on this prescription.")
+    assert "tablets" not in ClinicLanguage("ar").told(
+        "Only 2 tablets are left on this prescription."
+    )
     english = "The patient had rash in 2019 from penicillin, which is related."
-    related = Language("zh").warning(english)
+    related = ClinicLanguage("zh").warning(english)
     assert related.partition("<span")[0].startswith("患者2019年曾因penicillin出现rash")
 
 
 def test_a_page_names_no_option_of_a_terminal() -> None:
     """Nobody can type one there."""
     english = "decline it, or say why it is right all the same (--reason)"
-    assert "--" not in Language("en").told(english)
-    assert "--" not in Language("ar").told(english)
+    assert "--" not in ClinicLanguage("en").told(english)
+    assert "--" not in ClinicLanguage("ar").told(english)
 
 
 def test_a_warning_has_its_english_beside_it() -> None:
     """Only where our own words warn: a card's code has capital letters, too."""
-    chinese = Language("zh")
+    chinese = ClinicLanguage("zh")
     assert "CAREFUL" in chinese.said(say("CAREFUL: {0}", "x"))
     assert "span" not in chinese.said(say("number {0}", "DO NOT HOLD"))
     assert chinese.said(say_count(2, "pack")) == "2包"
@@ -82,7 +84,7 @@ async def test_a_card_s_number_is_printed_as_it_is_typed(clinic: Any) -> None:
 
 def test_a_dose_with_its_amount_and_a_result_are_said_in_the_language() -> None:
     """As a patient's page and a letter have them; the English stands beside the dose."""
-    chinese = Language("zh")
+    chinese = ClinicLanguage("zh")
     said = chinese.value("1 tablet once a day; 5 tablets")
     assert re.search(r"每天1次.*1 tablet once a day.*; 5片$", said)
     assert re.sub("<[^>]*>", "", chinese.recorded("HIV test: negative")) == "HIV检测: 阴性"

@@ -16,13 +16,14 @@ from p2pmed.errors import ConfigError, InvalidTransaction
 from p2pmed.functions.finding import find_one
 from p2pmed.medical import PatientName
 from p2pmed.medical.care.prescriptions.questions import accepted
+from p2pmed.medical.pages.record_words import ClinicLanguage
 from p2pmed.medical.supply.medicines.checks import Checked, Finding
 from p2pmed.medical.supply.medicines.tables import Level
 from p2pmed.sentences import field_and_fault, from_parts, say, say_count
 from p2pmed.web import catalogues
 from p2pmed.web.control import _failed
 from p2pmed.web.pages import languages
-from p2pmed.web.pages.languages import LANGUAGES, Language, chosen
+from p2pmed.web.pages.languages import LANGUAGES, chosen
 
 PAGES = Path(__file__).parents[3] / "p2pmed" / "web" / "pages"
 
@@ -84,12 +85,12 @@ def test_every_sentence_is_translated(code: str, template: Any) -> None:
 
 def test_english_stands_beside_what_nobody_has_confirmed(tmp_path: Path, monkeypatch: Any) -> None:
     """Only where a wrong word could harm, and only until somebody has read the translation."""
-    arabic = languages.Language("ar")
+    arabic = ClinicLanguage("ar")
     said = arabic.pgettext(languages.CARE, "Do not give")
     assert "لا تُعطِ" in said
     assert '<span lang="en" dir="ltr">(Do not give)</span>' in said
     assert arabic.gettext("Medicines") == "الأدوية"
-    assert languages.Language("en").pgettext(languages.CARE, "Do not give") == "Do not give"
+    assert ClinicLanguage("en").pgettext(languages.CARE, "Do not give") == "Do not give"
     assert (
         arabic.care("<b>typed</b>") == '<span lang="en" dir="ltr">&lt;b&gt;typed&lt;/b&gt;</span>'
     )
@@ -105,7 +106,7 @@ def test_english_stands_beside_what_nobody_has_confirmed(tmp_path: Path, monkeyp
     monkeypatch.setattr(catalogues, "LOCALE", tmp_path)
     catalogues.catalogue.cache_clear()
     try:
-        assert languages.Language("ar").pgettext(languages.CARE, "Do not give") == "لا تُعطِ"
+        assert ClinicLanguage("ar").pgettext(languages.CARE, "Do not give") == "لا تُعطِ"
     finally:
         catalogues.catalogue.cache_clear()
 
@@ -178,7 +179,7 @@ def test_no_error_or_hint_reaches_the_matcher(monkeypatch: Any) -> None:
 def test_pages_show_live_errors_without_the_matcher(monkeypatch: Any) -> None:
     """A refusal at the gate, with and without its heading, and what is wrong with one field."""
     monkeypatch.delattr(catalogues.Catalogue, "_patterns")
-    chinese = Language("zh")
+    chinese = ClinicLanguage("zh")
     found = Finding(level=Level.STOP, text=say("Allergic to {0}", "amox"))
     with pytest.raises(ConfigError) as raised:
         accepted(Checked(found=(found,), checked=(), unchecked=()), "why", ())
@@ -211,26 +212,26 @@ def test_what_speaks_against_a_medicine_is_said_with_its_english() -> None:
         "CHECK FIRST: The patient had rash in 2019 from Penicillin. This contains it. "
         "5000 mg a day is 10 times the most for 30 kg. Look at the decimal point."
     )
-    said = str(languages.Language("zh").warning(english))
+    said = str(ClinicLanguage("zh").warning(english))
     own, _, beside = said.partition(" <span")
     assert own.startswith("请先核对: 患者2019年曾因Penicillin出现rash. 此药含有该成分。")
     assert own.endswith("请检查小数点。")
     assert english in beside
-    assert languages.Language("en").warning(english) == english
+    assert ClinicLanguage("en").warning(english) == english
 
 
 def test_a_measured_danger_sign_is_translated_with_its_english_beside_it() -> None:
     """The value stays as it was measured."""
     sign = "Breaths 62 a minute"
-    said = Language("zh").care(sign)
+    said = ClinicLanguage("zh").care(sign)
     assert said.startswith("呼吸 62 每分钟")
     assert f"({sign})" in said
-    assert Language("en").care(sign) == sign
+    assert ClinicLanguage("en").care(sign) == sign
 
 
 def test_joined_danger_signs_are_translated_one_by_one() -> None:
     """The waiting list has them in one text, and a label may hold a comma itself."""
-    words = Language("zh")
+    words = ClinicLanguage("zh")
     signs = ("Very sleepy", "Breaths 62 a minute", "Upper arm, round 10.5 cm")
     assert words.care(", ".join(signs)) == ", ".join(map(words.care, signs))
 
@@ -238,5 +239,5 @@ def test_joined_danger_signs_are_translated_one_by_one() -> None:
 def test_the_question_for_the_age_has_its_sign_translated() -> None:
     """The English page keeps the sentence as it is."""
     asked = "How old? For a child this is a danger sign: Breaths 62 a minute"
-    assert "呼吸 62 每分钟" in Language("zh").care(asked)
-    assert Language("en").care(asked) == asked
+    assert "呼吸 62 每分钟" in ClinicLanguage("zh").care(asked)
+    assert ClinicLanguage("en").care(asked) == asked

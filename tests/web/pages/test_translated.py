@@ -10,10 +10,10 @@ import pytest
 
 from p2pmed.functions.calendars import Calendar
 from p2pmed.medical.clinic_time import today
+from p2pmed.medical.pages.record_words import ClinicLanguage
 from p2pmed.node.functions import functions
 from p2pmed.web.catalogues import LANGUAGES
 from p2pmed.web.pages import site
-from p2pmed.web.pages.languages import Language
 from tests.medical.care.prescriptions.test_pages import _patient
 
 NAMES = frozenset(
@@ -86,7 +86,7 @@ async def test_no_list_stays_english(clinic: Any) -> None:
 def test_every_template_is_whole(code: str) -> None:
     """In each language: a filter or a macro that is missing fails when somebody opens the page."""
     folders = site.template_folders(functions())
-    made = site.templates_in(code, Calendar.GREGORIAN, folders)
+    made = site.templates_in(code, Calendar.GREGORIAN, folders, ClinicLanguage)
     names = [path.name for folder in folders for path in folder.glob("*.html")]
     assert len(names) == len(set(names)), "one template would hide another"
     for name in names:
@@ -95,7 +95,7 @@ def test_every_template_is_whole(code: str) -> None:
 
 def test_a_dose_is_said_as_it_was_written() -> None:
     """Half a tablet is no whole one; what is not said as prescriptions say it stays."""
-    arabic = Language("ar")
+    arabic = ClinicLanguage("ar")
     assert "½" in arabic.dose("½\u00a0tablet once a day").partition("<span")[0]
     assert arabic.amount("1\u00a0tablet") == "قرص\u00a0واحد"
     assert "½" in arabic.amount("½\u00a0tablet")
@@ -104,7 +104,7 @@ def test_a_dose_is_said_as_it_was_written() -> None:
     assert f"({weekly})" in arabic.dose(weekly)
     for typed in ("1 morning and evening", "take 2 tablets twice a day with food"):
         assert arabic.dose(typed) == typed
-    assert Language("en").dose(weekly) == weekly
+    assert ClinicLanguage("en").dose(weekly) == weekly
 
 
 async def test_a_form_and_a_question_are_asked_in_the_language(clinic: Any) -> None:
@@ -121,10 +121,10 @@ async def test_a_form_and_a_question_are_asked_in_the_language(clinic: Any) -> N
 
 def test_arabic_turns_no_value_round() -> None:
     """A card's number, a sum and a date to be typed have a direction of their own."""
-    arabic = Language("ar")
+    arabic = ClinicLanguage("ar")
     assert "\u2068%(number)s\u2069" in arabic.gettext("Card %(number)s")
     assert "\u20682027-03-31\u2069" in arabic.told("write it as 2027-03-31")
-    assert "\u2068" not in Language("zh").gettext("Card %(number)s")
+    assert "\u2068" not in ClinicLanguage("zh").gettext("Card %(number)s")
 
 
 async def test_why_somebody_comes_is_said_in_usual_words(clinic: Any) -> None:
@@ -134,7 +134,7 @@ async def test_why_somebody_comes_is_said_in_usual_words(clinic: Any) -> None:
     _, _, page = await clinic.post("/language", language="zh", to="/today")
     assert "<bdi>抽搐</bdi>" in page
     assert 'value="抽搐" label="抽搐 R56.8"' in await clinic.get(f"{at}/visit")
-    assert Language("zh").complaint("Headache, since Monday") == "头痛, since Monday"
+    assert ClinicLanguage("zh").complaint("Headache, since Monday") == "头痛, since Monday"
 
 
 @pytest.mark.parametrize(

@@ -11,9 +11,10 @@ import re
 from aiohttp import web
 
 from p2pmed.medical.pages.offers import Offers, square_for
+from p2pmed.medical.pages.record_words import ClinicLanguage
 from p2pmed.medical.patient.summaries.words import LEFT_OUT
 from p2pmed.sentences import Sentence, in_words
-from p2pmed.web.pages.languages import LANGUAGES, Language
+from p2pmed.web.pages.languages import LANGUAGES
 from p2pmed.web.pages.site import Site
 
 
@@ -26,7 +27,7 @@ def add_takehome(site: Site) -> None:
 
     async def sealed(request: web.Request) -> web.StreamResponse:
         form, patient = await request.post(), site.handles.patient(request.match_info["handle"])
-        language = Language(
+        language = ClinicLanguage(
             str(form.get("tongue", "")) if form.get("tongue") in LANGUAGES else "en"
         )
 

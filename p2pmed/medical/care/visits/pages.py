@@ -24,11 +24,11 @@ from p2pmed.medical.care.visits.medicine_fields import picked, repeated
 from p2pmed.medical.care.visits.service import Numbers
 from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.pages.person import Person
+from p2pmed.medical.pages.record_words import ClinicLanguage
 from p2pmed.medical.pages.today import Saved, choice, picked_day, picked_moment
 from p2pmed.medical.patient.chart import could_bear
 from p2pmed.medical.supply.medicines.starter import illnesses
 from p2pmed.medical.supply.medicines.wishes import Wish
-from p2pmed.web.pages.languages import Language
 from p2pmed.web.pages.site import Site
 
 NUMBERS: Final = tuple(each.name for each in usual().measurements)
@@ -169,7 +169,7 @@ async def typed_form(request: web.Request) -> Typed:
 
 async def _visit_form(site: Site, request: web.Request) -> Typed:
     """The form of a visit, with translated suggestions for its reason read back."""
-    typed, language = await typed_form(request), Language(site.language(request))
+    typed, language = await typed_form(request), ClinicLanguage(site.language(request))
     return {**typed, "reason": [language.usual_words(each) for each in typed.get("reason", ())]}
 
 

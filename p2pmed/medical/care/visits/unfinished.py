@@ -13,8 +13,11 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
+from p2pmed.functions.form_rows import KEPT_MS, NOBODY, PREFIX
 from p2pmed.functions.local import LocalTable
 from p2pmed.medical.record.envelope import Envelope
+from p2pmed.medical.record.patients import patient_row
+from p2pmed.medical.record.shredding import is_erased
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
@@ -23,14 +26,10 @@ Fields = Mapping[str, Sequence[str]]
 WITHHELD: Final = b"withheld"
 """How the forms of ``withheld.py`` begin; random bytes follow."""
 DOMAIN: Final = "unfinished form"
-PATIENT_BYTES: Final = 16
-NOBODY: Final = bytes(PATIENT_BYTES)
-"""In place of the patient, for a form whose address names none."""
-FORMS: Final = LocalTable(b"form.", erased="entry", spared=WITHHELD)
+PATIENT_BYTES: Final = len(NOBODY)
+FORMS: Final = LocalTable(PREFIX, erased="entry", spared=WITHHELD)
 UNNAMED: Final = LocalTable(FORMS.prefix + NOBODY, erased="all")
 """Those of ``FORMS`` that may be about anybody."""
-KEPT_MS: Final = 7 * 86_400_000
-"""What nobody has finished in a week is over."""
 
 
 class Unfinished:
@@ -38,6 +37,12 @@ class Unfinished:
 
     def __init__(self, node: Records) -> None:
         self._node = node
+
+    def is_patient(self, subject: bytes) -> bool:
+        return len(subject) == PATIENT_BYTES and bool(patient_row(self._node.state(), subject))
+
+    def is_erased(self, patient: bytes) -> bool:
+        return is_erased(self._node.state(), patient)
 
     async def keep(self, patient: bytes, fields: Fields, form: bytes = b"") -> None:
         """Keep what was typed; durable on return. The device may be locked."""

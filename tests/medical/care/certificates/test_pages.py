@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from p2pmed.functions.calendars import Calendar
-from p2pmed.web.pages.languages import Language
+from p2pmed.medical.pages.record_words import ClinicLanguage
 
 
 def test_days_are_the_clinic_s_and_lots_are_nobody_s() -> None:
     """What only looks like a date stays as it was printed on the vial."""
-    english, thai = Language("en"), Language("en", Calendar.BUDDHIST)
+    english, thai = ClinicLanguage("en"), ClinicLanguage("en", Calendar.BUDDHIST)
     assert english.printed("Mei, born 1968") == "Mei, born 1968"
     assert english.printed("From 2027-03-01 to 2027-03-04") == "From 1 March 2027 to 4 March 2027"
     assert english.printed("BCG: 2027-03") == "BCG: March 2027"
@@ -16,11 +16,11 @@ def test_days_are_the_clinic_s_and_lots_are_nobody_s() -> None:
     assert thai.printed("Seen on 2027-03-01") == "Seen on 2570-03-01"
     for lot in ("Lot: 2027-03-01", "For: A-2027-03-01"):
         assert english.printed(lot) == lot
-    assert Language("zh").printed("Seen on 2027-03-01") != "Seen on 2027年3月1日"
+    assert ClinicLanguage("zh").printed("Seen on 2027-03-01") != "Seen on 2027年3月1日"
 
 
 def test_a_pressure_is_read_as_nurses_write_it() -> None:
     """Two numbers of something else stay as the record has them."""
-    value = Language("ar").value
+    value = ClinicLanguage("ar").value
     assert value("upper 138 mmHg; lower 84 mmHg") == "138/84 mmHg"
     assert value("upper 2 cm; lower 3 cm") == "upper 2 cm; lower 3 cm"

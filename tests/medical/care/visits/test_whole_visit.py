@@ -11,9 +11,9 @@ from window import PASSPHRASE
 
 from p2pmed.errors import ConfigError
 from p2pmed.medical.care.visits.medicine_fields import repeated
+from p2pmed.medical.pages.record_words import ClinicLanguage
 from p2pmed.medical.record.timeline import Mark
 from p2pmed.web.pages import visitors
-from p2pmed.web.pages.languages import Language
 from p2pmed.web.server import serve_http
 
 
@@ -204,7 +204,7 @@ async def test_several_medicines_in_one_row_are_asked_for_again(clinic: Any) -> 
 async def test_a_reason_is_suggested_in_chinese_and_kept_in_the_usual_words(clinic: Any) -> None:
     """Codes, plans and privacy go by the English."""
     path, _ = await _registered(clinic)
-    fever = Language("zh").complaint("Fever")
+    fever = ClinicLanguage("zh").complaint("Fever")
     clinic.client.headers["Accept-Language"] = "zh"
     assert fever != "Fever"
     assert f'<option value="{fever}"' in await clinic.get(f"{path}/visit")

@@ -11,9 +11,6 @@ from markupsafe import Markup
 
 from p2pmed.functions.columns import EMPTY, field_lines, verdict_lines
 from p2pmed.functions.function import Act
-from p2pmed.medical.care.certificates.papers import PREFIX as PAPER
-from p2pmed.medical.care.prescriptions.sheet import PREFIX as SHEET
-from p2pmed.medical.record.cards import CARD_PREFIX, EMERGENCY_PREFIX
 from p2pmed.sentences import Row, say
 from p2pmed.web.pages.languages import warns
 from p2pmed.web.pages.site import Site
@@ -25,20 +22,18 @@ PATIENTS: Final = frozenset({"patient", "one", "other"})
 """Fields of answers in which a patient's number stands."""
 PSEUDONYM: Final = re.compile(r"[0-9a-f]{32}")
 PEOPLE_MAX: Final = 50
-PRINTED: Final = (PAPER, SHEET, CARD_PREFIX, EMERGENCY_PREFIX)
-"""With which the codes begin that a scanner reads."""
 
 
 async def outcome(site: Site, act: Act, answer: Mapping[str, Any]) -> dict[str, Any]:
     """What ``answer.html`` needs."""
     good, lines = _told(act, answer)
-    people = await site.node.visits.people(islice(_unnamed(answer), PEOPLE_MAX))
+    people = await site.frame.people(islice(_unnamed(answer), PEOPLE_MAX))
     plain, warnings = _parted(lines) if good else (lines, [])
     return {
         "good": good,
         "lines": plain,
         "warnings": warnings,
-        "codes": list(_codes(answer)),
+        "codes": list(_codes(answer, site.frame.printed)),
         "people": [(site.handles.handle(each), person) for each, person in people.items()],
     }
 
@@ -93,8 +88,8 @@ def _unnamed(answer: Any) -> Iterator[bytes]:
             yield bytes.fromhex(each)
 
 
-def _codes(answer: Any) -> Iterator[Markup]:
+def _codes(answer: Any, printed: tuple[str, ...]) -> Iterator[Markup]:
     """What somebody scans: drawn, to be printed."""
     for _, _, each in _each(answer):
-        if isinstance(each, str) and each.startswith(PRINTED):
+        if isinstance(each, str) and each.startswith(printed):
             yield drawn(each)

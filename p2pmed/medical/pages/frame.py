@@ -1,0 +1,87 @@
+"""What a clinic adds to every page: patients, their choices of secrecy, menus and alerts."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence
+from contextlib import AbstractContextManager, asynccontextmanager, nullcontext
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+from aiohttp import web
+
+from p2pmed.functions.function import Act, Parameter
+from p2pmed.medical.care.certificates.papers import PREFIX as PAPER
+from p2pmed.medical.care.prescriptions.sheet import PREFIX as SHEET
+from p2pmed.medical.care.visits.unfinished import Unfinished
+from p2pmed.medical.fhir.secrecy import choose, choosing
+from p2pmed.medical.pages import pickers
+from p2pmed.medical.pages.desks import desks_of
+from p2pmed.medical.pages.person import Person, person_of
+from p2pmed.medical.pages.record_words import ClinicLanguage
+from p2pmed.medical.record.cards import CARD_PREFIX, EMERGENCY_PREFIX
+from p2pmed.node.access.staff_roles import has_role
+from p2pmed.web.pages.frame import Frame
+from p2pmed.web.pages.uploads import take_choices
+
+
+class ClinicFrame(Frame):
+    language = ClinicLanguage
+    folders = (Path(__file__).parent / "templates",)
+    printed = (PAPER, SHEET, CARD_PREFIX, EMERGENCY_PREFIX)
+
+    def variables(self, *, is_staff: bool) -> Mapping[str, Any]:
+        node = self.site.node
+        return {
+            "outbreak_alerts": lambda: node.outbreaks.alerts(),  # noqa: PLW0108 (if offered)
+            "safety_reports": lambda: node.trials.reports(),  # noqa: PLW0108 (if offered)
+            "disputes_due": lambda: node.arbitration.due(),  # noqa: PLW0108 (if offered)
+            "closing": node.closing,
+            "desks": desks_of(node) if is_staff else [],
+            "asks_to_open": self._asks_to_open,
+        }
+
+    def _asks_to_open(self) -> int:
+        """How many colleagues wait for this person to agree to an emergency."""
+        node = self.site.node
+        if not has_role(node.sessions, self.site.roles("emergency.second")):
+            return 0
+        return sum(each.row.first != node.sessions.person for each in node.emergency.asks.waiting())
+
+    def for_staff(self) -> AbstractContextManager[object]:
+        # A booking or a prescription may follow any page: a pseudonym would tell whose.
+        return self.site.node.reader.nameless()
+
+    @asynccontextmanager
+    async def serving(self, request: web.Request) -> AsyncIterator[None]:
+        """A form about a patient closes the words of diagnoses that were closed by hand."""
+        node, handles = self.site.node, self.site.handles
+        handle = request.match_info.get("handle", "") if request.path.startswith("/p/") else ""
+        with choosing(), node.reader.once():
+            await take_choices(request, choose)
+            is_about = request.method == "POST" and handle in handles
+            about = await node.desk.writing_about(handles.patient(handle)) if is_about else None
+            with about or nullcontext():
+                yield
+
+    @property
+    def drafts(self) -> Unfinished:
+        return self.site.node.visits.unfinished
+
+    async def person(self, subject: bytes, handle: str, *, strip: bool) -> Person:
+        return await person_of(self.site.node, subject, handle, strip=strip)
+
+    async def people(self, subjects: Iterable[bytes]) -> Mapping[bytes, Any]:
+        return await self.site.node.visits.people(subjects)
+
+    def options(self, act: Act, parameter: Parameter) -> Sequence[tuple[str, str]]:
+        return pickers.options(self.site.node, act, parameter)
+
+    def suggestions(self, act: Act, parameter: Parameter) -> Sequence[tuple[str, str]]:
+        return pickers.suggestions(self.site.node, act, parameter)
+
+    async def candidates(self, typed: str, chosen: str) -> Sequence[Any]:
+        return await pickers.patients_for(self.site, typed, chosen)
+
+    def audience(self, subject: bytes) -> Callable[[], Any]:
+        return partial(self.site.node.closing.audience, subject)

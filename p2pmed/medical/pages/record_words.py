@@ -1,0 +1,265 @@
+"""Doses, danger signs and other lines that records hold in English, in another language.
+
+Rule: only what is said exactly as prescriptions say it is translated; all else stays as it was
+written, and the page shows the English beside a translated dose.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from functools import cache, cached_property
+from gettext import NullTranslations
+from typing import Any, Final
+
+from markupsafe import Markup
+
+from p2pmed.medical.care.visits.danger import THIN
+from p2pmed.medical.care.visits.usual import usual
+from p2pmed.medical.fhir.display.elements import spaced
+from p2pmed.medical.supply.medicines.quantities import Unit
+from p2pmed.sentences import in_words, say
+from p2pmed.web.pages.languages import Language, beside
+
+UNITS: Final = {
+    unit.value: (f"%(num)s {unit.value}", f"%(num)s {unit.value}s")
+    for unit in Unit
+    if unit is not Unit.ML
+}
+"""One and several of each; a millilitre is written alike everywhere."""
+GOODS: Final = {
+    word: (f"%(num)s {one}", f"%(num)s {several}")
+    for one, several in {
+        **{each: f"{each}s" for each in ("bag", "bottle", "dose", "pack", "pair", "piece", "vial")},
+        "box": "boxes",
+    }.items()
+    for word in (one, several)
+}
+"""The same of what lies in a store, such as ``200 pieces (2 boxes)``."""
+OFTEN: Final = ("once", "twice", "%(times)s times")
+HOW_OFTEN: Final = tuple(
+    f"%(amount)s {often} {on}"
+    for on in (
+        "a day",
+        "on one day a week: NOT every day",
+        "on one day in %(days)s: NOT every day",
+    )
+    for often in OFTEN
+)
+"""Sentences with blanks: the amount, how many times, and in how many days."""
+_AMOUNT: Final = re.compile(rf"([\d.,/]*[¼½¾]?)[ \u00a0]({'|'.join(UNITS)})s?")
+_ANY_AMOUNT: Final = re.compile(rf"\b\d+[ \u00a0](?:{'|'.join(UNITS)})s?\b")
+_COUNTED: Final = re.compile(rf"(\d+)[ \u00a0]({'|'.join(GOODS)})\b")
+_STORED: Final = re.compile(rf"{_COUNTED.pattern}(?: \({_COUNTED.pattern}\))?")
+_DOSE: Final = re.compile(
+    r"(?P<amount>\S+[ \u00a0]\w+) (?P<often>once|twice|(?P<times>\d+) times)"
+    r" (?P<on>a day|on one day a week: NOT every day|on one day in (?P<days>\d+): NOT every day)"
+)
+UNMEASURED: Final = re.compile(
+    r"^(?:no value|typed): | typed, not taken as a value$|^lot .*, pack |^a series of "
+)
+"""How records say that what was typed is no number."""
+REPORTED: Final = re.compile(r"(\d{4}-\d\d-\d\d) ([^:]*)(?:: (.*))?", re.DOTALL)
+"""What came back of a referral: its day, what it is, and what it says."""
+DAY_LAST: Final = re.compile(r"(.+), (\d{4}-\d\d-\d\d)", re.DOTALL)
+"""A record with its day behind it."""
+MARKS_LAST: Final = re.compile(r"(.+) \[([a-z ]+)\]", re.DOTALL)
+"""The same with how it stands."""
+PRESSURE: Final = re.compile(r"\bupper\s([\d.]+)\smmHg; lower\s([\d.]+)\smmHg")
+"""How records of visits say a blood pressure; nurses of all languages read ``138/84``."""
+HOW_OLD: Final = re.compile(r"How old\? For a \w+ this is a danger sign: (.+)")
+COMPLAINT: Final = "complaint"
+"""The context of why people come: a fit is something else on a certificate."""
+
+
+def amount_in(words: NullTranslations, text: str) -> str:
+    """``2 tablets``, or ``200 pieces (2 boxes)``; anything else as it is."""
+    if _STORED.fullmatch(text):
+        return _COUNTED.sub(lambda found: _goods_in(words, found), text)
+    found = _AMOUNT.fullmatch(text)
+    if found is None or not found[1]:
+        return text
+    one, many = UNITS[found[2]]
+    count = int(found[1]) if found[1].isdecimal() else 1
+    said = words.ngettext(one, many, count)
+    if "%(num)s" not in said and not found[1].isdecimal():  # "a tablet" is no half of one
+        said = words.ngettext(one, many, 100)
+    return said.replace("%(num)s", found[1]).replace(" ", "\u00a0")
+
+
+def amounts_in(words: NullTranslations, text: str) -> str:
+    """A sentence whose amounts are said in the language, too."""
+    return _ANY_AMOUNT.sub(lambda found: amount_in(words, found[0]), text)
+
+
+def _goods_in(words: NullTranslations, found: re.Match[str]) -> str:
+    said = words.ngettext(*GOODS[found[2]], int(found[1]))
+    return said.replace("%(num)s", found[1]).replace(" ", "\u00a0")
+
+
+def dose_in(words: NullTranslations, text: str) -> tuple[str, str]:
+    """``2 tablets twice a day``, and the sentence with blanks from which that was made; both are
+    empty if it is no such sentence, or has no translation.
+    """
+    found = _DOSE.fullmatch(text)
+    if found is None:
+        return "", ""
+    often = "%(times)s times" if found["times"] else found["often"]
+    on = found["on"].replace(f"in {found['days']}:", "in %(days)s:")
+    english = f"%(amount)s {often} {on}"
+    said = words.gettext(english)
+    if said == english:
+        return "", ""
+    return said % {**found.groupdict(), "amount": amount_in(words, found["amount"])}, english
+
+
+def sentences() -> Iterator[str | tuple[str, str]]:
+    """All of them, for translators."""
+    yield from UNITS.values()
+    yield from dict.fromkeys(GOODS.values())
+    yield from (f"{unit}s" for unit in UNITS)
+    yield from HOW_OFTEN
+
+
+class ClinicLanguage(Language):
+    """A language that can also say what records hold."""
+
+    def amount(self, text: str) -> str:
+        return amount_in(self._words, text)
+
+    def amounts(self, sentence: str) -> str:
+        return amounts_in(self._words, sentence)
+
+    def asked(self, question: str) -> str:
+        """What a number is asked about, with its name."""
+        said = self.told(question)
+        names = (each.label for each in usual().measurements if question.startswith(each.label))
+        for name in names:
+            said = said.replace(name, self.gettext(name), 1)
+        return said
+
+    def value(self, text: str) -> str:
+        """What a record found, or how a medicine is taken."""
+        if UNMEASURED.search(text):
+            return self.told(text)
+        if text in results():
+            return self.gettext(text)
+        dose, semicolon, amount = text.partition("; ")
+        if (said := self.dose(dose)) != dose:
+            return said + semicolon + self.amount(amount)
+        return PRESSURE.sub(r"\1/\2 mmHg", text)
+
+    def dose(self, text: str) -> str:
+        """How a medicine is taken, with the English beside the translation."""
+        said, sentence = dose_in(self._words, text)
+        if not said or sentence in self._confirmed:
+            return said or text
+        return beside(said, text)
+
+    def complaint(self, text: str) -> str:
+        """Why somebody comes, where it is said in usual words; several have commas between them."""
+        return ", ".join(map(self._complaint, text.split(", ")))
+
+    def suggested(self, words: str) -> str:
+        """A usual complaint as it is put into a field: translated, if that can be read back."""
+        said = self._complaint(words)
+        return said if self.usual_words(said) == words else words
+
+    def usual_words(self, typed: str) -> str:
+        """A typed reason with its usual complaints in English, by which codes and plans go."""
+        return ", ".join(self._english.get(each.strip(), each) for each in typed.split(", "))
+
+    @cached_property
+    def _english(self) -> dict[str, str]:
+        """Usual complaints by their translation, unless two have the same."""
+        every = {words for several in usual().complaints.values() for words, _, _ in several}
+        said = [self._complaint(words) for words in every]
+        pairs = zip(said, every, strict=True)
+        return {own: words for own, words in pairs if said.count(own) == 1 and own not in every}
+
+    def _complaint(self, words: str) -> str:
+        said = self._words.pgettext(COMPLAINT, words)
+        return said if said != words else self.gettext(words)
+
+    def paper(self, text: str) -> str:
+        """What a certificate says, as the record keeps it: its lines in one."""
+        return ". ".join(map(self.printed, text.split(". ")))
+
+    def printed(self, line: str) -> str:
+        """A line of a certificate, with its days as the clinic writes them; a lot is no date."""
+        return self.told(line if line.startswith("Lot: ") else self.dated(line))
+
+    def recorded(self, line: str) -> str:
+        """A line of somebody's record: its danger signs and doses are said with their English."""
+        if found := DAY_LAST.fullmatch(line):
+            return Markup("{}, {}").format(self.recorded(found[1]), self.day(found[2]))
+        parts = line.split(", ")
+        if signs().issuperset(parts):
+            return Markup(", ").join(map(self.care, parts))
+        if found := MARKS_LAST.fullmatch(line):
+            return Markup("{} [{}]").format(self.recorded(found[1]), self.gettext(found[2]))
+        what, colon, value = line.rpartition(": ")
+        what, value = (what, value) if colon else (line, "")
+        said = Markup("<bdi>{}</bdi>").format(self.dated(self._complaint(what)))
+        if not colon:
+            return said
+        return said + Markup(': <bdi class="value">{}</bdi>').format(self.value(self.dated(value)))
+
+    def reported(self, line: str) -> str:
+        """A line of what came back of a referral."""
+        found = REPORTED.fullmatch(line)
+        if found is None:
+            return self.told(line)
+        said = Markup("{}, {}").format(self.day(found[1]), self.told(found[2]))
+        return said + Markup(": <bdi>{}</bdi>").format(found[3]) if found[3] else said
+
+    def care(self, english: str) -> str:
+        if self.is_translated and ", " in english and len(parts := _signs_in(english)) > 1:
+            return Markup(", ").join(map(self.care, parts))
+        if self.is_translated and (asked := HOW_OLD.fullmatch(english)):
+            question = say("How old? For a small child this is a danger sign:")
+            return Markup("{} {}").format(
+                beside(in_words(question, self), question), self.care(asked[1])
+            )
+        label, value = _measured(english)
+        if label and (said := self.gettext(label)) != label:
+            number, _, unit = value.partition(" ")
+            amount = self.kept(f"{number} {self.gettext(unit)}".strip())
+            return beside(f"{said} {amount}", english)
+        return super().care(english)
+
+    def filters(self) -> Iterator[tuple[str, Any]]:
+        yield from super().filters()
+        yield "spaced", spaced
+        names = "asked complaint dose paper printed recorded reported suggested value"
+        for name in names.split():
+            yield name, getattr(self, name)
+
+
+@cache
+def results() -> frozenset[str]:
+    """What visits offer as the result of a test."""
+    return frozenset(text for each in usual().tests.values() for text in each)
+
+
+@cache
+def signs() -> frozenset[str]:
+    """Words of danger that visits offer."""
+    return frozenset(text for each in usual().signs for text in each.words)
+
+
+def _signs_in(text: str) -> list[str]:
+    """The danger signs that commas join in ``text``; none if a part is not a known sign."""
+    known = sorted(map(re.escape, (*signs(), THIN)), key=len, reverse=True)
+    measured = (rf"{re.escape(each.label)} \d[^,]*" for each in usual().measurements)
+    parts: list[str] = re.findall(rf"(?:{'|'.join((*known, *measured))})(?=, |$)", text)
+    return parts if ", ".join(parts) == text else []
+
+
+def _measured(sign: str) -> tuple[str, str]:
+    """The measurement and the value of a sign such as ``Breaths 62 a minute``; else both empty."""
+    for each in usual().measurements:
+        value = sign.removeprefix(f"{each.label} ")
+        if value != sign and value[:1].isdecimal():
+            return each.label, value
+    return "", ""
