@@ -164,6 +164,7 @@ def _name(place: str) -> str:
 _PARTS: Final = {
     "arrivals": "runtime.arrivals:Arrivals",
     "owed_audits": "runtime.owed_audits:OwedAudits",
+    "hooks": "upcalls:Hooks",
     "resources": "exchange.resources.index:Index",
     "views": "runtime.views.service:Views",
 }

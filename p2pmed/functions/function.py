@@ -354,6 +354,9 @@ class Function(Value, kw_only=True):
     needs: tuple[str, ...] = ()
     """Other services that it uses: ``("visits",)``. Beside a ``Desk`` its class gets them as
     keyword arguments; on ``Records`` they are attributes. No other service can be reached."""
+    hooks: tuple[str, ...] = ()
+    """Of a built-in function: methods of the service that functions below it call, as members of
+    ``node.hooks``. With these, ``needs`` has no cycle."""
     public: bool = False
     """All members read the arguments of its acts that name no patient: ``Says(seen_by=...)``."""
     is_served: bool = True

@@ -156,17 +156,15 @@ class Gaps:
         return bool(gone)
 
     def about(self, subject: bytes) -> int:
-        """How many entries about one patient are known by their id only."""
-        start, end = subject + b"\x00" * 12, subject + b"\xff" * 13
+        """How many entries about one patient are damaged, or known by their id only."""
         count = 0
-        while True:
-            rows = self._disk.scan(Space.SUBJECT, start, end, limit=ROWS_READ)
-            for key, _ in rows:
-                raw = self._disk.get(Space.ENTRY, key[16:])
-                count += raw is not None and stub_id(raw) is not None
-            if len(rows) < ROWS_READ:
-                return count
-            start = rows[-1][0] + b"\x00"
+        for place in self._logs.places_about(subject):
+            try:
+                raw = self._disk.get(Space.ENTRY, place)
+            except RottenRow:
+                raw = None
+            count += raw is None or stub_id(raw) is not None
+        return count
 
 
 def left_of(

@@ -8,7 +8,8 @@ from __future__ import annotations
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, asynccontextmanager
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final
+from operator import attrgetter
+from typing import TYPE_CHECKING, Any, Final, cast
 
 from p2pmed import medical
 from p2pmed.functions.function import Act, Function
@@ -24,6 +25,7 @@ if TYPE_CHECKING:
     from p2pmed.kinds.registry import Kind
     from p2pmed.ledger.drafts import Draft, LocalRows
     from p2pmed.medical.record.vault.face import Vault
+    from p2pmed.medical.upcalls import Hooks
     from p2pmed.node.core.record_rules import RecordRules
     from p2pmed.node.desk import NodeDesk
     from p2pmed.node.node import Node
@@ -112,6 +114,7 @@ class Medicine(Application):
         node.owed_audits = OwedAudits(node, sessions.folder)
         for part in SHARED:
             setattr(node, part.attribute, part.load()(node.context_of(part)))
+        node.hooks = cast("Hooks", _Hooks(node))
         node.views = Views(node)
         node.arrivals = Arrivals(node)
         node.lazy["resources"] = lambda: load("p2pmed.medical.exchange.resources.index:Index")(node)
@@ -204,6 +207,23 @@ class Medicine(Application):
             {"what": each.what, "text": each.text, "lost": each.is_lost, "renewal": each.renewal}
             for each in safeguards_of(self._node, leaving)
         ]
+
+
+class _Hooks:
+    """Finds each hook in its function's service when it is called."""
+
+    def __init__(self, node: Node) -> None:
+        self._node = node
+        self._paths = {
+            path.rpartition(".")[2]: f"{each.attribute}.{path}"
+            for each in functions()
+            for path in each.hooks
+        }
+
+    def __getattr__(self, name: str) -> Any:
+        if name not in self._paths:
+            raise AttributeError(f"no function has the hook {name!r}")
+        return attrgetter(self._paths[name])(self._node)
 
 
 def _forget_keys(node: Node) -> None:

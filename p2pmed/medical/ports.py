@@ -58,6 +58,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.supply.equipment.service import Equipment
     from p2pmed.medical.supply.medicines.service import Medicines
     from p2pmed.medical.supply.stockbook.service import Stockbook
+    from p2pmed.medical.upcalls import Hooks
     from p2pmed.node.access.sessions import Sessions
     from p2pmed.node.access.tokens import Tokens
     from p2pmed.node.admin.meshes import Meshes
@@ -73,6 +74,7 @@ class Records(Writing, Protocol):
     """What a service that reads and writes patients' records may use of its node."""
 
     sessions: Sessions
+    hooks: Hooks
     opener: Opener
     owed_audits: OwedAudits
     reader: Reader

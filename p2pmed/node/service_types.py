@@ -92,6 +92,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.supply.stockbook.service import Stockbook
     from p2pmed.medical.supply.supplies.service import Supplies
     from p2pmed.medical.supply.waste.service import Waste
+    from p2pmed.medical.upcalls import Hooks
 
 __all__ = [
     "Attachments",
@@ -144,6 +145,7 @@ class MedicalServices:
     feedback: Feedback
     forms: Forms
     fraud: Fraud
+    hooks: Hooks
     imports: Imports
     linking: Linking
     medicines: Medicines

@@ -6,6 +6,7 @@ import ast
 import re
 from collections.abc import Iterator
 from functools import cache
+from graphlib import TopologicalSorter
 from pathlib import Path
 from typing import Any
 
@@ -15,6 +16,7 @@ from homes import PASSPHRASE
 from p2pmed import Node, open_node
 from p2pmed.functions.function import Function
 from p2pmed.medical import Demographics, PatientName, Records
+from p2pmed.medical.upcalls import Hooks
 from p2pmed.node.contexts import members
 from p2pmed.node.functions import all_functions
 
@@ -97,6 +99,18 @@ def test_needs_name_exactly_what_is_used() -> None:
     assert {each.service: sorted(each.needs) for each in declared} == {
         each.service: sorted(used_by(each)) for each in declared
     }
+
+
+def test_needs_have_no_cycle() -> None:
+    """What a function asks of one above it is a hook, and exactly one function answers each."""
+    declared = list(all_functions())
+    names = {name: each.attribute for each in declared for name in each.attributes}
+    needs = {each.attribute: {names.get(e, e) for e in each.needs} for each in declared}
+    TopologicalSorter(needs).prepare()
+    lowest = {"timelines", "charts", "search"}
+    assert set().union(*map(needs.get, lowest)) & set(needs) <= {*lowest, "terminology"}
+    answered = [path.rpartition(".")[2] for each in declared for path in each.hooks]
+    assert sorted(answered) == sorted(name for name in vars(Hooks) if not name.startswith("_"))
 
 
 class Ward:

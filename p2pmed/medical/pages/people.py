@@ -92,7 +92,7 @@ async def _row(site: Site, patient: bytes, raw: bytes) -> Row:
         gender=who["gender"],
         age=spoken_age(who["birth_date"], date.fromisoformat(day)),
         born=who["birth_date"],
-        died=who["died"] or (await node.charts.died(patient, unnamed=True) if is_linked else ""),
+        died=who["died"] or (await node.people.died(patient, unnamed=True) if is_linked else ""),
         address=data_text(members.get("address")),
         phone=next(telephones(members), ""),
         card=fallback_number(cards[0]) if cards else "",

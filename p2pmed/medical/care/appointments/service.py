@@ -504,7 +504,7 @@ class Appointments:
         if raw is None:
             raise Denied("who this patient is is closed to this device", hint="scan the card")
         person = describe_person(raw, today(self._node).isoformat())
-        if await self._node.charts.died(patient):
+        if await self._node.people.died(patient):
             raise Conflict(
                 "this patient has died",
                 hint="if not, correct the record first",

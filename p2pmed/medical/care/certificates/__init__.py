@@ -18,7 +18,7 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.care.certificates.service:Certificates",
     attribute="certificates",
     context="records",
-    needs=("cards", "vaccines", "visits"),
+    needs=("cards", "visits"),
     views=("p2pmed.medical.care.certificates.withdrawals:WITHDRAWALS",),
     pages=("p2pmed.medical.care.certificates.pages:add_certificates",),
 )

@@ -131,7 +131,7 @@ class Certificates:
             )
         day = day_of(occurred_day(members)) or 0
         series = plain(next(iter(objects(members.get("protocolApplied"))), {}).get("series"))
-        number = await self._node.vaccines.number_of(patient, record, series) if series else None
+        number = await self._node.hooks.number_of(patient, record, series) if series else None
         return await self.issue(patient, day, vaccination(members, day, number), of=[record])
 
     @act(CARE, example="3f2a 2027-03-04 --sex female --place 'Mu clinic'", words=words.issued)

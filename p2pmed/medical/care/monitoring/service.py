@@ -514,7 +514,7 @@ class Monitoring:
         return person
 
     async def _living(self, patient: bytes) -> Person:
-        if await self._node.charts.died(patient):
+        if await self._node.people.died(patient):
             raise Conflict(
                 "this patient has died",
                 hint="if not, correct the record first",

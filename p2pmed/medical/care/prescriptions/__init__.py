@@ -33,4 +33,5 @@ FUNCTION: Final = Function(
     timeline="p2pmed.medical.care.prescriptions.in_records:TIMELINE",
     undone="p2pmed.medical.care.prescriptions.finding:is_taken_back",
     local=("p2pmed.medical.care.prescriptions.voiding:VOIDED_HERE",),
+    hooks=("patient_named",),
 )

@@ -381,7 +381,7 @@ class Referrals:
         self._island.must_treat()
         node, parties = self._node, facility_parties(self._node.desk, to)  # before any reading
         if urgency is None:
-            urgency = Urgency.EMERGENCY if await node.visits.dangers(patient) else Urgency.ROUTINE
+            urgency = Urgency.EMERGENCY if await node.hooks.dangers(patient) else Urgency.ROUTINE
         chosen, asked = tuple(dict.fromkeys(categories)), tuple(dict.fromkeys(orders))
         found = await self.duplicates(patient, asked) if asked else []
         along = tuple(records)
@@ -414,7 +414,7 @@ class Referrals:
             receipt=receipt,
             warnings=tuple(found),
             says_who=bool(person),
-            died=await node.charts.died(patient),
+            died=await node.people.died(patient),
         )
 
     def _wrapped(

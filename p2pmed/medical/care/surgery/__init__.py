@@ -15,7 +15,6 @@ FUNCTION: Final = Function(
     attribute="surgery",
     places=CLINICS,
     context="records",
-    needs=("charts",),
     kinds=("p2pmed.medical.care.surgery.rules",),
     pages=("p2pmed.medical.care.surgery.pages:add_theatre",),
     timeline="p2pmed.medical.care.surgery.in_records:TIMELINE",

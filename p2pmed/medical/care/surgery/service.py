@@ -568,7 +568,7 @@ class Surgery:
         died = Correction(died=day_text(last) if first == last else DIED)
         # The operation is closed in any case; `outcomes due` shows a death that is not recorded.
         with suppress(P2pmedError):
-            if not await node.charts.died(patient):
+            if not await node.people.died(patient):
                 await node.patients.correct(patient, died, reason="died")
 
     @act(CARE, name="close", example="77c0 --sign surgeon=s.keys")

@@ -64,7 +64,7 @@ class TakeHome:
         node = self._node
         if file is not None:
             refuse_existing(Path(file), force=False)
-        if await node.charts.died(patient):
+        if await node.people.died(patient):
             raise Conflict(
                 "this patient has died",
                 hint="if not, correct the record first",

@@ -37,4 +37,5 @@ FUNCTION: Final = Function(
     erase="p2pmed.medical.care.vaccines.event_service:erase",
     timeline="p2pmed.medical.care.vaccines.reactions:TIMELINE",
     pages=("p2pmed.medical.care.vaccines.pages:add_vaccines",),
+    hooks=("has_schedule", "vaccine_order", "number_of"),
 )

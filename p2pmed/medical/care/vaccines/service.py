@@ -69,7 +69,7 @@ from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.telling import Use, names_for
 from p2pmed.medical.record.typed import Immunization
 from p2pmed.medical.supply.medicines.asked import Happened, Second
-from p2pmed.medical.supply.medicines.checks import COMPARE, Finding
+from p2pmed.medical.supply.medicines.checks import COMPARE, Finding, Order
 from p2pmed.medical.supply.medicines.gate import sentences
 from p2pmed.medical.supply.medicines.tables import Level
 from p2pmed.medical.supply.stockbook import own_place
@@ -129,6 +129,14 @@ class Vaccines:
     def is_published(self) -> bool:
         """Whether an authority, county or regulator has published a schedule valid today."""
         return bool(schedule_on(self._desk.state(), self._desk.days.this_day()))
+
+    def has_schedule(self) -> bool:
+        """As ``is_published``."""
+        return self.is_published
+
+    def vaccine_order(self, name: str) -> Order:
+        """A vaccine, listed or not, as the safety checks of medicines take it."""
+        return self.product(name, unlisted=True).order
 
     find = delegate("_store", VaccineStore.find)
     product = delegate("_store", VaccineStore.product)

@@ -44,4 +44,5 @@ FUNCTION: Final = Function(
         "p2pmed.medical.care.visits.unfinished:FORMS",
         "p2pmed.medical.care.visits.unfinished:UNNAMED",
     ),
+    hooks=("dangers", "agenda.closed_words", "agenda.read_person"),
 )

@@ -113,7 +113,7 @@ class Fraud:
         for at in range(0, len(patients), PEOPLE_AT_ONCE):
             lives = node.people.lives(patients[at : at + PEOPLE_AT_ONCE])
             with node.reader.deciding():
-                deaths = await node.charts.deaths(lives)
+                deaths = await node.people.deaths(lives)
                 people = await node.people.listed(lives)
             read = {names[e]: raw for e, raw in people.items() if raw}
             for patient, died in deaths.items():

@@ -173,7 +173,7 @@ class Insuring:
                 with suppress(Denied):
                     own.add(member_keys(self._desk.ring(one), family.insurer).name)
             with self._node.reader.deciding():
-                has_died = own & names and await self._node.charts.died(patient, unnamed=True)
+                has_died = own & names and await self._node.people.died(patient, unnamed=True)
             if has_died:
                 gone |= own
                 if asks in person:

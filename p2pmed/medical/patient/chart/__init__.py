@@ -77,7 +77,7 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.patient.chart.service:Charts",
     attribute="charts",
     context="records",
-    needs=("codes", "linking", "medicines", "timelines"),
+    needs=("codes", "timelines"),
 )
 GONE: Final = frozenset({Mark.RETRACTED, Mark.SUPERSEDED, Mark.REFUSED, Mark.FORKED, Mark.ERASED})
 """Marks of records that do not stand, and are in no chart."""

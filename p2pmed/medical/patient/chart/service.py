@@ -17,6 +17,7 @@ from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display import describe
 from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.parts import delegate
 from p2pmed.medical.patient.chart import (
     ALLERGY,
     GONE,
@@ -35,7 +36,7 @@ from p2pmed.medical.patient.chart.medicines import Bars, bars_by_name, dose_text
 from p2pmed.medical.patient.chart.sources import days_of
 from p2pmed.medical.patient.timelines.service import TimelineItem
 from p2pmed.medical.patient.timelines.wording import Said, read_together
-from p2pmed.medical.record.access.people import entries_in
+from p2pmed.medical.record.access.people import People
 from p2pmed.medical.record.timeline import Mark
 from p2pmed.values import Discreet
 
@@ -162,29 +163,15 @@ class Charts:
         group.
         """
         is_allergy = barred.resource.get("resourceType") == ALLERGY
-        by_group = is_allergy and self._node.medicines.bars(barred.name, medicine.name)
+        by_group = is_allergy and self._node.hooks.bars(barred.name, medicine.name)
         return by_group or bars_by_name(barred, medicine)
 
-    async def died(self, patient: bytes, *, unnamed: bool = False) -> str:
-        """Whether the patient is recorded as dead, under any linked registration.
+    @property
+    def _people(self) -> People:
+        return self._node.people
 
-        It agrees with the chart's ``died``, but decrypts nothing. With ``unnamed`` the read is
-        audited without the patient's pseudonym.
-        """
-        return (await self.deaths([patient], unnamed=unnamed)).get(patient, "")
-
-    async def deaths(self, patients: Iterable[bytes], *, unnamed: bool = True) -> dict[bytes, str]:
-        """As ``died``, for those of ``patients`` who are dead; the most exact date counts."""
-        node = self._node
-        linked = {each: dict.fromkeys((each, *node.linking.person(each))) for each in patients}
-        lives = node.people.lives(one for some in linked.values() for one in some)
-        told = {}
-        for some in [lives] if unnamed else ({one: life} for one, life in lives.items()):
-            async with (node.reader.to_list if unnamed else node.reader.to_show)(entries_in(some)):
-                for one, life in some.items():
-                    told[one] = describe_person(await node.people.brief(life) or b"{}")["died"]
-        found = ((each, max((told[e] for e in some), key=len)) for each, some in linked.items())
-        return {each: died for each, died in found if died}
+    died = delegate("_people", People.died)
+    deaths = delegate("_people", People.deaths)
 
     async def lived_day(self, patient: bytes, day: int | None, *, or_last: bool = False) -> int:
         """The day of an entry: ``day``, else today. Raises ``ConfigError`` outside the life.

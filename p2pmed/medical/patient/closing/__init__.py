@@ -17,6 +17,6 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.patient.closing.service:Closing",
     attribute="closing",
     context="records",
-    needs=("consultations", "linking", "referrals", "timelines", "visits"),
+    needs=("consultations", "linking", "referrals", "timelines"),
     pages=("p2pmed.medical.patient.closing.pages:add_closing",),
 )

@@ -113,7 +113,7 @@ class Closing:
             raise Invalid(say("more than {0} values", TEXTS_MAX))
         node, judged = self._node, _judged(texts, medicines, ())
         # That a text repeats a diagnosis which was closed by hand tells that diagnosis.
-        if node.desk.reads_records() and (closed := node.visits.agenda.closed_words(patient)):
+        if node.desk.reads_records() and (closed := node.hooks.closed_words(patient)):
             by_words, judged = judged, _judged(texts, medicines, closed)
             if judged != by_words:
                 node.reader.listed_soon([(patient, NARROWEST)])
@@ -266,7 +266,7 @@ class Closing:
                     )
                 )
         if any(each.closed for each in found):
-            await node.visits.agenda.read_person(patient)
+            await node.hooks.read_person(patient)
         return found
 
     async def _exposed_details(self, patient: bytes) -> list[ExposedEntry]:
@@ -447,7 +447,7 @@ class Closing:
                 told.append(self._still_read(item, left))
             else:
                 copies += 1
-        await node.visits.agenda.read_person(patient)
+        await node.hooks.read_person(patient)
         if to not in SENSITIVE:
             return replace(done, copies=copies)
         left_open, stay = len(told), {each.record for each in told}
@@ -526,7 +526,7 @@ class Closing:
             for item, steps in await self._of_pregnancy(items, end.raw, end.category):
                 if remedy := await self._refile_copy(patient, item, steps):
                     left[item.id] = self._still_read(item, remedy)
-            await node.visits.agenda.read_person(patient)
+            await node.hooks.read_person(patient)
         if (told := _TOLD.get()) is not None:
             told += left.values()
         return tuple(left.values())

@@ -15,4 +15,5 @@ FUNCTION: Final = Function(
     attribute="linking",
     context="records",
     needs=("search",),
+    hooks=("encode",),
 )

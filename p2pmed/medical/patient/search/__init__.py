@@ -16,7 +16,6 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.patient.search.service:Search",
     attribute="search",
     context="records",
-    needs=("charts", "linking"),
     views=("p2pmed.medical.patient.search.names:NAMES",),
     erase="p2pmed.medical.patient.search.index_table:erase",
 )

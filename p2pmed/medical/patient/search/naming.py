@@ -22,6 +22,7 @@ from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.patient.search.names import NAMES, joined, names_in, words_of
 from p2pmed.medical.record.access.people import entries_in
+from p2pmed.medical.record.links import person_of
 from p2pmed.medical.record.patients import PATIENTS
 from p2pmed.sentences import say, say_count
 from p2pmed.values import Discreet
@@ -80,7 +81,7 @@ async def named_patient(node: Records, text: str) -> bytes:
         named = await _by_name(node, text)
     found = list(numbered or named)
     is_whole = all(each.whole for each in named.values())
-    if len({frozenset(node.linking.person(patient)) for patient in found}) == 1:
+    if len({frozenset(person_of(node.state(), patient)) for patient in found}) == 1:
         if is_whole:
             return found[0]
         if (told := _FOUND.get(None)) is not None:

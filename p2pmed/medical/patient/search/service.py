@@ -39,6 +39,7 @@ from p2pmed.medical.record.access.people import entries_in
 from p2pmed.medical.record.asking import PersonQuery
 from p2pmed.medical.record.blind_index import SCOPES, Field, IndexUse, query_tokens
 from p2pmed.medical.record.keyring import Category
+from p2pmed.medical.record.links import person_of
 from p2pmed.medical.record.names import NAME_CHARS_MAX, resident_id_fault
 from p2pmed.medical.record.records import later_versions
 from p2pmed.medical.record.terms import Term, code_term, record_terms
@@ -374,9 +375,9 @@ class Search:
     async def _told(self, found: FoundPatient) -> PersonFound:
         raw, day = found.demographics, today(self._node).isoformat()
         details = await self._node.desk.by_size(len(raw), describe_person, raw, day)
-        linked = len(self._node.linking.person(found.patient)) - 1
+        linked = len(person_of(self._node.state(), found.patient)) - 1
         if linked and not details["died"]:
-            details["died"] = await self._node.charts.died(found.patient)
+            details["died"] = await self._node.people.died(found.patient)
         return PersonFound(
             patient=found.patient, score=found.score, why=found.reasons, linked=linked, **details
         )
@@ -435,7 +436,7 @@ class Search:
         """Exclude a device from the search, and rotate the index keys."""
         where = self.keys.own_place() if place is None else place
         receipt = await self.keys.expel(_use(linkage), where, self._reader(device))
-        again = await (self._node.linking.encode() if linkage else self.index())
+        again = await (self._node.hooks.encode() if linkage else self.index())
         return PutOut(receipt=receipt, indexed=again)
 
     def _reader(self, device: bytes) -> bytes:

@@ -92,7 +92,7 @@ class Summaries:
         found = made.summary
         return SummarySaid(
             patient=patient,
-            person={**made.person, "died": await self._node.charts.died(patient)},
+            person={**made.person, "died": await self._node.people.died(patient)},
             made_ms=found.made_ms,
             maker=", ".join(filter(None, (made.maker.name, made.maker.place))),
             document=found.document.decode(),

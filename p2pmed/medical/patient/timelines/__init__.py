@@ -14,6 +14,6 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.patient.timelines.service:Timelines",
     attribute="timelines",
     context="records",
-    needs=("arrivals", "charts", "codes", "context_of", "functions"),
+    needs=("arrivals", "codes", "context_of", "functions"),
     pages=("p2pmed.medical.patient.timelines.pages:add_then",),
 )

@@ -327,7 +327,7 @@ class Timelines:
         closed = sum(item.resource is None and Mark.ERASED not in item.marks for item in items)
         return Timeline(
             patient=patient,
-            died=await node.charts.died(patient),
+            died=await node.people.died(patient),
             records=tuple(rows[max(0, len(rows) - limit) :]),
             of=len(rows),
             closed=closed,
@@ -367,7 +367,7 @@ class Timelines:
             marks=item.marks,
             supersedes=item.supersedes,
             refusal=item.refusal,
-            died=await node.charts.died(patient),
+            died=await node.people.died(patient),
             text=references.describe(found, today(node).isoformat()).line(),
             details=tuple(references.details(found)),
             texts=tuple(long_texts(members)),

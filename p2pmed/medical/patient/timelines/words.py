@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from p2pmed.functions.columns import columns, day, death, fields, moment, oddities, who
-from p2pmed.sentences import say, say_code, say_count
+from p2pmed.sentences import say, say_check, say_code, say_count
 
 
 def timeline(answer: Mapping[str, Any]) -> list[str]:
@@ -40,7 +40,9 @@ def timeline(answer: Mapping[str, Any]) -> list[str]:
 def missing(answer: Mapping[str, Any]) -> list[str]:
     """A warning, if damaged entries were left out."""
     count = answer.get("missing", 0)
-    return [say("CAREFUL: not complete, entries damaged on this device: {0}", count)] * bool(count)
+    return [say_check("CAREFUL: not complete, entries damaged on this device: {0}", count)] * bool(
+        count
+    )
 
 
 def _marked(row: Mapping[str, Any]) -> str:

@@ -436,7 +436,7 @@ class TrialSite:
 
     async def _must_have_lived(self, patient: bytes, day: int) -> None:
         """A form of a visit after the death is somebody else's."""
-        died = await self._node.charts.died(patient, unnamed=True)
+        died = await self._node.people.died(patient, unnamed=True)
         if died[:4].isdecimal() and died < day_text(day)[: len(died)]:
             raise Conflict(
                 "the record says that this patient had died by then", code="patient-died"

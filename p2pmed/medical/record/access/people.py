@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, Final
 from p2pmed.aio.threads import LONG_BYTES, by_size
 from p2pmed.errors import LocalProtocolError
 from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.fhir.resources import without_files
 from p2pmed.medical.record.access.opening import parsed
 from p2pmed.medical.record.delegation import DELEGATIONS
@@ -158,6 +159,27 @@ class People:
         lives = self.lives(patients)
         async with self._node.reader.to_list(entries_in(lives)):
             return {patient: await self.brief(life) for patient, life in lives.items()}
+
+    async def died(self, patient: bytes, *, unnamed: bool = False) -> str:
+        """Whether the patient is recorded as dead, under any linked registration.
+
+        It agrees with the chart's ``died``, but decrypts only the registration. With ``unnamed``
+        the read is audited without the patient's pseudonym.
+        """
+        return (await self.deaths([patient], unnamed=unnamed)).get(patient, "")
+
+    async def deaths(self, patients: Iterable[bytes], *, unnamed: bool = True) -> dict[bytes, str]:
+        """As ``died``, for those of ``patients`` who are dead; the most exact date counts."""
+        node = self._node
+        linked = {each: dict.fromkeys((each, *person_of(node.state(), each))) for each in patients}
+        lives = self.lives(one for some in linked.values() for one in some)
+        told = {}
+        for some in [lives] if unnamed else ({one: life} for one, life in lives.items()):
+            async with (node.reader.to_list if unnamed else node.reader.to_show)(entries_in(some)):
+                for one, life in some.items():
+                    told[one] = describe_person(await self.brief(life) or b"{}")["died"]
+        found = ((each, max((told[e] for e in some), key=len)) for each, some in linked.items())
+        return {each: died for each, died in found if died}
 
     async def ever(self, patient: bytes) -> list[dict[str, Any]]:
         """Write the audit entry, then return every version of the details, under all linked

@@ -38,7 +38,7 @@ FUNCTION: Final = Function(
     public=True,
     places=GOODS,
     context="records",
-    needs=("charts", "medicines", "prescriptions"),
+    needs=("medicines",),
     kinds=(
         "p2pmed.medical.supply.drugs.packs",
         "p2pmed.medical.supply.drugs.custody",
@@ -60,4 +60,5 @@ FUNCTION: Final = Function(
     ),
     timeline="p2pmed.medical.supply.drugs.dispensed:TIMELINE",
     undone="p2pmed.medical.supply.drugs.undoing:is_taken_back",
+    hooks=("lots_of_packs", "withdraw_pack"),
 )

@@ -83,7 +83,7 @@ class RecallCalls:
         for serial, by, wall, who in rows:
             person = (known[who] if who else None) or b"{}"
             told = {**describe_person(person), "phone": _phones(person)}
-            told |= node.prescriptions.patient_named(who) if who and not told["name"] else {}
+            told |= node.hooks.patient_named(who) if who and not told["name"] else {}
             outcome = self._outcome(by)
             found.append(
                 PackPatient(

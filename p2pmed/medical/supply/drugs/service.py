@@ -37,6 +37,7 @@ from p2pmed.medical.supply.drugs.answers import (
     RecalledLot,
     ReceivedPacks,
     RedatedLot,
+    ShelfLot,
     ShippedPacks,
     Stock,
     TakenIn,
@@ -164,6 +165,11 @@ class Drugs:
 
     pack_in = delegate("_undoing", PackUndoing.pack_in)
     undoing = delegate("_undoing", PackUndoing.undoing)
+    withdraw_pack = delegate("_undoing", PackUndoing.withdraw_pack)
+
+    def lots_of_packs(self) -> Sequence[ShelfLot]:
+        """The lots on this place's shelf."""
+        return self.stock().lots
 
     @act(
         STOCK,
@@ -407,7 +413,7 @@ class Drugs:
         records, receipt, held = Together(self._node, patient), None, None
         with with_card(self._node, card):
             # An announcement naming the patient beside the pack would tell everybody who got it.
-            dead = await self._node.charts.died(patient, unnamed=True)
+            dead = await self._node.people.died(patient, unnamed=True)
             asked = _Asked(drug, because, second, happened, part, prescription, bool(lot))
             handing, named, judged, warning = await self._prepared(records, patient, code, asked)
             unchecked = self._gaps(patient, drug or self.name_of(gtin), judged)

@@ -23,7 +23,7 @@ FUNCTION: Final = Function(
     public=True,
     places=MEDICINES,
     context="records",
-    needs=("charts", "drugs", "erasure", "vaccines"),
+    needs=("charts", "erasure"),
     kinds=("p2pmed.medical.supply.medicines.rules",),
     views=("p2pmed.medical.supply.medicines.views:RECALLED",),
     tasks=("keep",),
@@ -33,4 +33,5 @@ FUNCTION: Final = Function(
         "p2pmed.medical.supply.medicines.booking:UNBOOKED",
         "p2pmed.medical.supply.medicines.booking:BACK",
     ),
+    hooks=("bars",),
 )

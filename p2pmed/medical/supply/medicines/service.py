@@ -34,7 +34,6 @@ from p2pmed.medical.record.access.medicine_names import with_card
 from p2pmed.medical.record.access.opening import parsed
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.record.policy import SENSITIVE
-from p2pmed.medical.record.records import record_row
 from p2pmed.medical.supply.behind import is_behind
 from p2pmed.medical.supply.coldchain.rows import limits_of
 from p2pmed.medical.supply.drugs import typed_code
@@ -173,7 +172,7 @@ class Medicines:
             usable = (left for lot, (left, _) in lots.items() if not unfit(desk, code, lot))
             found[code] = sum(max(0, left) for left in usable)
         codes = {gtin: row.code for row in rows for gtin in row.gtins}
-        for lot in self._node.drugs.stock().lots if codes else ():
+        for lot in self._node.hooks.lots_of_packs() if codes else ():
             barred = lot.recalled or lot.expired or lot.unreleased or lot.set_aside
             if lot.gtin in codes:
                 found[codes[lot.gtin]] += 0 if barred else lot.left or lot.packs
@@ -641,7 +640,7 @@ class Medicines:
         others = [raw for raw, name in zip(resources, names, strict=True) if name is None]
         told: list[str] = []
         for name, is_vaccine in filter(None, names):
-            order = self._node.vaccines.product(name, unlisted=True).order if is_vaccine else name
+            order = self._node.hooks.vaccine_order(name) if is_vaccine else name
             day = date.fromisoformat(at[:10])
             judged = await self.screen(patient, order, day=day, extra=others, opened=opened)
             if judged.against:
@@ -709,12 +708,9 @@ class Medicines:
         self, patient: bytes, record: bytes, dispense: Mapping[str, Any], *, reason: str
     ) -> Receipt:
         """Retract a MedicationDispense, and return its pack or its loose goods to the stock."""
-        node, row = self._node, record_row(self._node.state(), record)
-        if row is not None and not row.retracted and node.drugs.pack_in(dispense):
-            async with node.drugs.undoing([(record, dispense)]) as rows:
-                return await node.patients.take_back_all(
-                    patient, [record], reason=reason, rows=rows
-                )
+        node = self._node
+        if of_pack := await node.hooks.withdraw_pack(patient, record, dispense, reason=reason):
+            return of_pack
         receipt = await node.patients.take_back(patient, record, reason=reason)
         if receipt.verdict.applied:
             await self.take_back(dispense)
@@ -763,7 +759,7 @@ class Medicines:
         published = {
             StarterPart.MEDICINES: bool(substances(state)) and any(rows_of(state, "")),
             StarterPart.ILLNESSES: False,
-            StarterPart.VACCINES: self._node.vaccines.is_published,
+            StarterPart.VACCINES: self._node.hooks.has_schedule(),
             StarterPart.COLD: bool(limits_of(state)),
         }
         for part in StarterPart:
@@ -779,7 +775,7 @@ class Medicines:
             )
         lying = self.loose.lying(self.loose.store)
         is_loose = bool(lying) and not self.rows().keys().isdisjoint(lying)
-        stocked = is_loose or bool(self._node.drugs.stock().lots)
+        stocked = is_loose or bool(self._node.hooks.lots_of_packs())
         return StarterSet(parts=tuple(lines), stocked=stocked)
 
     @act(STOCK, does="Use the starter set")

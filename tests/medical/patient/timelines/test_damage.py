@@ -11,7 +11,7 @@ import pytest
 from homes import PASSPHRASE
 
 from p2pmed import open_node
-from p2pmed.medical import AllergyIntolerance
+from p2pmed.medical import AllergyIntolerance, Demographics, PatientName
 from p2pmed.medical.patient.chart import State
 from p2pmed.medical.record.access.opening import SPARE_KEYS
 from p2pmed.medical.supply.medicines.checks import MISSING
@@ -60,9 +60,12 @@ async def test_erasure_clears_the_spare_keys_of_that_patient(make_home: Any) -> 
     """A declared local table needs no hook."""
     async with open_node(make_home(), passphrase=PASSPHRASE, network=False) as node:
         await node.mesh.found()
-        one, other = await registered(node), await registered(node)
+        who = Demographics(patient=node.patients.new_pseudonym(), names=(PatientName(text="Li"),))
+        made, other = await node.cards.enrol(who), await registered(node)
+        one = made.patient
         for each in (one, other):
             await node.timelines.of(each)
         assert {key[:16] for key, _ in SPARE_KEYS.rows(node.desk.disk)} == {one, other}
-        await node.erasure.erase_patient(one, reason="patient-wish", for_good=True)
+        async with node.cards.present(made.card.text) as hand:
+            await node.erasure.erase_patient(one, reason="patient-wish", for_good=True, by=hand)
         assert {key[:16] for key, _ in SPARE_KEYS.rows(node.desk.disk)} == {other}
