@@ -65,7 +65,6 @@ LONG_FUNCTIONS = {
     "node/core/home_ledger.py": "__init__",
     "node/core/ledgers.py": "__init__",
     "node/core/replica.py": "__init__",
-    "node/node.py": "__init__",
 }
 """Constructors that wire the parts of a node, a statement each."""
 
@@ -169,7 +168,7 @@ BESIDE_THE_NODE = tuple(
 
 
 def layer_of(path: Path) -> str:
-    if is_page(path):
+    if is_page(path) or name_of(path) == "medical/application.py":
         return "web"
     if name_of(path).startswith(BESIDE_THE_NODE):
         return "node"
@@ -245,6 +244,23 @@ def test_only_pages_and_services_of_medicine_reach_upwards(path: Path) -> None:
                 assert layer_of(file) not in above[layer_of(path)].split(), f"it imports {name}"
 
 
+NAMES_MEDICINE = {
+    "__init__.py": "its docstring has an example",
+    "_moved.py": "it knows the earlier paths of modules",
+    "node/assembling.py": "an error names the missing package",
+    "node/bundled.py": "it finds the applications that ship with p2pmed",
+    "node/service_types.py": "it has the static types of released names",
+}
+
+
+@of_every_module
+def test_nothing_below_medicine_names_it(path: Path) -> None:
+    """Not for type checkers or as text either, which import-linter does not see."""
+    if package_of(path) not in ("bench", "cli", "county", "medical", "testing"):
+        is_named = "p2pmed.medical" in path.read_text(encoding="utf-8")
+        assert is_named == (name_of(path) in NAMES_MEDICINE)
+
+
 @of_every_module
 def test_rules_know_no_service(path: Path) -> None:
     """What decides whether a transaction is valid is pure, down to the last import."""
@@ -273,6 +289,8 @@ def test_pure_modules_import_nothing_of_the_world(path: Path) -> None:
 
 
 WHOLE = {
+    "admin/status": "it is what ``Node.status`` returns",
+    "application": "an application's hooks are given the node",
     "assembling": "it makes one from its home",
     "connecting": "it opens and closes a node",
     "desk": "it carries the desk out",
@@ -281,6 +299,8 @@ WHOLE = {
     "news": "it wakes the services that wait for news",
     "node": "it is the node",
     "operations": "a face calls any service of a node",
+    "running": "it starts and stops a node",
+    "services": "it makes the contexts that stand for a node",
 }
 """Modules of ``node`` that hold a whole node; all others take a port."""
 
@@ -290,7 +310,7 @@ def test_services_take_a_port(path: Path) -> None:
     """None holds a whole node, and those of medicine do not reach into its machinery."""
     if package_of(path) not in ("node", "medical") or is_page(path):
         return
-    if name_of(path) in {f"node/{each}.py" for each in WHOLE}:
+    if name_of(path) in {"medical/application.py", *(f"node/{each}.py" for each in WHOLE)}:
         return
     for node in ast.walk(tree_of(path)):
         if isinstance(node, ast.ImportFrom) and node.module == "p2pmed.node.node":

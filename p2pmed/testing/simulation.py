@@ -41,7 +41,6 @@ from p2pmed.ledger.ordering import bodies_of, ordering_of
 from p2pmed.ledger.stored import STATE_SUM
 from p2pmed.ledger.transaction import Entry
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX
-from p2pmed.medical.runtime.shredding import medical_rules
 from p2pmed.mesh.county import closed_into
 from p2pmed.node.core import events
 from p2pmed.node.core.events import Draft, NodeEffect, NodeEvent
@@ -114,7 +113,7 @@ class Simulation:
         blocks_behind: int = BLOCKS_BEHIND,
         medicine: bool = True,
     ) -> None:
-        self._records = medical_rules() if medicine else RecordRules()
+        self._records = _medical_rules() if medicine else RecordRules()
         self.seed = seed
         self._blocks_behind = blocks_behind
         self._attachments = attachments
@@ -975,3 +974,9 @@ class Simulation:
             if states.setdefault(chain.ledger, state) != state:
                 return False
         return True
+
+
+def _medical_rules() -> RecordRules:
+    from p2pmed.medical.runtime.shredding import medical_rules
+
+    return medical_rules()
