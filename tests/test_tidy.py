@@ -445,6 +445,9 @@ def test_no_class_is_spread_over_files_by_inheritance() -> None:
 
 SPECIAL_CASES = {
     "Actor": "a node of the demo, which is a real node in a process of its own",
+    "ClinicFrame": "the frame of pages, whose hooks an application overrides",
+    "ClinicLanguage": "a language that also says what records hold",
+    "MedicalDesk": "the desk of a node that has patients",
     "Shredding": "the erasures of a node that has patients",
     "StoreShelf": "a shelf whose files move on to a store",
     "VisitRecords": "a batch of records that keeps back what it has no key for",

@@ -21,8 +21,10 @@ import pytest
 ROOT = Path(__file__).parents[1]
 TESTS = """
     aio consensus discovery gossip identity ledger quorum storage sync transport wire
-    node/test_applications.py
+    node/test_applications.py node/joining
     examples/test_join_programs.py::test_who_is_near
+    examples/test_join_programs.py::test_a_topic
+    examples/test_join_programs.py::test_a_state_machine
 """.split()  # noqa: SIM905
 ABOVE = ("tests/", "p2pmed/bench/", "p2pmed/testing/")
 

@@ -657,6 +657,11 @@ ATTRIBUTES = frozenset({*Node.__annotations__, *MedicalServices.__annotations__}
 """Services of these names are attributes of a node."""
 
 
+def _node(parts: Parts, **choices: Any) -> Node:
+    with loading():
+        return Node(parts, **choices)
+
+
 @asynccontextmanager
 async def open_node(
     home: str | Path,
@@ -678,10 +683,9 @@ async def open_node(
     """Open the node whose data folder is ``home``, and run it until the block ends.
 
     ``kinds`` adds transaction types of your own, ``functions`` services with commands and forms;
-    those of installed applications are found anyway. ``applications`` take part in the node's
-    life by their hooks. ``config`` overrides ``p2pmed.toml``. ``app`` is an
-    ``aiohttp.web.Application`` of yours, not yet started, on whose port peers shall connect.
-    ``network=False`` works on the disk only.
+    those of installed applications are found anyway. ``applications`` hook into the node's life.
+    ``config`` overrides ``p2pmed.toml``. ``app`` is your ``aiohttp.web.Application``, not yet
+    started, on whose port peers shall connect. ``network=False`` works on the disk only.
 
     ``medicine=False`` at a node's first run leaves out all medical types and services, for good.
     With ``commands`` a node that is on the network answers ``p2pmed status`` and the others.
@@ -700,13 +704,9 @@ async def open_node(
     async with open_home(folder, patience_s=patience_s) as opened:
         medicine = choose_medicine(opened, medicine)
         given = tuple(applications)
-        functions = (*functions, *(own for each in given for own in each.functions()))
-        declared = checked((*installed_functions(), *functions), medicine=medicine)
-
-        def make(parts: Parts) -> Node:
-            with loading():
-                return Node(parts, declared, apart=apart, idle_s=idle_s)
-
+        own = (function for each in given for function in each.functions())
+        declared = checked((*installed_functions(), *functions, *own), medicine=medicine)
+        make = partial(_node, functions=declared, apart=apart, idle_s=idle_s)
         node = await assembled(make, opened, folder, keys, kinds, declared, config, given)
         alike = partial(open_node, unlock=unlock, apart=apart, idle_s=idle_s)
         node.inner.adoptions = Adoptions(node, passphrase, alike)

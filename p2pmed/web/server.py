@@ -150,6 +150,12 @@ def _add_routes(
     before = set(app.router.routes())
     app.middlewares.append(guarded)
     app.on_response_prepare.append(harden)
+    site = _add_interfaces(app, node)
+    ours = set(app.router.routes()) - before
+    return site
+
+
+def _add_interfaces(app: web.Application, node: Node) -> Site | None:
     add_api(app, node)
     for application in node.applications:
         application.routes(app, node)
@@ -162,7 +168,6 @@ def _add_routes(
             application.pages(site)
         for function in node.functions:
             site.add_application(function)
-    ours = set(app.router.routes()) - before
     return site
 
 
