@@ -16,11 +16,11 @@ from babel.numbers import format_decimal
 from markupsafe import Markup, escape
 
 from p2pmed.functions.calendars import Calendar, calendar_day
-from p2pmed.sentences import ErrorText, Sentence, in_words, sentence_of
+from p2pmed.sentences import ErrorText, Sentence, in_words, sentence_of, severity_of
 from p2pmed.web.catalogues import BEGUN, CHOICE, FIELD, LANGUAGES, catalogue, chosen
 from p2pmed.web.pages.commands import linked
 
-__all__ = ["CARE", "LANGUAGES", "Language", "chosen", "warns"]
+__all__ = ["CARE", "LANGUAGES", "Language", "chosen"]
 
 RIGHT_TO_LEFT: Final = frozenset({"ar"})
 PRINTED_DAY: Final = re.compile(r"(?<=, born )\d{4}$|(?<![\w-])\d{4}-\d\d(?:-\d\d)?(?![\w-])")
@@ -33,13 +33,6 @@ WRITTEN: Final = re.compile(
 """What a sentence in Arabic would turn round: a value in its blank, a date as it is to be typed."""
 FLAG: Final = re.compile(r"\s*[(（]--[^)）]*[)）]")
 """What a terminal needs besides a sentence, and a page does not."""
-WARNS: Final = re.compile(
-    r"\b(?:ALERT|ANOTHER|CAREFUL|CHECK|CHECKED|DO|DOSE|EXPIRED|HELD|HOLD|LOOK|NOT|RECALLED|SERIOUS"
-    r"|TWICE|USE|WARN|[Dd]o not)\b"
-)
-"""As answers warn."""
-STOPS: Final = re.compile(r"\b(?:ALERT|DO NOT|EXPIRED|HELD|HOLD|RECALLED)\b")
-"""As answers say that something must not be used."""
 WHOLE: Final = re.compile(
     r"(?<![\w.-])(?:\d{4}-\d\d-\d\d(?:[ T]\d\d:\d\d)?|\+\d[\d ]{6,18}\d"
     r"|\d[\d.,]{0,32} (?:[mµ]?g|kg|ml|mmHg|[A-Z]{3}))(?![\w-])"
@@ -85,7 +78,7 @@ class Language:
     def said(self, line: str) -> str:
         """A line of an answer, in which only the words are ours; a warning with its English."""
         said = in_words(line, self)
-        return beside(said, line) if self.code != "en" and warns(line) else said
+        return beside(said, line) if self.code != "en" and severity_of(line) else said
 
     def sentence(self, english: str) -> str:
         """Of an answer."""
@@ -255,26 +248,11 @@ class Language:
         yield "choice", self.choice
         yield "told", lambda text: _whole(linked(self.told(text), self.told))
         yield "said", lambda line: _whole(linked(self.said(line), self.told))
-        yield "warns", warns
+        yield "warns", severity_of
         yield "begin", lambda text: text[:1].upper() + text[1:]
         names = "amount at coded dated day digits moment number short warning"
         for name in names.split():
             yield name, getattr(self, name)
-
-
-def warns(line: object) -> str:
-    """How a line of an answer stands out: as ``stop``, as ``check``, or not at all.
-
-    Our own words decide it. They could harm if they were translated wrongly.
-    """
-    if not isinstance(line, Sentence) or isinstance(line, ErrorText):
-        return ""
-    if STOPS.search(line.english):
-        return "stop"
-    below = set(map(warns, line.values))
-    if "stop" in below:
-        return "stop"
-    return "check" if "check" in below or WARNS.search(line.english) else ""
 
 
 def _whole(said: str) -> str:

@@ -11,8 +11,7 @@ from markupsafe import Markup
 
 from p2pmed.functions.columns import EMPTY, field_lines, verdict_lines
 from p2pmed.functions.function import Act
-from p2pmed.sentences import Row, say
-from p2pmed.web.pages.languages import warns
+from p2pmed.sentences import Row, say, severity_of
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.square_codes import drawn
 
@@ -61,7 +60,7 @@ def _parted(lines: Iterable[str]) -> tuple[list[str], list[list[str]]]:
     for line in lines:
         if announced and isinstance(line, Row):
             warnings[-1].append(line)
-        elif warns(line):
+        elif severity_of(line):
             warnings.append([line])
             announced = line.endswith(":")
         else:
