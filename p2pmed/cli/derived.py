@@ -63,6 +63,7 @@ def add_act(commands: Any, act: Mapping[str, Any], beneath: str = "") -> None:
         parser.add_argument("--yes", action="store_true", help="do not ask at a terminal")
     if act["writes"]:
         parser.add_argument("--wait", type=int, default=0, metavar="S", help="wait for finality")
+        parser.add_argument("--once", metavar="KEY", help="write nothing if KEY has written before")
     parser.set_defaults(act=act, operation=act["operation"])
 
 
@@ -177,6 +178,7 @@ def values_of(
                 values[row["name"]] = _given(parsed, row)
     if act["writes"] and not only:
         values["wait_s"] = parsed.wait
+        values |= {"once_key": key} if (key := getattr(parsed, "once", None)) else {}
     return values
 
 

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 from p2pmed.aio.threads import LONG_BYTES, OnLoop, by_size, in_thread
 from p2pmed.aio.turns import give_way
 from p2pmed.engine import Entropy
-from p2pmed.errors import ConfigError
+from p2pmed.errors import ConfigError, Conflict
 from p2pmed.functions.clinic_days import ClinicDays
 from p2pmed.functions.desk import Desk, Device
 from p2pmed.functions.roles import CARE, STOCK
@@ -331,13 +331,14 @@ class NodeDesk:
         for body in {type(each): each for each in bodies}.values():
             kind = self._node.inner.replica.registry.of(body)
             if not self.knows(kind.name, kind.version):
-                raise ConfigError(
+                raise Conflict(
                     say(
                         "not written: the mesh goes by older rules, which lack the type {0}",
                         kind.name,
                     ),
                     hint="update the program of every seat: `p2pmed mesh status` shows which lack "
                     "it",
+                    code="older-rules",
                 )
 
     async def submit(

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator
 from functools import cache
 from typing import Final
 
-from p2pmed.errors import ConfigError, StorageError
+from p2pmed.errors import ConfigError, NotFound, StorageError
 from p2pmed.functions.function import Act, Function
 from p2pmed.functions.hooks import Erased, load
 from p2pmed.node import bundled
@@ -235,9 +235,10 @@ def no_medicine() -> ConfigError:
 
 def not_offered(name: str) -> ConfigError:
     """Why a place refuses what its people do not work with."""
-    return ConfigError(
+    return NotFound(
         say("this place does not offer `{0}`", name),
         hint=say('add "{0}" to `functions` in p2pmed.toml, and start the node again', name),
+        code="not-offered",
     )
 
 

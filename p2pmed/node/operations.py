@@ -24,6 +24,7 @@ from p2pmed.functions.roles import CARE
 from p2pmed.node.access.staff_roles import require_role
 from p2pmed.node.functions import act_named, all_functions, no_medicine
 from p2pmed.node.node import Node
+from p2pmed.node.repeats import Repeats
 from p2pmed.values import Value, replace
 
 PLAIN_AT_ONCE: Final = 1_000
@@ -68,6 +69,10 @@ async def carry_out(
     notes: dict[str, Any] = {}
     about = node.desk.writing_about if judges_words(act) else None
     async with AsyncExitStack() as stack:
+        if once := arguments.text("once_key", "", limit=255):
+            repeats = Repeats(node)
+            key = repeats.digest(act.operation.encode(), once.encode(errors="replace"))
+            await stack.enter_async_context(repeats.first(key, key))
         for application in node.applications:
             await stack.enter_async_context(application.operation(node, act, notes))
         answer = await act.call(service, node.desk, arguments, report, about)

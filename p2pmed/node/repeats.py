@@ -1,4 +1,4 @@
-"""A request that is repeated books once: forms of the pages, and ``Idempotency-Key`` over HTTP.
+"""A request that is repeated books once: forms, ``Idempotency-Key`` over HTTP, and ``--once``.
 
 The note that a request has booked is committed together with each of its transactions, so no power
 cut comes between the two. The answer is added afterwards, sealed; a cut, or an erasure, can leave
@@ -18,8 +18,9 @@ from contextvars import ContextVar
 from hashlib import blake2b
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.errors import DecodeError, Denied
+from p2pmed.errors import Conflict, DecodeError, Denied
 from p2pmed.identity.sealing import derive, open_sealed, seal, wrap
+from p2pmed.sentences import say
 from p2pmed.values import Discreet
 from p2pmed.world import Space, rows_under
 
@@ -45,6 +46,12 @@ class Before(Discreet, kw_only=True):
     """Whether it had the same contents."""
     last: bytes
     """The id of its last transaction; empty if it wrote none."""
+
+
+class Repeated(Conflict):
+    """A request under this key has booked something already."""
+
+    code = "repeated"
 
 
 class Attempt:
@@ -84,7 +91,8 @@ def noting(node: Machine, drafts: Sequence[Draft], local: LocalRows | None) -> L
     attempt = _attempt.get()
     if attempt is None or attempt.is_over or attempt.node is not node:
         return local
-    if not node.sessions.is_attended or all(_is_by_the_way(node, each) for each in drafts):
+    is_attended = not node.has_medicine or node.sessions.is_attended
+    if not is_attended or all(_is_by_the_way(node, each) for each in drafts):
         return local
     for each in drafts:
         attempt.concerns(each.subject)
@@ -151,6 +159,16 @@ class Repeats:
             _attempt.reset(token)
             del _running[key]
             ended.set()
+
+    @contextlib.asynccontextmanager
+    async def first(self, key: bytes, digest: bytes) -> AsyncIterator[Attempt]:
+        """``attempt``, after one that is being served under ``key``. Raises ``Repeated``."""
+        while running := self.running(key):
+            await running[1].wait()
+        if before := self.before(key, digest):
+            raise Repeated(say("this was done before, as {0}", before.last.hex()))
+        async with self.attempt(key, digest) as attempt:
+            yield attempt
 
     def keep_answer(self, attempt: Attempt, answer: bytes) -> None:
         """Durable with the next write. What was answered while unlocked opens only then."""

@@ -11,7 +11,7 @@ from typing import Final
 
 from aiohttp import web
 
-from p2pmed.errors import ConfigError, P2pmedError
+from p2pmed.errors import Conflict, P2pmedError
 from p2pmed.functions.columns import money
 from p2pmed.functions.function import Act
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
@@ -102,7 +102,7 @@ def add_county(site: Site) -> None:
         claims = [each for each in _to_settle(site.node) if _counts_here(site.node, each)]
         wanted = [each for each in claims if each.claim in named]
         if not wanted:
-            raise ConfigError("nothing waits to be settled", hint="somebody else has signed it")
+            raise Conflict("nothing waits to be settled", hint="somebody else has signed it")
         settled = [await site.node.claims.adjudicate(each.claim) for each in wanted]
         refused = [each.receipt.meaning for each in settled if not each.receipt.verdict.applied]
         return _page(site, request, settled=len(settled) - len(refused), refused=refused)

@@ -7,7 +7,7 @@ from contextlib import AbstractContextManager, contextmanager
 from functools import cached_property
 from typing import TYPE_CHECKING
 
-from p2pmed.errors import ConfigError, LocalProtocolError
+from p2pmed.errors import Invalid, LocalProtocolError
 from p2pmed.functions.finding import find_one
 from p2pmed.medical.patient.search.naming import named_patient
 from p2pmed.medical.record.access.case_texts import facility_parties
@@ -46,7 +46,7 @@ class MedicalDesk(NodeDesk):
             return super().reader(text)
         found = facility_parties(self, text.removeprefix(FACILITY))
         if len(found) > 1:
-            raise ConfigError(
+            raise Invalid(
                 "that facility has no key of its own yet",
                 hint="its staff make one with `p2pmed patient facility`",
             )

@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Final
 
 from p2pmed.aio.clock import SystemClock, SystemEntropy
-from p2pmed.errors import ConfigError
+from p2pmed.errors import ConfigError, NotFound
 from p2pmed.identity.authority import Issuer
 from p2pmed.identity.credentials import Credential, Role, Validity, covers, sort_roles
 from p2pmed.identity.enrolment import answer_to_text, make_request, open_request, request_from_text
@@ -239,7 +239,7 @@ def closing(home: Path, place: str | None, role: str | None) -> list[Revocation]
                 )
             found.append(Revocation(each.key, EVERY_SERIAL, RevocationReason.SUPERSEDED, ""))
     if not found:
-        raise ConfigError(say("{0} has no open invitation", home))
+        raise NotFound(say("{0} has no open invitation", home))
     return found
 
 

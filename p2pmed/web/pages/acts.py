@@ -17,7 +17,7 @@ from multidict import MultiDict
 
 from p2pmed.aio.threads import in_thread
 from p2pmed.aio.workbooks import table_text
-from p2pmed.errors import ConfigError, P2pmedError
+from p2pmed.errors import Invalid, P2pmedError
 from p2pmed.functions.asked import Patient
 from p2pmed.functions.function import Act, Function, Parameter
 from p2pmed.functions.roles import ANYBODY
@@ -195,7 +195,7 @@ async def _done(site: Site, request: web.Request, form: Sent) -> web.StreamRespo
                 read = table_text if each.says.form == "table" or each.says.sheet else saved_text
                 given[each.name] = await in_thread(read, file.read_bytes(), file.name)
         if passed_over(act, given):
-            raise ConfigError("choose one of the answers")
+            raise Invalid("choose one of the answers")
         values = {each.name: value_of(each, given[each.name], form.files) for each in shown}
         for name, field in picked.items():
             if given[field] and not values[name]:
@@ -245,14 +245,16 @@ def value_of(parameter: Parameter, text: Any, files: MultiDict[Path]) -> Any:
             return bool(text)
         case "decision":
             if text not in ("yes", "no"):
-                raise ConfigError(say("{0}: choose yes or no", parameter.name))
+                raise Invalid(say("{0}: choose yes or no", parameter.name))
             return text == "yes"
         case "file":
             paths = list(map(str, files.getall(parameter.name, [])))
             return paths if parameter.many else next(iter(paths), None)
         case "number" if text.strip():
             if (count := whole_number(text, parameter.name)) is None:
-                raise ConfigError(say("{0}: a whole number is needed", parameter.name))
+                raise Invalid(
+                    say("{0}: a whole number is needed", parameter.name), code="not-a-number"
+                )
             return count
         case "lines" if parameter.many:
             return [line.strip() for line in text.splitlines() if line.strip()]

@@ -17,7 +17,7 @@ from typing import Final
 from aiohttp import web
 
 from p2pmed.node.node import Node
-from p2pmed.node.repeats import Attempt, Repeats
+from p2pmed.node.repeats import Attempt, Repeated, Repeats
 from p2pmed.web.pages.handles import Handles
 
 FIELD: Final = "once"
@@ -81,11 +81,11 @@ class Once:
             async def begin(token: str, contents: bytes) -> None:
                 digest = repeats.digest(self._handles.lasting(request.path_qs), contents)
                 key = self._name(token) + digest
-                while running := repeats.running(key):
-                    await running[1].wait()
-                if repeats.before(key, digest):
-                    raise SentBefore(self._handles.renewed((repeats.answer(key) or b"").decode()))
-                attempts.append(await stack.enter_async_context(repeats.attempt(key, digest)))
+                try:
+                    attempts.append(await stack.enter_async_context(repeats.first(key, digest)))
+                except Repeated:
+                    led_to = self._handles.renewed((repeats.answer(key) or b"").decode())
+                    raise SentBefore(led_to) from None
                 attempts[0].ends += ends
 
             stack.callback(_claim.reset, _claim.set(begin))

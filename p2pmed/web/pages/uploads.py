@@ -18,7 +18,7 @@ from typing import Final
 from aiohttp import BodyPartReader, web
 from multidict import MultiDict
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Invalid
 from p2pmed.sentences import say
 from p2pmed.values import Discreet
 from p2pmed.web.pages.once import FIELD, claim
@@ -75,9 +75,9 @@ def _choose(field: str, text: str) -> None:
         return
     chosen = (*CHOSEN.get(), (field, text))
     if len(chosen) > CHOSEN_MAX:
-        raise ConfigError(say("more than {0} values", CHOSEN_MAX))
+        raise Invalid(say("more than {0} values", CHOSEN_MAX))
     if sum(len(each) for _, each in chosen) > CHOSEN_CHARS_MAX:
-        raise ConfigError(say("{0}: longer than {1} characters", field, CHOSEN_CHARS_MAX))
+        raise Invalid(say("{0}: longer than {1} characters", field, CHOSEN_CHARS_MAX))
     CHOSEN.set(chosen)
     choose: Callable[..., object] = _heed.get(lambda **texts: None)
     if field == CLOSE:
@@ -97,7 +97,7 @@ async def parts(
     total, count, contents, token, buttons = 0, 0, hashlib.sha256(), "", list[str]()
     async for part in await request.multipart():
         if (count := count + 1) > PARTS_MAX:
-            raise ConfigError(say("more than {0} values", PARTS_MAX))
+            raise Invalid(say("more than {0} values", PARTS_MAX))
         await asyncio.sleep(0)  # thousands of short parts can arrive in one read
         if not isinstance(part, BodyPartReader):
             continue
@@ -107,7 +107,7 @@ async def parts(
             total += len(chunk)
             if total > bytes_max:
                 megabytes = bytes_max // 1024**2
-                raise ConfigError("the file is too large", hint=say("at most {0} MB", megabytes))
+                raise Invalid("the file is too large", hint=say("at most {0} MB", megabytes))
         contents.update(repr((part.name, len(raw))).encode())
         contents.update(raw)
         if part.name == FIELD:

@@ -15,7 +15,10 @@ def _day(folder: Path, language: str) -> Any:
     """In a process of its own, since sentences in constants are made at import."""
     (folder / language).mkdir()
     done = subprocess.run(
-        [sys.executable, DAY, folder / language, language], capture_output=True, text=True, check=False
+        [sys.executable, DAY, folder / language, language],
+        capture_output=True,
+        text=True,
+        check=False,
     )
     assert done.returncode == 0, done.stderr
     return json.loads(done.stdout)

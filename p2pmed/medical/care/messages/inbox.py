@@ -12,7 +12,7 @@ from collections.abc import Sequence
 from datetime import datetime
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.errors import ConfigError, Denied, InvalidTransaction
+from p2pmed.errors import ConfigError, Conflict, Denied, Invalid, InvalidTransaction
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.care.messages import resources as fhir
 from p2pmed.medical.care.messages.danger_words import is_about_the_frail, names_danger
@@ -208,7 +208,7 @@ class Inbox:
                 await self.drop(key)
                 return
         if not message.text.strip():
-            raise ConfigError("words: nothing is written", hint="call the sender, and drop it")
+            raise Invalid("words: nothing is written", hint="call the sender, and drop it")
         understood = said.is_whole and (not said.yes or await self._confirms(patient, at_ms))
         if not understood:
             await self._must_be_listed(patient)
@@ -234,7 +234,7 @@ class Inbox:
         rows = rows_of(facts, self._node.desk.days.this_day())
         is_open = (row.record == asked[-1] for row in rows if row.on is DayList.ASKED)
         if len(asked) >= KEPT[What.ASKED] and any(is_open):
-            raise ConfigError("answer this patient’s earlier questions first")
+            raise Conflict("answer this patient’s earlier questions first")
 
     async def _confirms(self, patient: bytes, at_ms: int) -> bool:
         """Whether a yes answers the reminder of a visit that is still planned for that day."""

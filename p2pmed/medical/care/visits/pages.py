@@ -13,7 +13,7 @@ from typing import Any, Final
 
 from aiohttp import web
 
-from p2pmed.errors import ConfigError, Denied, InvalidTransaction, P2pmedError
+from p2pmed.errors import ConfigError, Denied, Invalid, InvalidTransaction, P2pmedError
 from p2pmed.functions.finding import day_text
 from p2pmed.medical.care.visits.answers import BeforeVisit, Recorded
 from p2pmed.medical.care.visits.asked import Ended
@@ -196,9 +196,7 @@ def _said(site: Site, typed: Typed) -> dict[str, Any]:
     elif period is not None:
         next_visit = next_contact(period, site.node.desk.days.this_day())
     else:
-        raise ConfigError(
-            "next: the contacts follow from the last period", hint="type its first day"
-        )
+        raise Invalid("next: the contacts follow from the last period", hint="type its first day")
     return {
         "reasons": texts_of(typed, "reason"),
         "diagnoses": texts_of(typed, "diagnosis"),

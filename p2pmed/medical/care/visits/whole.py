@@ -11,7 +11,7 @@ import re
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Conflict, Invalid, NotFound
 from p2pmed.functions.asked import Patient, Record
 from p2pmed.functions.function import act
 from p2pmed.functions.roles import CARE
@@ -105,10 +105,10 @@ class WholeVisits:
         opened, whole = await self._open(visit)
         wrong, old = whole.visit.patient, _visit_named(opened, whole.visit.id)
         if patient in (wrong, *node.linking.person(wrong)):
-            raise ConfigError("the visit is in this patient's record already")
+            raise Conflict("the visit is in this patient's record already")
         if not VISIT_ID.fullmatch(old):
             hint = "withdraw it, and add it to the right record"
-            raise ConfigError("only a visit that was recorded here can be moved", hint=hint)
+            raise Invalid("only a visit that was recorded here can be moved", hint=hint)
         new = node.desk.entropy.token(16).hex()
         copied = [each for each in whole.parts if each.kind != "DetectedIssue"]  # checked again
         copies = [
@@ -232,11 +232,11 @@ class WholeVisits:
                 if item.id == visit and item.kind == "Encounter" and self.is_own(opened, item):
                     return opened, self.whole(opened, item, is_twice=is_twice)
         hint = "see `p2pmed patient timeline`"
-        raise ConfigError("that is no visit of this place, or it is withdrawn already", hint=hint)
+        raise NotFound("that is no visit of this place, or it is withdrawn already", hint=hint)
 
     def _undone(self, receipt: Receipt, opened: Opened, whole: Whole) -> Undone:
         if not receipt.verdict.applied:
-            raise ConfigError(receipt.meaning)
+            raise Conflict(receipt.meaning, code="refused")
         return Undone(
             receipt=receipt,
             parts=_lines(opened, whole.going),

@@ -18,7 +18,7 @@ from collections.abc import AsyncIterator, Iterable, Sequence
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias, Unpack
 
 from p2pmed.aio.receipts import Receipt
-from p2pmed.errors import ConfigError, Denied, LocalProtocolError
+from p2pmed.errors import Denied, Invalid, LocalProtocolError
 from p2pmed.functions.asked import Card as PresentedCard
 from p2pmed.functions.asked import Patient, People, ReaderKey
 from p2pmed.functions.desk import Desk
@@ -555,7 +555,7 @@ class Cards:
         if card is not None:
             return _made(card.patient, await self.issue(card, pin=pin))
         if patient is None:
-            raise ConfigError("whose card?", hint="name the patient, or give --card")
+            raise Invalid("whose card?", hint="name the patient, or give --card")
         return _made(patient, await self.first(patient, pin=pin))
 
     @act(DESK, name="enrol", typed=False, words=alike)
@@ -754,7 +754,7 @@ class Cards:
         """
         patient, name = request
         if not people:
-            raise ConfigError("who saw the patient?", hint="give --person FILE")
+            raise Invalid("who saw the patient?", hint="give --person FILE")
         if card:
             return await self.release_by_family(patient, name, card, people[0])
         return await self.custodians.release(patient, name, people[0])
@@ -779,7 +779,7 @@ def _card_lines(typed: tuple[str, ...], items: Iterable[Item]) -> tuple[str, ...
     lines = tuple(dict.fromkeys(e if len(e) <= 64 else f"{e[:63]}…" for e in names if e))
     if len(lines) > 8:
         hint = "leave out --patient and type the most important, or print `p2pmed summary`"
-        raise ConfigError("the code has room for 8 allergies and 8 drugs", hint=hint)
+        raise Invalid("the code has room for 8 allergies and 8 drugs", hint=hint)
     return lines
 
 
