@@ -20,7 +20,7 @@ async def _asked(node: Any, operation: str, **values: Any) -> dict[str, Any]:
     return await operation_of(node, operation)(node, Arguments(values), lambda told: None)
 
 
-async def test_each_interface_tells_the_same_values(clinic: Any, tmp_path: Path, capsys: Any) -> None:
+async def test_each_interface_tells_the_same(clinic: Any, tmp_path: Path, capsys: Any) -> None:
     node, home = clinic.node, tmp_path / "home"
     await node.stock.item("net", "Bed net")
     await node.stock.receive("net", "5")
