@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.aio.threads import in_thread
-from p2pmed.errors import ConfigError, P2pmedError
+from p2pmed.errors import ConfigError, Invalid, P2pmedError
 from p2pmed.identity.roles import Role
 from p2pmed.kinds.roles import OVERSEERS
 from p2pmed.ledger.drafts import Draft
@@ -86,11 +86,11 @@ class Adoptions:
 
         invited, own = read_invitation(text), own_credential(self._folder.parent)
         if Role.COUNTY not in own.roles:
-            raise ConfigError("only a county adopts a village")
+            raise Invalid("only a county adopts a village")
         if invited.issuer.network_id == own.network:
-            raise ConfigError("this village is in the county's network already")
+            raise Invalid("this village is in the county's network already")
         if Role.COUNTY not in invited.credential.delegate:
-            raise ConfigError(
+            raise Invalid(
                 "this invitation is not for a county",
                 hint="at the village's first device: p2pmed invite FOLDER --role county",
             )
@@ -98,8 +98,15 @@ class Adoptions:
             if own_credential(home).network == invited.issuer.network_id:
                 return home, False
         home = self._folder / self._free_name(name, invited)
-        newcomer_home(home, invited, own.name, self._passphrase, config=Config(port=port))
+        county = self._node.inner.shell.config
+        config = self._reaching(Config(port=port, calendar=county.calendar))
+        newcomer_home(home, invited, own.name, self._passphrase, config=config)
         return home, True
+
+    def _reaching(self, config: Config) -> Config:
+        """These settings, listening and looking for peers no further than the county's node."""
+        own = self._node.inner.shell.config
+        return replace(config, host=own.host, discovery=own.discovery, loopback=own.loopback)
 
     def _free_name(self, wanted: str, invited: Invitation) -> str:
         first = invited.issuer.manifest.name.removeprefix("network of ")
@@ -160,9 +167,8 @@ class Adoptions:
             await asyncio.sleep(AGAIN_S)
 
     async def _live(self, name: str, opened: asyncio.Future[P2pmedError | None]) -> None:
-        home, own = self._folder / name, self._node.inner.shell.config
-        config = read_config(read_home(home, HomeFile.CONFIG))
-        config = replace(config, host=own.host, discovery=own.discovery, loopback=own.loopback)
+        home = self._folder / name
+        config = self._reaching(read_config(read_home(home, HomeFile.CONFIG)))
         opening = self._opener(home, passphrase=self._passphrase, config=config)
         async with opening as node, AsyncExitStack() as stack:
             self.nodes[name] = node

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, Final, Literal
 
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import ConfigError, CredentialError, InUse
-from p2pmed.identity.credentials import Credential
+from p2pmed.identity.credentials import Credential, Role
 from p2pmed.kinds.registry import Kind
 from p2pmed.kinds.retention import DAYS_MAX, Retention
 from p2pmed.kinds.roles import SUPERVISORS
@@ -150,7 +150,9 @@ def _prepare(
     if invited is not None and own.network != invited.issuer.network_id:
         raise ConfigError(
             say("the invitation is for another network than that of {0}", home),
-            hint="choose another folder",
+            hint="to come under a county, invite it: `p2pmed mesh adopt --help`"
+            if Role.AUTHORITY in own.roles and invited.founder == ANYBODY
+            else "choose another folder",
         )
     village = known or _village_of(own, invited)
     if seats is not None:

@@ -10,7 +10,7 @@ merge        in a village without a founder, it meets another of the village's l
 fill a seat  the ledger has fewer seats than the village wants, and a follower is in sight
 ===========  ====================================================================================
 
-Successors are followed by the core (``node/core/succession.py``). ``spec/founding.md``, section 7.
+Successors are followed by the core (``node/core/succession.py``). ``spec/invitations.md``.
 """
 
 from __future__ import annotations

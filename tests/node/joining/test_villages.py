@@ -14,7 +14,9 @@ from p2pmed.cli import main
 from p2pmed.medical import Commission, Demographics, Dispense, PatientName, Recall
 from p2pmed.node.admin import lost_quorum
 from p2pmed.node.home import setup
+from p2pmed.node.home.config import read_config
 from p2pmed.node.joining import invitations, joining
+from p2pmed.storage.home import lock_home
 from p2pmed.testing import PASSPHRASE, until
 
 GTIN = "09506000134352"
@@ -187,7 +189,7 @@ async def test_one_call_recovers_a_lost_quorum(engine: str, wanted: int) -> None
                 assert await node.machine(Beds).take(name, name) == name
 
 
-@pytest.mark.parametrize("place", ["", "shan"])
+@pytest.mark.parametrize("place", [pytest.param("", marks=pytest.mark.slow), "shan"])
 async def test_a_county_adopts_a_village_that_began_alone(place: str) -> None:
     """Its past is anchored and verifies, its patients and stock stay, the hospital reads what it
     is granted, and the county's recall reaches it, once. Its authority has no say in the county.
@@ -205,6 +207,8 @@ async def test_a_county_adopts_a_village_that_began_alone(place: str) -> None:
             adopted = await county.mesh.adopt(invite("mu", "county"))
             assert await county.mesh.adopt(invite("mu", "county")) == adopted
             hospital = county.mesh.adopted["mu"]
+            stored = read_config(Path(adopted.home, "p2pmed.toml").read_bytes())
+            assert (stored.host, stored.discovery) == ("127.0.0.1", False)
             meet(mu, hospital)
             await past.anchored(timeout=90), await spent.anchored(timeout=90)
             assert "128" not in await texts(hospital, patient)
@@ -228,3 +232,49 @@ async def test_a_county_adopts_a_village_that_began_alone(place: str) -> None:
             assert not list(logs.of_kinds(own, written, logs.next_seq(own), ["drug.recall"]))
     for home in ("mu", adopted.home):
         assert await command("verify", "--home", home) == 0
+
+
+async def test_an_adopted_home_that_cannot_run_does_not_stop_the_county() -> None:
+    """A port that is taken leaves no home. Two villages of one name get a folder each, and one
+    that is in use at the county's start is passed over.
+    """
+    invite("shan", "county", "shan")
+    for folder in ("one/mu", "two/mu"):
+        invite(folder, "clinic", "shan")
+    async with joined("shan") as county:
+        with pytest.raises(p2pmed.ConfigError, match=str(county.port)):
+            await county.mesh.adopt(invite("one/mu", "county"), port=county.port)
+        assert not Path("shan/adopted/mu").exists()
+        one, two = [await county.mesh.adopt(invite(f"{n}/mu", "county")) for n in ("one", "two")]
+    with lock_home(Path(one.home)):
+        async with joined("shan") as county:
+            assert list(county.mesh.adopted) == [two.name]
+
+
+async def test_an_invitation_that_version_0_3_kept_stays_open_beside_a_new_one() -> None:
+    """It had one file for its one invitation, and no file that names the village."""
+    text = invite("mu", "clinic", "shan")
+    (kept,) = invitations._open_ones(Path("mu"))
+    Path("mu/invitation").write_bytes(kept.key + kept.sealed)
+    Path("mu/invitations").unlink(), Path("mu/village").unlink()
+    assert invite("mu", "county") != text == invite("mu", "clinic", "shan")
+    async with joined("mu", text) as mu:
+        await mu.close_invitation(role="clinic")
+    assert [each.credential.roles for each in invitations._open_ones(Path("mu"))] == [("county",)]
+
+
+@pytest.mark.parametrize("by", ["delegation", "issuing key"])
+async def test_a_county_that_was_enrolled_invites(by: str) -> None:
+    """With its own key if that may issue, or with the key and passphrase for adding laptops."""
+    clerk = PASSPHRASE if by == "delegation" else "the clerk's own words"
+    p2pmed.create_network("authority", "Shan", PASSPHRASE)
+    p2pmed.init_home("shan", name="Shan", roles=["county"], place="shan", passphrase=PASSPHRASE)
+    delegate = ["clinic"] if by == "delegation" else []
+    setup.self_enrol(Path("authority"), PASSPHRASE, Path("shan"), PASSPHRASE, delegate=delegate)
+    if not delegate:
+        p2pmed.create_issuing_key("shan", "authority", PASSPHRASE, clerk)
+    text = p2pmed.invite("shan", role="clinic", place="shan/mu", passphrase=clerk)
+    async with joined("mu", text) as mu, joined("shan") as county:
+        meet(mu, county)
+        await (await visit(mu))[1].anchored(timeout=90)
+        assert (await (await county.close_invitation()).final(timeout=90)).verdict.applied
