@@ -50,6 +50,7 @@ if TYPE_CHECKING:
     from p2pmed.node.home.setup import answer_request, create_network, enrol, init_home
     from p2pmed.node.joining.invitations import invite
     from p2pmed.node.joining.joining import join
+    from p2pmed.node.joining.node_thread import NodeThread
     from p2pmed.node.joining.topics import Message, Topic
     from p2pmed.node.laptops.issuing import create_issuing_key
     from p2pmed.node.laptops.pairing import Pairing, pair
@@ -92,6 +93,7 @@ __all__ = [
     "Message",
     "Neighbour",
     "Node",
+    "NodeThread",
     "NotFound",
     "P2pmedError",
     "Pairing",
@@ -139,6 +141,7 @@ _WHERE = {
     "Message": "p2pmed.node.joining.topics",
     "Neighbour": "p2pmed.node.admin.neighbours",
     "Node": "p2pmed.node.node",
+    "NodeThread": "p2pmed.node.joining.node_thread",
     "Pairing": "p2pmed.node.laptops.pairing",
     "PeerBehind": "p2pmed.node.admin.neighbours",
     "PeerDown": "p2pmed.node.admin.neighbours",

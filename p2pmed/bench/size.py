@@ -51,6 +51,8 @@ class Size(Value, kw_only=True):
     """Settled before the last one that the claims bench times."""
     life: int = 20_480
     """Transactions of a long life."""
+    commands: tuple[int, int] = (2_000, 200_000)
+    """Of a young state machine and of an old one."""
     villages: int = 20
     each: int = 200
     """Bundles that the county bench takes in, and transactions in each."""

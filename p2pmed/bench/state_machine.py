@@ -1,6 +1,6 @@
 """An application's state machine without medicine, through ``join``: the work that the peer does.
 
-Rule: one call is one signed transaction, and counts when its result has come back, final.
+Rule: a call counts when its result has come back, final.
 ``python -m p2pmed.bench.state_machine`` is one node, driven over standard input.
 """
 
@@ -11,6 +11,7 @@ import json
 import secrets
 import sys
 import time
+from contextlib import AsyncExitStack
 from pathlib import Path
 from typing import Any, Final
 
@@ -21,11 +22,15 @@ from p2pmed.bench.machine import Machine
 from p2pmed.bench.results import Result, median_of, percentile
 from p2pmed.bench.size import Size
 from p2pmed.bench.village import LOOK_S, NODE_S, WAIT_S, Process, start
+from p2pmed.bench.worker import resident_mb
 from p2pmed.mesh import own_machine
 from p2pmed.node.home.config import Config
 from p2pmed.node.joining.invitations import invite
 from p2pmed.node.joining.joining import join
 from p2pmed.node.node import Node
+
+IN_FLIGHT: Final = 256
+"""Calls at each node under load."""
 
 
 class Tally(own_machine.Machine[int]):
@@ -54,7 +59,7 @@ async def machine_bench(machine: Machine, size: Size) -> list[Result]:
                 limit=many.per_second,
                 limit_name="skeleton",
                 details={
-                    "in_flight": nodes * own_machine.SLOTS,
+                    "in_flight": nodes * IN_FLIGHT,
                     "cpu_us": round(sum(each["cpu_s"] for each in loaded) / calls * 1e6),
                 },
             ),
@@ -68,6 +73,63 @@ async def machine_bench(machine: Machine, size: Size) -> list[Result]:
             ),
         ]
     return results
+
+
+async def machine_life_bench(machine: Machine, size: Size) -> list[Result]:
+    """With constant rows: what a node costs after 200,000 commands, beside after 2,000."""
+    young, old = [await _aged(machine.folder / f"aged-{n}", n) for n in size.commands]
+    return [
+        Result(
+            name=f"state machine after {size.commands[1]:,} commands: {what}",
+            value=old[what],
+            unit=unit,
+            limit=young[what],
+            limit_name=f"after {size.commands[0]:,}",
+            goal="at most 1.5 times",
+            details={"times": round(old[what] / young[what], 2), "in_flight": IN_FLIGHT},
+        )
+        for what, unit in (("memory", "MB"), ("restart", "s"), ("newcomer", "s"))
+    ]
+
+
+async def _aged(folder: Path, commands: int) -> dict[str, float]:
+    """Memory of the node that made the calls; processor time until a first read."""
+    await in_thread(folder.mkdir)
+    common = {"invitation": await in_thread(invite, folder / "0"), "engine": "raft", "seats": 1}
+    first = common | {"home": str(folder / "0"), "peers": []}
+    async with AsyncExitStack() as stack:
+
+        async def started(given: dict[str, Any]) -> Process:
+            stack.push_async_callback((process := await start(__name__, given)).end)
+            return process
+
+        memory = (await (await started(first)).ask("fill", commands=commands))["mb"]
+        await stack.aclose()
+        restart = await (founder := await started(first)).ask("read", commands=commands)
+        peers = [f"127.0.0.1:{founder.ready['port']}"]
+        newcomer = await started(common | {"home": str(folder / "1"), "peers": peers})
+        joined = await newcomer.ask("read", commands=commands)
+    return {"memory": memory, "restart": restart["cpu_s"], "newcomer": joined["cpu_s"]}
+
+
+async def _fill(node: Node, commands: int) -> dict[str, Any]:
+    tally, left = node.machine(Tally), iter(range(commands))
+
+    async def client() -> None:
+        for number in left:
+            await tally.append(str(number))
+
+    await asyncio.gather(*(client() for _ in range(IN_FLIGHT)))
+    return {"mb": resident_mb()}
+
+
+async def _read(node: Node, commands: int) -> dict[str, Any]:
+    """The processor time since the process began, with that for fetching old entries."""
+    rows = await node.machine(Tally).read()
+    assert rows == {"count": commands}
+    while node.inner.replica.snapshots.is_fetching(node.inner.world.clock.now()):  # noqa: ASYNC110
+        await asyncio.sleep(LOOK_S)
+    return {"cpu_s": time.process_time()}
 
 
 async def _called(
@@ -84,7 +146,7 @@ async def _called(
             seats.append(await start(__name__, common | own))
         await asyncio.gather(*(each.ask("seated", seats=nodes) for each in seats))
         alone = await seats[0].ask("call", seconds=size.load_s / 2, clients=1)
-        calls = (e.ask("call", seconds=size.load_s, clients=own_machine.SLOTS) for e in seats)
+        calls = (e.ask("call", seconds=size.load_s, clients=IN_FLIGHT) for e in seats)
         return alone["times"], await asyncio.gather(*calls)
     finally:
         await asyncio.gather(*(each.end() for each in seats))
@@ -113,7 +175,7 @@ async def _call(node: Node, seconds: float, clients: int) -> dict[str, Any]:
     return {"times": times, "seconds": time.monotonic() - start, "cpu_s": cpu_s}
 
 
-_QUESTIONS: Final[dict[str, Any]] = {"seated": _seated, "call": _call}
+_QUESTIONS: Final[dict[str, Any]] = {"seated": _seated, "call": _call, "fill": _fill, "read": _read}
 
 
 async def main() -> None:

@@ -20,7 +20,7 @@ from p2pmed.bench.results import Conditions, Result, load_average
 from p2pmed.bench.single import bundle_bench, catch_up_bench, import_bench, open_bench, submit_bench
 from p2pmed.bench.size import FULL, QUICK, Size
 from p2pmed.bench.starting import start_bench
-from p2pmed.bench.state_machine import machine_bench
+from p2pmed.bench.state_machine import machine_bench, machine_life_bench
 from p2pmed.bench.supply import supply_bench
 from p2pmed.bench.writes import sd_card_bench, written_bench
 from p2pmed.errors import ConfigError
@@ -37,6 +37,7 @@ BENCHES: Final[Mapping[str, Bench]] = {
     "submit": submit_bench,
     "consensus": consensus_bench,
     "machine": machine_bench,
+    "machine-life": machine_life_bench,
     "gossip": gossip_bench,
     "catch-up": catch_up_bench,
     "bundle": bundle_bench,
@@ -51,7 +52,9 @@ BENCHES: Final[Mapping[str, Bench]] = {
     "written": written_bench,
     "sd-card": sd_card_bench,
 }
-BY_NAME_ONLY: Final = frozenset({"claims", "life", "county", "machine", "written", "sd-card"})
+BY_NAME_ONLY: Final = frozenset(
+    {"claims", "life", "county", "machine", "machine-life", "written", "sd-card"}
+)
 """Benches that a run leaves out unless they are named."""
 SUITES: Final[Mapping[str, Size]] = {"quick": QUICK, "full": FULL}
 

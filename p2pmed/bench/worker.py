@@ -77,7 +77,7 @@ class Worker:
             "entries": _entries(node),
             "payloads": node.inner.replica.gossip.payloads,
             "cpu_s": time.process_time(),
-            "rss_mb": _rss_mb(),
+            "rss_mb": resident_mb(),
             "tcp_bytes": _tcp_bytes(),
             "written_bytes": _io("write_bytes"),
         }
@@ -237,10 +237,15 @@ class Worker:
         for number in count():
             now, have = time.monotonic(), _entries(self._node)
             if have >= entries or now > end:
-                return {"at": now, "entries": have, "steps": steps, "rss_mb": max(rss, _rss_mb())}
+                return {
+                    "at": now,
+                    "entries": have,
+                    "steps": steps,
+                    "rss_mb": max(rss, resident_mb()),
+                }
             if number % 16 == 0:
                 steps.append((now, have))
-                rss = max(rss, _rss_mb())
+                rss = max(rss, resident_mb())
             await asyncio.sleep(LOOK_S)
         raise AssertionError
 
@@ -331,7 +336,7 @@ def _entries(node: Node) -> int:
     return sum(next_seq for _, next_seq in node.inner.replica.logs.frontier())
 
 
-def _rss_mb() -> float:
+def resident_mb() -> float:
     """Resident memory now; the peak where the system does not say."""
     if sys.platform.startswith("linux"):
         pages = int(Path("/proc/self/statm").read_text(encoding="ascii").split()[1])
@@ -423,7 +428,7 @@ async def main() -> None:
         AsyncExitStack() as stack,
     ):
         worker = Worker(node, meter, stack)
-        _say({"ready_s": time.monotonic() - began, "rss_mb": _rss_mb(), "at": time.monotonic()})
+        _say({"ready_s": time.monotonic() - began, "rss_mb": resident_mb(), "at": time.monotonic()})
         while line := await lines.readline():
             try:
                 _say(await worker.answer(json.loads(line)))

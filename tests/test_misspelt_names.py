@@ -1,0 +1,52 @@
+"""Type checkers catch misspelt names, although the packages load theirs on demand."""
+
+import os
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+PROGRAM = """\
+import p2pmed
+from p2pmed.medical import Encounter
+from p2pmed.medical import Encountr  # wrong
+from p2pmed.testing import Simulaton  # wrong
+
+class Beds(p2pmed.Machine[str]):
+    @p2pmed.command
+    def take(self, bed: str) -> str:
+        return self.rows.setdefault(bed, "Wang")
+
+async def main(node: p2pmed.Node) -> None:
+    p2pmed.join("folder", "invitation")
+    p2pmed.jion  # wrong
+    node.machin  # wrong
+    await node.machine(Beds).once("key").take("B3")
+    await node.machine(Beds).take(3)  # wrong
+"""
+CHECKERS = {
+    "mypy": ["--follow-imports=silent"],
+    "pyright": ["--pythonpath", sys.executable],
+}
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(900)
+@pytest.mark.parametrize("checker", CHECKERS)
+def test_exactly_the_wrong_lines_are_reported(checker, tmp_path):
+    """``tox -e types`` runs it."""
+    pytest.importorskip(checker)
+    (tmp_path / "program.py").write_text(PROGRAM)
+    done = subprocess.run(
+        [sys.executable, "-m", checker, *CHECKERS[checker], tmp_path / "program.py"],
+        cwd=Path(__file__).parents[1],
+        env=os.environ | {"PYRIGHT_PYTHON_IGNORE_WARNINGS": "1"},  # it asks no registry then
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+    reported = {int(line) for line in re.findall(r"program\.py:(\d+):.* error", done.stdout)}
+    wrong = {n for n, line in enumerate(PROGRAM.splitlines(), 1) if line.endswith("# wrong")}
+    assert reported == wrong, done.stdout + done.stderr
