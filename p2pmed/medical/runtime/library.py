@@ -1,7 +1,7 @@
 """Reference works of one device: a SQLite file beside the records, for public data only.
 
 Rule: nothing of a patient or of the staff is written here, so the file lies in clear. It is no part
-of the ledger; ``home/backup_works.py`` says what a backup holds of it. It is made at its first
+of the ledger; ``backup_works.py`` says what a backup holds of it. It is made at its first
 use. Work runs in threads, each piece in one transaction; readers do not wait for a writer.
 """
 
