@@ -326,56 +326,25 @@ SHARED = frozenset({"access", "chart", "display", "importing", "medicines", "res
 TOLD = frozenset({"answers", "words"})
 """Modules of a function that others may import: what it tells, and how it reads."""
 INNER = {
-    ("arbitration", "scheme"): "a decision is an order about a claim",
-    ("arbitration", "surgery"): "arbiters read an operation's steps and notes",
-    ("cards", "registration"): "a card is made for whoever is registered",
-    ("cashier", "prices"): "a receipt stands beside the list price",
-    ("cashier", "scheme"): "a receipt is for the patient's share of a claim",
     ("cases", "surgery"): "a case proves an operation, step by step",
-    ("closure", "appointments"): "a closing clinic passes on its free times",
-    ("closure", "claims"): "its open claims need a ledger that goes on",
     ("closure", "drugs"): "its packs are shipped",
     ("closure", "prescriptions"): "what it prepares is released",
-    ("episodes", "certificates"): "a birth is recorded as its certificate states it",
-    ("episodes", "prescriptions"): "stopping a medicine ends its prescription",
     ("episodes", "visits"): "its numbers and resources are those of a visit",
     ("registration", "disputes"): "a correction may answer a dispute",
     ("epcis", "drugs"): "events move the ledger's packs, and tell what moved them",
-    ("fraud", "scheme"): "it reads all claims of an insurer",
-    ("importing", "summaries"): "a summary that comes back names records of this ledger",
     ("outbreaks", "reports"): "cases are counted, and counts sealed, as the reports do it",
-    ("messages", "drugs"): "whoever got a recalled lot is called back",
     ("messages", "visits"): "reminders follow the day's lists, and a question joins them",
     ("monitoring", "visits"): "a reading from home is read and judged as one of a visit",
-    ("payments", "claims"): "what a flat product allowed is owed too",
-    ("scheme", "claims"): "an insurer knows a patient by the same pseudonym in both",
     ("scheme", "drugs"): "a pack that was handed out is claimed by its GTIN",
     ("phones", "visits"): "a phone records visits by the same rules",
     ("prescriptions", "drugs"): "packs that fill a prescription leave the shelf",
-    ("medicines", "coldchain"): "the starter set says whether cold limits are published",
-    ("medicines", "drugs"): "loose goods are ordered by the rule of packs",
     ("medicines", "stockbook"): "what the gate lets pass leaves the stock book",
-    ("qualifications", "drugs"): "staff without a qualification are told of by what they did",
-    ("qualifications", "supplies"): "so are those who moved supplies",
-    ("qualifications", "surgery"): "and those who signed a checklist",
     ("quality", "reports"): "an indicator is two rows of a report",
-    ("rebates", "drugs"): "a pack earns by its signed movements",
-    ("reserves", "drugs"): "a month has as many days as where its use is worked out",
     ("reserves", "reports"): "stock and its use are counted as a report counts them",
-    ("reports", "drugs"): "a month's stock is ordered by the shelf's rule",
-    ("reports", "referrals"): "referrals are counted from their view",
     ("reports", "stockbook"): "a month's stock is read from the book",
     ("reports", "vaccines"): "doses are numbered as the card numbers them",
-    ("reports", "visits"): "what a visit wrote is read by the visit's own readers",
     ("sums", "reports"): "a question is a report definition, with its cells and periods",
     ("teaching", "attachments"): "pictures are read as the record's pages read them",
-    ("teaching", "consultations"): "a teaching case is made of a consultation, by its consent",
-    ("traditional", "visits"): "a treatment is a visit",
-    ("reactions", "reports"): "counts are sealed for the county as the reports are",
-    ("reactions", "vaccines"): "a reaction that was reported with its dose counts here, once",
-    ("trials", "forms"): "a case form is read, filled in and shown as any form is",
-    ("timelines", "summaries"): "an imported document heads the records that came with it",
-    ("vaccines", "certificates"): "a vaccination card is a signed paper",
 }
 """Functions that know more of another than it tells, and why."""
 
@@ -410,6 +379,7 @@ def test_functions_see_each_other_by_what_they_offer() -> None:
             if is_inner and not is_offered:
                 seen.add((own, other))
     assert seen == set(INNER)
+    assert len(INNER) < 20
 
 
 def test_no_class_is_spread_over_files_by_inheritance() -> None:

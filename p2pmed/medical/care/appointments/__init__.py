@@ -10,11 +10,19 @@ that is done in ``medical/care/appointments/service.py``.
 
 from __future__ import annotations
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
+from p2pmed.exports import on_demand
 from p2pmed.functions.function import CLINICS, Function
 
-__all__ = ["FUNCTION"]
+if TYPE_CHECKING:  # what other functions may import
+    from p2pmed.medical.care.appointments.finding import slots_near
+    from p2pmed.medical.care.appointments.rows import Note, State
+    from p2pmed.medical.care.appointments.rules import SlotNote
+
+__all__ = ["FUNCTION", "Note", "SlotNote", "State", "slots_near"]
+if not TYPE_CHECKING:
+    __getattr__ = on_demand(globals())
 
 FUNCTION: Final = Function(
     name="appointment",

@@ -6,11 +6,17 @@ without a network. ``words.py`` is how people read the answers.
 
 from __future__ import annotations
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
+from p2pmed.exports import on_demand
 from p2pmed.functions.function import Function
 
-__all__ = ["FUNCTION"]
+if TYPE_CHECKING:  # what other functions may import
+    from p2pmed.medical.care.certificates.papers import check_birth, newborn_grams, vaccination_card
+
+__all__ = ["FUNCTION", "check_birth", "newborn_grams", "vaccination_card"]
+if not TYPE_CHECKING:
+    __getattr__ = on_demand(globals())
 
 FUNCTION: Final = Function(
     name="certificate",

@@ -14,13 +14,13 @@ from p2pmed.functions.asked import Day, Patient, When
 from p2pmed.functions.finding import day_text
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import CARE
-from p2pmed.medical.care.certificates.papers import check_birth, newborn_grams
+from p2pmed.medical.care.certificates import check_birth, newborn_grams
 from p2pmed.medical.care.episodes import resources as fhir
 from p2pmed.medical.care.episodes import words
 from p2pmed.medical.care.episodes.answers import Born, EpisodeEnded
 from p2pmed.medical.care.episodes.resources import Loss
+from p2pmed.medical.care.prescriptions import number_of
 from p2pmed.medical.care.prescriptions.fhir import REQUEST, SYSTEM
-from p2pmed.medical.care.prescriptions.sheet import number_of
 from p2pmed.medical.care.visits.danger import find_danger
 from p2pmed.medical.care.visits.numbers import read_numbers
 from p2pmed.medical.care.visits.resources import About, numbers

@@ -9,11 +9,18 @@ out what is asked (``conditions.py``), what was answered (``reading.py``) and wh
 
 from __future__ import annotations
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
+from p2pmed.exports import on_demand
 from p2pmed.functions.function import CLINICS, Function
 
-__all__ = ["FUNCTION"]
+if TYPE_CHECKING:  # what other functions may import
+    from p2pmed.medical.care.forms.filling import Filled
+    from p2pmed.medical.care.forms.questionnaire import Questionnaire
+
+__all__ = ["FUNCTION", "Filled", "Questionnaire"]
+if not TYPE_CHECKING:
+    __getattr__ = on_demand(globals())
 
 FUNCTION: Final = Function(
     name="forms",

@@ -19,9 +19,7 @@ from p2pmed.medical.care.messages.understanding import DIGITS_MIN, dialled, is_s
 from p2pmed.medical.care.visits.facts import Fact, What
 from p2pmed.medical.care.visits.lists import DayList, last_plan, rows_of
 from p2pmed.medical.clinic_time import local_time
-from p2pmed.medical.supply.drugs.alerts import REACHED
-from p2pmed.medical.supply.drugs.queries import holders_of_lot, shelf_of
-from p2pmed.medical.supply.drugs.views import recalled_lots
+from p2pmed.medical.supply.drugs import REACHED, holders_of_lot, recalled_lots, shelf_of
 from p2pmed.medical.supply.stockbook import is_held, own_place
 from p2pmed.values import Discreet, replace
 from p2pmed.wire.hashing import digest

@@ -10,11 +10,17 @@ so that is done in ``medical/care/prescriptions/service.py``.
 
 from __future__ import annotations
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
+from p2pmed.exports import on_demand
 from p2pmed.functions.function import MEDICINES, Function
 
-__all__ = ["FUNCTION"]
+if TYPE_CHECKING:  # what other functions may import
+    from p2pmed.medical.care.prescriptions.sheet import number_of
+
+__all__ = ["FUNCTION", "number_of"]
+if not TYPE_CHECKING:
+    __getattr__ = on_demand(globals())
 
 FUNCTION: Final = Function(
     name="prescription",

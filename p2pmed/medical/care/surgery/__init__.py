@@ -2,11 +2,19 @@
 
 from __future__ import annotations
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
+from p2pmed.exports import on_demand
 from p2pmed.functions.function import CLINICS, Function
 
-__all__ = ["FUNCTION"]
+if TYPE_CHECKING:  # what other functions may import
+    from p2pmed.medical.care.surgery.checklist import SCOPE_OF_ROLE
+    from p2pmed.medical.care.surgery.report import note_words
+    from p2pmed.medical.care.surgery.rules import SurgeryNote, SurgeryPlan, surgery_row
+
+__all__ = ["FUNCTION", "SCOPE_OF_ROLE", "SurgeryNote", "SurgeryPlan", "note_words", "surgery_row"]
+if not TYPE_CHECKING:
+    __getattr__ = on_demand(globals())
 
 FUNCTION: Final = Function(
     name="surgery",

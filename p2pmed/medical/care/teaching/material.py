@@ -21,7 +21,7 @@ from p2pmed.medical.fhir.display import describe
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.secrecy import hints_at
-from p2pmed.medical.patient.attachments.xrays import BYTES_MAX
+from p2pmed.medical.patient.attachments import BYTES_MAX
 from p2pmed.medical.patient.chart import spoken_age
 from p2pmed.medical.record.access.files import FHIR_TYPE
 from p2pmed.medical.record.access.opening import parsed

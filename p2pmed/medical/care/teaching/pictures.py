@@ -14,8 +14,7 @@ from collections.abc import Sequence
 from typing import Any, Final, TypeAlias
 
 from p2pmed.errors import Invalid
-from p2pmed.medical.patient.attachments import xrays
-from p2pmed.medical.patient.attachments.photographs import opened_photo
+from p2pmed.medical.patient.attachments import opened_photo, xrays
 from p2pmed.medical.record.access.files import SHORT_BYTES_MAX
 from p2pmed.medical.record.naming import Names
 from p2pmed.values import Discreet

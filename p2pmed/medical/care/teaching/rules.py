@@ -16,7 +16,7 @@ from p2pmed.kinds.registry import Act, Kind, Opening
 from p2pmed.kinds.roles import CARERS
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable, View
-from p2pmed.medical.care.consultations.rules import consult_row
+from p2pmed.medical.care.consultations import consult_row
 from p2pmed.medical.record.case_keys import Attachment
 from p2pmed.medical.record.delegation import delegation_holds, delegation_row
 from p2pmed.medical.record.keyring import Wrapped

@@ -23,7 +23,7 @@ from p2pmed.functions.roles import ADMINISTRATOR, CARE
 from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.care.consultations.rules import teaching_leave, withdrawals
+from p2pmed.medical.care.consultations import teaching_leave, withdrawals
 from p2pmed.medical.care.consultations.service import Consultation, ConsultationId
 from p2pmed.medical.care.teaching import words
 from p2pmed.medical.care.teaching.answers import (

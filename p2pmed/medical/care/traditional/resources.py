@@ -12,8 +12,7 @@ from typing import Final
 
 from p2pmed.medical.care.traditional.rules import Ingredient
 from p2pmed.medical.care.traditional.typed import Diagnosis, line_of
-from p2pmed.medical.care.visits.resources import About
-from p2pmed.medical.care.visits.typed_words import is_suspected
+from p2pmed.medical.care.visits import About, is_suspected
 from p2pmed.medical.fhir.labels import meta_of
 from p2pmed.medical.fhir.secrecy import secret_of
 from p2pmed.medical.record.typed_fields import TERMINOLOGY, Coding, concept, fhir_json, reference

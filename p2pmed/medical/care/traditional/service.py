@@ -39,7 +39,7 @@ from p2pmed.medical.care.traditional.typed import (
     read_diagnosis,
     read_ingredients,
 )
-from p2pmed.medical.care.visits.resources import About
+from p2pmed.medical.care.visits import About
 from p2pmed.medical.fhir.secrecy import secret_of
 from p2pmed.medical.record.access.by_hand import by_hand
 from p2pmed.medical.supply.medicines.alike import herb_key

@@ -11,11 +11,18 @@ are a part of the patient's record, so ``medical/care/vaccines/service.py`` writ
 
 from __future__ import annotations
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
+from p2pmed.exports import on_demand
 from p2pmed.functions.function import MEDICINES, Function
 
-__all__ = ["FUNCTION"]
+if TYPE_CHECKING:  # what other functions may import
+    from p2pmed.medical.care.vaccines.doses import Dose
+    from p2pmed.medical.care.vaccines.events import SYMPTOMS_MAX, SeriousReaction
+
+__all__ = ["FUNCTION", "SYMPTOMS_MAX", "Dose", "SeriousReaction"]
+if not TYPE_CHECKING:
+    __getattr__ = on_demand(globals())
 
 FUNCTION: Final = Function(
     name="vaccines",

@@ -17,8 +17,8 @@ from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.columns import when
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import CARE
+from p2pmed.medical.care.certificates import vaccination_card
 from p2pmed.medical.care.certificates.answers import Issued
-from p2pmed.medical.care.certificates.papers import vaccination_card
 from p2pmed.medical.care.certificates.words import issued
 from p2pmed.medical.care.vaccines import words
 from p2pmed.medical.care.vaccines.answers import (

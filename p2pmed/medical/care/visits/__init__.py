@@ -9,11 +9,29 @@ makes the lists of it.
 
 from __future__ import annotations
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
+from p2pmed.exports import on_demand
 from p2pmed.functions.function import CLINICS, Function
 
-__all__ = ["FUNCTION"]
+if TYPE_CHECKING:  # what other functions may import
+    from p2pmed.medical.care.visits.facts import LABORATORY, What, facts_of, is_ours
+    from p2pmed.medical.care.visits.resources import About, codes_of
+    from p2pmed.medical.care.visits.typed_words import is_suspected, without_doubt
+
+__all__ = [
+    "FUNCTION",
+    "LABORATORY",
+    "About",
+    "What",
+    "codes_of",
+    "facts_of",
+    "is_ours",
+    "is_suspected",
+    "without_doubt",
+]
+if not TYPE_CHECKING:
+    __getattr__ = on_demand(globals())
 
 FUNCTION: Final = Function(
     name="visits",

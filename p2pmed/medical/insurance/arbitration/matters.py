@@ -10,8 +10,7 @@ from p2pmed.errors import Invalid
 from p2pmed.functions.answers import plain
 from p2pmed.functions.columns import money
 from p2pmed.functions.finding import day_text
-from p2pmed.medical.care.surgery.report import note_words
-from p2pmed.medical.care.surgery.rules import SurgeryNote, SurgeryPlan, surgery_row
+from p2pmed.medical.care.surgery import SurgeryNote, SurgeryPlan, note_words, surgery_row
 from p2pmed.medical.care.surgery.words import shown
 from p2pmed.medical.fhir.display.stored import describe_resource
 from p2pmed.medical.fhir.secrecy import choosing, hints_at
@@ -19,8 +18,7 @@ from p2pmed.medical.insurance.arbitration.answers import CopiedRecord, Stage
 from p2pmed.medical.insurance.arbitration.file import DisputeFile
 from p2pmed.medical.insurance.arbitration.rules import Side, Step
 from p2pmed.medical.insurance.arbitration.texts import Complaint, Copy
-from p2pmed.medical.insurance.scheme.bodies import SchemeShow
-from p2pmed.medical.insurance.scheme.judged import Judged
+from p2pmed.medical.insurance.scheme import Judged, SchemeShow
 from p2pmed.medical.record.access.medicine_names import free_name, open_keys
 from p2pmed.medical.record.access.patient_keys import Hand, at_hand
 from p2pmed.medical.record.access.pieces import is_erased

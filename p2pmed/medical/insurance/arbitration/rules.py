@@ -23,8 +23,7 @@ from p2pmed.kinds.registry import Act, Checked, Kind, Member
 from p2pmed.kinds.roles import CARERS, OVERSEERS
 from p2pmed.kinds.tables import Newest, Table, put_newest
 from p2pmed.ledger.state import Readable, View
-from p2pmed.medical.insurance.scheme.judged import Order
-from p2pmed.medical.insurance.scheme.rules import claim_head, note_dispute, order
+from p2pmed.medical.insurance.scheme import Order, claim_head, note_dispute, order
 from p2pmed.medical.record.sealed import Sealed
 from p2pmed.medical.record.telling import Told
 from p2pmed.mesh.membership import member

@@ -21,7 +21,7 @@ from p2pmed.functions.typed_numbers import minor_units
 from p2pmed.identity.persons import Countersignature
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.roles import OVERSEERS
-from p2pmed.medical.care.surgery.rules import surgery_row
+from p2pmed.medical.care.surgery import surgery_row
 from p2pmed.medical.care.surgery.service import OperationId
 from p2pmed.medical.insurance.arbitration import matters, rules, showing, words
 from p2pmed.medical.insurance.arbitration.answers import (
@@ -43,8 +43,8 @@ from p2pmed.medical.insurance.arbitration.texts import (
     Opinion,
     Statement,
 )
+from p2pmed.medical.insurance.scheme import Order, Status
 from p2pmed.medical.insurance.scheme.asked import ClaimId
-from p2pmed.medical.insurance.scheme.judged import Order, Status
 from p2pmed.medical.record.access.case_texts import sealed_drafts
 from p2pmed.medical.record.access.patient_keys import Hand, at_hand
 from p2pmed.medical.record.keyring import Wrapped

@@ -42,10 +42,9 @@ from p2pmed.medical.insurance.cashier.rules import (
 )
 from p2pmed.medical.insurance.cashier.views import issued
 from p2pmed.medical.insurance.parties import Readers, decrypt, encrypt, unwrap_key, wrap_key
-from p2pmed.medical.insurance.scheme.judged import Judged, Status
-from p2pmed.medical.insurance.scheme.rules import CLAIMS, HEADS
+from p2pmed.medical.insurance.scheme import CLAIMS, HEADS, Judged, Status
 from p2pmed.medical.record.public_reasons import CareReason
-from p2pmed.medical.supply.prices.rules import listed_price
+from p2pmed.medical.supply.prices import listed_price
 from p2pmed.medical.supply.products import product_of
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import say

@@ -7,11 +7,18 @@ transactions, ``service.py`` what people and programs do with them, ``words.py``
 
 from __future__ import annotations
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
+from p2pmed.exports import on_demand
 from p2pmed.functions.function import Function
 
-__all__ = ["FUNCTION"]
+if TYPE_CHECKING:  # what other functions may import
+    from p2pmed.medical.insurance.claims.adjudication import CLAIMS, policy_row, product_row
+    from p2pmed.medical.insurance.claims.nameless import insured_name
+
+__all__ = ["CLAIMS", "FUNCTION", "insured_name", "policy_row", "product_row"]
+if not TYPE_CHECKING:
+    __getattr__ = on_demand(globals())
 
 FUNCTION: Final = Function(
     name="claim",

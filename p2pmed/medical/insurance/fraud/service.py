@@ -32,9 +32,8 @@ from p2pmed.medical.insurance.fraud.table_file import (
     read_facts,
     shared_phones,
 )
+from p2pmed.medical.insurance.scheme import HEADS, Judged, Status
 from p2pmed.medical.insurance.scheme.book import by_family
-from p2pmed.medical.insurance.scheme.judged import Judged, Status
-from p2pmed.medical.insurance.scheme.rules import HEADS
 from p2pmed.medical.record.terms import person_of_resource
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import say

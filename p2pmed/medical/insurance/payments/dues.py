@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import day_at, own_place
-from p2pmed.medical.insurance.claims.adjudication import CLAIMS, policy_row, product_row
+from p2pmed.medical.insurance.claims import CLAIMS, policy_row, product_row
 from p2pmed.medical.insurance.payments.bookkeeping import Due, Received
 from p2pmed.mesh.membership import member
 from p2pmed.values import Discreet, replace

@@ -13,8 +13,7 @@ from p2pmed.functions.finding import day_at
 from p2pmed.ledger.state import Readable
 from p2pmed.medical.insurance.rebates.contracts import Contract, Pack, Why
 from p2pmed.medical.insurance.rebates.rules import acts_for
-from p2pmed.medical.supply.drugs import pedigree
-from p2pmed.medical.supply.drugs.rows import SHIPMENTS
+from p2pmed.medical.supply.drugs import SHIPMENTS, pedigree
 from p2pmed.values import Value
 
 

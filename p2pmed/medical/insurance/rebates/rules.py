@@ -16,7 +16,7 @@ from p2pmed.kinds.roles import CARERS, Role, roles
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.insurance.parties import Readers
-from p2pmed.medical.supply.drugs.custody import one_shelf
+from p2pmed.medical.supply.drugs import one_shelf
 from p2pmed.mesh.membership import member
 from p2pmed.wire.codec import Bytes32, Wire
 

@@ -40,7 +40,7 @@ from p2pmed.medical.insurance.rebates.rules import (
     RebateOffer,
     acts_for,
 )
-from p2pmed.medical.supply.drugs.views import passing
+from p2pmed.medical.supply.drugs import passing
 from p2pmed.medical.supply.products import product_of
 from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.sentences import say

@@ -8,12 +8,39 @@ facts, and ``service.py`` is ``node.scheme``. ``claims`` keeps the contracts of 
 
 from __future__ import annotations
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
+from p2pmed.exports import on_demand
 from p2pmed.functions.function import Function
 from p2pmed.functions.hooks import Link
 
-__all__ = ["FUNCTION"]
+if TYPE_CHECKING:  # what other functions may import
+    from p2pmed.medical.insurance.scheme.bodies import SchemeShow
+    from p2pmed.medical.insurance.scheme.judged import Judged, Order, Status
+    from p2pmed.medical.insurance.scheme.rules import (
+        CLAIMS,
+        HEADS,
+        NAMES,
+        claim_head,
+        note_dispute,
+        order,
+    )
+
+__all__ = [
+    "CLAIMS",
+    "FUNCTION",
+    "HEADS",
+    "NAMES",
+    "Judged",
+    "Order",
+    "SchemeShow",
+    "Status",
+    "claim_head",
+    "note_dispute",
+    "order",
+]
+if not TYPE_CHECKING:
+    __getattr__ = on_demand(globals())
 
 FUNCTION: Final = Function(
     name="scheme",

@@ -16,7 +16,7 @@ import hmac
 from typing import Final, TypeVar
 
 from p2pmed.engine import Entropy
-from p2pmed.medical.insurance.claims.nameless import insured_name
+from p2pmed.medical.insurance.claims import insured_name
 from p2pmed.medical.record.envelope import Envelope
 from p2pmed.medical.record.keyring import Category, KeyRing
 from p2pmed.values import Discreet

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from p2pmed.aio.turns import give_way
 from p2pmed.functions.function import CLINICS
 from p2pmed.identity.sealing import box_id
-from p2pmed.medical.insurance.claims.adjudication import CLAIMS
+from p2pmed.medical.insurance.claims import CLAIMS
 from p2pmed.medical.record.access.closed_places import LASTING
 from p2pmed.medical.record.consent import Grant
 from p2pmed.medical.record.delegation import delegation_holds

@@ -20,10 +20,8 @@ from p2pmed.kinds.roles import CARERS
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.lane import accounts_log_of
 from p2pmed.ledger.transaction import Entry, LaneKey
-from p2pmed.medical.care.appointments.finding import slots_near
-from p2pmed.medical.care.appointments.rows import Note
-from p2pmed.medical.care.appointments.rows import State as SlotState
-from p2pmed.medical.care.appointments.rules import SlotNote
+from p2pmed.medical.care.appointments import Note, SlotNote, slots_near
+from p2pmed.medical.care.appointments import State as SlotState
 from p2pmed.medical.care.prescriptions.bodies import PrescriptionRelease
 from p2pmed.medical.care.prescriptions.finding import is_voided
 from p2pmed.medical.care.prescriptions.rows import PRESCRIPTIONS, Facts, facts_of

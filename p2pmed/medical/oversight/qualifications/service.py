@@ -19,7 +19,7 @@ from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical import medical_registry
-from p2pmed.medical.care.surgery.checklist import SCOPE_OF_ROLE
+from p2pmed.medical.care.surgery import SCOPE_OF_ROLE
 from p2pmed.medical.oversight.qualifications.answers import (
     AllQualifications,
     Issued,
@@ -31,8 +31,8 @@ from p2pmed.medical.oversight.qualifications.answers import (
 from p2pmed.medical.oversight.qualifications.words import issued, listed, stopped
 from p2pmed.medical.record.emergency import EMERGENCY_SCOPE, EmergencyKey
 from p2pmed.medical.record.shredding import SHRED_SCOPE
-from p2pmed.medical.supply.drugs.packs import DISPENSE_SCOPE
-from p2pmed.medical.supply.supplies.rules import ALLOCATE_SCOPE
+from p2pmed.medical.supply.drugs import DISPENSE_SCOPE
+from p2pmed.medical.supply.supplies import ALLOCATE_SCOPE
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.qualifications import (
     ANY_SCOPE,

@@ -7,13 +7,19 @@ the county; ``dhis2.py`` takes them on to a ministry. ``service.py`` is ``node.r
 
 from __future__ import annotations
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
+from p2pmed.exports import on_demand
 from p2pmed.functions.function import CLINICS, Function
 from p2pmed.functions.hooks import Link
 from p2pmed.identity.roles import Role
 
-__all__ = ["FUNCTION"]
+if TYPE_CHECKING:  # what other functions may import
+    from p2pmed.medical.oversight.reports.sealing import Cell, Sums
+
+__all__ = ["FUNCTION", "Cell", "Sums"]
+if not TYPE_CHECKING:
+    __getattr__ = on_demand(globals())
 
 FUNCTION: Final = Function(
     name="reports",

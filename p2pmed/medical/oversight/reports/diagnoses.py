@@ -9,8 +9,7 @@ from __future__ import annotations
 import re
 from typing import Final
 
-from p2pmed.medical.care.visits.resources import codes_of
-from p2pmed.medical.care.visits.typed_words import without_doubt
+from p2pmed.medical.care.visits import codes_of, without_doubt
 
 _DEGREE: Final = re.compile(
     r"\b(?:severe|very|mild|moderate|acute|chronic|(?:un)?complicated|confirmed|clinical|simple"

@@ -17,7 +17,7 @@ from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.care.vaccines.doses import TD
 from p2pmed.medical.care.vaccines.engine import Shot, Verdict, accepts, standings
 from p2pmed.medical.care.vaccines.schedule import Vaccine
-from p2pmed.medical.care.visits.typed_words import without_doubt
+from p2pmed.medical.care.visits import without_doubt
 from p2pmed.medical.oversight.reports.definitions import WAITS, has_illness
 from p2pmed.medical.oversight.reports.facts import Fact, Person, born_on
 from p2pmed.medical.oversight.reports.periods import Period

@@ -11,7 +11,7 @@ import msgspec
 
 from p2pmed.functions.views import OpenedRecord, Row, View
 from p2pmed.medical.care.vaccines.doses import dose_of
-from p2pmed.medical.care.visits.facts import LABORATORY, What, facts_of, is_ours
+from p2pmed.medical.care.visits import LABORATORY, What, facts_of, is_ours
 from p2pmed.medical.fhir.display.codes import codes_in, codings_of, concept_text
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.sections import is_from_home

@@ -11,7 +11,7 @@ import msgspec
 from p2pmed.aio.turns import give_way
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.kinds.fields import DAY_MS
-from p2pmed.medical.care.referrals.views import SENT
+from p2pmed.medical.care.referrals import SENT
 from p2pmed.medical.oversight.reports.answers import NotCounted, RegisterLine
 from p2pmed.medical.oversight.reports.definitions import has_illness
 from p2pmed.medical.oversight.reports.events import YEAR_DAYS, Event, History, cohort_days

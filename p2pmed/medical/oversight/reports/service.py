@@ -23,7 +23,7 @@ from p2pmed.functions.table_files import LeftOut
 from p2pmed.identity.credentials import covers
 from p2pmed.identity.roles import Role
 from p2pmed.identity.sealing import box_id
-from p2pmed.medical.care.referrals.views import SENT
+from p2pmed.medical.care.referrals import SENT
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.oversight.reports import dhis2, reading, rules, sheets, tally, words
 from p2pmed.medical.oversight.reports.answers import (

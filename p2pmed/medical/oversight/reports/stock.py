@@ -11,8 +11,7 @@ from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.desk import Desk
 from p2pmed.medical.oversight.reports.periods import Period
 from p2pmed.medical.oversight.reports.rules import ReportDefine
-from p2pmed.medical.supply.drugs.listing import pack_stays
-from p2pmed.medical.supply.drugs.ordering import COVER_MONTHS, monthly_use, to_order
+from p2pmed.medical.supply.drugs import COVER_MONTHS, monthly_use, pack_stays, to_order
 from p2pmed.medical.supply.stockbook import Kept, is_held, own_place
 from p2pmed.medical.supply.stockbook.queries import expiry_of, item_of
 from p2pmed.medical.supply.stockbook.views import first_days, moves_since, passed

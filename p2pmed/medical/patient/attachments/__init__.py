@@ -5,11 +5,18 @@ How they are sealed and named is in ``attachments.py``.
 
 from __future__ import annotations
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
+from p2pmed.exports import on_demand
 from p2pmed.functions.function import Function
 
-__all__ = ["FUNCTION"]
+if TYPE_CHECKING:  # what other functions may import
+    from p2pmed.medical.patient.attachments.photographs import opened_photo
+    from p2pmed.medical.patient.attachments.xrays import BYTES_MAX
+
+__all__ = ["BYTES_MAX", "FUNCTION", "opened_photo"]
+if not TYPE_CHECKING:
+    __getattr__ = on_demand(globals())
 
 FUNCTION: Final = Function(
     name="attach",

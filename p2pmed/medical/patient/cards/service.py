@@ -53,13 +53,13 @@ from p2pmed.medical.patient.cards.custodians import Custodians
 from p2pmed.medical.patient.cards.words import asked, listed, scanned
 from p2pmed.medical.patient.chart import ALLERGY, Item, State
 from p2pmed.medical.patient.importing.subjects import Sure, check_days
+from p2pmed.medical.patient.registration import Typed
 from p2pmed.medical.patient.registration.service import (
     ClockBehind,
     CloseSecrets,
     Compared,
     PatientFile,
 )
-from p2pmed.medical.patient.registration.typed_person import Typed
 from p2pmed.medical.patient.search.words import alike
 from p2pmed.medical.record.access.patient_keys import Custody, Hand
 from p2pmed.medical.record.cards import (

@@ -35,7 +35,7 @@ from p2pmed.medical.fhir.resources import (
 from p2pmed.medical.fhir.versions import is_partial, is_withdrawn, order, speak_of_one
 from p2pmed.medical.patient.importing.documents import ENTRY_BYTES
 from p2pmed.medical.patient.importing.journal import Imported, Journal
-from p2pmed.medical.patient.summaries.summary_parts import entry_url
+from p2pmed.medical.patient.summaries import entry_url
 from p2pmed.medical.record.access.refiled import as_refiled
 from p2pmed.medical.record.records import RecordAmend, record_row
 from p2pmed.medical.record.subject import led_to

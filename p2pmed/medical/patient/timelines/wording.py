@@ -19,7 +19,7 @@ from p2pmed.medical.fhir.display.references import Filed, References
 from p2pmed.medical.fhir.json import members_of
 from p2pmed.medical.fhir.resources import SKELETON_TYPE
 from p2pmed.medical.patient.importing.shared_drugs import with_shared_drugs
-from p2pmed.medical.patient.summaries.summary import skeleton_head
+from p2pmed.medical.patient.summaries import skeleton_head
 from p2pmed.values import Discreet
 
 if TYPE_CHECKING:

@@ -20,12 +20,11 @@ from p2pmed.functions.finding import day_at, day_of, day_text, own_place
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import ADMINISTRATOR, CARE
 from p2pmed.kinds.fields import DAY_MS
+from p2pmed.medical.care.vaccines import SYMPTOMS_MAX, Dose, SeriousReaction
 from p2pmed.medical.care.vaccines.answers import AdverseEvent
-from p2pmed.medical.care.vaccines.doses import Dose
-from p2pmed.medical.care.vaccines.events import SYMPTOMS_MAX, SeriousReaction
 from p2pmed.medical.care.vaccines.reactions import standing
 from p2pmed.medical.fhir.secrecy import hints_at
-from p2pmed.medical.oversight.reports.sealing import Cell, Sums
+from p2pmed.medical.oversight.reports import Cell, Sums
 from p2pmed.medical.public_health.reactions import records, words
 from p2pmed.medical.public_health.reactions.answers import (
     ReactionCount,

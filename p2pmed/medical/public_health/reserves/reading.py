@@ -16,7 +16,7 @@ from p2pmed.medical.public_health.reserves.answers import AtHand, Transfer
 from p2pmed.medical.public_health.reserves.planning import Level, lapsing
 from p2pmed.medical.public_health.reserves.rules import CANCELLED, NEEDS, TRANSFERS, TransferRow
 from p2pmed.medical.supply import stockbook
-from p2pmed.medical.supply.drugs.ordering import MONTH_DAYS
+from p2pmed.medical.supply.drugs import MONTH_DAYS
 from p2pmed.medical.supply.stockbook import SHELVES, End, Kept, counted, item_of, norm
 
 USE_DAYS: Final = 7

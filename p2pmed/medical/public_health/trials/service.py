@@ -15,8 +15,7 @@ from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, CARE, PRESCRIBER
 from p2pmed.kinds.registry import Member
 from p2pmed.kinds.roles import OVERSEERS
-from p2pmed.medical.care.forms.filling import Filled
-from p2pmed.medical.care.forms.questionnaire import Questionnaire
+from p2pmed.medical.care.forms import Filled, Questionnaire
 from p2pmed.medical.care.forms.service import checked_form
 from p2pmed.medical.public_health.trials import packets, rules, showing, words
 from p2pmed.medical.public_health.trials.answers import (

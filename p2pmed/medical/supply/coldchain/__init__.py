@@ -30,8 +30,9 @@ a logger's file, ``rows.py`` and ``rules.py`` are the state and the transactions
 
 from __future__ import annotations
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
+from p2pmed.exports import on_demand
 from p2pmed.functions.function import GOODS, Function
 from p2pmed.medical.supply.coldchain.budgets import used_of
 from p2pmed.medical.supply.coldchain.limits import Effect
@@ -49,6 +50,9 @@ from p2pmed.medical.supply.coldchain.rows import (
 )
 from p2pmed.medical.supply.coldchain.rules import ColdDecide, ColdHold, ColdRefusal
 
+if TYPE_CHECKING:  # what other functions may import
+    from p2pmed.medical.supply.coldchain.rows import limits_of
+
 __all__ = [
     "FUNCTION",
     "KEEPERS",
@@ -65,10 +69,13 @@ __all__ = [
     "holds_of",
     "is_discarded",
     "item_holds",
+    "limits_of",
     "lot_holds",
     "outside_until",
     "used_of",
 ]
+if not TYPE_CHECKING:
+    __getattr__ = on_demand(globals())
 
 KEEPERS: Final = ("drugs", "stockbook")
 """Functions that keep things cold, by their folders."""

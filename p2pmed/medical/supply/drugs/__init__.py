@@ -8,8 +8,9 @@ programs do with packs, ``words.py`` how they read it.
 
 from __future__ import annotations
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
+from p2pmed.exports import on_demand
 from p2pmed.functions.function import GOODS, Function
 from p2pmed.medical.supply.drugs.codes import PackCode, is_hibcc, pack_readings, typed_expiry
 from p2pmed.medical.supply.drugs.keeping import kept_cold
@@ -17,18 +18,52 @@ from p2pmed.medical.supply.drugs.queries import pedigree
 from p2pmed.medical.supply.drugs.questions import read_code, typed_code
 from p2pmed.medical.supply.drugs.tracing import lot_standing
 
+if TYPE_CHECKING:  # what other functions may import
+    from p2pmed.medical.supply.drugs.alerts import REACHED
+    from p2pmed.medical.supply.drugs.custody import one_shelf
+    from p2pmed.medical.supply.drugs.listing import pack_stays
+    from p2pmed.medical.supply.drugs.ordering import (
+        COVER_MONTHS,
+        MONTH_DAYS,
+        full_months,
+        monthly_use,
+        to_order,
+    )
+    from p2pmed.medical.supply.drugs.packs import DISPENSE_SCOPE
+    from p2pmed.medical.supply.drugs.queries import holders_of_lot, shelf_of
+    from p2pmed.medical.supply.drugs.rows import SHIPMENTS
+    from p2pmed.medical.supply.drugs.shelf_answers import OrderLine
+    from p2pmed.medical.supply.drugs.views import passing, recalled_lots
+
 __all__ = [
+    "COVER_MONTHS",
+    "DISPENSE_SCOPE",
     "FUNCTION",
+    "MONTH_DAYS",
+    "REACHED",
+    "SHIPMENTS",
+    "OrderLine",
     "PackCode",
+    "full_months",
+    "holders_of_lot",
     "is_hibcc",
     "kept_cold",
     "lot_standing",
+    "monthly_use",
+    "one_shelf",
     "pack_readings",
+    "pack_stays",
+    "passing",
     "pedigree",
     "read_code",
+    "recalled_lots",
+    "shelf_of",
+    "to_order",
     "typed_code",
     "typed_expiry",
 ]
+if not TYPE_CHECKING:
+    __getattr__ = on_demand(globals())
 
 FUNCTION: Final = Function(
     name="drugs",

@@ -6,8 +6,7 @@ from collections import Counter
 from collections.abc import Iterator, Mapping
 
 from p2pmed.functions.desk import Desk
-from p2pmed.medical.supply.drugs.ordering import full_months, monthly_use, to_order
-from p2pmed.medical.supply.drugs.shelf_answers import OrderLine
+from p2pmed.medical.supply.drugs import OrderLine, full_months, monthly_use, to_order
 from p2pmed.medical.supply.medicines.rules import Medicine
 from p2pmed.medical.supply.stockbook import SHELVES, End, Kept, own_place, shelves
 from p2pmed.medical.supply.stockbook.keeping import unfit

@@ -35,9 +35,8 @@ from p2pmed.medical.record.access.opening import parsed
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.supply.behind import is_behind
-from p2pmed.medical.supply.coldchain.rows import limits_of
-from p2pmed.medical.supply.drugs import typed_code
-from p2pmed.medical.supply.drugs.shelf_answers import OrderLine
+from p2pmed.medical.supply.coldchain import limits_of
+from p2pmed.medical.supply.drugs import OrderLine, typed_code
 from p2pmed.medical.supply.medicines import fhir, listing, starter, words
 from p2pmed.medical.supply.medicines.alike import herb_key
 from p2pmed.medical.supply.medicines.answers import (

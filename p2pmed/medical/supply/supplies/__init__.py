@@ -9,12 +9,18 @@ what comes before them, and what the giver is told. ``judging.py`` has the guide
 
 from __future__ import annotations
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
+from p2pmed.exports import on_demand
 from p2pmed.functions.function import GOODS, Function
 from p2pmed.functions.hooks import Link
 
-__all__ = ["FUNCTION"]
+if TYPE_CHECKING:  # what other functions may import
+    from p2pmed.medical.supply.supplies.rules import ALLOCATE_SCOPE
+
+__all__ = ["ALLOCATE_SCOPE", "FUNCTION"]
+if not TYPE_CHECKING:
+    __getattr__ = on_demand(globals())
 
 FUNCTION: Final = Function(
     name="supplies",

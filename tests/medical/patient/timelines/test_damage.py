@@ -14,6 +14,7 @@ from p2pmed import open_node
 from p2pmed.medical import AllergyIntolerance, Demographics, PatientName
 from p2pmed.medical.patient.chart import State
 from p2pmed.medical.record.access.opening import SPARE_KEYS
+from p2pmed.medical.record.shredding import ShredReason
 from p2pmed.medical.supply.medicines.checks import MISSING
 from p2pmed.world import Space
 from tests.medical.care.prescriptions.test_prescriptions import registered
@@ -67,5 +68,7 @@ async def test_erasure_clears_the_spare_keys_of_that_patient(make_home: Any) -> 
             await node.timelines.of(each)
         assert {key[:16] for key, _ in SPARE_KEYS.rows(node.desk.disk)} == {one, other}
         async with node.cards.present(made.card.text) as hand:
-            await node.erasure.erase_patient(one, reason="patient-wish", for_good=True, by=hand)
+            await node.erasure.erase_patient(
+                one, reason=ShredReason.PATIENT_WISH, for_good=True, by=hand
+            )
         assert {key[:16] for key, _ in SPARE_KEYS.rows(node.desk.disk)} == {other}
