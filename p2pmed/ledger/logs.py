@@ -26,7 +26,7 @@ from contextlib import contextmanager, suppress
 from itertools import takewhile
 from typing import Final
 
-from p2pmed.errors import LocalProtocolError, RottenRow, StorageError
+from p2pmed.errors import LocalProtocolError, RottenRow
 from p2pmed.ledger.lane import Lane, LaneRow, cut_back, fork_key, place_of, rows_of
 from p2pmed.ledger.stubs import Why, stub_id, stub_why
 from p2pmed.ledger.transaction import Entry, LaneKey, open_entry
@@ -486,10 +486,7 @@ class Logs:
     def _raw(self, lane: Lane, seq: int) -> bytes:
         raw = self._disk.get(Space.ENTRY, place_of(lane.number, seq))
         if raw is None:
-            raise StorageError(
-                f"entry {seq} of log {lane.key.author.hex()[:12]} is missing from the disk",
-                hint="run `p2pmed verify`; peers still have it",
-            )
+            raise RottenRow(Space.ENTRY.name, place_of(lane.number, seq))  # its key is damaged
         return raw
 
     def _decoded(self, lane: Lane, seq: int) -> Entry | None:

@@ -250,6 +250,8 @@ class Overlay:
             if self._waits and self._waits.some and limited:
                 limit = self._waits.limit(lane.key, self._reached, self._here)
             for entry in self._logs.entries(lane.key, start, lane.next_seq):
+                if entry.seq != self._cursors[lane.key]:
+                    break  # the one before it was damaged, and is being fetched
                 self._came = self._came or entry.id in self._lacking
                 lacks = [ref for ref in entry.envelope.refs if not self._is_taken(ref)]
                 if moved >= room or (lacks and (patient or any(map(self._logs.find, lacks)))):

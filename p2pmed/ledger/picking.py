@@ -75,7 +75,9 @@ class Picker:
                 end, for_others = min(end, start + share), room - share
             if key not in tips and len(tips) == BLOCK_TIPS_MAX:
                 continue
-            for entry in self._logs.entries(key, start, end):
+            for seq, entry in enumerate(self._logs.entries(key, start, end), start):
+                if entry.seq != seq:
+                    break  # the one before it was damaged, and is being fetched
                 if room <= for_others or len(entry.raw) > space or not self._ready(entry):
                     break
                 if (lacks := self._patience.lacks(entry, below, taken)) is not None:

@@ -6,6 +6,7 @@ A home in which rows have rotted is repaired first: what rotted is made again fr
 from __future__ import annotations
 
 import asyncio
+import itertools
 from collections.abc import Callable, Iterable
 from functools import partial
 from pathlib import Path
@@ -29,11 +30,13 @@ from p2pmed.node.core.replica import MUTED, Identity, Replica
 from p2pmed.node.core.vote_keys import forget_votes
 from p2pmed.node.home.config import Config, read_config
 from p2pmed.node.home.kinds import built_in_kinds, discovered_kinds, each_once, has_medicine
-from p2pmed.node.home.repair import MARK, repair
+from p2pmed.node.home.repair import repair
+from p2pmed.node.home.repair_logs import repair_logs
 from p2pmed.node.home.setup import read_chain, retired_in
 from p2pmed.node.shell import Shell
 from p2pmed.storage.files import NO_MEDICINE, replace_file
 from p2pmed.storage.home import Home, HomeFile
+from p2pmed.storage.mending import MARK
 from p2pmed.storage.shelf import FOLDER, Shelf
 from p2pmed.values import Value, replace
 from p2pmed.world import Space, World
@@ -82,19 +85,24 @@ async def assembled(
     given: tuple[Application, ...],
 ) -> T:
     """What ``make`` makes of the home ``opened``, in which rows may have rotted."""
-    if (folder / MARK).exists():
+    if opened.disk.damaged or (folder / MARK).exists():
         await _repair(opened)
     try:
         return make(await _parts(opened, folder, keys, kinds, functions, config, given))
     except RottenRow:
         await _repair(opened)
+    try:
         return make(await _parts(opened, folder, keys, kinds, functions, config, given))
+    except RottenRow:
+        replace_file(folder / MARK, b"")  # the next start reads all of a large database too
+        raise
 
 
 async def _repair(opened: Home) -> None:
     """Forget what rotted; the node makes it again when it runs."""
     replace_file(opened.path / MARK, b"")  # half a state must be suspected after a power cut
-    for _ in repair(opened.disk):
+    _, network = open_manifest(opened.read(HomeFile.MANIFEST))
+    for _ in itertools.chain(repair_logs(opened.disk, network), repair(opened.disk)):
         await opened.disk.commit()
     (opened.path / MARK).unlink(missing_ok=True)
 

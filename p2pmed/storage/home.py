@@ -48,8 +48,9 @@ from p2pmed.storage.files import (
 )
 from p2pmed.storage.mark import Mark, Traces, drop_other_marks, look_at, make_mark
 from p2pmed.storage.memory import MemoryDisk
+from p2pmed.storage.mending import ALWAYS_BYTES_MAX, MARK, Row, damaged_rows
 from p2pmed.storage.reader import Reader
-from p2pmed.storage.schema import storage_error
+from p2pmed.storage.schema import SCHEMA_VERSION, storage_error
 from p2pmed.storage.sqlite import SqliteDisk, open_disk
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes16, Count, Wire
@@ -276,7 +277,7 @@ async def open_home(path: Path, *, patience_s: float = 0) -> AsyncIterator[Home]
         before = _load_boot(path)
         database = path / DATABASE
         was_there, traces = _inode(database), _look_at(path)
-        async with open_disk(database, create=True) as disk:
+        async with open_disk(database, create=True, mending=_is_checked(path)) as disk:
             row = _load_row(disk, BOOT_KEY, _Row)
             mark = _load_row(disk, MARK_KEY, Mark)
             home = Home(path, disk, before or _Boot(BOOT_VERSION, 0, bytes(16), _Phase.STEADY, 0))
@@ -294,6 +295,26 @@ async def open_home(path: Path, *, patience_s: float = 0) -> AsyncIterator[Home]
                 if disk.broken is None and not home.restored:
                     with suppress(P2pmedError):  # half a step is as good as none
                         await home._step(home.incarnation, _Phase.STEPPING, running=False)
+
+
+def _is_checked(home: Path) -> bool:
+    """Whether every row is checked before use: of a small database, or one known to be damaged."""
+    with suppress(OSError):
+        return (home / MARK).exists() or (home / DATABASE).stat().st_size <= ALWAYS_BYTES_MAX
+    return False
+
+
+def damaged_at_rest(home: Path) -> list[Row]:
+    """The damaged rows that the next opening of a home will meet. Raises ``StorageError``."""
+    database = home / DATABASE
+    if not (_is_checked(home) and database.exists()):
+        return []
+    try:
+        with closing(open_reader(database)) as connection:
+            is_current = connection.execute("PRAGMA user_version").fetchone() == (SCHEMA_VERSION,)
+            return damaged_rows(connection) if is_current else []
+    except sqlite3.Error as error:
+        raise storage_error(error, "checking the database") from error
 
 
 def _went_back(

@@ -49,6 +49,7 @@ from p2pmed.storage.connections import (
 from p2pmed.storage.files import FILE_MODE, Ballast, disk_error, exclusive
 from p2pmed.storage.journal import Journal, JournalLimits, Piece
 from p2pmed.storage.memory import Row, StagedMap
+from p2pmed.storage.mending import mend
 from p2pmed.storage.pace import SMALL_BYTES, Pace
 from p2pmed.storage.reader import Reader
 from p2pmed.storage.schema import (
@@ -109,6 +110,8 @@ class SqliteDisk:
         self.path = path
         self.low = False
         """The ballast is spent or could not be had: refuse new records, keep voting."""
+        self.damaged = 0
+        """How many damaged rows the check at its opening found and could not correct."""
         self._writer = writer
         self._raw = raw
         self._reader, self._rows = reader, Reader(reader)
@@ -441,13 +444,15 @@ async def open_disk(
     path: Path,
     *,
     create: bool,
+    mending: bool = False,
     checkpoint_pages: int = CHECKPOINT_PAGES,
     limits: JournalLimits = LIMITS,
 ) -> AsyncIterator[SqliteDisk]:
     """Open the database at ``path``; ``create`` makes it if it is not there.
 
     On open: exclusive lock, settings read back, ``quick_check`` (up to ``CHECK_BYTES_MAX``),
-    migration, checkpoint. On close: the running commit ends, checkpoint, both connections
+    migration, with ``mending`` a check of every row (``mending.py``), checkpoint.
+    On close: the running commit ends, checkpoint, both connections
     closed, even on errors. What was staged and not committed is gone.
 
     Raises ``ConfigError`` (no such file, in use, not allowed), ``DiskFull`` or
@@ -457,7 +462,7 @@ async def open_disk(
     with exclusive(path.with_name(path.name + ".lock"), "database"):
         _ensure_file(path, create=create)
         try:
-            await _to_the_end(_connect(path, checkpoint_pages, limits, opened))
+            await _to_the_end(_connect(path, checkpoint_pages, limits, opened, mending=mending))
             yield opened[-1]
         finally:
             for disk in opened:
@@ -477,13 +482,22 @@ def _ensure_file(path: Path, *, create: bool) -> None:
 
 
 async def _connect(
-    path: Path, checkpoint_pages: int, limits: JournalLimits, opened: list[SqliteDisk]
+    path: Path,
+    checkpoint_pages: int,
+    limits: JournalLimits,
+    opened: list[SqliteDisk],
+    *,
+    mending: bool,
 ) -> None:
     """Open both connections; the disk is in ``opened`` if and only if it must be closed."""
 
+    damaged = 0
+
     def set_up(connection: Writer) -> None:
+        nonlocal damaged
         small = path.stat().st_size <= CHECK_BYTES_MAX
         prepare(connection, checkpoint_pages=checkpoint_pages, check=small)
+        damaged = mend(connection) if mending else 0
 
     async def attempt(*, keep_ballast: bool) -> None:
         writer, raw = await open_writer(path)
@@ -492,6 +506,7 @@ async def _connect(
             with ExitStack() as failing:
                 reader = failing.enter_context(closing(open_reader(path)))
                 disk = SqliteDisk(writer, raw, reader, path, checkpoint_pages, limits)
+                disk.damaged = damaged
                 failing.pop_all()
         except BaseException:
             await writer.close()

@@ -12,8 +12,8 @@ from p2pmed.errors import RottenRow
 from p2pmed.medical import Recall
 from p2pmed.node.audit import audit_home
 from p2pmed.node.home.config import Config
-from p2pmed.node.home.repair import MARK
 from p2pmed.node.node import Node, open_node
+from p2pmed.storage.mending import MARK
 from p2pmed.storage.schema import table_of
 from p2pmed.testing.homes import ACCEPTS, PASSPHRASE, local_network, until
 from p2pmed.world import Space
@@ -22,7 +22,7 @@ RECALL = Recall(gtin="09506000134352", lot="L1", reason="contamination")
 
 
 def flip(home: Path, space: Space, *, last: bool = True) -> None:
-    """One bit of the value of the last row of ``space``, or of its first."""
+    """Two bits of the value of the last row of ``space``, or of its first: one is corrected."""
     table, order = table_of(space), "DESC" if last else "ASC"
     with closing(sqlite3.connect(home / "node.db", isolation_level=None)) as connection:
         key, value = connection.execute(
@@ -31,7 +31,7 @@ def flip(home: Path, space: Space, *, last: bool = True) -> None:
         ).fetchone()
         connection.execute(
             f"UPDATE {table} SET value = ? WHERE space = ? AND key = ?",
-            (bytes([value[0] ^ 0x10]) + value[1:], int(space), key),
+            (bytes([value[0] ^ 0x11]) + value[1:], int(space), key),
         )
 
 

@@ -45,8 +45,8 @@ async def test_flipped_bits_in_a_real_database_are_healed_by_the_mesh() -> None:
         await asyncio.to_thread(flip, home / "node.db", [entry.raw for entry in hurt])
         async with open_node(home, passphrase=PASSPHRASE, config=config) as node:
             await until(
-                lambda: node.inner.replica.scrubbing.found == len(hurt),
-                "all were found",
+                lambda: not any(each.code == "damaged_entries" for each in node.findings.now()),
+                "the finding is gone",
                 seconds=30,
             )
 

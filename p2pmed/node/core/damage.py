@@ -58,9 +58,13 @@ def damage_on(disk: Disk) -> Damage:
 
 
 def damaged_places(disk: Disk) -> list[bytes]:
-    """The keys of the entries that were damaged and have not come back."""
-    notes = (key for space, key, _ in _notes(disk) if space is Space.ENTRY)
-    return [key for key in notes if _is_damaged(disk, Space.ENTRY, key)]
+    """The keys of the damaged entries whose stubs wait for a copy."""
+    found = []
+    for space, key, _ in _notes(disk):
+        with suppress(RottenRow):
+            if space is Space.ENTRY and stub_id(disk.get(space, key) or b""):
+                found.append(key)
+    return found
 
 
 def forget_repaired(disk: Disk) -> bool:

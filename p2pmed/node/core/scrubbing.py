@@ -5,20 +5,19 @@ entry of its log names, or the log's tip; whatever fills it again must have that
 signature. A block is asked for again, and must be the one that the next block names. So a bit that
 flips costs a question to a peer, and not the node.
 
-All entries, what the home ledger is made of, and blocks and tips of those that are carried are read
-once after each start, a few at a time, and then once a day or so. Whoever asks for a rotten one
-meanwhile is answered later.
+All rows are read once after each start, a few at a time, and then once a day or so. An entry whose
+row is missing counts as rotten: its key is. Whoever asks for a rotten one meanwhile is answered
+later. Each is noted for the findings (``damage.py``).
 
 Failure table:
 
 ==========================================  ==================================================
 no peer has the entry                       its stub stays, and is told of as missing
-no ledger here ordered it                   it stays as it is: blocks may need it; it is told of
+no ledger here ordered it                   its log is ordered up to it, until it is back
 the next entry is rotten too                the next one first, this one in the next round
 an old block is asked for, and rotten       it is told of and not given; the node goes on
-a state, verdict, tip or vote               it is told of, and made again when the node starts
-                                            next (``repair.py``); whoever reads it stops
-another row                                 the node stops when it reads it: ``p2pmed verify``
+another row                                 it is told of, and repaired when the node starts next
+                                            (``home/repair.py``); whoever reads it stops
 ==========================================  ==================================================
 """
 
@@ -32,16 +31,17 @@ from p2pmed.ledger.lane import Lane, place_of
 from p2pmed.ledger.stored import STORED_BYTES_MAX, StoredBlock
 from p2pmed.ledger.stubs import Why, make_stub, stub_id, stub_why
 from p2pmed.node.core import events
+from p2pmed.node.core.damage import forget_repaired, note_damage
 from p2pmed.node.core.step import Turn
 from p2pmed.sync.chains import ChainAsk, ChainBlocks
 from p2pmed.wire import codec
-from p2pmed.world import Disk, Space
+from p2pmed.world import BULKY_SPACES, Disk, Space
 
 if TYPE_CHECKING:
     from p2pmed.node.core.replica import Replica
 
-REPAIRED: Final = (Space.CONSENSUS, Space.TIP, Space.VERDICT, Space.STATE)
-"""What ``repair.py`` makes again."""
+SWEPT: Final = (Space.BLOCK, *(each for each in Space if each not in BULKY_SPACES))
+"""Read after the entries, in this order."""
 BLOCKS: Final = 16
 """Read, or asked of a new peer, in one go: they may be long."""
 AWAITED_MAX: Final = 1_024
@@ -66,8 +66,8 @@ class Scrubbing:
         self._lanes: list[Lane] = []
         """Logs that this round has not read yet; the first from ``_seq`` on."""
         self._seq = 0
-        self._parts: list[tuple[bytes, Space]] = []
-        """Of ledgers, what this round has not read yet; the first from ``_key`` on."""
+        self._parts: list[Space] = []
+        """The spaces that this round has not read yet; the first from ``_key`` on."""
         self._key = b""
         self._awaited: dict[bytes, None] = {}
         """Rotten blocks that were asked for."""
@@ -85,9 +85,12 @@ class Scrubbing:
             return
         if not self._lanes and not self._parts:
             self._lanes, self._seq = list(self._replica.logs), 0
-            self._parts, self._key = self._all_parts(), b""
-        if not self._lanes:
+            self._parts, self._key = list(SWEPT), b""
+            turn.staged |= forget_repaired(self._disk)
+        while not self._lanes and self._parts:
             self._sweep(turn)
+            if self._key:  # a whole page; the ends of spaces are short
+                break
         left = ENTRIES
         while self._lanes and left:
             lane = self._lanes[0]
@@ -106,20 +109,9 @@ class Scrubbing:
             self._left = False
         self.deadline = Instant(turn.now + pause_ms)
 
-    def _all_parts(self) -> list[tuple[bytes, Space]]:
-        """The home ledger first."""
-        home = self._replica.home
-        ledgers = [ledger for ledger, _ in self._replica.chains.heads()]
-        own = [(home.ledger, space) for space in (Space.BLOCK, *REPAIRED)] if home else []
-        carried = [ledger for ledger in ledgers if home is None or ledger != home.ledger]
-        return own + [(ledger, space) for ledger in carried for space in (Space.BLOCK, Space.TIP)]
-
     def _sweep(self, turn: Turn) -> None:
-        """Read a page of what a ledger is made of."""
-        if not self._parts:
-            return
-        ledger, space = self._parts[0]
-        start, end = max(ledger, self._key), ledger + b"\xff" * 257
+        """Read a page of a space."""
+        space, start, end = self._parts[0], self._key, b"\xff" * 512
         limit = BLOCKS if space is Space.BLOCK else ENTRIES
         try:
             rows = self._disk.scan(space, start, end, limit=limit)
@@ -132,10 +124,13 @@ class Scrubbing:
             self._parts.pop(0)
 
     def _look(self, turn: Turn, lane: Lane, seq: int) -> None:
+        place = place_of(lane.number, seq)
         try:
-            raw = self._disk.get(Space.ENTRY, place_of(lane.number, seq)) or b""
-        except RottenRow as rotten:
-            self.quarantine(turn, rotten)
+            raw = self._disk.get(Space.ENTRY, place)
+        except RottenRow:
+            raw = None
+        if raw is None:
+            self.quarantine(turn, RottenRow(Space.ENTRY.name, place))
             return
         snapshots = self._replica.snapshots
         start, end = snapshots.gaps.holes.get(lane.key, (0, 0))
@@ -148,15 +143,17 @@ class Scrubbing:
         if rotten.space != Space.ENTRY.name:
             return self._set_aside(turn, rotten)
         number, seq = int.from_bytes(rotten.key[:4], "big"), int.from_bytes(rotten.key[4:], "big")
-        lane = next(each for each in self._replica.logs if each.number == number)
+        lane = next((each for each in self._replica.logs if each.number == number), None)
+        if lane is None or seq >= lane.next_seq:  # its key is rotten; its place is found empty
+            self._disk.stage(Space.ENTRY, rotten.key, None)
+            turn.staged = True
+            return True
+        turn.staged |= note_damage(self._disk, Space.ENTRY, rotten.key)
         name = self._name(lane, seq)
         if name is None:
             self._left = True
             return True
         self.found += 1
-        if self._replica.home is not None and not self._is_ordered(lane, seq):
-            turn.notify(events.Alarm("rotten_entry", (name,), "not ordered yet: restore a backup"))
-            return True
         turn.notify(events.Alarm("rotten_entry", (name,), "it is fetched from a peer"))
         self._disk.stage(Space.ENTRY, rotten.key, make_stub(name, Why.AWAITED))
         self._replica.snapshots.gaps.open_hole(lane.key, seq, seq + 1)
@@ -164,20 +161,10 @@ class Scrubbing:
         turn.when_durable(self._replica.snapshots.missing.fill)
         return True
 
-    def _is_ordered(self, lane: Lane, seq: int) -> bool:
-        """Whether a ledger that is known here orders the entry: then others have it as well."""
-        start, end = lane.key.to_bytes() + seq.to_bytes(8, "big"), lane.key.to_bytes() + b"\xff" * 9
-        for ledger, _ in self._replica.chains.heads():
-            try:
-                if self._disk.scan(Space.TIP, ledger + start, ledger + end, limit=1):
-                    return True
-            except RottenRow:
-                return True
-        return False
-
     def _set_aside(self, turn: Turn, rotten: RottenRow) -> bool:
         """A row that is no entry: tell of it, and ask for it if it is a block."""
-        then, is_block = "restore a backup", rotten.space == Space.BLOCK.name
+        then = "it is made again when the node starts next"
+        is_block = rotten.space == Space.BLOCK.name
         if is_block and len(self._awaited) >= AWAITED_MAX:
             return True
         if is_block:
@@ -185,8 +172,7 @@ class Scrubbing:
             self._awaited[rotten.key] = None
             for peer in self._replica.links:
                 self._ask(turn, peer, rotten.key)
-        elif rotten.space in [space.name for space in REPAIRED]:
-            then = "it is made again when the node starts next"
+        turn.staged |= note_damage(self._disk, Space[rotten.space], rotten.key, tried=is_block)
         turn.notify(events.Alarm("rotten_row", (), f"{rotten.space}: {then}"))
         return is_block  # whoever needs an old block has other peers
 

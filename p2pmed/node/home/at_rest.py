@@ -1,7 +1,7 @@
 """What a stopped node's disk says of it: its ``status``, without waking it.
 
-Rule: read only, beside whoever has the home open, and no more than the answer needs: no key, no
-entry, no block but the last ones. So it costs no passphrase and does not count as a run. Who is
+Rule: read only, beside whoever has the home open, and without any key; rows are checked only where
+the next opening would check them. So it costs no passphrase and does not count as a run. Who is
 connected, and what is provisional, nobody can say of a node that rests.
 """
 
@@ -39,7 +39,7 @@ from p2pmed.node.home.config import read_config
 from p2pmed.node.home.earlier_logs import former_logs
 from p2pmed.node.home.kinds import has_medicine
 from p2pmed.node.home.setup import read_chain
-from p2pmed.storage.home import HomeFile, look_into, read_home
+from p2pmed.storage.home import HomeFile, damaged_at_rest, look_into, read_home
 from p2pmed.sync.chains import FORKED, Chains
 from p2pmed.sync.placing import is_placing
 from p2pmed.values import replace
@@ -119,6 +119,9 @@ def status_at_rest(folder: Path) -> dict[str, Any]:
             reported=limit,
             **{name: status[name] for name in ("revoked", "halted", "muted", "discrepancies")},
         )
+    noted = facts.damage.rows + facts.damage.lasting
+    unnoted = max(0, len(damaged_at_rest(folder)) - noted)
+    facts = replace(facts, damage=replace(facts.damage, rows=facts.damage.rows + unnoted))
     found = judge(with_machine(facts, folder, practice=manifest.is_practice))
     return status | {"findings": [each.as_dict() for each in found]}
 

@@ -74,6 +74,7 @@ from p2pmed.storage.files import (
 )
 from p2pmed.storage.home import DATABASE, HomeFile, lock_home
 from p2pmed.storage.journal import as_first_schema
+from p2pmed.storage.mending import MARK
 from p2pmed.storage.new_file import flush_and_compare, keep_file, refuse_existing, temporary_name
 from p2pmed.storage.schema import (
     APPLICATION_ID,
@@ -168,13 +169,14 @@ def copy_home(
     database = home / DATABASE
     if not database.exists():
         raise ConfigError(say("{0} has never run: there is nothing to back up", home))
-    temporary = temporary_name(path)
+    temporary, damaged = temporary_name(path), 0
     open_source = partial(_open_home, database, stopped=stopped)
     try:
         with _sqlite("reading the database"), closing(open_source()) as source:
             chosen = Choice(here={}, elsewhere=0) if for_store else choose_files(home, source)
         _refuse_if_short(path.parent, _size(database) + chosen.bytes + len(files[LIBRARY]))
         _make_private(temporary)
+        damaged = -1
         with _sqlite("copying the database", temporary):
             add = partial(add_files, home, chosen)
             damaged, missing = _copy(open_source, temporary, files, add)
@@ -189,6 +191,9 @@ def copy_home(
     finally:
         with suppress(OSError):
             temporary.unlink()
+        if damaged != 0:  # found, or the copy failed and may have met some
+            with suppress(OSError):
+                (home / MARK).touch()
     return {
         "file": str(path),
         "bytes": size,
