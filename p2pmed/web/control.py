@@ -29,7 +29,16 @@ from aiohttp import web
 from aiohttp.typedefs import Handler, Middleware
 
 from p2pmed.aio.http_log import HTTP_LOG
-from p2pmed.errors import ConfigError, LocalProtocolError, P2pmedError, from_system, places_of
+from p2pmed.errors import (
+    ConfigError,
+    Conflict,
+    Invalid,
+    LocalProtocolError,
+    NotFound,
+    P2pmedError,
+    from_system,
+    places_of,
+)
 from p2pmed.functions.arguments import read_values
 from p2pmed.node.node import Node
 from p2pmed.node.operations import Arguments, operation_of
@@ -244,6 +253,8 @@ async def _run(
 
 
 def _failed(error: P2pmedError) -> dict[str, Any]:
-    told: dict[str, Any] = {"error": str(error), "hint": error.hint, "type": type(error).__name__}
+    # Released programs know these three by their base class; ``class`` tells them apart.
+    kind = ConfigError if type(error) in (Invalid, NotFound, Conflict) else type(error)
+    told: dict[str, Any] = {"error": str(error), "hint": error.hint, "type": kind.__name__}
     told["parts"] = [to_parts(error.sentence), to_parts(error.hint)]
     return {**told, **error.values(), "patients": [patient.hex() for patient in error.patients]}

@@ -21,8 +21,8 @@ from p2pmed.functions.function import Act, act, admitting
 from p2pmed.functions.roles import ANYBODY, CARE, StaffRole
 from p2pmed.node.access.staff_roles import keep_roles
 from p2pmed.node.functions import all_functions
-from p2pmed.node.node import Node
 from p2pmed.node.operations import Arguments, operation_of
+from p2pmed.node.services import Services
 from p2pmed.web.pages.site import Site
 
 ACTS = {
@@ -69,7 +69,7 @@ def pages(monkeypatch: pytest.MonkeyPatch) -> Pages:
     monkeypatch.setattr(Act, "call", call)
     monkeypatch.setattr(Site, "add", added)
     monkeypatch.setattr(Site, "show", show)
-    monkeypatch.setattr(Node, "_is_offered", lambda *_: True)
+    monkeypatch.setattr(Services, "_is_offered", lambda *_: True)
     return found
 
 

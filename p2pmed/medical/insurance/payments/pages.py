@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
+from functools import partial
 from typing import Any, Final, TypeAlias
 
 from aiohttp import web
@@ -63,42 +64,27 @@ def add_payments(site: Site) -> None:
         body = file_of([head, *rows], "csv")
         return web.Response(body=body, content_type=TYPES["csv"], headers=saved_as)
 
+    room = partial(add_room, site, scan="", readers=ADMINISTRATOR)
     paying = [
         Button("payments.pay", _pay),
         Button("payments.confirm"),
         Button("payments.fail", _fail),
         Button("payments.account", number="account"),
     ]
-    add_room(site, "/payments", "payments.html", paying, showing(_owed), "", readers=ADMINISTRATOR)
+    room("/payments", "payments.html", paying, showing(_owed))
     matching = [
         Button("payments.reconcile", _load, value="load"),
         Button("payments.match", _match),
         Button("payments.unmatch"),
     ]
-    add_room(
-        site,
-        "/payments/bank",
-        "payments_bank.html",
-        matching,
-        showing(_books),
-        "",
-        readers=ADMINISTRATOR,
-    )
+    room("/payments/bank", "payments_bank.html", matching, showing(_books))
     sealing = [
         Button("payments.seal", _seal),
         Button("payments.share"),
         Button("payments.check", _check),
         Button("payments.attest"),
     ]
-    add_room(
-        site,
-        "/payments/quarters",
-        "payments_quarters.html",
-        sealing,
-        showing(_seals),
-        "",
-        readers=ADMINISTRATOR,
-    )
+    room("/payments/quarters", "payments_quarters.html", sealing, showing(_seals))
     site.add("/payments/orders.csv", orders, readers=ADMINISTRATOR)
 
 

@@ -7,7 +7,7 @@ from datetime import date
 from typing import TYPE_CHECKING
 
 from p2pmed.aio.threads import MANY, OnLoop, by_count
-from p2pmed.errors import ConfigError
+from p2pmed.errors import Conflict, Invalid
 from p2pmed.functions.asked import Patient
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.finding import day_text
@@ -180,21 +180,22 @@ class Charts:
         """
         now, died = self._node.desk.days.this_day(), await self.died(patient, unnamed=True)
         if day is not None and day > now:
-            raise ConfigError("day: that is in the future")
+            raise Invalid("day: that is in the future")
         life = self._node.people.versions(patient)
         async with self._node.reader.to_list(entry for _, entry in life):
             born = describe_person(await self._node.people.brief(life) or b"{}")["birth_date"]
         if day is not None and day_text(day) < born:
-            raise ConfigError("day: that is before the patient's birth")
+            raise Invalid("day: that is before the patient's birth")
         last = now if or_last or not died else now - 1
         if days := days_of(died):
             last = min(now, (days[1] - EPOCH).days)
         if day is None and (or_last or not died):
             return last
         if day is None or day > last:
-            raise ConfigError(
+            raise Conflict(
                 "the record says that this patient had died by then",
                 hint="for an earlier day, give the day",
+                code="patient-died",
             )
         return day
 

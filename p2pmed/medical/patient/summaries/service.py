@@ -13,7 +13,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Annotated, Final
 
 from p2pmed.aio.threads import LONG_BYTES, MANY, OnLoop, by_size, in_thread
-from p2pmed.errors import ConfigError, DecodeError
+from p2pmed.errors import DecodeError, Invalid
 from p2pmed.functions.asked import Patient
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import ANYBODY, CARE
@@ -118,7 +118,7 @@ class Summaries:
         try:
             found = parse_code(code)
         except DecodeError as error:
-            raise ConfigError(sentence_of(error), hint="scan the code again") from None
+            raise Invalid(sentence_of(error), hint="scan the code again") from None
         signer = member(self._node.state(), found.signer)
         ours = found.code.network == self._node.network
         return CodeSaid(
