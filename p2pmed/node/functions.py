@@ -50,7 +50,7 @@ OWN: Final = (
     ),
     Function(
         name="drives",
-        help="daily backups to USB drives",
+        help="daily backups and bundles on USB drives",
         service="p2pmed.node.home.daily_backup:Drives",
         attribute="drives",
         context="machine",

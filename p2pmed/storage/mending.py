@@ -12,7 +12,7 @@ A CRC-32 fits such a change by chance for fewer than one in 50,000 rows with oth
 A table with a corrected key, a damaged index or rows out of order is then written again.
 What stays damaged is left as it is, for ``node/home/repair.py``.
 
-``spec/storage.md``, section "Damage".
+``spec/storage.md``, section 1, "Damage".
 """
 
 from __future__ import annotations

@@ -17,7 +17,7 @@ from p2pmed.storage.sqlite import SqliteDisk
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
-    from p2pmed.node.node import Node
+    from p2pmed.node.ports import Machine
 
 log = logging.getLogger("p2pmed.node")
 
@@ -25,7 +25,7 @@ log = logging.getLogger("p2pmed.node")
 class Findings:
     """``node.findings``: what needs a person's attention, as ``p2pmed doctor`` shows it."""
 
-    def __init__(self, node: Node) -> None:
+    def __init__(self, node: Machine) -> None:
         self._node = node
         self._reported: dict[str, Finding] = {}
 
@@ -54,7 +54,9 @@ class Findings:
         if not isinstance(disk, SqliteDisk):
             return facts
         facts = replace(facts, refuses_records=disk.low)
-        return with_machine(facts, disk.path.parent, practice=node.is_practice)
+        return with_machine(
+            facts, disk.path.parent, practice=node.inner.replica.identity.manifest.is_practice
+        )
 
     def _mesh(self) -> Iterator[Finding]:
         """What keeps this node and the others from deciding together."""

@@ -227,7 +227,7 @@ def _credential(facts: Facts) -> Iterator[Finding]:
         notice = NOTICE_BY_BUNDLE_MS
         do = say(
             "connect to whoever enrolled this computer, or send them a bundle and import their "
-            "answer; it then renews itself: `p2pmed bundle export`"
+            "answer; it then renews itself: `p2pmed drives exchange`"
         )
     else:
         notice = NOTICE_BY_HAND_MS
@@ -292,7 +292,7 @@ def _county(facts: Facts) -> Iterator[Finding]:
     heard = facts.county_heard_ms
     if heard is not None and facts.ledger_ms > heard < _common_ms(facts) - COUNTY_SILENT_MS:
         says = say("nothing has come from the county since {0}", _day(heard))
-        do = say("send it a bundle on a USB drive, and import its answer: `p2pmed bundle export`")
+        do = say("send it a bundle on a USB drive, and import its answer: `p2pmed drives exchange`")
         yield Finding("county", "county_silent", "warn", says, do)
 
 

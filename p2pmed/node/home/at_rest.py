@@ -16,7 +16,7 @@ from typing import Any
 
 from p2pmed.aio.clock import SystemClock
 from p2pmed.identity.credentials import open_credential
-from p2pmed.identity.manifest import open_manifest
+from p2pmed.identity.manifest import Manifest, open_manifest
 from p2pmed.ledger import lthash
 from p2pmed.ledger.epochs import Epochs
 from p2pmed.ledger.executing import tip_in
@@ -55,9 +55,7 @@ def status_at_rest(folder: Path) -> dict[str, Any]:
     """
     config = read_config(read_home(folder, HomeFile.CONFIG))
     manifest, network = open_manifest(read_home(folder, HomeFile.MANIFEST))
-    chain = read_chain(folder)
-    credential = open_credential(chain[-1], network_id=network)
-    device = credential.subject
+    device = open_credential(read_chain(folder)[-1], network_id=network).subject
     with look_into(folder) as (disk, incarnation, restored):
         lanes = dict(_lanes(disk))
         ledger = disk.get(Space.META, HOME)
@@ -107,23 +105,31 @@ def status_at_rest(folder: Path) -> dict[str, Any]:
                 "why": "the node is not running",
             },
         }
-        limit: tuple[Finding, ...] = ()
-        if not COUNTY_ROLES.isdisjoint(credential.roles):
-            chains = Chains(disk=disk, network=network, open_chain=lambda _: b"", me=device)
-            limit = tuple(village_limit(chains.villages, config.mesh.villages_max, []))
-        now_ms = SystemClock().wall_ms()
-        facts = replace(
-            facts_on_disk(disk, now_ms=now_ms, network=network, chain=chain, home=ledger),
-            network_ms=manifest.created_ms,
-            recoverable=status["recoverable"] or not has_medicine(folder),
-            reported=limit,
-            **{name: status[name] for name in ("revoked", "halted", "muted", "discrepancies")},
-        )
-    noted = facts.damage.rows + facts.damage.lasting
-    unnoted = max(0, len(damaged_at_rest(folder)) - noted)
-    facts = replace(facts, damage=replace(facts.damage, rows=facts.damage.rows + unnoted))
-    found = judge(with_machine(facts, folder, practice=manifest.is_practice))
+        found = _findings(folder, disk, manifest, config.mesh.villages_max, status)
     return status | {"findings": [each.as_dict() for each in found]}
+
+
+def _findings(
+    folder: Path, disk: Disk, manifest: Manifest, villages_max: int, status: dict[str, Any]
+) -> list[Finding]:
+    network, chain = bytes.fromhex(status["network"]), read_chain(folder)
+    credential = open_credential(chain[-1], network_id=network)
+    limit: tuple[Finding, ...] = ()
+    if not COUNTY_ROLES.isdisjoint(credential.roles):
+        chains = Chains(disk=disk, network=network, open_chain=lambda _: b"", me=credential.subject)
+        limit = tuple(village_limit(chains.villages, villages_max, []))
+    now_ms, ledger = SystemClock().wall_ms(), disk.get(Space.META, HOME)
+    facts = facts_on_disk(disk, now_ms=now_ms, network=network, chain=chain, home=ledger)
+    rows = max(facts.damage.rows, len(damaged_at_rest(folder)) - facts.damage.lasting)
+    facts = replace(
+        facts,
+        network_ms=manifest.created_ms,
+        damage=replace(facts.damage, rows=rows),
+        recoverable=status["recoverable"] or not has_medicine(folder),
+        reported=limit,
+        **{name: status[name] for name in ("revoked", "halted", "muted", "discrepancies")},
+    )
+    return judge(with_machine(facts, folder, practice=manifest.is_practice))
 
 
 def with_machine(facts: Facts, home: Path, *, practice: bool) -> Facts:

@@ -36,6 +36,7 @@ from p2pmed.node.home.backup import SUFFIX, copy_home, is_whole, lacks_nothing
 from p2pmed.node.home.rotation import COUNTER, Backup, TargetFull
 from p2pmed.node.home.salvage import salvage
 from p2pmed.node.home.setup import read_chain
+from p2pmed.node.stick.exchanging import exchange, exchanged
 from p2pmed.sentences import joined, say
 from p2pmed.storage.disks import mount_of, share_a_disk, sticks
 from p2pmed.storage.files import open_passphrase
@@ -158,7 +159,7 @@ def is_looked_for(file: Path) -> bool:
 
 
 class Drives:
-    """``node.service("drives")``: daily backups to USB drives."""
+    """``node.service("drives")``: daily backups and bundles on plugged-in USB drives."""
 
     def __init__(self, node: Operator) -> None:
         self._node = node
@@ -180,6 +181,16 @@ class Drives:
             self._retry_at.pop(mount, None)
             self._node.findings.report(f"drive {mount}", None)
         return answer
+
+    @act(ADMINISTRATOR, example="", words=exchanged, does="Save")
+    async def exchange(
+        self,
+        drive: Annotated[str, Says(help="its name; needed only if several are plugged in")] = "",
+    ) -> dict[str, Any]:
+        """Exchange records by USB drive: import its bundles, and write this computer's."""
+        mount = await in_thread(_choose, self._node.sessions.folder, drive)
+        await in_thread(refuse_as_drive, self._node.sessions.folder, mount)
+        return await exchange(self._node, mount)
 
     async def keep(self) -> None:
         """Internal: attend to the drives as long as the node runs."""

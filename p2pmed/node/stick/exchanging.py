@@ -1,0 +1,68 @@
+"""One visit of a USB drive: take in the bundles that it brings, and leave our own on it."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Mapping
+from contextlib import suppress
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Final
+
+from p2pmed.aio.threads import in_thread
+from p2pmed.errors import ConfigError, DecodeError
+from p2pmed.identity.keys import short_id
+from p2pmed.node.stick.contents import NOTHING
+from p2pmed.node.stick.reading import import_bundle
+from p2pmed.node.stick.writing import export_bundle
+from p2pmed.sentences import say, say_check
+
+if TYPE_CHECKING:
+    from p2pmed.node.ports import Operator
+
+SUFFIX: Final = ".bundle"
+QUIET_S: Final = 2.5
+"""A county anchors, and an issuer renews, within this time of the last change."""
+ANSWER_S: Final = 60.0
+
+
+async def exchange(node: Operator, folder: Path) -> dict[str, Any]:
+    """Import the other devices' bundles in ``folder``, then replace this device's.
+
+    A bundle that is refused is named in the answer, and holds up no other. Raises as
+    ``export_bundle``.
+    """
+    own = folder / f"p2pmed-{short_id(node.key)[:9]}{SUFFIX}"
+    files = await in_thread(lambda: sorted(folder.glob(f"[!.]*{SUFFIX}")))
+    taken = []
+    for file in (each for each in files if each != own):
+        row = {"file": file.name, "entries_new": 0, "whole": False}
+        with suppress(ConfigError, DecodeError):
+            told = await import_bundle(node, file)
+            left_out = told["refusals"] or told["waiting"] or told["halted"]
+            row |= {"entries_new": told["entries_new"], "whole": told["complete"] and not left_out}
+        taken.append(row)
+    if taken:
+        await _answered(node)
+    await export_bundle(node, own, known=NOTHING, force=True)
+    return {"imported": taken, "file": str(own)}
+
+
+async def _answered(node: Operator) -> None:
+    """Wait until the node has stopped writing about what came, so that the drive takes it along."""
+    with suppress(TimeoutError):
+        async with asyncio.timeout(ANSWER_S):
+            before = None
+            while (now := (node.inner.replica.logs.grown, node.status()["height"])) != before:
+                before = now
+                await asyncio.sleep(QUIET_S)
+
+
+def exchanged(answer: Mapping[str, Any]) -> list[str]:
+    """What came and what was left on the drive, for people."""
+    lines = [
+        say("new entries from {0}: {1}", row["file"], row["entries_new"])
+        if row["whole"]
+        else say_check("{0} was not taken in whole: ask its sender for a new one", row["file"])
+        for row in answer["imported"]
+    ]
+    return [*lines, say("wrote {0}: the drive can go now", answer["file"])]
