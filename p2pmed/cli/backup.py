@@ -66,7 +66,7 @@ def _backup(parsed: argparse.Namespace) -> int:
 
 
 def _restore(parsed: argparse.Namespace) -> int:
-    """Restore a data directory from a backup; it does not vote until `mesh resume`."""
+    """Restore a data directory from a backup."""
     from p2pmed.node.home.backup import restore_home
 
     answer = restore_home(parsed.file, parsed.folder, end_tokens=parsed.end_tokens)
@@ -130,6 +130,6 @@ def restore_lines(answer: Mapping[str, Any]) -> list[str]:
         "these, and roles and passphrases, are as they were at the backup: end again what was "
         "ended since, with `p2pmed staff remove` and `p2pmed token revoke`; "
         "a restore with --end-tokens ends all tokens",
-        "it starts a new author log and does not vote; when you are sure that no other copy of "
-        "it runs: p2pmed mesh resume --help",
+        "start it and go on working: what it wrote after the backup comes back from its "
+        "neighbours, or with the county's next bundle",
     ]

@@ -13,6 +13,7 @@ Let a home that was restored from a backup, or copied, vote again.
 A restored home has forgotten every vote that it gave after the backup was made.
 Voting twice can fork the ledger for good, and makes this device provably guilty.
 Until then it records and reads, but neither votes nor founds. Mostly nothing is to be done.
+The only seat of a mesh goes on by itself in a successor ledger; for it this command is harmless.
 In a Raft mesh it asks for a new epoch with a fresh vote key, and votes again as soon as the
 others, if they are a quorum, have ordered it. In a BFT mesh it recovers alone, and then stays
 silent for a few views; when several homes were lost within one view nothing may become final

@@ -44,7 +44,10 @@ class Rejection(RefusalReason):
     """Not a refusal of the fact: it was written for another ledger, which executes it."""
     AUTHOR_UNKNOWN = "author_unknown", "The author has shown no valid credential."
     AUTHOR_REVOKED = "author_revoked", "The author's key was revoked before this was ordered."
-    AUTHOR_EXPIRED = "author_expired", "The author's credential had expired when this was ordered."
+    AUTHOR_EXPIRED = (
+        "author_expired",
+        "The credential has expired. This is kept and counts once it is renewed: do not repeat it.",
+    )
     ROLE_MISSING = (
         "role_missing",
         "The author's credential gives none of the roles this type asks for.",

@@ -38,7 +38,6 @@ from p2pmed.testing.years_world import (
 )
 from p2pmed.values import replace
 from p2pmed.wire.codec import Wire
-from p2pmed.world import Space
 
 DAYS: Final = 5 * 365
 WORKING_DAYS: Final = 20
@@ -148,8 +147,7 @@ class Years:
                 if seq < log.durable_next
             ]
             sim.switch_off(node)
-            sim.struck(fault)
-            node.disk.rot(Space.ENTRY, dice.choice(held))
+            sim.rot(node, dice.choice(held))
 
     def _give_care(self, node: SimNode) -> None:
         assert node.replica is not None

@@ -110,7 +110,8 @@ class LoneDevices(Simulation):
     """
 
     def __init__(self, seed: int) -> None:
-        super().__init__(seed, extra_kinds=CARE, medicine=False)
+        super().__init__(seed, extra_kinds=CARE, medicine=False, make_replica=self._replica)
+        self._rotten: list[SimDisk] = []
         self.unsafe: set[bytes] = set()
         self._signed: dict[tuple[bytes, int], bytes] = {}
 
@@ -118,6 +119,19 @@ class LoneDevices(Simulation):
     def blocks(self) -> int:
         """How many blocks have become final, in all ledgers."""
         return len(self._signed)
+
+    def _replica(self, *, world: World, **parts: Any) -> Replica:
+        """A real node checks its rows after each start; to save time, only a damaged one does."""
+        replica = Replica(world=world, **parts)
+        if world.disk in self._rotten:
+            replica.scrubbing.deadline = world.clock.now()
+        return replica
+
+    def rot(self, node: SimNode, place: bytes) -> None:
+        """Damage the row of an entry on a stopped device."""
+        self.struck("rotten row")
+        node.disk.rot(Space.ENTRY, place)
+        self._rotten.append(node.disk)
 
     def _honest(self, node: SimNode) -> bool:
         return False

@@ -8,10 +8,13 @@ from datetime import date
 import aiohttp
 import pytest
 
-from p2pmed import Config, open_node
+from p2pmed import Config, ConfigError, open_node
+from p2pmed.mesh.membership import member
 from p2pmed.node.home.backup import SUFFIX, back_up_stopped
 from p2pmed.node.laptops import issuing
 from p2pmed.node.laptops.first_run import FirstRun, Step
+from p2pmed.storage import disks
+from p2pmed.testing.homes import until
 from p2pmed.web.pages import first_run
 
 WORDS = "for these tests only"
@@ -62,3 +65,22 @@ async def test_the_newest_whole_backup_is_offered_and_a_wrong_passphrase_leaves_
         assert run.step is Step.DONE
     async with open_node(run.home, passphrase=WORDS, network=False) as node:
         assert node.status()["ledger"] is not None
+
+
+async def test_a_restored_computer_is_renewed_with_the_network_key(tmp_path, stick, monkeypatch):
+    run = FirstRun(tmp_path / "new", HERE, cheap=True)
+    run.restore(stick / f"mu-daily-2027-n10{SUFFIX}", WORDS)
+    old = issuing.own_credential(run.home)
+    async with open_node(run.home, passphrase=WORDS, network=False) as node:
+        monkeypatch.setattr(disks, "sticks", lambda: [stick])
+        with pytest.raises(ConfigError, match="no stick with the network's key"):
+            await node.laptops.renew("the clerk's own words")
+        monkeypatch.setattr(disks, "sticks", lambda: [stick, tmp_path / "key"])
+        await node.laptops.renew("the clerk's own words")
+    new = issuing.own_credential(run.home)
+    assert new.not_after > old.not_after
+    assert (new.roles, new.place) == (old.roles, old.place)
+    async with open_node(run.home, passphrase=WORDS, network=False) as node:
+        await until(
+            lambda: member(node.state(), node.key).serial == new.serial, "the new credential"
+        )

@@ -231,7 +231,10 @@ def _credential(facts: Facts) -> Iterator[Finding]:
         )
     else:
         notice = NOTICE_BY_HAND_MS
-        do = say("fetch the drive with the network's key, and renew it: see Renew in the manual")
+        do = say(
+            "plug in the stick with the network's key, renew it, and restart this computer: "
+            "`p2pmed laptops renew`"
+        )
     if left <= 0:
         says = say("this computer's credential expired on {0}", _day(end))
         yield Finding("credential", "credential_ended", "fail", says, do)

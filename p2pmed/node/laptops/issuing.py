@@ -8,8 +8,10 @@ the county can revoke it. Blocking.
 
 from __future__ import annotations
 
+import os
 import shutil
 from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
@@ -17,16 +19,25 @@ from p2pmed.aio.clock import SystemClock, SystemEntropy
 from p2pmed.errors import ConfigError, Conflict, Locked, NotFound, P2pmedError
 from p2pmed.identity.authority import Issuer
 from p2pmed.identity.credentials import Credential, Role, Validity, open_credential
-from p2pmed.identity.enrolment import make_request, open_request, request_from_text, request_to_text
+from p2pmed.identity.enrolment import (
+    answer_from_text,
+    check_answer,
+    make_request,
+    open_request,
+    request_from_text,
+    request_to_text,
+)
 from p2pmed.identity.keys import DeviceKeys
 from p2pmed.identity.keystore import open_keystore
 from p2pmed.identity.manifest import open_manifest
 from p2pmed.node.home import setup
 from p2pmed.node.home.daily_backup import PLUG, ROOT_FOLDER
 from p2pmed.sentences import say
+from p2pmed.storage import disks
 from p2pmed.storage.disks import share_a_disk
 from p2pmed.storage.files import disk_error, flush_folder, read_file, replace_file
 from p2pmed.storage.home import HomeFile, lock_home, read_home
+from p2pmed.wire import codec
 
 FILE: Final = "issuing"
 """In the home: the issuing key's public half (32), then its keystore."""
@@ -126,6 +137,28 @@ def create_issuing_key(
         if root.network_id != own.network:
             raise ConfigError(say("{0} is the authority of another network", authority))
         return _write_key(home, root, own.place, clerk, cheap)
+
+
+def renew_own(home: Path, keys: DeviceKeys, clerk: str, *, cheap: bool = False) -> Credential:
+    """Give the home a new credential from the network's key, which is on a plugged-in stick.
+
+    An issuing key under the same passphrase is replaced too. Raises ``ConfigError``, ``Locked``,
+    and ``CredentialError`` if that root key was retired.
+    """
+    own = own_credential(home)
+    folders = (stick / root_folder(own.network) for stick in disks.sticks())
+    if (folder := next(filter(os.path.isdir, folders), None)) is None:
+        raise ConfigError("no stick with the network's key is plugged in", hint=PLUG)
+    root = setup.load_issuer(folder, clerk)
+    request = open_request(make_request(keys, name=own.name, roles=own.roles, place=own.place))
+    text = setup.issue_answer(root, home, request, delegate=own.delegate, days=VALID_DAYS)
+    answer, _ = answer_from_text(text)
+    renewed = check_answer(answer, keys, network_id=own.network).credential
+    with suppress(ConfigError, Locked):  # it has none, or one under another passphrase
+        open_key(home, clerk)
+        _write_key(home, root, own.place, clerk, cheap)
+    replace_file(home / HomeFile.CHAIN, codec.encode(list(answer.chain)))  # its node has the lock
+    return renewed
 
 
 def public_half(home: Path) -> bytes:

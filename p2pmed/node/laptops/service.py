@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable, Mapping
 from contextlib import suppress
+from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
 from p2pmed.aio import pairing as sockets
@@ -91,6 +92,20 @@ def _lines(answer: Mapping[str, Any]) -> list[str]:
     if asking["is_namesake"]:
         lines.append(say("another computer has this name already"))
     return [*lines, say("{0} asks: `p2pmed laptops accept CODE VILLAGE`", who)]
+
+
+class Renewed(Value, kw_only=True):
+    """A computer's new credential."""
+
+    until: str
+    """The day on which it ends, as ``2036-03-01``."""
+
+
+def _renewed_lines(answer: Mapping[str, Any]) -> list[str]:
+    return [
+        say("renewed until {0}", answer["until"]),
+        say("take the stick out and lock it away, then restart this computer"),
+    ]
 
 
 def _now() -> Instant:
@@ -231,6 +246,17 @@ class Laptops:
         (home / issuing.FILE).unlink()
         flush_folder(home)
         return receipt
+
+    @act(ADMINISTRATOR, example="--clerk-file secret.txt", words=_renewed_lines, does="Sign")
+    async def renew(self, passphrase: Clerk) -> Renewed:
+        """Renew this computer's credential with the stick that has the network's key.
+
+        It counts from the next start. Raises ``Locked`` for another passphrase than the stick's.
+        """
+        node = self._node
+        async with node.sessions.guesses.passphrase(issuing.FILE):
+            own = await in_thread(issuing.renew_own, node.sessions.folder, node.keys, passphrase)
+        return Renewed(until=datetime.fromtimestamp(own.not_after // 1_000, UTC).date().isoformat())
 
     async def keep(self) -> None:
         """Background task: close the window with the node."""
