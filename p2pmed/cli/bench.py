@@ -34,7 +34,7 @@ def add(commands: Any) -> None:
         metavar="NAME",
         help="crypto, codec, disk, import, submit, consensus, gossip, catch-up, bundle, open, "
         "idle, records, supply, start, fraud (default: these); claims, life, county, written, "
-        "sd-card, machine; or `goals` alone, for the table of goals",
+        "sd-card, machine, machine-life; or `goals` alone, for the table of goals",
     )
     parser.add_argument("--suite", choices=("quick", "full"), default="quick")
     parser.add_argument("--engine", choices=("bft", "raft"), help="of `consensus` (default: both)")

@@ -19,6 +19,7 @@ from p2pmed.ledger.transaction import open_entry
 from p2pmed.wire import cose
 
 TINY = Size(
+    commands=(10, 600),
     seconds=0.01,
     load_s=0.3,
     entries=64,
@@ -74,7 +75,7 @@ async def test_the_skeleton_of_raft_stores_and_agrees() -> None:
     assert len(measured.times) > 0
 
 
-LONG = ("county", "life", "records", "machine", "written", "sd-card")
+LONG = ("county", "life", "records", "machine", "machine-life", "written", "sd-card")
 """Benches that fill a home first, so that even their smallest size takes long."""
 
 
