@@ -84,6 +84,7 @@ from p2pmed.medical.patient.importing.documents import read_document
 from p2pmed.medical.patient.roster import lines as roster
 from p2pmed.medical.record.naming import Names
 from p2pmed.medical.runtime.printing import bidi
+from p2pmed.medical.runtime.proofs import evidence_page
 from p2pmed.medical.supply.coldchain.loggers import FILE_CHARS_MAX, read_logger
 from p2pmed.medical.supply.drugs.boxes import box_name
 from p2pmed.medical.supply.drugs.codes import expiry_day, pack_readings
@@ -96,7 +97,6 @@ from p2pmed.medical.supply.stockbook.quantities import read_quantity
 from p2pmed.node.access import recovery
 from p2pmed.node.home.updates import packing
 from p2pmed.node.joining.invitations import LABEL, read_invitation
-from p2pmed.node.proofs import evidence_page
 from p2pmed.node.stick import parcel
 from p2pmed.sync import bundle as bundles
 from p2pmed.testing.clock import SimEntropy

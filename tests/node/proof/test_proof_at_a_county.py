@@ -9,12 +9,12 @@ from typing import Any
 import pytest
 
 from p2pmed.errors import LocalProtocolError
+from p2pmed.medical.runtime.proofs import proof_words
 from p2pmed.medical.runtime.proofs.service import check_file
 from p2pmed.medical.supply.drugs.ending import ReturnPack
 from p2pmed.node.admin import words
 from p2pmed.node.node import Node
 from p2pmed.node.operations import Arguments, operation_of
-from p2pmed.node.proofs import proof_words
 from p2pmed.node.proofs.proving import Prover
 from p2pmed.sync.founding import MeshPolicy
 from p2pmed.testing import local_network, until

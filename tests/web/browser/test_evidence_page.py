@@ -20,10 +20,10 @@ from p2pmed.identity.roots import Retirement, RetirementSigned, with_word
 from p2pmed.medical import Recall
 from p2pmed.medical.oversight.cases.file import decode_case, open_sealed_case
 from p2pmed.medical.runtime import case_file
+from p2pmed.medical.runtime.proofs import service as proofs
 from p2pmed.medical.runtime.proofs.evidence_page import PAGE_BYTES, as_named
 from p2pmed.medical.runtime.proofs.evidence_page.shapes import all_shapes
 from p2pmed.medical.runtime.proofs.service import prove
-from p2pmed.node.proofs import service as proofs
 from p2pmed.testing import local_network
 from p2pmed.values import replace
 from p2pmed.wire import codec
