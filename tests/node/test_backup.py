@@ -302,7 +302,7 @@ async def test_an_entry_that_a_lone_home_lost(lived_in: Path, tmp_path: Path) ->
     _rot_an_entry(home / "node.db")
     assert "beside its peers" in audit_home(home).found[0].do
     async with running(home) as node:
-        await until(lambda: node.inner.replica.scrubbing.found > 0, "the entry is set aside")
+        await until(lambda: "damaged_entries" in str(node.findings.now()), "it is set aside")
     [finding] = audit_home(home).found
     assert "no other device has given back: 1" in finding.what
 
