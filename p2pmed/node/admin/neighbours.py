@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Final, TypeAlias
 from p2pmed.engine import Instant
 from p2pmed.identity.credentials import sort_roles
 from p2pmed.mesh.membership import member
+from p2pmed.mesh.renewals import valid_until
 from p2pmed.node.core.events import Alarm
 from p2pmed.values import Mutable, Value
 
@@ -132,7 +133,7 @@ class Neighbours:
                     address=link.address,
                     found_by=node.inner.shell.finder.found_by(view.peer),
                     up_ms=link.up_ms,
-                    expires_ms=known.not_after if known else 0,
+                    expires_ms=valid_until(node.state(), view.peer, known) if known else 0,
                     rtt_ms=view.rtt_ms,
                     heard_ms_ago=view.heard_ms_ago,
                     equal=view.in_step,
