@@ -18,7 +18,7 @@ from p2pmed.aio.interfaces import reachable
 from p2pmed.errors import ConfigError, DecodeError
 from p2pmed.extras import Extra
 from p2pmed.functions.function import Says, act
-from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
+from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, CARE
 from p2pmed.identity import sealing
 from p2pmed.node.access.tls import Authority, is_private, make_authority
 from p2pmed.sentences import joined, say
@@ -99,7 +99,7 @@ class Pages:
         self.server: Serve | None = None
         """Set by a running web server: listens as it is told, or raises ``ConfigError``."""
 
-    @act(ADMINISTRATOR, words=told, does="Start")
+    @act(CARE | ADMINISTRATOR, words=told, does="Start")
     async def share(
         self,
         *,
