@@ -30,7 +30,11 @@ FAT: Final = frozenset({"vfat", "msdos", "exfat"})
 
 
 def share_a_disk(one: Path, other: Path) -> bool:
-    """Whether two folders lie on one physical disk, as far as the system tells."""
+    """Whether two folders lie on one physical disk, as far as the system tells.
+
+    ``other`` need not exist yet, like the home that a backup is to be restored to.
+    """
+    other = next(each for each in (other, *other.absolute().parents) if each.exists())
     if one.stat().st_dev == other.stat().st_dev:
         return True
     return not disks_of(one).isdisjoint(disks_of(other))
