@@ -40,6 +40,7 @@ from p2pmed.node.core import events
 from p2pmed.node.core.accusing import Accusing
 from p2pmed.node.core.anchoring import Anchoring
 from p2pmed.node.core.contradicted import contradictions_in
+from p2pmed.node.core.customers import Customers
 from p2pmed.node.core.empty import EmptyState
 from p2pmed.node.core.home_ledger import LEDGER_FORKED, PLACING, HomeLedger
 from p2pmed.node.core.identity import MUTED, Identity
@@ -132,6 +133,7 @@ class Ledgers:
             chains=chains,
             links=links,
             trust=trust,
+            customers=Customers(self._me, logs, anchoring.registry),
         )
         self.seating = Seating(
             vote_keys=VoteKeys(world.disk, identity.keys, world.entropy),

@@ -19,6 +19,7 @@ from p2pmed.ledger.genesis import Founding, Genesis, ledger_id
 from p2pmed.ledger.inheriting import holds_estate
 from p2pmed.mesh.seats import nodes_of
 from p2pmed.node.core.county import COUNTY_ROLES
+from p2pmed.node.core.customers import Customers
 from p2pmed.node.core.home_ledger import PLACING, HomeLedger
 from p2pmed.node.core.identity import Identity
 from p2pmed.node.core.trust import Linked, Trust
@@ -60,7 +61,9 @@ class Succession:
         chains: Chains,
         links: Linked,
         trust: Trust,
+        customers: Customers,
     ) -> None:
+        self._customers = customers
         self._me = identity.keys.node_id
         self._disk = disk
         self._policy = policy
@@ -85,7 +88,8 @@ class Succession:
         this node founds meshes by itself, not at once a smaller one than it would found: anybody
         may found a ledger of one. And no successor, which begins with a state that is not here. Nor
         does a county's device live in a village: it is to found its own ledger, or to follow that.
-        An insurer that is linked to a county hears of all villages, and follows only one it meets.
+        An insurer that is linked to a county hears of all villages, and follows only one that it
+        meets, or that claims on its policies.
         """
         founders = [validator.node for validator in founding.genesis.validators]
         if founding.genesis.predecessor or self._me in founders:
@@ -93,6 +97,7 @@ class Succession:
         small = self._founds and len(founders) < self._policy.size
         revoked = any(map(self._is_revoked, founders))
         far = self._is_insurer and self._links.keys().isdisjoint(founders) and self._has_county()
+        far = far and ledger_id(founding.genesis) not in self._customers.ledgers
         return self._policy.follow and not (small or county or revoked or far or self._is_county)
 
     def _has_county(self) -> bool:
@@ -101,9 +106,12 @@ class Succession:
         return any(each and not COUNTY_ROLES.isdisjoint(each.roles) for each in peers)
 
     def _met(self, counties: Container[bytes]) -> Founding | None:
-        """For an insurer: a ledger that it heard of before it was connected to a founder."""
-        peers = sorted(self._links) if self._is_insurer else ()
-        for ledger in (each for peer in peers for each in self._chains.founded_by(peer)):
+        """For an insurer: a ledger that it heard of before it met a founder, or got a claim."""
+        if not self._is_insurer:
+            return None
+        self._customers.look()
+        met = (each for peer in sorted(self._links) for each in self._chains.founded_by(peer))
+        for ledger in (*self._customers.ledgers, *met):
             founding = self._chains.founding(ledger)
             if founding and self.is_first(founding, county=ledger in counties):
                 return founding
