@@ -309,6 +309,7 @@ async def _from_home(site: Site) -> dict[str, Any]:
         await node.reader.listed((each.patient, Category.GENERAL) for each in shown)
     return {
         "modem": node.messages.status() if "messages" in offered else None,
+        "loose_lots": await node.messages.recalled_lots() if "messages" in offered else (),
         "watched": watched,
     }
 

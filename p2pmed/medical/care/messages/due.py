@@ -19,6 +19,7 @@ from p2pmed.medical.care.messages.understanding import DIGITS_MIN, dialled, is_s
 from p2pmed.medical.care.visits.facts import Fact, What
 from p2pmed.medical.care.visits.lists import DayList, last_plan, rows_of
 from p2pmed.medical.clinic_time import local_time
+from p2pmed.medical.record.access.recall_contacts import kept_lots
 from p2pmed.medical.supply.drugs import REACHED, holders_of_lot, recalled_lots, shelf_of
 from p2pmed.medical.supply.stockbook import is_held, own_place
 from p2pmed.values import Discreet, replace
@@ -162,11 +163,11 @@ class Occasions:
     async def all(self) -> list[Due]:
         """Every reminder of today, whether it was given or not; the most urgent first."""
         found = [each async for each in self._of_others()] + [*self._of_visits(), *self._own()]
-        found += [*self._cancelled(), *self._of_lots()]
-        once = filter(self._is_wanted, {each.same: each for each in reversed(found)}.values())
+        found += [*self._cancelled(), *self.of_lots()]
+        once = filter(self.is_wanted, {each.same: each for each in reversed(found)}.values())
         return sorted(once, key=lambda e: (list(Occasion).index(e.occasion), e.day, e.patient))
 
-    def _is_wanted(self, due: Due) -> bool:
+    def is_wanted(self, due: Due) -> bool:
         """Not for the dead, nor for somebody who is said to have died or moved away."""
         facts = self.facts(due.patient)
         if any(each.what is What.DIED for each in facts):
@@ -230,15 +231,18 @@ class Occasions:
         query, since = self._node.views.query, self._node.desk.now_ms() - LATE_DAYS * DAY_MS
         return max(len(query(TEXTED, sql, [each, since])) for each in self.names(child))
 
-    def _of_lots(self) -> Iterator[Due]:
+    def of_lots(self) -> Iterator[Due]:
         """Who was handed loose goods here, of a lot that is recalled."""
         desk, query = self._node.desk, self._node.views.query
         since = desk.now_ms() - LOT_DAYS * DAY_MS
         lots = "SELECT DISTINCT code, lot FROM text_lot WHERE written > ?"
         got = "SELECT DISTINCT patient FROM text_lot WHERE code = ? AND lot = ? AND written > ?"
-        for code, lot in query(TEXTED, lots, [since]):
+        left = [(who, code, lot) for who, code, lot, at in kept_lots(self._node) if at > since]
+        given = [*map(tuple, query(TEXTED, lots, [since])), *(each[1:] for each in left)]
+        for code, lot in dict.fromkeys(given):
             if is_held(desk, code, lot, own_place(desk)) == "recalled":
-                for (patient,) in query(TEXTED, got, [code, lot, since]):
+                patients = [patient for (patient,) in query(TEXTED, got, [code, lot, since])]
+                for patient in (*patients, *(e[0] for e in left if e[1:] == (code, lot))):
                     yield replace(self._due(patient, Occasion.LOT, (code, lot)), lot=lot)
 
     def _of_visit(self, patient: bytes, day: int, occasion: Occasion = Occasion.VISIT) -> Due:

@@ -16,8 +16,8 @@ from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.sections import MESSAGES
 from p2pmed.medical.fhir.display.stored import death_of
 from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.record.access.recall_contacts import loose_lots
 from p2pmed.medical.record.typed_fields import TERMINOLOGY, Coding, concept, fhir_json, reference
-from p2pmed.medical.supply.medicines.fhir import LIST, LOT
 
 BY_TEXT: Final = Coding("SMSWRIT", TERMINOLOGY + "v3-ParticipationMode", "Text message")
 BY_PHONE: Final = Coding("PHONE", TERMINOLOGY + "v3-ParticipationMode", "Telephone")
@@ -73,16 +73,6 @@ def incoming(about: About, text: str, *, understood: bool, urgent: bool = False)
     )
 
 
-def _lots(record: OpenedRecord) -> Iterator[tuple[Any, ...]]:
-    members = parse(record.raw, "record")
-    concepts = objects([members.get("medicationCodeableConcept")])
-    codings = [each for one in concepts for each in objects(one.get("coding"))]
-    for code in (plain(each.get("code")) for each in codings if each.get("system") == LIST):
-        for each in objects(members.get("identifier")):
-            if each.get("system") == LOT and members.get("status") == "completed":
-                yield "text_lot", code, plain(each.get("value")), record.written_ms
-
-
 def _numbers(patient: Mapping[str, Any]) -> list[str]:
     phones = (each for each in objects(patient.get("telecom")) if each.get("system") == "phone")
     return [number for each in phones if (number := dialled(plain(each.get("value"))))]
@@ -99,7 +89,7 @@ def _phones(record: OpenedRecord, members: Mapping[str, Any]) -> Iterator[tuple[
 
 def _rows(record: OpenedRecord) -> Iterator[tuple[Any, ...]]:
     if record.type == "MedicationDispense" and (record.ours or record.taken_over):
-        yield from _lots(record)
+        yield from (("text_lot", *lot, record.written_ms) for lot in loose_lots(record.raw))
     if record.type not in ("Patient", "Consent", "Communication"):
         return
     members = parse(record.raw, "record")

@@ -40,8 +40,11 @@ from p2pmed.medical.care.visits.agenda import DAYS
 from p2pmed.medical.care.visits.privacy import is_private
 from p2pmed.medical.care.visits.resources import About
 from p2pmed.medical.clinic_time import local_time
+from p2pmed.medical.record.access.recall_contacts import contacts
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.record.keyring import Category
+from p2pmed.medical.supply.drugs.views import recalled_lots
+from p2pmed.medical.supply.medicines.rules import RECALLS
 from p2pmed.sentences import say
 from p2pmed.storage.given import local_path
 from p2pmed.values import Moment
@@ -349,6 +352,7 @@ class Messages:
         pending = await self._pending(stays=MUST_SPEAK)
         with node.reader.deciding():
             people = await node.visits.people(each.patient for each in pending)
+        left = await contacts(node, (e.patient for e in pending if e.occasion in MUST_SPEAK))
         found = [
             Reminder(
                 patient=each.patient,
@@ -361,13 +365,24 @@ class Messages:
             )
             for each in pending
             if each.occasion is not Occasion.WELCOME
-            if (person := people.get(each.patient)) and not person.died
+            if (person := left.get(each.patient) or people.get(each.patient))
+            if each.patient in left or not people[each.patient].died
         ]
         await node.visits.people(each.patient for each in found)
         await node.reader.listed(
             (e.patient, TELLS.get(e.occasion, Category.GENERAL)) for e in found
         )
         return Reminders(people=tuple(found), unread=unread)
+
+    async def recalled_lots(self) -> list[str]:
+        """The recalled lots of loose goods of which somebody is still to be told."""
+        node = self._node
+        if not (any(RECALLS.scan(node.state())) or any(recalled_lots(node.desk))):
+            return []
+        await node.views.refresh(TEXTED, patience_s=PATIENCE_S)
+        with node.reader.deciding():
+            due = filter(self._occasions.is_wanted, self._occasions.of_lots())
+            return sorted({each.lot for each in due if each.fate is not Fate.CALLED})
 
     def _why(self, due: Due) -> WhyCall:
         if (modem := self._modem()) is None:

@@ -19,6 +19,7 @@ FUNCTION: Final = Function(
     attribute="consent",
     context="records",
     needs=("cards",),
+    erase="p2pmed.medical.record.access.recall_contacts:erase",
     tasks=("own_place.keep", "turning.keep", "resealing.keep"),
     hears=("turning.heard", "own_place.heard", "resealing.upkeep.heard"),
 )

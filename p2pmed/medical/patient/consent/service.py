@@ -54,6 +54,7 @@ from p2pmed.medical.patient.consent.resealing import Resealing
 from p2pmed.medical.patient.consent.words import policy, renewed
 from p2pmed.medical.patient.consent.words import readers as reader_lines
 from p2pmed.medical.record.access.patient_keys import Hand, at_hand
+from p2pmed.medical.record.access.recall_contacts import drop_contact, keep_contact
 from p2pmed.medical.record.consent import (
     EPOCH_PURPOSE,
     EPOCHS,
@@ -508,12 +509,16 @@ class Consent:
         own: Annotated[
             bool, Says(help="also this clinic's own: then nobody here reads the record")
         ] = False,
+        no_recall_calls: Annotated[
+            bool, Says(help="with --own: keep no name and telephone for a medicine's recall")
+        ] = False,
         card: Card | None = None,
     ) -> Receipt:
         """Revoke access to a patient's record, and rotate its keys.
 
         The reader can no longer open any record here, or new records anywhere. Revoking this
-        device's own last grant needs ``own``, because the device could not restore it.
+        device's own last grant needs ``own``, because the device could not restore it. The device
+        then keeps name and telephone for recalls only, unless the patient declines that.
         """
         ours = [
             each.grant
@@ -523,9 +528,12 @@ class Consent:
         if ours == [grant] and not own:
             raise Invalid(
                 "that is this clinic's own leave: it would read and write nothing of the patient's",
-                hint="if the patient wants that, say --own",
+                hint="if the patient wants that, say --own. Name and telephone are kept for "
+                "recalls, unless you add --no-recall-calls",
             )
         with at_hand(self._node, patient, card):
+            if ours == [grant]:
+                await (drop_contact if no_recall_calls else keep_contact)(self._node, patient)
             return await self.revoke(patient, grant)
 
     @act(ANYBODY, name="readers", example="3f2a", reads=True, words=reader_lines)

@@ -300,6 +300,11 @@ class Reader:
             async with self._open({}, list(self._search_drafts(batch, {}, Purpose.TREATMENT))):
                 self._listed |= {(reader, who, e): None for who in batch for e, _ in batch[who]}
 
+    async def listed_by(self, searches: Sequence[AuditSearch]) -> None:
+        """Audit a list by what ``searches_of`` gave while the patients' keys were open here."""
+        if self.viewer() is not None:
+            await self._write([Draft(body=each, subject=SEARCHES) for each in searches])
+
     def soon(
         self,
         audit: Callable[[], Awaitable[None]],

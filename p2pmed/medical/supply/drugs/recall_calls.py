@@ -8,8 +8,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Annotated, Final
 
-import msgspec
-
 from p2pmed.errors import Invalid
 from p2pmed.functions.answers import Written
 from p2pmed.functions.finding import built
@@ -17,6 +15,7 @@ from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import STOCK
 from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.record.access.closed_places import closed_places, is_at, taken_over
+from p2pmed.medical.record.access.recall_contacts import Contact, contacts, phones_of
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.supply.drugs import dispensed, words
 from p2pmed.medical.supply.drugs.alerts import (
@@ -29,7 +28,7 @@ from p2pmed.medical.supply.drugs.alerts import (
 from p2pmed.medical.supply.drugs.answers import LotPatients, PackPatient
 from p2pmed.medical.supply.drugs.asked import Scanned
 from p2pmed.medical.supply.drugs.handing import tell_patient, told_patient
-from p2pmed.medical.supply.drugs.queries import holders_of_lot, shelf_of
+from p2pmed.medical.supply.drugs.queries import holders_of_lot, lot_standing, shelf_of
 from p2pmed.medical.supply.drugs.questions import read_code, typed_code
 from p2pmed.medical.supply.drugs.rows import UNITS, unit_key
 from p2pmed.medical.supply.drugs.tracing import patient_of, shown_patient
@@ -65,7 +64,8 @@ class RecallCalls:
     async def patients(self, gtin: Scanned, lot: str = "") -> LotPatients:
         """To whom this place gave packs of a lot: whom to call after a recall.
 
-        Who they are is read from their records, which is audited as any read.
+        Who they are is read from their records, which is audited as any read. Of a recalled lot
+        it also names those who have ended this clinic's access, if they left a contact.
         """
         node = self._node
         code = read_code(self._desk, gtin, lot=lot, needed=("lot",))
@@ -80,14 +80,18 @@ class RecallCalls:
         known = await node.people.listed(who for _, _, _, who in rows if who)
         await node.reader.listed((who, Category.MEDICATION) for who in known)
         found = []
+        closed = await self._contacts(code.gtin, code.lot, [row[1] for row in rows if not row[3]])
         for serial, by, wall, who in rows:
             person = (known[who] if who else None) or b"{}"
-            told = {**describe_person(person), "phone": _phones(person)}
+            told = {**describe_person(person), "phone": phones_of(person)}
             told |= node.hooks.patient_named(who) if who and not told["name"] else {}
-            outcome = self._outcome(by)
+            patient, outcome = who, self._outcome(by)
+            if by in closed:
+                patient, kept = closed[by]
+                told |= {"name": kept.name, "birth_date": kept.birth_date, "phone": kept.phone}
             found.append(
                 PackPatient(
-                    serial=serial, handed=by, outcome=outcome, wall=wall, patient=who, **told
+                    serial=serial, handed=by, outcome=outcome, wall=wall, patient=patient, **told
                 )
             )
         reached = {each.value for each in REACHED}
@@ -97,6 +101,16 @@ class RecallCalls:
             reached=sum(each.outcome in reached for each in found),
             patients=tuple(sorted(found, key=lambda each: (bool(each.outcome), each.wall or 0))),
         )
+
+    async def _contacts(
+        self, gtin: str, lot: str, handed: list[bytes]
+    ) -> dict[bytes, tuple[bytes, Contact]]:
+        """By transaction: the patient whose record is closed here, and the contact for recalls."""
+        if not (self._desk.handles_medicines() and lot_standing(self._desk.state(), gtin, lot)[1]):
+            return {}
+        whose = {by: self._patient(by) for by in handed}
+        kept = await contacts(self._node, whose.values())
+        return {by: (who, kept[who]) for by, who in whose.items() if who in kept}
 
     async def _write_waiting(self, gtin: str) -> None:
         """Packs of today's visits enter the log: whoever helps to call must know of them."""
@@ -211,9 +225,3 @@ class RecallCalls:
                 for each in dispensed.place_keys(self._node)
             ),
         )
-
-
-def _phones(patient: bytes) -> str:
-    """Every telephone number of a FHIR Patient."""
-    telecom = msgspec.json.decode(patient).get("telecom") or ()
-    return ", ".join(each["value"] for each in telecom if each.get("system") == "phone")

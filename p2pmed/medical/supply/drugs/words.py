@@ -171,7 +171,7 @@ def patients(answer: Mapping[str, Any]) -> list[str]:
             when(row["wall"])[:10],
             say("pack {0}", row["serial"]),
             (row["patient"] or "?")[:12],
-            row["name"],
+            row["name"] if row["patient"] else say("the record is closed here"),
             joined(", ", filter(None, (row["phone"], death(row)))),
         )
         for row in answer["patients"]

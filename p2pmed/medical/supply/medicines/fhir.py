@@ -11,15 +11,16 @@ from p2pmed.medical.fhir.display.codes import codes_in, concept_text
 from p2pmed.medical.fhir.display.parts import objects, one_line, plain
 from p2pmed.medical.fhir.labels import meta_of
 from p2pmed.medical.fhir.secrecy import secret_of
+from p2pmed.medical.record.access import recall_contacts
 from p2pmed.medical.record.typed_fields import fhir_json, reference
 from p2pmed.medical.supply.medicines.gate import REASON, Judged, sentences
 from p2pmed.medical.supply.medicines.quantities import spelled
 
-LIST: Final = "urn:p2pmed:medicine"
+LIST: Final = recall_contacts.MEDICINE
 SUBSTANCE: Final = "urn:p2pmed:substance"
 BOOKING: Final = "urn:p2pmed:booking"
 """Of the number under which the stock book has what was given."""
-LOT: Final = "urn:p2pmed:lot"
+LOT: Final = recall_contacts.LOT
 WARNED: Final = "Given against a warning"
 GIVEN: Final = ("MedicationDispense", "MedicationAdministration", "Immunization")
 CONSIDERED: Final = re.compile(r" \(allergy considered: .*\)(?=, lot |, pack )")

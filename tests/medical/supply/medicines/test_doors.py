@@ -145,6 +145,8 @@ async def by_visit_pack(case: Case) -> str:
 async def by_counter(case: Case, **more: Any) -> str:
     serial, line = await a_pack(case), f"{case.medicine}, {DOSE}"
     said = await case.node.drugs.dispense(GTIN, serial, case.patient, drug=line, **more)
+    step = case.node.drugs.trace(GTIN, serial).steps[-1]
+    assert (step.id, step.level) == ((it := said.held_back or said.receipt).id, it.level)
     return " ".join(said.against)
 
 

@@ -1,0 +1,136 @@
+"""How to reach a patient who has ended this clinic's access, if a medicine is recalled.
+
+Before the record closes, the device copies name, birth date, telephone and the lots of loose
+medicines that this place gave. The copy is a row of ``Space.LOCAL``, encrypted to the device. It
+is shown only for a recalled lot, each showing is audited, and it is erased with the patient.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterable, Iterator
+from typing import TYPE_CHECKING, Final
+
+from p2pmed.errors import Denied
+from p2pmed.functions.finding import own_place
+from p2pmed.functions.hooks import Erased
+from p2pmed.medical.fhir.display.parts import objects, plain
+from p2pmed.medical.fhir.display.stored import describe_person
+from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.record.access.ended import has_ended
+from p2pmed.medical.record.envelope import Envelope
+from p2pmed.medical.record.keyring import Category
+from p2pmed.medical.record.searches import AuditSearch
+from p2pmed.wire import codec
+from p2pmed.wire.codec import Wire
+from p2pmed.wire.text import printable
+from p2pmed.world import Space, rows_under
+
+if TYPE_CHECKING:
+    from p2pmed.medical.ports import Records
+
+MEDICINE: Final = "urn:p2pmed:medicine"
+LOT: Final = "urn:p2pmed:lot"
+_ROW: Final = b"recall contact."
+
+
+class Contact(Wire):
+    """What is kept of one patient."""
+
+    name: str
+    birth_date: str
+    phone: str
+    lots: tuple[tuple[str, str, int], ...]
+    """Of loose medicines: code, lot, and when it was given."""
+    audit: tuple[AuditSearch, ...]
+    """The audit entry for a showing, made while the patient's keys were still open here."""
+
+
+def loose_lots(dispense: bytes) -> Iterator[tuple[str, str]]:
+    """Code and lot of the loose medicine that a FHIR MedicationDispense handed out."""
+    members = parse(dispense, "record")
+    concepts = objects([members.get("medicationCodeableConcept")])
+    codings = [each for one in concepts for each in objects(one.get("coding"))]
+    for code in (plain(each.get("code")) for each in codings if each.get("system") == MEDICINE):
+        for each in objects(members.get("identifier")):
+            if each.get("system") == LOT and members.get("status") == "completed":
+                yield code, plain(each.get("value"))
+
+
+def phones_of(patient: bytes) -> str:
+    """Every telephone number of a FHIR Patient."""
+    telecom = objects(parse(patient, "record").get("telecom"))
+    return ", ".join(plain(each.get("value")) for each in telecom if each.get("system") == "phone")
+
+
+async def keep_contact(node: Records, patient: bytes) -> None:
+    """Copy what a recall needs from a record that is about to close; durable on return."""
+    details, items = None, []
+    with contextlib.suppress(Denied), node.reader.deciding():
+        details = await node.people.details(patient)
+        items = await node.patients.timeline(patient)
+    audit = node.reader.searches_of([(patient, Category.GENERAL)])
+    if details is None or not audit:
+        return
+    person, place = describe_person(details), own_place(node.desk)
+    if person["died"]:
+        return
+    contact = Contact(
+        name=person["name"],
+        birth_date=person["birth_date"],
+        phone=printable(phones_of(details)),
+        lots=tuple(
+            (*lot, each.recorded_ms)
+            for each in items
+            if each.kind == "MedicationDispense" and not each.retracted
+            if each.resource and (node.desk.describe(each.author).place or "") == place
+            for lot in loose_lots(each.resource)
+        ),
+        audit=tuple(audit),
+    )
+    sealed = _envelope(node, patient).wrap(node.keys.box_public, codec.encode(contact))
+    node.desk.disk.stage(Space.LOCAL, _ROW + patient, sealed)
+    await node.desk.flush()
+
+
+async def drop_contact(node: Records, patient: bytes) -> None:
+    """Delete the copy, if there is one."""
+    if node.desk.disk.get(Space.LOCAL, _ROW + patient) is not None:
+        node.desk.disk.stage(Space.LOCAL, _ROW + patient, None)
+        node.desk.disk.scrub()
+        await node.desk.flush()
+
+
+def erase(erased: Erased) -> None:
+    """Delete the copy with the patient, or with the registration."""
+    if erased.wholly or erased.registration in erased.records:
+        erased.disk.stage(Space.LOCAL, _ROW + erased.patient, None)
+
+
+def kept_lots(node: Records) -> Iterator[tuple[bytes, str, str, int]]:
+    """Patient, code, lot and time of the loose medicines in all copies."""
+    for patient, _ in list(rows_under(node.desk.disk, Space.LOCAL, _ROW)):
+        if contact := _opened(node, patient):
+            yield from ((patient, *lot) for lot in contact.lots)
+
+
+async def contacts(node: Records, patients: Iterable[bytes]) -> dict[bytes, Contact]:
+    """Audit, then return the copies of those ``patients`` whose records are closed here.
+
+    Pass only patients who got a recalled lot.
+    """
+    found = {each: kept for each in dict.fromkeys(patients) if (kept := _opened(node, each))}
+    await node.reader.listed_by([each for contact in found.values() for each in contact.audit])
+    return found
+
+
+def _opened(node: Records, patient: bytes) -> Contact | None:
+    sealed = node.desk.disk.get(Space.LOCAL, _ROW + patient)
+    if sealed is None or not has_ended(node.desk, patient):
+        return None
+    raw = _envelope(node, patient).unwrap(sealed, node.sessions.boxes().values())
+    return codec.decode(raw, Contact) if raw else None
+
+
+def _envelope(node: Records, patient: bytes) -> Envelope:
+    return Envelope("recall contact", (node.network, patient), padding=256)

@@ -1,0 +1,59 @@
+"""A recall reaches a patient who has ended the clinic's access, unless she declined that."""
+
+from __future__ import annotations
+
+from p2pmed.medical import Demographics, PatientName
+from p2pmed.medical.care.messages.texts import Occasion
+from p2pmed.medical.record.access.recall_contacts import kept_lots
+from p2pmed.medical.record.searches import SEARCHES
+
+GTIN, PHONE = "09506000134352", "+959555011201"
+
+
+async def _treated_and_gone(opened_at, **how):
+    """She got a pack and loose tablets, and then closed her record."""
+    node = await opened_at("clinic")
+    who = Demographics(
+        patient=node.patients.new_pseudonym(), names=(PatientName(text="Hla"),), phone=PHONE
+    )
+    patient = (await node.patients.register(who))[0]
+    await node.drugs.commission(GTIN, "L1", "2090-03-31", ["A"])
+    await node.drugs.dispense(GTIN, "A", patient, because="asked")
+    await node.medicines.add("Zinc 20 mg tablet")
+    await node.stock.receive("Zinc 20 mg tablet", "100", lot="Z9", expiry="2090-03")
+    await node.medicines.give(patient, "Zinc 20 mg tablet", "1", times=1, days=5, because="asked")
+    [grant] = node.consent.readers(patient)
+    await node.consent.withdraw(patient, grant.grant, own=True, **how)
+    return node, patient
+
+
+async def _recall(node):
+    await node.drugs.recall(GTIN, "L1", "contamination")
+    await node.medicines.recall("Zinc 20 mg tablet", "Z9", "contamination")
+
+
+async def _listed(node):
+    return [(e.name, e.phone) for e in (await node.drugs.patients(GTIN, "L1")).patients]
+
+
+async def test_name_and_telephone_show_for_a_recall_only_and_are_audited(opened_at):
+    node, patient = await _treated_and_gone(opened_at)
+    assert await _listed(node) == [("", "")]
+    assert not (await node.messages.due()).people
+    await _recall(node)
+    audits = len(list(node.desk.logs.about(SEARCHES)))
+    assert await _listed(node) == [("Hla", PHONE)]
+    assert len(list(node.desk.logs.about(SEARCHES))) == audits + 1
+    due = [(e.name, e.phone, e.lot) for e in (await node.messages.due()).people]
+    assert due == [("Hla", PHONE, ""), ("Hla", PHONE, "Z9")]
+    assert await node.messages.recalled_lots() == ["Z9"]
+    await node.messages.called(patient, Occasion.LOT)
+    assert await node.messages.recalled_lots() == []
+
+
+async def test_nothing_is_kept_of_a_patient_who_declines(opened_at):
+    node, _ = await _treated_and_gone(opened_at, no_recall_calls=True)
+    await _recall(node)
+    assert await _listed(node) == [("", "")]
+    assert not (await node.messages.due()).people
+    assert not list(kept_lots(node))
