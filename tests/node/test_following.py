@@ -63,12 +63,12 @@ def test_an_insurer_behind_the_county_follows_the_village_that_claims_on_its_pol
     policy = write(insurer, PolicyIssue(product=bytes(32), members=(b"p" * 16,), start=0, end=1))
     assert insurer.home is None
     simulation.crash(insurer)
-    simulation.restart(villages[1])
+    simulation.start(villages[1])
     simulation.run_for(10_000)
     line = ClaimLine(item="consult", quantity=1, amount=1)
     write(villages[1], ClaimSubmit(policy=policy, encounters=(bytes(32),), lines=(line,)), policy)
     ledger = villages[1].home.ledger
     simulation.crash(villages[1])
-    simulation.restart(insurer)
+    simulation.start(insurer)
     assert simulation.run_until(lambda: insurer.home is not None, 30_000)
     assert insurer.home.ledger == ledger

@@ -28,10 +28,10 @@ from p2pmed.medical.supply.drugs.alerts import (
 from p2pmed.medical.supply.drugs.answers import LotPatients, PackPatient
 from p2pmed.medical.supply.drugs.asked import Scanned
 from p2pmed.medical.supply.drugs.handing import tell_patient, told_patient
-from p2pmed.medical.supply.drugs.queries import holders_of_lot, lot_standing, shelf_of
+from p2pmed.medical.supply.drugs.queries import holders_of_lot, shelf_of
 from p2pmed.medical.supply.drugs.questions import read_code, typed_code
 from p2pmed.medical.supply.drugs.rows import UNITS, unit_key
-from p2pmed.medical.supply.drugs.tracing import patient_of, shown_patient
+from p2pmed.medical.supply.drugs.tracing import lot_standing, patient_of, shown_patient
 from p2pmed.sentences import say
 from p2pmed.wire.typed_codes import read_hex
 

@@ -27,8 +27,11 @@ async def _treated_and_gone(opened_at, **how):
     return node, patient
 
 
-async def _recall(node):
-    await node.drugs.recall(GTIN, "L1", "contamination")
+async def _recall(node, opened_at, meet):
+    county = await opened_at("county", "county", "shan")
+    await meet(node, county)
+    assert (await county.drugs.recall(GTIN, "L1", "contamination")).receipt.verdict.applied
+    await meet(node, county)
     await node.medicines.recall("Zinc 20 mg tablet", "Z9", "contamination")
 
 
@@ -36,11 +39,11 @@ async def _listed(node):
     return [(e.name, e.phone) for e in (await node.drugs.patients(GTIN, "L1")).patients]
 
 
-async def test_name_and_telephone_show_for_a_recall_only_and_are_audited(opened_at):
+async def test_name_and_telephone_show_for_a_recall_only_and_are_audited(opened_at, meet):
     node, patient = await _treated_and_gone(opened_at)
     assert await _listed(node) == [("", "")]
     assert not (await node.messages.due()).people
-    await _recall(node)
+    await _recall(node, opened_at, meet)
     audits = len(list(node.desk.logs.about(SEARCHES)))
     assert await _listed(node) == [("Hla", PHONE)]
     assert len(list(node.desk.logs.about(SEARCHES))) == audits + 1
@@ -51,9 +54,9 @@ async def test_name_and_telephone_show_for_a_recall_only_and_are_audited(opened_
     assert await node.messages.recalled_lots() == []
 
 
-async def test_nothing_is_kept_of_a_patient_who_declines(opened_at):
+async def test_nothing_is_kept_of_a_patient_who_declines(opened_at, meet):
     node, _ = await _treated_and_gone(opened_at, no_recall_calls=True)
-    await _recall(node)
+    await _recall(node, opened_at, meet)
     assert await _listed(node) == [("", "")]
     assert not (await node.messages.due()).people
     assert not list(kept_lots(node))
