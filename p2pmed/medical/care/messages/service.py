@@ -43,7 +43,7 @@ from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.record.access.recall_contacts import contacts
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.record.keyring import Category
-from p2pmed.medical.supply.drugs.views import recalled_lots
+from p2pmed.medical.supply.drugs import recalled_lots
 from p2pmed.medical.supply.medicines.rules import RECALLS
 from p2pmed.sentences import say
 from p2pmed.storage.given import local_path
