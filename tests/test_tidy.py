@@ -295,6 +295,7 @@ WHOLE = {
     "connecting": "it opens and closes a node",
     "desk": "it carries the desk out",
     "inner": "it is what a node is made of",
+    "joining/adoption": "it opens and closes a county's nodes in adopted villages",
     "joining/joining": "it opens and closes a node",
     "news": "it wakes the services that wait for news",
     "node": "it is the node",

@@ -6,7 +6,6 @@ A change is one transaction: one that is refused stands in the log like any othe
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Mapping
 from typing import TYPE_CHECKING, Annotated, Any, Final, Protocol, TypeAlias
 
 from p2pmed.aio.receipts import Receipt
@@ -49,7 +48,7 @@ from p2pmed.wire.typed_codes import is_same_code, read_hex
 
 if TYPE_CHECKING:
     from p2pmed.node.core.home_ledger import HomeLedger
-    from p2pmed.node.node import Node
+    from p2pmed.node.joining.adoption import AdoptedNodes
     from p2pmed.node.ports import Operator
 
 __all__ = ["MeshEngine", "Meshes"]
@@ -265,7 +264,7 @@ class Meshes:
         return Adopted(name=home.name, home=str(home))
 
     @property
-    def adopted(self) -> Mapping[str, Node]:
+    def adopted(self) -> AdoptedNodes:
         """The county's running nodes in the villages that it adopted, by name."""
         return dict(self._node.inner.adoptions.nodes)
 

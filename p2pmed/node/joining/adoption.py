@@ -15,7 +15,7 @@ import re
 from collections.abc import AsyncIterator, Callable, Collection
 from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontextmanager
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, TypeAlias
 
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import ConfigError, Invalid, P2pmedError
@@ -34,6 +34,8 @@ if TYPE_CHECKING:
     from p2pmed.node.joining.invitations import Invitation
     from p2pmed.node.node import Node
 
+AdoptedNodes: TypeAlias = "dict[str, Node]"
+
 log = logging.getLogger("p2pmed.node")
 
 FOLDER: Final = "adopted"
@@ -51,7 +53,7 @@ class Adoptions:
     def __init__(
         self, node: Node, passphrase: str, opener: Callable[..., AbstractAsyncContextManager[Node]]
     ) -> None:
-        self.nodes: dict[str, Node] = {}
+        self.nodes: AdoptedNodes = {}
         """Those that run, by name."""
         self.around: Callable[[Node], AbstractAsyncContextManager[object]] | None = None
         """A block that each enters once this is set, for a program that serves their pages."""

@@ -84,38 +84,45 @@ async def join(
     ``open_node`` raises. A first join that fails leaves no folder.
     """
     home = Path(folder)
-    is_known = invitation is None and (home / HomeFile.KEYSTORE).exists()
-    invited = None if is_known else invitations.read_invitation(invitation or "")
+    invited = _invited(home, invitation)
     _check_ranges(1 if seats is None else seats, keep_days, max_mb)
     _check_machines(machines, engine)
     kinds = [kind for machine in machines for kind in machine.kinds()]
     village = await in_thread(_prepare, home, invited, name, passphrase, seats)
     try:
-        medicine = has_medicine(home)
-        if topics or not medicine:
-            kinds.append(POST)
-        settings = config or read_config(read_home(home, HomeFile.CONFIG))
-        kept = _retention(settings.retention, kinds, keep_days, village.seats, medicine=medicine)
+        medicine, words = has_medicine(home), invitations.passphrase_for(home, passphrase)
+        kinds += [POST] if topics or not medicine else []
+        given = config or read_config(read_home(home, HomeFile.CONFIG))
+        kept = _retention(given.retention, kinds, keep_days, village.seats, medicine=medicine)
+        settings = _settings(given, replace(kept, max_mb=max_mb), engine)
         settings = _reachable(settings, port, peers, loopback=loopback)
-        async with open_node(
-            home,
-            passphrase=invitations.passphrase_for(home, passphrase),
-            kinds=kinds,
-            config=_settings(settings, replace(kept, max_mb=max_mb), engine),
-        ) as node:
+        async with open_node(home, passphrase=words, kinds=kinds, config=settings) as node:
             await _settled(node, village, patience_s)
-            if machines and (home / JOINING).exists():
-                await catch_up(node, patience_s)
-            check_changes(node, machines)
-            _check_ledger(node, engine)
-            await in_thread(_admit, home)
-            node.inner.ends_at_halt = True
+            await _accept(node, machines, engine, patience_s)
             async with _keeping(node, machines):
                 yield node
     except Exception as error:
         if not isinstance(error, InUse):
             await in_thread(invitations.discard, home)
         raise
+
+
+def _invited(home: Path, text: str | None) -> Invitation | None:
+    is_known = text is None and (home / HomeFile.KEYSTORE).exists()
+    return None if is_known else invitations.read_invitation(text or "")
+
+
+async def _accept(
+    node: Node, machines: tuple[type[Machine[Any]], ...], engine: str | None, patience_s: float
+) -> None:
+    """Check that the program fits its ledger; from then on a newcomer's home is kept."""
+    home = node.sessions.folder
+    if machines and (home / JOINING).exists():
+        await catch_up(node, patience_s)
+    check_changes(node, machines)
+    _check_ledger(node, engine)
+    await in_thread(_admit, home)
+    node.inner.ends_at_halt = True
 
 
 def _check_machines(machines: Collection[object], engine: str | None) -> None:

@@ -47,7 +47,7 @@ async def test_the_home_of_a_survivor_verifies(tmp_path: Path) -> None:
         assert home is not None
         await until(lambda: home.chain.height_of(kept.entry) is not None, "ordered")
         assert kept.verdict.code == "applied"
-        assert kept.final_place is None, "no county has seen the successor"
+        assert (await kept.final(timeout=60)).ledger == new, "there is no county to wait for"
         place = survivor.receipt(spent).final_place
         assert place is not None
         assert (place.height, place.verdict.code) == (0, "applied")
