@@ -81,6 +81,9 @@ NOT_WIRE = {
     "p2pmed.medical.patient.importing.mentions": "so is what tells a Patient in it from others",
     "p2pmed.medical.patient.importing.file_record": "an import's notes are JSON, as FHIR is",
     "p2pmed.medical.fhir.bundles": "what is around resources is JSON, read by name",
+    "p2pmed.mesh.machines.history": "a machine's rows are MessagePack, which is quicker to read",
+    "p2pmed.mesh.machines.leases": "so are its leases",
+    "p2pmed.mesh.machines.schema": "its types are JSON, as its values are",
     "p2pmed.node.home.config": "settings are a TOML table, read by name",
     "p2pmed.transport.messages": "a chunk's few bytes of head are laid out by hand",
 }

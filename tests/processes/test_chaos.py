@@ -178,6 +178,7 @@ async def test_nothing_acknowledged_is_lost_doubled_or_reordered(tmp_path, engin
             plan += [*(("update", host) for host in hosts.all), ("wipe", rng.randrange(1, count))]
             while plan or time.monotonic() < end:
                 name, host = plan.pop(0) if plan else (rng.choice(names), rng.randrange(count))
+                print(f"{SECONDS - end + time.monotonic():4.0f} s: {name} {host}", flush=True)
                 await hosts.fault(name, host, rng)
                 done[name] += 1
                 if name in ("update", "wipe") or rng.random() < 0.5:  # else faults overlap

@@ -82,7 +82,7 @@ class CallQueue:
         return told != self._own_hash or not groups.seats_without(state, rules.prefix, own)
 
     async def _send_all(self) -> None:
-        inner, sent = self._node.inner, []
+        inner, sent = self._node.inner, list[_Call]()
         try:
             while self._waiting:
                 heard, sent = self._node.heard, []

@@ -257,7 +257,7 @@ def _check_ledger(node: Node, engine: str | None) -> None:
 @asynccontextmanager
 async def _keeping(node: Node, machines: Collection[type[Machine[Any]]]) -> AsyncIterator[None]:
     with node.sessions.unattended():  # a task takes the context in which it was made
-        chores = [tend(node, machines)]
+        chores = [tend(node, [node.machine(each) for each in machines])]
         tasks = [asyncio.create_task(chore) for chore in chores]
     try:
         yield

@@ -27,7 +27,6 @@ from p2pmed.node.joining.obstacles import differing_commands
 from p2pmed.sentences import say
 
 if TYPE_CHECKING:
-    from p2pmed.node.node import Node
     from p2pmed.node.ports import Operator
 
 log = logging.getLogger("p2pmed.node")
@@ -245,7 +244,7 @@ class _Caller:
 # --- what ``join`` does for its machines ----------------------------------------------------------
 
 
-async def catch_up(node: Node, seconds: float) -> None:
+async def catch_up(node: Operator, seconds: float) -> None:
     """Give a newcomer time to learn its network's types: until the ledger knows it as a member.
 
     That needs a quorum. Without one, the height that its peers tell of will do.
@@ -262,7 +261,7 @@ async def catch_up(node: Node, seconds: float) -> None:
         await asyncio.sleep(LOOK_S / 2)
 
 
-def check_changes(node: Node, machines: Collection[type[Machine[Any]]]) -> None:
+def check_changes(node: Operator, machines: Collection[type[Machine[Any]]]) -> None:
     """Raise ``ConfigError`` if a class has changed in a way that its network cannot follow."""
     if node.inner.replica.snapshots.is_placing:
         return
@@ -301,17 +300,12 @@ def _fault(state: Readable, rules: Rules, *, halted: str) -> tuple[str, str]:
     return "", ""
 
 
-async def tend(node: Node, machines: Collection[type[Machine[Any]]]) -> None:
+async def tend(node: Operator, bound: Collection[Machine[Any]]) -> None:
     """Background task: announce changed classes; log a halt, and commands that differ here.
 
     A seat refuses such a block without halting, so without the alarm calls would only wait.
     """
-    callers = [node.machine(machine)._caller for machine in machines]
-    queues = {
-        rules_of(m): c.queue
-        for m, c in zip(machines, callers, strict=True)
-        if isinstance(c, _Caller)
-    }
+    queues = {rules_of(type(m)): m._caller.queue for m in bound if isinstance(m._caller, _Caller)}
     announcing: dict[Rules, asyncio.Future[Any]] = {}
     told = ""
     while True:
@@ -325,5 +319,5 @@ async def tend(node: Node, machines: Collection[type[Machine[Any]]]) -> None:
         if trouble and trouble != told:
             log.error("%s", trouble)
             if not halted:
-                node.on_notice(Alarm("other_result", (), trouble))
+                node.inner.news.on_notice(Alarm("other_result", (), trouble))
         told = trouble
