@@ -323,7 +323,7 @@ DEFECTS: Final[Mapping[str, Plant]] = MappingProxyType(
             "a county executes the successor of a forked ledger",
             _LOST,
             Patch("p2pmed.sync.chains:Chains", "is_forked", partial(_does_nothing, answer=False)),
-            within=40,
+            within=29,
         ),
         "nothing renewed": _defect(
             "a credential is renewed at a contact with its issuer",

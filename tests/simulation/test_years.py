@@ -7,7 +7,8 @@ import pytest
 from p2pmed.testing.scenario import SeedOptions
 from p2pmed.testing.years import DEFECTS, play
 
-LONG_TO_FIND = {"other branch awaited"}
+FIRST_SEED = {"other branch awaited": 28}
+"""It needs a fork whose branches differ in a certain way, which the seeds before have not."""
 
 
 @pytest.mark.parametrize("seed", range(4))
@@ -18,14 +19,8 @@ def test_no_ledger_halts_and_nothing_that_survived_is_lost(seed):
     assert report.commits > 40
 
 
-@pytest.mark.parametrize(
-    "name",
-    [
-        pytest.param(name, marks=pytest.mark.slow if name in LONG_TO_FIND else ())
-        for name in DEFECTS
-    ],
-)
+@pytest.mark.parametrize("name", DEFECTS)
 def test_a_planted_fault_is_found(name):
     defect = DEFECTS[name]
-    reports = (play(seed, SeedOptions(planted=name)) for seed in range(defect.found_within))
-    assert any(defect.promise in report.promises for report in reports)
+    seeds = range(FIRST_SEED.get(name, 0), defect.found_within)
+    assert any(defect.promise in play(seed, SeedOptions(planted=name)).promises for seed in seeds)

@@ -12,8 +12,8 @@ snapshot, whatever is written meanwhile), with one more table for the small file
 Rules:
 
 * The file ``boot`` is left out. A home without it is a *restored* home (``storage/home.py``): it
-  goes on as a new incarnation of its log, and does not vote until the operator says
-  so (``p2pmed mesh resume``). A backup that could be told from the original by nothing would be
+  goes on as a new incarnation of its log, and casts no vote that it may have cast before
+  (``node/core/restoring.py``). A backup that could be told from the original by nothing would be
   a clone.
 * What is secret stays sealed: the keystore and staff's keys under their passphrases, patients'
   records under their keys. The pepper of the device is in it, so a backup is exactly as hard to
