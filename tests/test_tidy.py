@@ -11,6 +11,7 @@ import builtins
 import gc
 import importlib
 import inspect
+import re
 import subprocess
 from collections.abc import Callable, Iterator
 from functools import cache
@@ -384,6 +385,17 @@ def test_functions_see_each_other_by_what_they_offer() -> None:
                 seen.add((own, other))
     assert seen == set(INNER)
     assert len(INNER) < 20
+
+
+@of_every_module
+def test_functions_read_through_the_reader(path: Path) -> None:
+    """None unwraps a key or writes an audit entry by itself."""
+    if package_of(path) != "medical" or path.relative_to(PACKAGE).parts[1] in ("record", "runtime"):
+        return
+    ciphers = r"sealing\.(un)?wrap\(|sealing\.open_sealed\(|sealing import .*\b(unwrap|wrap)\b"
+    modes = r"\breads\.(announced|searched|listed|soon|unseen|unnamed|once)|reader\._|make_read\("
+    found = re.search(f"{ciphers}|{modes}", path.read_text(encoding="utf-8"))
+    assert not found, found[0]
 
 
 def test_no_class_is_spread_over_files_by_inheritance() -> None:

@@ -11,11 +11,11 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import date
 from typing import Any, Final
 
-from p2pmed.medical.fhir.display.codes import codes_in
 from p2pmed.medical.fhir.display.parts import objects
 from p2pmed.medical.fhir.display.standing import is_of_another, stands_in_summary
 from p2pmed.medical.fhir.display.values import quantity_text
 from p2pmed.medical.fhir.json import Number
+from p2pmed.medical.fhir.reading import own_codes, quantity_of
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart import age_of, days_of
 from p2pmed.medical.patient.chart.weight import CODES as WEIGHTS
@@ -109,8 +109,8 @@ def _is_told(name: str, first_day: str, birth_date: str) -> bool:
 def _values(members: Mapping[str, Any]) -> Iterator[tuple[str, int, str, str, float]]:
     """Chart, line, unit, the value as written, and where it lies."""
     for part in (members, *objects(members.get("component"))):
-        quantity = part.get("valueQuantity")
-        code = next((code for code in codes_in(part.get("code")) if code in CODES), "")
+        quantity = quantity_of(part)
+        code = next((code for code in own_codes(part) if code in CODES), "")
         if not code or not isinstance(quantity, dict) or "comparator" in quantity:
             continue
         number = quantity.get("value")

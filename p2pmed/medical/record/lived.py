@@ -16,6 +16,7 @@ import msgspec
 from p2pmed.errors import Invalid, InvalidTransaction
 from p2pmed.functions.calendars import CLOCK_HINT, asked_about
 from p2pmed.medical.fhir.json import parse, typed
+from p2pmed.medical.fhir.reading import status_of
 from p2pmed.medical.fhir.resources import occurred_ms
 from p2pmed.sentences import say
 
@@ -80,7 +81,7 @@ def has_happened(raw: bytes) -> bool:
 
 
 def _said(members: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
-    if members.get("status") in PLANS:
+    if status_of(members) in PLANS:
         return
     for name in HAPPENED.get(str(members.get("resourceType")), ()):
         outer, _, inner = name.partition(".")

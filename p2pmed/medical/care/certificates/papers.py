@@ -21,6 +21,7 @@ from p2pmed.functions.typed_dates import read_stamp
 from p2pmed.functions.typed_numbers import measured
 from p2pmed.medical.fhir.display.codes import concept_text
 from p2pmed.medical.fhir.display.parts import one_line, plain
+from p2pmed.medical.fhir.reading import status_of
 from p2pmed.sentences import say
 from p2pmed.values import Discreet
 from p2pmed.wire import base45, codec, cose
@@ -144,7 +145,7 @@ def vaccination(immunization: Mapping[str, Any], day: int, number: int | None = 
 
     ``number``: which dose it is by now, in the place of what the record says; 0 prints none.
     """
-    if immunization.get("status") != "completed" or not day:
+    if status_of(immunization) != "completed" or not day:
         raise Invalid("that vaccination has no day, or was not given")
     maker, place = (immunization.get(name) for name in ("manufacturer", "location"))
     stated = (immunization.get("protocolApplied") or [{}])[0].get("doseNumberPositiveInt", "")

@@ -27,6 +27,7 @@ from p2pmed.medical.care.visits.resources import About, numbers
 from p2pmed.medical.clinic_time import local_time, today
 from p2pmed.medical.fhir.display.parts import objects
 from p2pmed.medical.fhir.display.stored import describe_person
+from p2pmed.medical.fhir.reading import status_of
 from p2pmed.medical.fhir.resources import read_resource
 from p2pmed.medical.patient.chart import Chart, Ended, Item, Listed, could_bear
 from p2pmed.medical.patient.chart.medicines import medicine_of
@@ -324,7 +325,7 @@ def _named(items: Sequence[Item], words: str, same: Callable[[Item], str]) -> li
 
 def _is_open_prescription(item: Item) -> bool:
     ours = {"system": SYSTEM, "value": item.record.hex()}
-    is_active = (item.resource.get("resourceType"), item.resource.get("status")) == (
+    is_active = (item.resource.get("resourceType"), status_of(item.resource)) == (
         REQUEST,
         "active",
     )

@@ -14,6 +14,7 @@ from typing import Final
 from p2pmed.medical.care.monitoring.answers import AdviceLine
 from p2pmed.medical.care.monitoring.thresholds import HEART_FAILURE, Illness
 from p2pmed.medical.care.monitoring.unwell import is_unwell
+from p2pmed.medical.fhir.reading import status_of
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.fhir.secrecy import names_any
 from p2pmed.medical.patient.chart import Chart, Source
@@ -180,7 +181,7 @@ def needs_asking(chart: Chart, records: Sequence[Source], today: date) -> bool:
     kidneys = known_of(chart, records, today, closed=False).filtration
     since = str(today - timedelta(days=OPERATED_DAYS))
     done = (e for _, e in records if e.get("resourceType") == "Procedure")
-    is_operated = any(e.get("status") == "completed" and occurred_day(e) >= since for e in done)
+    is_operated = any(status_of(e) == "completed" and occurred_day(e) >= since for e in done)
     has_weak_kidneys = kidneys is not None and kidneys.value < FILTRATION
     return is_operated or has_weak_kidneys or is_unwell(records, chart.age, today, HEART)
 

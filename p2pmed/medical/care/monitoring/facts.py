@@ -27,13 +27,14 @@ from p2pmed.medical.care.visits.numbers import METER_WORDS, PRESSURES, shown
 from p2pmed.medical.care.visits.units import OURS, in_our_unit
 from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.clinic_time import local_time
-from p2pmed.medical.fhir.display.codes import codes_in, concept_text
+from p2pmed.medical.fhir.display.codes import concept_text
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.sections import is_from_home
 from p2pmed.medical.fhir.display.standing import is_of_another, stands_in_summary
 from p2pmed.medical.fhir.display.stored import death_of
 from p2pmed.medical.fhir.display.values import choice_text, quantity_text
 from p2pmed.medical.fhir.json import Number, decimal_of, spelled
+from p2pmed.medical.fhir.reading import own_codes, quantity_of, status_of, time_of
 from p2pmed.medical.fhir.resources import occurred_ms, shown_day
 from p2pmed.medical.patient.chart.pregnancy_clues import Clue, clues_in
 from p2pmed.values import Discreet
@@ -164,8 +165,8 @@ def facts_of(record: bytes, members: Members, *, written_ms: int, mine: bool) ->
             yield Diagnosed(record, spelled(dict(members)))
         elif kind == "Observation" and is_from_home(members):
             yield from _taken(record, members, written_ms, mine)
-        elif kind == "Observation" and members.get("status") != "preliminary":
-            is_weight = "weight" in map(_names().get, codes_in(members.get("code")))
+        elif kind == "Observation" and status_of(members) != "preliminary":
+            is_weight = "weight" in map(_names().get, own_codes(members))
             if is_weight and (value := _value("weight", members)[0]):
                 yield Weighed(day_of(shown_day(members)), value)
 
@@ -186,7 +187,7 @@ def _plan(record: bytes, members: Members, mine: bool) -> Iterator[Plan]:
     coding = next(iter(objects(_inner(members, "category", "coding"))), {})
     every = str(_inner(members, "activity", "detail", "scheduledTiming", "repeat", "period"))
     is_ours = coding.get("system") == SYSTEM and coding.get("code") in tuple(Measure)
-    if is_ours and members.get("status") == "active" and every.isdecimal() and len(every) < 5:
+    if is_ours and status_of(members) == "active" and every.isdecimal() and len(every) < 5:
         since, until = (day_of(_inner(members, "period", each)) for each in ("start", "end"))
         measure = Measure(coding["code"])
         yield Plan(
@@ -205,13 +206,12 @@ def _names() -> dict[str, str]:
 def _taken(record: bytes, members: Members, written_ms: int, mine: bool) -> Iterator[Taken]:
     found: dict[Measure, dict[str, tuple[Decimal | None, str]]] = {}
     for part in (members, *objects(members.get("component"))):
-        for name in filter(None, map(_names().get, codes_in(part.get("code")))):
+        for name in filter(None, map(_names().get, own_codes(part))):
             found.setdefault(Measure.of(name), {})[name] = _value(name, part)
-    if not _PANELS.isdisjoint(codes_in(members.get("code"))):  # its parts may not be understood
+    if not _PANELS.isdisjoint(own_codes(members)):  # its parts may not be understood
         found.setdefault(Measure.PRESSURE, {"upper": (None, choice_text(members, "value") or "?")})
     is_read, written = _inner(members, "method", "text") == AT_HOME, written_ms // DAY_MS
-    time = members.get("effectiveDateTime") or members.get("effectiveInstant")
-    time = plain(time or _inner(members, "effectivePeriod", "start"))
+    time = time_of(members)
     day, at = day_of(shown_day(members)), _moment(time)
     is_dated = 0 < day <= written + 1
     is_dated &= is_read or (at <= written_ms + AHEAD_MS and day >= written - OLDEST_DAYS)
@@ -231,7 +231,7 @@ def _taken(record: bytes, members: Members, written_ms: int, mine: bool) -> Iter
             at=at,
             values=values,
             text="/".join(texts) + (f" {unit}" if is_whole and texts[0] not in METER else ""),
-            doubted=members.get("status") == "preliminary" or is_misdated or not is_whole,
+            doubted=status_of(members) == "preliminary" or is_misdated or not is_whole,
             origin=origin,
             mine=mine,
             when=_moment(origin.time_given) or day_of(origin.time_given) or at or day,
@@ -262,7 +262,7 @@ def _moment(text: str) -> int:
 
 def _value(name: str, part: Members) -> tuple[Decimal | None, str]:
     """In our unit, if a person can have it; and as it is shown."""
-    word, quantity = plain(part.get("valueString")), part.get("valueQuantity")
+    word, quantity = plain(part.get("valueString")), quantity_of(part)
     if name == "sugar" and (meter := METER_WORDS.get(word.casefold())):
         return METER[meter], meter
     number = _inner(quantity, "value")

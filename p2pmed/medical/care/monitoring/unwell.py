@@ -21,6 +21,7 @@ from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.sections import is_from_home
 from p2pmed.medical.fhir.display.standing import is_of_another, stands_in_summary
 from p2pmed.medical.fhir.display.values import choice_text
+from p2pmed.medical.fhir.reading import is_void, own_codes
 from p2pmed.medical.fhir.resources import shown_day
 from p2pmed.medical.patient.chart import Age, Source
 
@@ -47,7 +48,7 @@ def is_unwell(records: Sequence[Source], age: Age, today: date, complaints: Illn
         if members.get("resourceType") not in ("Observation", "Flag", "Encounter"):
             continue
         day = shown_day(members)
-        if day < earliest or members.get("status") == "entered-in-error":
+        if day < earliest or is_void(members):
             continue
         if day >= lately and _is_warning(members, complaints):
             return True
@@ -69,7 +70,7 @@ def _is_clinics(members: Mapping[str, Any]) -> bool:
 def _is_warning(members: Mapping[str, Any], complaints: Illness) -> bool:
     """A danger sign counts after it was dealt with, too: the patient is not well at once."""
     said = list(objects(members.get("reasonCode")))
-    if not {SIGN, REASON}.isdisjoint(codes_in(members.get("code"))):
+    if not {SIGN, REASON}.isdisjoint(own_codes(members)):
         said.append({"text": plain(members.get("valueString"))})
     codings = (e for code in objects([members.get("code")]) for e in objects(code.get("coding")))
     is_danger = any(each.get("system") == DANGER for each in codings)

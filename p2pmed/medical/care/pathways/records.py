@@ -12,6 +12,7 @@ from typing import Any, Final
 
 from p2pmed.medical.care.pathways.comparing import Done
 from p2pmed.medical.care.pathways.plan import codings_of
+from p2pmed.medical.fhir.reading import status_of
 
 _RESULT: Final = ("preliminary", "final", "amended", "corrected")
 HAPPENED: Final[Mapping[str, tuple[str, ...]]] = {
@@ -35,7 +36,7 @@ _LINKS: Final = ("basedOn", "result", "partOf", "report", "authorizingPrescripti
 
 def done_of(resource: Mapping[str, Any], record: bytes, day: date) -> Done | None:
     """What a record says was done or not done on ``day``; ``None`` if it says neither."""
-    kind, status = str(resource.get("resourceType")), resource.get("status")
+    kind, status = str(resource.get("resourceType")), status_of(resource)
     if kind not in HAPPENED:
         return None
     is_order = resource.get("intent") in _ORDERS and not resource.get("doNotPerform")

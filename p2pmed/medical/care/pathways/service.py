@@ -44,6 +44,7 @@ from p2pmed.medical.care.terminology import (
 )
 from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.fhir.json import parse, spelled
+from p2pmed.medical.fhir.reading import status_of
 from p2pmed.medical.fhir.rest.asking import read_search_asked
 from p2pmed.medical.fhir.rest.questions import Question
 from p2pmed.medical.fhir.secrecy import hints_at
@@ -317,7 +318,7 @@ def _begun(
     the last period.
     """
     for item, resource in records:
-        if item.kind == "CarePlan" and resource.get("status") == "active":
+        if item.kind == "CarePlan" and status_of(resource) == "active":
             start = str(resource.get("period", {}).get("start", ""))[:10]
             try:
                 since = date.fromisoformat(start)

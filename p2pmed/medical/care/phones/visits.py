@@ -19,6 +19,7 @@ from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.stored import describe_person
+from p2pmed.medical.fhir.reading import status_of
 from p2pmed.medical.patient.search.namesakes import namesakes
 from p2pmed.medical.record.access.opening import parsed
 from p2pmed.medical.record.typed import Demographics, PatientName
@@ -220,7 +221,7 @@ class PhoneVisits:
             if item.kind == "Encounter" and item.resource is not None:
                 members = await parsed(item.resource)
                 times = (members.get("period") or {}).values()
-                if members.get("status") == "finished" and at_ms // 1_000 in map(_second, times):
+                if status_of(members) == "finished" and at_ms // 1_000 in map(_second, times):
                     return True
         return False
 

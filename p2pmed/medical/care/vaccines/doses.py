@@ -18,6 +18,7 @@ from p2pmed.medical.care.vaccines.schedule import Span, Vaccine
 from p2pmed.medical.fhir.display.codes import codings_of, concept_text
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.fhir.reading import is_void, status_of
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.record.typed_fields import CVX, VIAL
 from p2pmed.values import Discreet, replace
@@ -151,7 +152,7 @@ def dose_of(raw: bytes, *, record: bytes, by_device: bytes, told: int) -> Dose |
         members = parse(raw, "record")
     except InvalidTransaction:  # taken in by the rules of another day
         return None
-    if members.get("resourceType") != "Immunization" or members.get("status") == "entered-in-error":
+    if members.get("resourceType") != "Immunization" or is_void(members):
         return None
     concept = members.get("vaccineCode")
     text = concept_text(concept)
@@ -159,7 +160,7 @@ def dose_of(raw: bytes, *, record: bytes, by_device: bytes, told: int) -> Dose |
     applied = next(iter(objects(members.get("protocolApplied"))), {})
     number = applied.get("doseNumberPositiveInt")
     performer = next(iter(objects(members.get("performer"))), {})
-    not_done = members.get("status") == "not-done"
+    not_done = status_of(members) == "not-done"
     return Dose(
         record=record,
         by_device=by_device,

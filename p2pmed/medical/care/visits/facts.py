@@ -27,6 +27,7 @@ from p2pmed.medical.fhir.display.stored import death_of
 from p2pmed.medical.fhir.display.values import quantity_text
 from p2pmed.medical.fhir.json import Number, decimal_of, parse
 from p2pmed.medical.fhir.labels import labelled_category, labels_in
+from p2pmed.medical.fhir.reading import own_codes, quantity_of, status_of, time_of
 from p2pmed.medical.fhir.resources import occurred_day, occurred_ms
 from p2pmed.medical.fhir.secrecy import secret_of
 from p2pmed.medical.fhir.subject import subjects_of
@@ -140,7 +141,7 @@ def facts_of(raw: bytes, *, record: bytes, told: int, mine: bool) -> list[Fact]:
     except InvalidTransaction:  # taken in by the rules of another day
         return []
     read = _READERS.get(plain(members.get("resourceType")))
-    if read is None or members.get("status") in ("entered-in-error", "cancelled"):
+    if read is None or status_of(members) in ("entered-in-error", "cancelled"):
         return []
     day, ours = _day(occurred_day(members)), mine and is_ours(members)
     return [
@@ -225,9 +226,9 @@ Read: TypeAlias = Iterator[tuple[What, dict[str, Any]]]
 
 def _encounter(members: Members) -> Read:
     told = {"at": _at(_inner(members, "period", "start")), **_reasons(members)}
-    if members.get("status") in ("arrived", "triaged", "in-progress"):
+    if status_of(members) in ("arrived", "triaged", "in-progress"):
         yield What.ARRIVED, told | {"code": plain(members.get("id"))}
-    elif members.get("status") == "finished":
+    elif status_of(members) == "finished":
         yield What.VISIT, told
 
 
@@ -235,12 +236,12 @@ def _observation(members: Members) -> Read:
     if is_of_another(members):  # a baby's weight is not the mother's
         return
     by_code = {each.code: each for each in usual().measurements}
-    at = _at(members.get("effectiveDateTime"))
-    if LAST_PERIOD in codes_in(members.get("code")):
+    at = _at(time_of(members))
+    if LAST_PERIOD in own_codes(members):
         yield What.PERIOD, {"until": _day(plain(members.get("valueDateTime")))}
-    if SIGN in codes_in(members.get("code")):
+    if SIGN in own_codes(members):
         yield What.SIGN, {"text": plain(members.get("valueString"))}
-    if PROTEIN in codes_in(members.get("code")):  # as the antenatal form writes it
+    if PROTEIN in own_codes(members):  # as the antenatal form writes it
         result = plain(members.get("valueString")) or concept_text(
             members.get("valueCodeableConcept")
         )
@@ -249,18 +250,18 @@ def _observation(members: Members) -> Read:
     if is_from_home(members):  # it takes the place of no visit, and is no laboratory's result
         return
     for part in (members, *objects(members.get("component"))):
-        quantity = part.get("valueQuantity")
+        quantity = quantity_of(part)
         exact = _inner(quantity, "comparator") is None
         text = quantity_text(quantity) or plain(part.get("valueString"))
         value = _inner(part, "valueQuantity", "value")
-        for code in dict.fromkeys(SAME.get(each, each) for each in codes_in(part.get("code"))):
+        for code in dict.fromkeys(SAME.get(each, each) for each in own_codes(part)):
             known = by_code.get(code)
             if known is not None and text:
                 unit = _inner(quantity, "code") or _inner(quantity, "unit")
                 ours = exact and unit in (known.unit, known.shown)
                 number = decimal_of(value) if ours and isinstance(value, Number) else None
                 told = {"at": at, "code": known.name, "text": text, "value": number}
-                yield What.MEASURED, told | {"doubted": members.get("status") == "preliminary"}
+                yield What.MEASURED, told | {"doubted": status_of(members) == "preliminary"}
     if any(LABORATORY in codes_in(each) for each in objects(members.get("category"))):
         yield from _result(members)
 
@@ -270,7 +271,7 @@ def _result(members: Members) -> Read:
     urgent = not ABNORMAL.isdisjoint(told)
     text = describe(members).line()
     is_closed = labelled_category(labels_in(members)) is not None
-    private = is_closed or bool(secret_of("", codes_in(members.get("code")))) or is_private(text)
+    private = is_closed or bool(secret_of("", own_codes(members))) or is_private(text)
     yield What.RESULT, {"text": text, "urgent": urgent, "private": private}
 
 
@@ -281,7 +282,7 @@ def _warning(members: Members) -> Read:
 
 
 def _appointment(members: Members) -> Read:
-    if members.get("status") not in ("booked", "pending", "arrived", "noshow"):
+    if status_of(members) not in ("booked", "pending", "arrived", "noshow"):
         return
     by_code = {each.code: each.name for each in usual().measurements}
     due = [code for each in objects(members.get("serviceType")) for code in codes_in(each)]
@@ -298,8 +299,8 @@ def _appointment(members: Members) -> Read:
 
 def _flag(members: Members) -> Read:
     codes = {code for each in objects(members.get("category")) for code in codes_in(each)}
-    if members.get("status") == "active" and "safety" in codes:
-        level = next(codes_in(members.get("code")), "first")
+    if status_of(members) == "active" and "safety" in codes:
+        level = next(own_codes(members), "first")
         told = {"at": _at(_inner(members, "period", "start")), "code": level}
         yield What.DANGER, told | {"text": concept_text(members.get("code"))}
 

@@ -17,6 +17,7 @@ from p2pmed.medical.fhir.display import describe
 from p2pmed.medical.fhir.display.codes import codes_in, codings_of, concept_text
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.standing import is_only_planned
+from p2pmed.medical.fhir.reading import status_of
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart import Chart, State
 from p2pmed.values import Discreet
@@ -81,7 +82,7 @@ def danger_signs(resources: Iterable[Mapping[str, Any]], today: date) -> tuple[s
         if members.get("resourceType") != "Flag" or "safety" not in kinds:
             continue
         text = concept_text(members.get("code"))
-        if members.get("status") == "active":
+        if status_of(members) == "active":
             ours = any(each.get("system") == DANGER for each in codings_of(members.get("code")))
             recent = occurred_day(members) >= (today - timedelta(days=1)).isoformat()
             found += [text] if ours or recent else []

@@ -20,6 +20,7 @@ from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.fhir.display.codes import codes_in, concept_text
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.json import Number, decimal_of
+from p2pmed.medical.fhir.reading import own_codes, quantity_of, time_of
 from p2pmed.medical.fhir.secrecy import secret_of
 from p2pmed.medical.patient.chart import PERIOD_WORDS
 from p2pmed.medical.record.typed_fields import (
@@ -193,10 +194,10 @@ def readings_of(members: Mapping[str, Any]) -> list[Reading]:
     by_code = {each.code: each for each in usual().measurements}
     found = []
     for part in (members, *objects(members.get("component"))):
-        quantity = part.get("valueQuantity")
+        quantity = quantity_of(part)
         value = quantity.get("value") if isinstance(quantity, dict) else None
         unit = quantity.get("code") if isinstance(quantity, dict) else None
-        for code in codes_in(part.get("code")):
+        for code in own_codes(part):
             if code in by_code and (value is None or unit == by_code[code].unit):
                 number = decimal_of(value) if isinstance(value, Number) else None
                 word = plain(part.get("valueString"))
@@ -210,7 +211,7 @@ def about_of(members: Mapping[str, Any], patient: bytes) -> About:
     """To which visit an Observation of ours belongs."""
     named = members.get("encounter")
     visit = plain(named.get("reference")).rpartition("/")[2] if isinstance(named, dict) else ""
-    return About(patient=patient, visit=visit, at=plain(members.get("effectiveDateTime")))
+    return About(patient=patient, visit=visit, at=time_of(members))
 
 
 def condition(about: About, text: str) -> bytes:

@@ -80,8 +80,8 @@ from p2pmed.medical.care.visits.usual import Level, usual
 from p2pmed.medical.care.visits.whole import WholeVisits
 from p2pmed.medical.care.visits.withheld import VisitRecords, WithheldEntries
 from p2pmed.medical.clinic_time import doubts_of_today, local_time
-from p2pmed.medical.fhir.display.codes import codes_in
 from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.fhir.reading import own_codes
 from p2pmed.medical.fhir.resources import occurred_ms
 from p2pmed.medical.fhir.secrecy import also_closing
 from p2pmed.medical.parts import delegate
@@ -747,7 +747,7 @@ class Visits:
         now = replace(now, about=replace(now.about, visit=visit))
         found = [each for each in resources if each["resourceType"] == "Observation"]
         readings = [reading for each in found for reading in fhir.readings_of(each)]
-        told = tuple(e["valueString"] for e in found if SIGN in codes_in(e.get("code")))
+        told = tuple(e["valueString"] for e in found if SIGN in own_codes(e))
         pregnancy = await self._pregnancy(now, moved)
         danger = _danger(replace(now, told=(*now.told, *told)), pregnancy, (), readings)
         marked = " ".join(e["code"]["text"] for e in resources if e["resourceType"] == "Flag")

@@ -11,6 +11,7 @@ from typing import Any, Final
 from p2pmed.functions.finding import day_of
 from p2pmed.medical.fhir.display.codes import codes_in, codings_of, concept_text
 from p2pmed.medical.fhir.display.parts import objects, plain
+from p2pmed.medical.fhir.reading import own_codes, status_of
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.insurance.scheme.terms import Item, Product
 from p2pmed.medical.patient.chart import Source
@@ -83,7 +84,7 @@ def visits_in(
     found = []
     apart = {day: loose.pop(day) for day in list(loose) if day is not None and is_apart(day)}
     for record, members in records:
-        if members.get("resourceType") != "Encounter" or members.get("status") in _NO_CARE_YET:
+        if members.get("resourceType") != "Encounter" or status_of(members) in _NO_CARE_YET:
             continue
         first, kind = day_of(occurred_day(members)), next(codes_in(members.get("class")), "")
         ends = [day_of(plain(each.get("end"))) for each in objects([members.get("period")])]
@@ -123,7 +124,7 @@ def is_excluded(product: Product, visit: Visit) -> bool:
         code.upper().replace(".", "")
         for _, members in visit.parts
         if members.get("resourceType") == "Condition"
-        for code in codes_in(members.get("code"))
+        for code in own_codes(members)
     )
     return any(code.startswith(product.terms.excluded) for code in codes)
 
@@ -143,7 +144,7 @@ def found_in(
         yield Found(name=own.name, item=own.code, units=max(1, nights))
     for record, members in visit.parts:
         resource = plain(members.get("resourceType"))
-        if resource not in _DONE or members.get("status") not in _STATUSES:
+        if resource not in _DONE or status_of(members) not in _STATUSES:
             continue
         concept = members.get(_DONE[resource])
         text, is_medicine = concept_text(concept), resource == "MedicationDispense"

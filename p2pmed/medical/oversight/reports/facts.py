@@ -19,6 +19,7 @@ from p2pmed.medical.fhir.display.standing import is_of_another, stands_in_summar
 from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.fhir.display.values import quantity_text
 from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.fhir.reading import own_codes, quantity_of, status_of
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.oversight.reports.diagnoses import codes_named, is_clinical, is_denied
 from p2pmed.medical.patient.chart.pregnancy_clues import REASON, TOLD_IN, Says, clues_in
@@ -135,7 +136,7 @@ def facts_in(record: OpenedRecord) -> Iterator[Fact]:
 
 def _clues(record: OpenedRecord, members: Mapping[str, Any]) -> Iterator[dict[str, Any]]:
     is_care = record.type != "Procedure" and not _is_test(members)
-    is_care &= record.type != "Encounter" or members.get("status") == "finished"
+    is_care &= record.type != "Encounter" or status_of(members) == "finished"
     for clue in clues_in(record.id, members):
         mark = "contact" if is_care and clue.says is Says.PREGNANT else ""
         numbers = int(clue.says), clue.moment, clue.begun
@@ -143,7 +144,7 @@ def _clues(record: OpenedRecord, members: Mapping[str, Any]) -> Iterator[dict[st
 
 
 def _said(record: OpenedRecord, members: Mapping[str, Any]) -> Iterator[dict[str, Any]]:
-    if record.type == "Encounter" and members.get("status") == "finished":
+    if record.type == "Encounter" and status_of(members) == "finished":
         codes = [code for each in objects(members.get("reasonCode")) for code in _codes(each)]
         visit, start = plain(members.get("id")), (members.get("period") or {}).get("start")
         at = moment_of({"effectiveDateTime": start})
@@ -163,7 +164,7 @@ def _said(record: OpenedRecord, members: Mapping[str, Any]) -> Iterator[dict[str
         }
     elif record.type == "Observation" and not is_from_home(members):
         yield from _observed(record, members)
-    elif record.type in _GIVEN and members.get("status") == "completed":
+    elif record.type in _GIVEN and status_of(members) == "completed":
         concept = members.get("medicationCodeableConcept")
         yield {"what": "given", "codes": tuple(codes_in(concept)), "text": concept_text(concept)}
     elif record.type == "Immunization":
@@ -178,16 +179,16 @@ def _is_test(members: Mapping[str, Any]) -> bool:
 
 
 def _observed(record: OpenedRecord, members: Mapping[str, Any]) -> Iterator[dict[str, Any]]:
-    codes = tuple(codes_in(members.get("code")))
+    codes = tuple(own_codes(members))
     words = plain(members.get("valueString")) or concept_text(members.get("valueCodeableConcept"))
     if REASON in codes:
         yield {"what": "reason", "codes": _codes({"text": words})}
     elif _is_test(members) and any(name.startswith("value") for name in members):
         marks = (mark for mark, form in _RESULTS.items() if re.fullmatch(form, words.lower()))
         text, mark = concept_text(members.get("code")), next(marks, "unclear")
-        result = words or quantity_text(members.get("valueQuantity"))
+        result = words or quantity_text(quantity_of(members))
         yield {"what": "test", "codes": codes, "text": text, "mark": mark, "result": result}
-    elif not _PRESSURES.isdisjoint(codes) and members.get("status") != "preliminary":
+    elif not _PRESSURES.isdisjoint(codes) and status_of(members) != "preliminary":
         for each in facts_of(record.raw, record=record.id, told=0, mine=True):
             if each.what is What.MEASURED and each.code in ("upper", "lower") and each.value:
                 yield {"what": each.code, "numbers": (float(each.value),)}

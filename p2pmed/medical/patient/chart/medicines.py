@@ -13,6 +13,7 @@ from typing import Any, Final, TypeAlias
 from p2pmed.medical.fhir.display.codes import concept_text
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.standing import is_only_planned, is_over
+from p2pmed.medical.fhir.reading import status_of
 from p2pmed.medical.patient.chart.sources import (
     Ended,
     Item,
@@ -56,7 +57,7 @@ def bars_by_name(barred: Item, medicine: Item) -> bool:
 
 def is_stop(members: Mapping[str, Any]) -> bool:
     """Whether a resource says that the patient no longer takes a medicine."""
-    return (members.get("resourceType"), members.get("status")) == (STATED, "stopped")
+    return (members.get("resourceType"), status_of(members)) == (STATED, "stopped")
 
 
 def medicines_of(
@@ -176,7 +177,7 @@ def _not_replaced(group: Sequence[tuple[str, Item]], today: date) -> list[Item]:
     """
     newest: dict[tuple[str, str, bool], str] = {}
     for begun, each in group:
-        sure = not is_only_planned(each.resource) and each.resource.get("status") != "intended"
+        sure = not is_only_planned(each.resource) and status_of(each.resource) != "intended"
         if sure and begun <= str(today):
             dose = _strength(each), dose_text(each.resource), each.state is not State.NONE
             newest[dose] = max(newest.get(dose, ""), begun)

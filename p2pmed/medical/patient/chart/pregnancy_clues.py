@@ -12,6 +12,7 @@ from p2pmed.medical.fhir.display.codes import codes_in, codings_of, concept_text
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.sections import is_certificate
 from p2pmed.medical.fhir.display.standing import is_over
+from p2pmed.medical.fhir.reading import own_codes, status_of
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart.sources import UNSURE, first_day, moment_of
 
@@ -133,7 +134,7 @@ _NEGATIVE: Final = re.compile(r"neg|n[eé]gati[fv][eo]?|-|阴性|سلبي")
 def clues_in(record: bytes, members: Mapping[str, Any]) -> Iterator[Clue]:
     """What the resource says, each with the day on which it was so."""
     kind = plain(members.get("resourceType"))
-    if kind not in TOLD_IN or members.get("status") in ("planned", "preparation"):
+    if kind not in TOLD_IN or status_of(members) in ("planned", "preparation"):
         return
     says, begun, day = None, 0, ""
     if kind == "Observation":
@@ -159,7 +160,7 @@ def clues_in(record: bytes, members: Mapping[str, Any]) -> Iterator[Clue]:
 
 def is_pregnancy(members: Mapping[str, Any]) -> bool:
     """Whether a Condition is a pregnancy itself, and not one of its complaints."""
-    codes = list(codes_in(members.get("code")))
+    codes = list(own_codes(members))
     is_itself = not codes or any(map(_ITSELF.match, codes))
     return is_itself and _said(members.get("code")) is Says.PREGNANT
 

@@ -7,9 +7,9 @@ from datetime import date
 from fractions import Fraction
 from typing import Any, Final
 
-from p2pmed.medical.fhir.display.codes import codes_in
 from p2pmed.medical.fhir.display.parts import plain
 from p2pmed.medical.fhir.json import decimal_of
+from p2pmed.medical.fhir.reading import own_codes, quantity_of, status_of
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart.age import Age
 from p2pmed.medical.patient.chart.sources import Source, State, first_day, moment_of
@@ -48,7 +48,7 @@ def weight_of(records: Iterable[Source], age: Age, today: date) -> Weight:
         if grams is None:
             continue
         text = occurred_day(members)
-        day, sure = first_day(text) or date.min, members.get("status") != "preliminary"
+        day, sure = first_day(text) or date.min, status_of(members) != "preliminary"
         if day <= today:
             found.append((day, moment_of(members), sure, -grams, record, text))
     if not found:
@@ -67,8 +67,8 @@ def weight_of(records: Iterable[Source], age: Age, today: date) -> Weight:
 
 
 def _grams(members: Mapping[str, Any]) -> Fraction | None:
-    quantity = members.get("valueQuantity")
-    if not isinstance(quantity, dict) or CODES.isdisjoint(codes_in(members.get("code"))):
+    quantity = quantity_of(members)
+    if not isinstance(quantity, dict) or CODES.isdisjoint(own_codes(members)):
         return None
     units = (plain(quantity.get(each)).strip().lower() for each in ("code", "unit"))
     unit = next((GRAMS[each] for each in units if each in GRAMS), 0)

@@ -17,6 +17,7 @@ from typing import Any, Final
 from p2pmed.errors import InvalidTransaction
 from p2pmed.medical.fhir.display.sections import SECTIONS, codes_of
 from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.fhir.reading import status_of
 from p2pmed.medical.patient.summaries.summary_document import SUMMARY, references_in
 
 FAULTS_MAX: Final = 100
@@ -182,7 +183,7 @@ def _of_entry(
     if not isinstance(resource, dict):
         return
     yield from _lacking(resource, DEMANDS.get(str(resource.get("resourceType")), ()), where + ".")
-    if resource.get("resourceType") == "Flag" and resource.get("status") != "active":
+    if resource.get("resourceType") == "Flag" and status_of(resource) != "active":
         yield f"{where}.status: not active"
     for name in references_in(resource):
         if not name.startswith(("#", "http://", "https://")) and _resolved(name, entries) is None:

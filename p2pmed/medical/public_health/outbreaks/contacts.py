@@ -11,10 +11,10 @@ from typing import Final
 
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.views import OpenedRecord, Row, View
-from p2pmed.medical.fhir.display.codes import codes_in
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.standing import stands_in_summary
 from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.fhir.reading import own_codes, time_of
 from p2pmed.medical.oversight.reports.facts import ordinal
 from p2pmed.medical.public_health.outbreaks.rules import Threshold
 from p2pmed.medical.public_health.outbreaks.signals import date_of
@@ -79,8 +79,8 @@ def _rows(record: OpenedRecord) -> Iterator[Row]:
     if record.type != "Observation" or SYSTEM.encode() not in record.raw:
         return
     members = parse(record.raw, "record")
-    day = ordinal(plain(members.get("effectiveDateTime"))) - EPOCH.toordinal()
-    codes, value = set(codes_in(members.get("code"))), plain(members.get("valueString"))
+    day = ordinal(time_of(members)) - EPOCH.toordinal()
+    codes, value = set(own_codes(members)), plain(members.get("valueString"))
     if day < 0 or not stands_in_summary(members):
         return
     if _FOLLOWED in codes:

@@ -14,6 +14,7 @@ from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.standing import stands_in_summary
 from p2pmed.medical.fhir.display.stored import death_of
 from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.fhir.reading import time_of
 from p2pmed.medical.record.typed_fields import fhir_json, reference
 
 SYSTEM: Final = "urn:p2pmed:outcome"
@@ -86,7 +87,7 @@ def _rows(record: OpenedRecord) -> Iterator[Row]:
         each["code"]["coding"][0]["code"]: each.get("valueInteger", each.get("valueBoolean"))
         for each in members["component"]
     }
-    day = day_of(plain(members.get("effectiveDateTime")))
+    day = day_of(time_of(members))
     yield "outcome_answer", name, day, *map(said.get, _ASKED), record.written_ms
 
 

@@ -29,7 +29,7 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.aio.threads import MANY
 from p2pmed.aio.turns import give_way
 from p2pmed.errors import DecodeError, Denied, LocalProtocolError, P2pmedError
-from p2pmed.functions.deciding import DECISION, Decision, decision
+from p2pmed.functions.deciding import DECISION, decision
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.record.access.reading_notes import TAGS_MAX, ReadingNotes
@@ -64,7 +64,6 @@ LISTED_KEPT: Final = 16_384
 """Lines of lists that are remembered as audited; beyond that they are audited again."""
 
 log = logging.getLogger("p2pmed.medical")
-Decision.current_task = asyncio.current_task
 
 Batch = dict[bytes, list[tuple[Category, bytes]]]
 """Category and id of records by their patient."""

@@ -10,6 +10,7 @@ from typing import Any, Final
 from p2pmed.medical.fhir.display.codes import codes_in, concept_text
 from p2pmed.medical.fhir.display.parts import objects, one_line, plain
 from p2pmed.medical.fhir.labels import meta_of
+from p2pmed.medical.fhir.reading import status_of
 from p2pmed.medical.fhir.secrecy import secret_of
 from p2pmed.medical.record.access import recall_contacts
 from p2pmed.medical.record.typed_fields import fhir_json, reference
@@ -112,7 +113,7 @@ def warning_json(
 def given_in(members: Mapping[str, Any]) -> tuple[str, bool] | None:
     """The name of what a resource says was given, and whether that is a vaccine."""
     kind = members.get("resourceType")
-    if kind not in GIVEN or members.get("status") not in ("completed", "in-progress"):
+    if kind not in GIVEN or status_of(members) not in ("completed", "in-progress"):
         return None
     concept = members.get("vaccineCode") or members.get("medicationCodeableConcept")
     shown = [plain(each.get("display")) for each in objects([members.get("medicationReference")])]

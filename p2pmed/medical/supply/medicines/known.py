@@ -17,6 +17,7 @@ from p2pmed.medical.fhir.display.no_allergy import ALL, TO_MEDICINES, none_of
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.standing import is_of_another, stands_in_summary
 from p2pmed.medical.fhir.json import decimal_of
+from p2pmed.medical.fhir.reading import own_codes, quantity_of
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart import ALLERGY, Age, Chart, Ended, Item, Source, State
 from p2pmed.medical.patient.chart.allergies import REACTION, suspects_of
@@ -201,7 +202,7 @@ def _allergy(words: str, members: Mapping[str, Any]) -> Allergy:
     return Allergy(
         words=(
             concept_text(members.get("code")) or words,
-            *codes_in(members.get("code")),
+            *own_codes(members),
             *exactly,
         ),
         reaction=seen,
@@ -246,8 +247,8 @@ def _quantity(value: Any) -> Fraction | None:
 
 
 def _filtration(members: Mapping[str, Any]) -> Fraction | None:
-    quantity = members.get("valueQuantity")
-    if not isinstance(quantity, dict) or FILTRATION.isdisjoint(codes_in(members.get("code"))):
+    quantity = quantity_of(members)
+    if not isinstance(quantity, dict) or FILTRATION.isdisjoint(own_codes(members)):
         return None
     value = _quantity(quantity)
     return value * BELOW if value is not None and quantity.get("comparator") == "<" else value
