@@ -33,7 +33,7 @@ log = logging.getLogger("p2pmed.storage")
 MARK: Final = "rotten"
 """File of a home in which damage was met: its whole database is checked when it opens."""
 ALWAYS_BYTES_MAX: Final = 16 * 1024 * 1024
-"""A database up to this size is checked at every opening: a tenth of a second."""
+"""A database up to this size is checked at every opening."""
 ROWS_MAX: Final = 1_024
 """Damaged rows that are tried at one opening."""
 SHORT_BYTES_MAX: Final = 1_024
