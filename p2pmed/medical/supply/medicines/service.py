@@ -16,7 +16,7 @@ from fractions import Fraction
 from functools import partial
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
-from p2pmed.errors import ConfigError, Denied, P2pmedError
+from p2pmed.errors import Conflict, Denied, Invalid, NotFound, P2pmedError
 from p2pmed.functions.asked import Card, Patient, ReasonCode, Record, When
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.desk import Receipt
@@ -242,9 +242,9 @@ class Medicines:
         for row in body.medicines:
             before = known.get(row.code)
             if row.code in official:
-                raise ConfigError(say("{0}: an authority has published this row", row.name))
+                raise Conflict(say("{0}: an authority has published this row", row.name))
             if before is not None and listing.differs(before, row):
-                raise ConfigError(
+                raise Conflict(
                     say("{0}: its code stands for {1}", row.name, before.name),
                     hint="another strength or unit needs a code of its own",
                 )
@@ -301,7 +301,7 @@ class Medicines:
             medicine=medicine, dose=dose, times=times, days=days, quantity=quantity, lot=lot
         )
         if not medicine.strip():
-            raise ConfigError("medicine: which one?", hint="see `p2pmed medicines list`")
+            raise Invalid("medicine: which one?", hint="see `p2pmed medicines list`")
         opened = await self._node.charts.open(patient)  # as the chart: nothing is written beside it
         return _told((await self.judge(patient, [wish], opened=opened))[0])
 
@@ -333,7 +333,7 @@ class Medicines:
         answered.
         """
         if card is not None and card.patient != patient:
-            raise ConfigError("that card is another patient's")
+            raise Invalid("that card is another patient's")
         wish = Wish(
             medicine=medicine, dose=dose, times=times, days=days, quantity=quantity, lot=lot
         )
@@ -350,13 +350,13 @@ class Medicines:
         must_be_one(wish.medicine)
         now = self._node.desk.now_ms()
         if at is not None and at > now:
-            raise ConfigError("day: it has not come yet")
+            raise Invalid("day: it has not come yet")
         written, moment = Together(self._node, patient), local_time(at or now)
         giving = await self.hand_out(written, patient, [wish], at=moment, because=because, **more)
         if giving.stopped:
             raise giving.stopped[0].refusal(because)
         if not giving.given:
-            raise ConfigError("medicine: which one?", hint="see `p2pmed medicines list`")
+            raise Invalid("medicine: which one?", hint="see `p2pmed medicines list`")
         return (await written.write())[0], giving.given[0]
 
     async def hand_out(
@@ -607,10 +607,10 @@ class Medicines:
         node, message = self._node, digest("prescription", cbor.encode(list(said)))
         for person in second:
             if person.person == node.sessions.actor:
-                raise ConfigError("a second person is needed, and these are your own keys")
+                raise Invalid("a second person is needed, and these are your own keys")
             unable = qualified(node.state(), person.person, "prescribe", node.desk.now_ms())
             if unable is not None:
-                raise ConfigError(say("the second person may not prescribe: {0}", unable.meaning))
+                raise Invalid(say("the second person may not prescribe: {0}", unable.meaning))
         return tuple(person.countersign(node.network, PURPOSE, message) for person in second)
 
     def seconded(self, second: Sequence[Signer], judged: Judged) -> str:
@@ -699,7 +699,7 @@ class Medicines:
         entry = self._node.find(record)
         opened = await self._node.patients.opened(entry) if entry is not None else None
         if entry is None or opened is None or opened[0] != "MedicationDispense":
-            raise ConfigError("that record is no medicine that was given here")
+            raise NotFound("that record is no medicine that was given here")
         patient, dispense = entry.envelope.subject, await parsed(opened[1])
         return await self.withdraw(patient, record, dispense, reason="typing-error")
 
@@ -799,14 +799,12 @@ class Medicines:
         node = self._node
         me = member(node.state(), node.key)
         if me is not None and {role.value for role in CLINICS}.isdisjoint(me.roles):
-            raise ConfigError("only a clinic or a hospital confirms the starter set")
+            raise Invalid("only a clinic or a hospital confirms the starter set")
         unable = qualified(node.state(), node.sessions.actor, "prescribe", node.desk.now_ms())
         if unable is not None:
-            raise ConfigError(
-                say("only somebody who may prescribe confirms it: {0}", unable.meaning)
-            )
+            raise Invalid(say("only somebody who may prescribe confirms it: {0}", unable.meaning))
         if not by.strip():
-            raise ConfigError("by: who has read it, and answers for it here?")
+            raise Invalid("by: who has read it, and answers for it here?")
         return await self._adopt({part: " ".join(by.split())})
 
     async def _adopt(self, parts: Mapping[StarterPart, str]) -> Receipt:
