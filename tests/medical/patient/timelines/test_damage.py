@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import sqlite3
 from contextlib import closing
 from pathlib import Path
@@ -19,6 +20,7 @@ from p2pmed.medical.supply.medicines.checks import MISSING
 from p2pmed.world import Space
 from tests.medical.care.prescriptions.test_prescriptions import registered
 from tests.medical.patient.timelines.test_arrivals import weight
+from tests.web.pages.test_two_places import signed_in
 
 
 def rot(home: Path, space: Space, key: bytes) -> None:
@@ -55,6 +57,13 @@ async def test_the_rest_is_shown_and_called_incomplete(
         assert (chart.missing, chart.closed, chart.grams) == (1, False, 70_000)
         assert chart.must_not_have.state is (State.CLOSED if what == "allergy" else State.KNOWN)
         assert MISSING in (await node.medicines.screen(patient, "paracetamol 500 mg")).unchecked
+        if (what, space) == ("allergy", Space.ENTRY):
+            async with signed_in(node) as clinic:
+                await clinic.post("/signin", person="keeper", words=PASSPHRASE, to="/find")
+                _, _, found = await clinic.post("/find", who="Wang")
+                page = await clinic.get(re.search(r'href="(/p/[^/"]+)', found)[1])
+            assert "This record is not complete" in page
+            assert "not asked yet" not in page
 
 
 async def test_erasure_clears_the_spare_keys_of_that_patient(make_home: Any) -> None:
