@@ -410,7 +410,7 @@ class Drugs:
             raise Invalid("that card is another patient's")
         code = read_code(self._desk, gtin, serial=serial or "", lot=lot, needed=("serial",))
         part = self._part(code, product_of(self._desk.state(), code.gtin), quantity, full)
-        records, receipt, held = Together(self._node, patient), None, None
+        records = Together(self._node, patient)
         with with_card(self._node, card):
             # An announcement naming the patient beside the pack would tell everybody who got it.
             dead = await self._node.people.died(patient, unnamed=True)
@@ -418,15 +418,9 @@ class Drugs:
             handing, named, judged, warning = await self._prepared(records, patient, code, asked)
             unchecked = self._gaps(patient, drug or self.name_of(gtin), judged)
             expired = self._is_expired(code.gtin, code.serial)
-            if warning:
-                with suppress(Denied, ConfigError):  # closed here, or refused: as any other pack
-                    records.add(warning)
-                    if dispensed.hold_back(self._node, records, handing):
-                        held = HeldPack(id=self._desk.held_back.among(records.local)[-1].id)
-                        receipt = (await records.write())[-1]
+            receipt, held = await self._held_back(records, handing, warning)
         pack, body = Pack(gtin=code.gtin, serial=code.serial), handing.body
         if receipt is None:
-            held = None
             receipt = await self._desk.submit(body, patient=handing.subject)
             if records and receipt.verdict.applied:  # under older rules, which name the patient
                 await records.write()
@@ -443,6 +437,18 @@ class Drugs:
             at_fault=self._at_fault(receipt, [pack]),
             held_back=held,
         )
+
+    async def _held_back(
+        self, records: Together, handing: dispensed.Handing, warning: bytes
+    ) -> tuple[Receipt, HeldPack] | tuple[None, None]:
+        """Write a warning, if there is one, into the record and hold its pack back."""
+        if warning:
+            with suppress(Denied, ConfigError):  # closed here, or refused: as any other pack
+                records.add(warning)
+                if dispensed.hold_back(self._node, records, handing):
+                    held = HeldPack(id=self._desk.held_back.among(records.local)[-1].id)
+                    return (await records.write())[-1], held
+        return None, None
 
     async def hand_out(
         self,
