@@ -301,6 +301,7 @@ WHOLE = {
     "inner": "it is what a node is made of",
     "joining/adoption": "it opens and closes a county's nodes in adopted villages",
     "joining/joining": "it opens and closes a node",
+    "joining/node_thread": "it opens and closes a node in a thread",
     "news": "it wakes the services that wait for news",
     "node": "it is the node",
     "operations": "a face calls any service of a node",

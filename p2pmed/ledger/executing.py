@@ -121,10 +121,7 @@ class Executor:
             layer.put(TIP_ROWS + tip.lane.to_bytes(), (tip.seq + 1).to_bytes(8, "big") + tip.id)
         ordered = order_entries(entries)
         self._read_clocks(layer, epoch, ordered)
-        parent_ms = below.time_ms
-        if not tail and (back := layer.get(_BACK)) is not None:
-            parent_ms = int.from_bytes(back, "big", signed=True)
-            layer.delete(_BACK)
+        parent_ms = below.time_ms if tail else _take_parent_time(layer, below)
         time_ms = least_ms = self._block_time(layer, epoch, seat, clock, parent_ms)
         if present is not None and machine.edition >= PRESENT_SINCE:
             time_ms = max(least_ms, present)
@@ -139,11 +136,7 @@ class Executor:
             effects=shared,
         )
         verdicts = [self._apply(machine, entry, layer, context) for entry in ordered]
-        old, added = below.state.get, layer.added  # of most rows the disk need not be asked
-        changes = [
-            (key, None if key in added else old(key), new) for key, new in layer.writes.items()
-        ]
-        total = lthash.changed(below.total, changes)
+        total = _total(layer, below)
         body = _content(layer, total, tips, ordered, verdicts, clock, time_ms)
         header = Header(
             version=1,
@@ -203,6 +196,21 @@ class Executor:
             wall = walls.get(validator.node)
             if wall is not None:
                 layer.put(_CLOCK + validator.node, wall.to_bytes(8, "big", signed=True))
+
+
+def _take_parent_time(layer: Layer, below: Below) -> int:
+    """The parent's time, or the one that it was set back to, which counts once."""
+    if (back := layer.get(_BACK)) is None:
+        return below.time_ms
+    layer.delete(_BACK)
+    return int.from_bytes(back, "big", signed=True)
+
+
+def _total(layer: Layer, below: Below) -> lthash.StateHash:
+    """The sum of the state after the writes of ``layer``."""
+    old, added = below.state.get, layer.added  # of most rows the disk need not be asked
+    changes = [(key, None if key in added else old(key), new) for key, new in layer.writes.items()]
+    return lthash.changed(below.total, changes)
 
 
 def set_time_back(view: View, epoch: Epoch, time_ms: int) -> None:
