@@ -13,7 +13,7 @@ FOLDER ?= p2pmed-stick
 # Images for containers often set it, and then each process that is started compiles p2pmed anew.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: demo test test-rest test-all check stick docs lint types clean
+.PHONY: demo test test-rest test-all check stick reference docs lint types clean
 
 $(VENV)/.installed: pyproject.toml
 	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' \
@@ -51,6 +51,11 @@ check: lint test
 # FOLDER, on a stick: p2pmed and all that it needs, to be installed without internet.
 stick: $(VENV)/.installed
 	$(BIN)/python tools/make_stick.py $(FOLDER)
+
+# What is generated from the declarations, and committed.
+reference: $(VENV)/.installed
+	$(BIN)/python -m p2pmed.cli.table
+	$(BIN)/python docs/_ext/generated.py
 
 docs: $(VENV)/.installed
 	$(BIN)/python -m pip install --quiet --group docs

@@ -1,0 +1,29 @@
+"""Write the reference pages that are committed: the library's interface, and one for each function.
+
+Run ``make reference`` after changing an operation or a public docstring; a test compares the pages.
+"""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import function_pages
+import library_page
+
+REFERENCE = Path(__file__).parents[1] / "reference"
+NOTE = "<!-- Generated from the code by `make reference`. Do not edit. -->\n\n"
+
+
+def pages() -> dict[Path, str]:
+    """Each page's path and text."""
+    made = {REFERENCE / "library.md": library_page.page()}
+    made |= {REFERENCE / "functions" / name: text for name, text in function_pages.pages().items()}
+    return {path: NOTE + text for path, text in made.items()}
+
+
+if __name__ == "__main__":
+    for old in (REFERENCE / "functions").glob("*.md"):
+        old.unlink()
+    for path, text in pages().items():
+        path.parent.mkdir(exist_ok=True)
+        path.write_text(text, encoding="utf-8")

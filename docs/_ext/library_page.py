@@ -1,0 +1,99 @@
+"""The page of what ``p2pmed`` and ``p2pmed.testing`` export: signatures and docstrings.
+
+Both are read from the source, so that the page is the same on every version of Python.
+"""
+
+from __future__ import annotations
+
+import ast
+import importlib
+import inspect
+import textwrap
+from collections.abc import Iterator
+from itertools import pairwise
+from typing import Any
+
+from docstrings import cell, markdown
+
+HEAD = """\
+# The library's Python interface
+
+What `p2pmed` exports, what applications build on in `p2pmed.functions`, and the test tools.
+The medical services have [a page each](functions/index.md).
+"""
+PACKAGES = ("p2pmed", "p2pmed.functions", "p2pmed.testing")
+Definition = ast.FunctionDef | ast.AsyncFunctionDef
+
+
+def page() -> str:
+    """The whole page."""
+    parts = [HEAD]
+    for package in PACKAGES:
+        module = importlib.import_module(package)
+        parts.append(f"## {package}\n")
+        named = {name: getattr(module, name) for name in sorted(module.__all__, key=str.lower)}
+        defined = {name: found for name, found in named.items() if _source_of(found)}
+        parts += [_entry(name, found) for name, found in defined.items()]
+        if others := [f"`{name}`" for name in named if name not in defined]:
+            parts.append(f"### Other names of {package}\n\n{', '.join(others)}.\n")
+    return "\n".join(parts)
+
+
+def _source_of(found: Any) -> ast.stmt | None:
+    is_defined = inspect.isclass(found) or inspect.isfunction(found)
+    if not is_defined or not found.__module__.startswith("p2pmed"):
+        return None
+    try:
+        return ast.parse(textwrap.dedent(inspect.getsource(found))).body[0]
+    except OSError:  # made at run time
+        return None
+
+
+def _entry(name: str, found: Any) -> str:
+    node = _source_of(found)
+    assert isinstance(node, ast.ClassDef | Definition)
+    parts = [f"### `{name}`"]
+    if isinstance(node, Definition):
+        parts.append(f"`{_signature(node)}`")
+    parts.append(markdown(ast.get_docstring(node) or ""))
+    if isinstance(node, ast.ClassDef):
+        own = [_source_of(each) for each in reversed(found.__mro__) if _shows(each, found)]
+        rows = dict(row for each in own if isinstance(each, ast.ClassDef) for row in _members(each))
+        if rows:
+            lines = (f"| `{cell(member)}` | {cell(about)} |" for member, about in rows.items())
+            parts.append("\n".join(["| member | |", "|---|---|", *lines]))
+    return "\n\n".join(filter(None, parts)) + "\n"
+
+
+def _shows(base: type, found: type) -> bool:
+    """Whether to list a base's members with the class: not if it is exported, or generic."""
+    exported = (importlib.import_module(package).__all__ for package in PACKAGES)
+    is_elsewhere = any(base.__name__ in names for names in exported)
+    is_generic = base.__module__ in ("p2pmed.values", "p2pmed.node.service_types")
+    return base is found or not (is_elsewhere or is_generic)
+
+
+def _members(node: ast.ClassDef) -> Iterator[tuple[str, str]]:
+    """Public fields, and public methods that have a docstring."""
+    for each, after in pairwise([*node.body, None]):
+        if isinstance(each, Definition) and not each.name.startswith("_"):
+            if about := ast.get_docstring(each):
+                yield _signature(each), about.partition("\n\n")[0]
+        elif isinstance(each, ast.AnnAssign | ast.Assign):
+            written = ast.unparse(each)
+            told = after.value if isinstance(after, ast.Expr) else None
+            if not written.startswith("_") and len(written) < 120:
+                yield written, str(told.value) if isinstance(told, ast.Constant) else ""
+
+
+def _signature(node: Definition) -> str:
+    returns = ast.unparse(node.returns) if node.returns else ""
+    if any("property" in ast.unparse(each) for each in node.decorator_list):
+        return f"{node.name}: {returns}"
+    arguments = ast.unparse(node.args).removeprefix("self").removeprefix("cls").removeprefix(", ")
+    is_block = any("asynccontextmanager" in ast.unparse(each) for each in node.decorator_list)
+    if is_block:
+        given = returns.partition("[")[2].removesuffix("]")
+        return f"async with {node.name}({arguments}) as {given}"
+    called = f"{'await ' if isinstance(node, ast.AsyncFunctionDef) else ''}{node.name}({arguments})"
+    return called if returns in ("", "None") else f"{called} -> {returns}"
