@@ -13,6 +13,7 @@ from typing import Any, Final
 
 import cbor2
 
+from p2pmed.ledger.block import detach_effects
 from p2pmed.ledger.lane import LaneRow
 from p2pmed.testing.disk import SimDisk
 from p2pmed.wire import codec
@@ -38,7 +39,9 @@ def lacking(
         if value is None or not (key[_RAFT_KIND_AT] == 3 if is_raft else key[_OWN_AT] == ord("b")):
             continue
         block: Any = cbor2.loads(value)[2] if is_raft else cbor2.loads(value)
-        for author, incarnation, seq, _ in cbor2.loads(block[1])[1] if block else ():
+        for author, incarnation, seq, _ in (
+            cbor2.loads(detach_effects(block[1])[0])[1] if block else ()
+        ):
             lane = author + incarnation
             if author in suspects or holds(own, lane, seq):
                 continue
