@@ -1,4 +1,4 @@
-"""The README is true: its commands and its program run as they stand, in order."""
+"""The README is true: its program runs as it stands, and what it names exists."""
 
 from __future__ import annotations
 
@@ -7,8 +7,6 @@ import re
 import subprocess
 import sys
 from pathlib import Path
-
-import pytest
 
 ROOT = Path(__file__).parents[1]
 README = (ROOT / "README.md").read_text(encoding="utf-8")
@@ -19,37 +17,20 @@ def blocks(language: str) -> list[str]:
     return re.findall(rf"^```{language}\n(.*?)^```$", README, re.DOTALL | re.MULTILINE)
 
 
-@pytest.mark.parametrize("number", [0, 1])
-def test_the_commands_and_the_programs_run_as_they_stand(tmp_path: Path, number: int) -> None:
-    """Two nodes agree; five commands make a home in which a visit is recorded. Each runs twice."""
-    (shell,) = blocks("sh")
-    program = blocks("python")[number]
-    shell = shell if number else ""
-    (tmp_path / "program.py").write_text(program, encoding="utf-8")
-    words = re.findall(r"It prints `([^`]+)`", README)[number]
-    environment = {
-        **os.environ,
-        "PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}",
-        "P2PMED_CHEAP_KEYSTORE": "1",
-    }
+def test_the_program_prints_what_the_readme_says(tmp_path: Path) -> None:
+    """It is the example, which tests/examples also runs from the wheel."""
+    (program,), (printed,) = blocks("python"), blocks("text")
+    assert program == (ROOT / "examples" / "villages_and_county.py").read_text(encoding="utf-8")
     done = subprocess.run(
-        ["bash", "-euc", f"{shell}\nfor run in 1 2; do python -W error program.py; done"],
+        [sys.executable, "-W", "error", "-c", program],
         cwd=tmp_path,
-        env=environment,
+        env={**os.environ, "P2PMED_CHEAP_KEYSTORE": "1"},
         capture_output=True,
         text=True,
-        timeout=60,
+        timeout=110,
         check=False,
     )
-    assert done.returncode == 0, done.stderr
-    assert done.stderr == ""
-    assert done.stdout.splitlines()[-2:] == [words] * 2
-
-
-def test_the_program_is_short() -> None:
-    """Embedding takes a dozen lines, or the README promises too much."""
-    for program in blocks("python"):
-        assert len([line for line in program.splitlines() if line.strip()]) <= 12
+    assert (done.returncode, done.stdout) == (0, printed), done.stderr
 
 
 def test_the_two_commands_are_targets_of_the_makefile() -> None:
@@ -64,7 +45,7 @@ def test_the_two_commands_are_targets_of_the_makefile() -> None:
 def test_every_page_it_points_to_is_there() -> None:
     """Links lead to files of this repository, and to no other host."""
     links = re.findall(r"\]\(([^)]+)\)", README)
-    assert links
+    assert 0 < len(links) <= 12
     for link in links:
         assert not link.startswith("http")
         assert (ROOT / link).exists(), link

@@ -434,10 +434,12 @@ SPECIAL_CASES = {
     "Actor": "a node of the demo, which is a real node in a process of its own",
     "ClinicFrame": "the frame of pages, whose hooks an application overrides",
     "ClinicLanguage": "a language that also says what records hold",
+    "LoneDevices": "a simulation whose devices never connect, with its own checks",
     "MedicalDesk": "the desk of a node that has patients",
     "Shredding": "the erasures of a node that has patients",
     "StoreShelf": "a shelf whose files move on to a store",
     "VisitRecords": "a batch of records that keeps back what it has no key for",
+    "_Top": "the parser of the command's name, whose help is a short page",
     "_SmallEpoch": "an epoch with an injected defect",
 }
 """Classes that are the only heir of a base in another file, and really are a kind of it."""

@@ -158,7 +158,11 @@ class Attaching:
 
     def _drop_later(self, turn: Turn, file: bytes) -> None:
         self._disk.stage(Space.LOCAL, DROPPED + file, b"")
-        turn.when_durable(lambda later: self._delete_if_dropped(later, file))
+
+        def then(later: Turn) -> None:
+            self._delete_if_dropped(later, file)
+
+        turn.when_durable(then)
 
     def start(self, turn: Turn) -> None:
         """Finish the deletions that a stop or a power cut interrupted."""

@@ -91,7 +91,7 @@ def _repair_lanes(disk: Disk, network: bytes) -> None:
     }
     for key in (key for key, is_damaged in rows.items() if is_damaged):
         disk.stage(Space.LANE, key, None)
-    for number in set(range(len(rows))) - known:
+    for number in sorted(set(range(len(rows))) - known):
         first, end = place_of(number, 0), place_of(number + 1, 0)
         [(last, raw)] = disk.scan(Space.ENTRY, first, end, limit=1, reverse=True)
         lane = open_entry(disk.get(Space.ENTRY, first) or b"", network=network).lane.to_bytes()
