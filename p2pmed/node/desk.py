@@ -16,9 +16,10 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 from p2pmed.aio.threads import LONG_BYTES, OnLoop, by_size, in_thread
 from p2pmed.aio.turns import give_way
 from p2pmed.engine import Entropy
-from p2pmed.errors import ConfigError, Conflict
+from p2pmed.errors import ConfigError, Conflict, Invalid, LocalProtocolError
 from p2pmed.functions.clinic_days import ClinicDays
 from p2pmed.functions.desk import Desk, Device
+from p2pmed.functions.hooks import load
 from p2pmed.functions.roles import CARE, STOCK
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.identity.sealing import BoxSecret
@@ -35,11 +36,13 @@ from p2pmed.mesh.machine import MedicalMachine, kind_under
 from p2pmed.mesh.membership import member
 from p2pmed.node.access.staff_roles import allowed, has_role, require_role
 from p2pmed.node.admin.restored import RESTORED, accounts_logs, has_caught_up
+from p2pmed.node.bundled import FACILITY_KEYS, LIBRARY, is_medicine_installed
 from p2pmed.node.core.events import AboutFiles
 from p2pmed.node.core.trusted_time import REST_MS
 from p2pmed.node.functions import no_medicine
 from p2pmed.node.held_back import HeldBack
 from p2pmed.node.lookup import (
+    FACILITY,
     find_device,
     find_entry_id,
     find_place,
@@ -371,9 +374,27 @@ class NodeDesk:
         """The source of randomness for keys and encryption."""
         return self._node.inner.world.entropy
 
+    def readers_at(self, place: str) -> list[bytes]:
+        """The X25519 public keys of a facility, or of its devices; empty if none is known here."""
+        try:
+            return self._facility_keys(place)
+        except LocalProtocolError:
+            return []
+
     def reader(self, text: str) -> bytes:
         """Resolve a device's name, or a facility (``place:shan/mu``), to its encryption key."""
-        return find_reader(self._node.desk, text)
+        if not text.startswith(FACILITY):
+            return find_reader(self, text)
+        found = self._facility_keys(text.removeprefix(FACILITY))
+        if len(found) > 1:
+            raise Invalid(
+                "that facility has no key of its own yet",
+                hint="its staff make one with `p2pmed patient facility`",
+            )
+        return found[0]
+
+    def _facility_keys(self, place: str) -> list[bytes]:
+        return list(_of_medicine(FACILITY_KEYS)(self, place))
 
     def facility(self, text: str) -> str:
         """Resolve a facility's path (``shan/mu``), or a device's name, to the facility's path."""
@@ -481,8 +502,16 @@ class NodeDesk:
         """Read a file on the node's machine, of at most ``limit`` bytes. Raises ``ConfigError``."""
         return await asyncio.to_thread(_file, Path(path), limit)
 
+    @cached_property
+    def library(self) -> Library:
+        """The node's store of code systems, value sets, concept maps and forms."""
+        opened: Library = _of_medicine(LIBRARY)(self._node.sessions.folder)
+        return opened
+
     def close(self) -> None:
-        """The node has stopped."""
+        """Close the file of code systems and forms, if it was opened."""
+        if "library" in vars(self):
+            self.library.close()
 
     # --- patients: ``Desk`` says what each does -----------------------------------------------
 
@@ -495,18 +524,11 @@ class NodeDesk:
     async def patient(self, text: str) -> bytes:
         raise no_medicine()
 
-    def readers_at(self, place: str) -> list[bytes]:
-        return []
-
     async def hand(self, card: str, pin: str) -> Hand:
         raise no_medicine()
 
     @property
     def views(self) -> Views:
-        raise no_medicine()
-
-    @property
-    def library(self) -> Library:
         raise no_medicine()
 
     async def submit_fact(self, fact: Clinical) -> Receipt:
@@ -536,6 +558,13 @@ class NodeDesk:
     async def writing_about(self, patient: bytes) -> AbstractContextManager[None]:
         """A block in which people's words are filed as this patient has chosen."""
         return nullcontext()
+
+
+def _of_medicine(name: str) -> Any:
+    """A part of the medical package, loaded at its first use; refused if that is not installed."""
+    if not is_medicine_installed():
+        raise no_medicine()
+    return load(name)
 
 
 def _file(path: Path, limit: int) -> bytes:

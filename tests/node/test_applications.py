@@ -40,6 +40,26 @@ def test_a_node_and_the_web_frame_load_no_medicine():
     assert (done.returncode, done.stderr, done.stdout.strip()) == (0, "", "")
 
 
+async def test_the_library_and_a_facilitys_keys_need_no_medicine():
+    pytest.importorskip("p2pmed.medical")
+    async with (
+        local_network() as network,
+        p2pmed.open_node(
+            network.home("clinic", place="county/village"),
+            passphrase=PASSPHRASE,
+            medicine=False,
+            config=p2pmed.Config(host="127.0.0.1", port=0, discovery=False),
+        ) as node,
+    ):
+        await node.found_mesh()
+        await (await node.topic("news").publish(b"hello")).final(timeout=60)
+        desk, own = node.desk, node.desk.reader("clinic 1")
+        assert desk.readers_at("county/village") == [own]
+        assert desk.reader("place:county/village") == own
+        assert desk.readers_at("county/elsewhere") == []
+        assert await desk.library.read(lambda rows: rows.execute("SELECT 1").fetchone()) == (1,)
+
+
 class Board:
     def __init__(self, desk):
         self.desk = desk

@@ -4,18 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
-from functools import cached_property
 from typing import TYPE_CHECKING
 
-from p2pmed.errors import Invalid, LocalProtocolError
 from p2pmed.functions.finding import find_one
 from p2pmed.medical.patient.search.naming import named_patient
-from p2pmed.medical.record.access.case_texts import facility_parties
 from p2pmed.medical.record.access.refiled import is_closed_now
 from p2pmed.medical.record.typed_fields import check_patient
-from p2pmed.medical.runtime.library import Library, open_library
 from p2pmed.node.desk import NodeDesk
-from p2pmed.node.lookup import FACILITY
 
 if TYPE_CHECKING:
     from p2pmed.aio.receipts import Receipt
@@ -35,23 +30,6 @@ class MedicalDesk(NodeDesk):
     async def patient(self, text: str) -> bytes:
         return await named_patient(self._node, text)
 
-    def readers_at(self, place: str) -> list[bytes]:
-        try:
-            return facility_parties(self, place)
-        except LocalProtocolError:
-            return []
-
-    def reader(self, text: str) -> bytes:
-        if not text.startswith(FACILITY):
-            return super().reader(text)
-        found = facility_parties(self, text.removeprefix(FACILITY))
-        if len(found) > 1:
-            raise Invalid(
-                "that facility has no key of its own yet",
-                hint="its staff make one with `p2pmed patient facility`",
-            )
-        return found[0]
-
     def record(self, text: str, patient: bytes = b"") -> bytes:
         if not patient:
             return super().record(text)
@@ -64,14 +42,6 @@ class MedicalDesk(NodeDesk):
     @property
     def views(self) -> Views:
         return self._node.views
-
-    @cached_property
-    def library(self) -> Library:
-        return open_library(self._node.sessions.folder)
-
-    def close(self) -> None:
-        if "library" in vars(self):
-            self.library.close()
 
     async def submit_fact(self, fact: Clinical) -> Receipt:
         # The program that made it answers for its dates; ``patients.add`` asks about them.
