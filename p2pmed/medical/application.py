@@ -111,7 +111,7 @@ class Medicine(Application):
 
         sessions = node.sessions
         sessions.at_lock.append(partial(_forget_keys, node))
-        node.owed_audits = OwedAudits(node, sessions.folder)
+        node.owed_audits = OwedAudits(node, sessions.home)
         for part in SHARED:
             setattr(node, part.attribute, part.load()(node.context_of(part)))
         node.hooks = cast("Hooks", _Hooks(node))

@@ -43,6 +43,7 @@ from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.genesis import Genesis
 from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import Entry
+from p2pmed.node import bundled
 from p2pmed.node.access.sessions import Sessions
 from p2pmed.node.admin.findings import Findings
 from p2pmed.node.admin.neighbours import Neighbours
@@ -89,6 +90,9 @@ if TYPE_CHECKING:
     from p2pmed.node.laptops.service import Laptops
     from p2pmed.node.proofs.evidence import Evidence
     from p2pmed.node.service_types import Clinical
+    from p2pmed.node.shell import Shell
+    from p2pmed.storage.shelf import Shelf
+    from p2pmed.world import World
 
 __all__ = ["Happening", "Node", "open_node"]
 
@@ -135,28 +139,33 @@ class Node(MedicalServices):
 
     def __init__(
         self,
-        parts: Parts,
-        functions: tuple[Function, ...] = (),
+        shell_of: Callable[[Node], Shell],
         *,
-        apart: bool = False,
-        idle_s: float | None = None,
+        replica: Replica,
+        world: World,
+        shelf: Shelf,
+        functions: tuple[Function, ...] = (),
+        sessions_of: Callable[[Node], Sessions] = Sessions,
+        medicine: bool = True,
+        applications: tuple[Application, ...] | None = None,
     ) -> None:
-        self.applications = applications = parts.applications
+        if applications is None:
+            applications = (bundled.medicine(),) if medicine else ()
+        self.applications = applications
         """What runs on top of the library here, such as medicine."""
-        self.has_medicine = has_medicine(parts.opened.path)
+        self.has_medicine = medicine
         """Whether it has the medical types and services."""
         self.functions = functions
         self.lazy: dict[str, Callable[[], object]] = {}
         """Internal: attributes that an application makes when they are first used."""
         self.desk: NodeDesk = first(each.desk(self) for each in applications) or NodeDesk(self)
-        self.desk.shelf = parts.shelf
-        self.inner = inner = Inner(self, parts.shell, parts.replica, parts.world)
+        self.desk.shelf = shelf
+        self.inner = inner = Inner(self, shell_of, replica, world)
         self.services = services = Services(self, ATTRIBUTES)
         """Internal: builds the services, and finds them by name."""
         self._submissions = Submissions(inner)
         self._machines: dict[type, object] = {}
-        vault = first(each.vault(self, apart=apart) for each in applications)
-        self.sessions: Sessions = Sessions(self, home=parts.opened.path, vault=vault, idle_s=idle_s)
+        self.sessions: Sessions = sessions_of(self)
         self.neighbours = Neighbours(self)
         self.findings = Findings(self)
         self.root_news = Upkeep(self, "roots.retire")
@@ -657,9 +666,24 @@ ATTRIBUTES = frozenset({*Node.__annotations__, *MedicalServices.__annotations__}
 """Services of these names are attributes of a node."""
 
 
-def _node(parts: Parts, **choices: Any) -> Node:
+def _node(
+    parts: Parts, *, functions: tuple[Function, ...], apart: bool, idle_s: float | None
+) -> Node:
+    def sessions_of(node: Node) -> Sessions:
+        vault = first(each.vault(node, apart=apart) for each in parts.applications)
+        return Sessions(node, home=parts.opened.path, vault=vault, idle_s=idle_s)
+
     with loading():
-        return Node(parts, **choices)
+        return Node(
+            parts.shell,
+            replica=parts.replica,
+            world=parts.world,
+            shelf=parts.shelf,
+            functions=functions,
+            sessions_of=sessions_of,
+            medicine=has_medicine(parts.opened.path),
+            applications=parts.applications,
+        )
 
 
 @asynccontextmanager

@@ -96,7 +96,7 @@ class Sessions:
         self._hurrying: dict[object, tuple[asyncio.Future[None], float]] = {}
         """For each task that makes a page: its completion, and when long work stops waiting."""
         self._node = node
-        self._home = home
+        self.home = home
         self._vault_of = vault
         self._cost = cost
         self._pin_peppers: dict[bytes, bytes] = {}
@@ -338,12 +338,12 @@ class Sessions:
     @property
     def recoverable(self) -> bool:
         """Whether a new device could read this one's patients if this one were lost."""
-        return self._home is None or were_told(self._home, self._node.key)
+        return self.home is None or were_told(self._home, self._node.key)
 
     @property
     def backed_up(self) -> str | None:
         """When the node's data was last backed up, in ISO 8601."""
-        return backed_up(self._home) if self._home else None
+        return backed_up(self.home) if self._home else None
 
     # --- beginning and ending ---------------------------------------------------------------
 
@@ -630,9 +630,9 @@ class Sessions:
     @property
     def folder(self) -> Path:
         """The node's data folder. Raises ``ConfigError`` if this node has none."""
-        if self._home is None:
+        if self.home is None:
             raise ConfigError("this node has no home in which staff could be")
-        return self._home
+        return self.home
 
 
 def _trim() -> None:
