@@ -19,6 +19,7 @@ from p2pmed.consensus.interface import Heard, Receive
 from p2pmed.engine import Instant, earliest
 from p2pmed.errors import LocalProtocolError
 from p2pmed.gossip.messages import Ping, Pong
+from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Registry
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.epochs import next_epoch_of
@@ -26,7 +27,7 @@ from p2pmed.ledger.executing import clock_in
 from p2pmed.limits import HLC_AHEAD_MS_MAX, PEERS_MAX
 from p2pmed.mesh.rule_changes import RULES_TOLD_MAX, MeshReady
 from p2pmed.mesh.seat_changes import KEYS_TOLD_MAX, MeshChange, MeshKeys
-from p2pmed.mesh.seats import STANDING, keys_ahead, keys_wanted, lost_seats
+from p2pmed.mesh.seats import STANDING, keys_ahead, keys_wanted, lost_seats, nodes_of
 from p2pmed.node.core import events
 from p2pmed.node.core.home_ledger import OTHER_RULES, HomeLedger
 from p2pmed.node.core.messages import ConsensusFrame, NodeMessage
@@ -78,6 +79,8 @@ class Seating:
         """Whether another epoch was asked for because this one's engine has forgotten."""
         self._repeated = False
         """Whether keys were published again after a refusal; once an epoch, or it might not end."""
+        self._awaits_keys = False
+        """Whether this seat's request for another epoch was refused because a seat had no key."""
         self._clock_at: Instant | None = None
         """When to look whether the ledger knows this seat's clock."""
         self._tending = Tending(
@@ -99,7 +102,7 @@ class Seating:
     def take(self, home: HomeLedger) -> None:
         """Know who sits where in this epoch of the home ledger; who cannot judge it carries it."""
         self._lived_at, self._asked = {}, False  # its engine is a new one, and has heard nobody
-        self._repeated = False
+        self._repeated = self._awaits_keys = False
         self.seats = {
             validator.node: seat
             for seat, validator in enumerate(home.epoch.validators)
@@ -204,6 +207,7 @@ class Seating:
 
         Then it has no voice any more, and in the next epoch, with another key, it has.
         Or the block has refused vote keys on which this node's request for that epoch relied.
+        Or it has brought the key of another seat, for lack of which that request was refused.
         """
         self._tending.soon(turn)
         home = self._ledgers.home
@@ -215,6 +219,21 @@ class Seating:
         elif not self._repeated and home.needs_fresh_key and self._refuses_own_keys(final):
             self._repeated = True
             self.publish_keys(turn)
+        self._ask_again(turn, home, final)
+
+    def _ask_again(self, turn: Turn, home: HomeLedger, final: events.Final) -> None:
+        """Repeat a request for another epoch once every seat has a key for it."""
+        self._awaits_keys |= any(
+            entry.author == self._me
+            and entry.kind == "mesh.change"
+            and verdict.code == Rejection.VOTE_KEY_MISSING
+            for entry, verdict in final.judged
+        )
+        state = home.chain.state
+        if self._awaits_keys and all(keys_ahead(state, node) for node in nodes_of(home.epoch)):
+            self._awaits_keys = False
+            if self.is_keyless():
+                self.publish_keys(turn)
 
     def _refuses_own_keys(self, final: events.Final) -> bool:
         return any(
