@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Any
 
 import pytest
@@ -182,8 +183,8 @@ def test_parts_of_the_own_old_state_are_not_fetched() -> None:
     assert story.asked[HONEST] < fresh.asked[HONEST]
 
 
-def test_only_who_reads_on_keeps_a_state_from_growing_old() -> None:
-    """Who executed more already asks again and again, and is told of a later one in the end."""
+def _moved_on() -> Callable[..., int]:
+    """Asks a node that is at height 1 for the first question and at 2 afterwards."""
     state = DurableState(MemoryDisk(), LEDGER)
     heights = iter([1, *[2] * 1_000])
     disk = MemoryDisk()
@@ -193,13 +194,25 @@ def test_only_who_reads_on_keeps_a_state_from_growing_old() -> None:
         home=lambda: Standing(LEDGER, next(heights), state),
     )
 
-    def told(height: int, now: int) -> int:
+    def told(height: int, now: int, start: bytes = b"") -> int:
         if giving.deadline is not None and giving.deadline <= now:
             giving.on_deadline(Instant(now))
-        ask = OutlineAsk(ledger=LEDGER, height=height, start=b"")
+        ask = OutlineAsk(ledger=LEDGER, height=height, start=start)
         answer = giving.answer(ask, Instant(now))
         assert isinstance(answer, Outline)
         return answer.height
 
-    half = HOLD_MS // 2
-    assert [told(0, 0), told(1, half), told(0, 2 * half), told(0, 3 * half)] == [1, 1, 1, 2]
+    return told
+
+
+def test_only_who_reads_on_keeps_a_state_from_growing_old() -> None:
+    """Who executed more already asks again and again, and is told of a later one in the end."""
+    told, half = _moved_on(), HOLD_MS // 2
+    heights = [told(0, 0), told(1, half, b"next page"), told(0, 2 * half), told(0, 3 * half)]
+    assert heights == [1, 1, 1, 2]
+
+
+def test_who_cannot_execute_on_from_the_held_state_is_told_of_a_later_one_at_once() -> None:
+    """It begins with the height that it has executed."""
+    told = _moved_on()
+    assert [told(0, 0), told(0, 1), told(1, 2), told(1, 3)] == [1, 1, 2, 2]
