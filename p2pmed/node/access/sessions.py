@@ -338,12 +338,12 @@ class Sessions:
     @property
     def recoverable(self) -> bool:
         """Whether a new device could read this one's patients if this one were lost."""
-        return self.home is None or were_told(self._home, self._node.key)
+        return self.home is None or were_told(self.home, self._node.key)
 
     @property
     def backed_up(self) -> str | None:
         """When the node's data was last backed up, in ISO 8601."""
-        return backed_up(self.home) if self._home else None
+        return backed_up(self.home) if self.home else None
 
     # --- beginning and ending ---------------------------------------------------------------
 
