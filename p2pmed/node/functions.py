@@ -54,6 +54,7 @@ OWN: Final = (
         service="p2pmed.node.home.daily_backup:Drives",
         attribute="drives",
         context="machine",
+        needs=("attachments",),
         on_demand=True,
         tasks=("keep",),
     ),
