@@ -182,6 +182,10 @@ class Node(MedicalServices):
         )
 
     if not TYPE_CHECKING:
+        # Released as attributes of the class, where ``dir`` and ``create_autospec`` find them.
+        epcis = cached_property(lambda self: self.__getattr__("epcis"))
+        pathways = cached_property(lambda self: self.__getattr__("pathways"))
+        resources = cached_property(lambda self: self.__getattr__("resources"))
 
         def __getattr__(self, name: str) -> Any:
             if name in MOVED:

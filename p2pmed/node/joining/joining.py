@@ -52,7 +52,7 @@ async def join(
     invitation: str | None = None,
     *machines: type[Machine[Any]],
     engine: Literal["bft", "raft"] | None = None,
-    seats: int | None = None,
+    seats: int = 1,
     passphrase: str | None = None,
     name: str = "",
     topics: bool = False,
@@ -69,9 +69,10 @@ async def join(
     A new folder is enrolled under ``name``, or its own name. Invited by a county, it follows its
     village's ledger or founds one; otherwise it waits up to ``patience_s`` for a member. Later runs
     need no peer and no invitation. ``machines`` are the same ``Machine`` classes on every node. The
-    founder picks the consensus ``engine`` (default ``"bft"``). Up to ``seats`` members (at first 1)
-    become validators. Messages and commands are deleted after ``keep_days``, and new ones are
-    refused while the database has ``max_mb`` megabytes.
+    founder picks the consensus ``engine`` (default ``"bft"``). Up to ``seats`` members become
+    validators; without an invitation, 1 keeps the folder's last number. Messages and commands are
+    deleted after ``keep_days``, and new ones are refused while the database has ``max_mb``
+    megabytes.
 
     Nodes on one LAN find each other. Beyond it, one listens on a fixed ``port``, and the others
     name it in ``peers`` as ``"host:port"``.
@@ -85,7 +86,7 @@ async def join(
     """
     home = Path(folder)
     invited = _invited(home, invitation)
-    _check_ranges(1 if seats is None else seats, keep_days, max_mb)
+    _check_ranges(seats, keep_days, max_mb)
     _check_machines(machines, engine)
     kinds = [kind for machine in machines for kind in machine.kinds()]
     village = await in_thread(_prepare, home, invited, name, passphrase, seats)
@@ -146,7 +147,7 @@ def _check_range(name: str, value: int, most: int) -> None:
 
 
 def _prepare(
-    home: Path, invited: Invitation | None, name: str, passphrase: str | None, seats: int | None
+    home: Path, invited: Invitation | None, name: str, passphrase: str | None, seats: int
 ) -> Village:
     """Make the home if there is none, and return its village."""
     if invited is not None:
@@ -162,7 +163,7 @@ def _prepare(
             else "choose another folder",
         )
     village = known or _village_of(own, invited)
-    if seats is not None:
+    if invited is not None or seats > 1:
         village = Village(village.name, village.founder, int(seats))
     if village != known:
         replace_file(home / settling.FILE, codec.encode(village))
