@@ -85,9 +85,9 @@ def test_a_folder_without_records_is_refused_in_one_sentence(tmp_path: Path) -> 
     ("number", "through"),
     [
         (signal.SIGINT, []),
-        (signal.SIGTERM, []),
-        (signal.SIGHUP, []),
-        (signal.SIGKILL, []),
+        pytest.param(signal.SIGTERM, [], marks=pytest.mark.slow),
+        pytest.param(signal.SIGHUP, [], marks=pytest.mark.slow),
+        pytest.param(signal.SIGKILL, [], marks=pytest.mark.slow),
         (signal.SIGKILL, ["sh", "-c", '"$@"; true', "make"]),
     ],
 )
