@@ -17,8 +17,8 @@ from p2pmed import Config, ConfigError, CredentialError, Locked, init_home, open
 from p2pmed.aio import pairing as sockets
 from p2pmed.aio.clock import SystemClock, SystemEntropy
 from p2pmed.aio.listener import PAIRING_PATH
-from p2pmed.cli import doctor, main
 from p2pmed.cli import laptops as commands
+from p2pmed.cli import main
 from p2pmed.identity.enrolment import request_from_text
 from p2pmed.node.home.setup import request_text, self_enrol
 from p2pmed.node.laptops import issuing, villages
@@ -103,14 +103,15 @@ async def test_laptops_of_one_village_end_in_one_mesh(county, tmp_path):
 
 
 async def test_a_village_outlives_a_first_laptop_that_never_ran(county, tmp_path):
-    """The doctor names no foreign ledger, and later laptops join the one that was founded."""
+    """The finding names no foreign ledger, and later laptops join the one that was founded."""
     lost, second, third = (new_home(tmp_path / name) for name in ("lost", "second", "third"))
     for home in (lost, second):
         await add(county, home, "Mu")
-    (line,) = doctor._no_ledger(SimpleNamespace(home=second, roles=("clinic",)), {"ab" * 32: 3})
-    assert "first laptop" in str(line)
     await county.found_mesh(name="shan")
     async with open_node(second, passphrase=WORDS) as node:
+        await until(lambda: dict(node.inner.replica.chains.heads()), "the county's ledger")
+        (finding,) = (each for each in node.findings.now() if each.code == "no_ledger")
+        assert "first laptop" in finding.do
         await node.found_mesh(name="Mu")
         await until(lambda: villages.known_villages(county, "shan")[0].founder == node.key, "Mu")
         await add(county, third, "Mu")
