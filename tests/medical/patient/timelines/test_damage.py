@@ -17,6 +17,7 @@ from p2pmed.medical.patient.chart import State
 from p2pmed.medical.record.access.opening import SPARE_KEYS
 from p2pmed.medical.record.shredding import ShredReason
 from p2pmed.medical.supply.medicines.checks import MISSING
+from p2pmed.storage.mending import ALWAYS_BYTES_MAX
 from p2pmed.world import Space
 from tests.medical.care.prescriptions.test_prescriptions import registered
 from tests.medical.patient.timelines.test_arrivals import weight
@@ -24,10 +25,10 @@ from tests.web.pages.test_two_places import signed_in
 
 
 def rot(home: Path, space: Space, key: bytes) -> None:
-    """Let one row fail its checksum, in whichever table it stands."""
+    """Let one row fail its checksum, in whichever table it stands; one bit would be corrected."""
     with closing(sqlite3.connect(home / "node.db", isolation_level=None)) as database:
         for table in ("bulk", "fresh", "runs", "settled"):
-            query = f"UPDATE {table} SET sum = sum + 1 WHERE space = ? AND key = ?"
+            query = f"UPDATE {table} SET sum = (sum | 5) - (sum & 5) WHERE space = ? AND key = ?"
             database.execute(query, (int(space), key))
 
 
@@ -36,7 +37,7 @@ def rot(home: Path, space: Space, key: bytes) -> None:
     [("allergy", Space.ENTRY), ("registration", Space.ENTRY), ("allergy", Space.SUBJECT)],
 )
 async def test_the_rest_is_shown_and_called_incomplete(
-    make_home: Any, what: str, space: Space
+    make_home: Any, monkeypatch: Any, what: str, space: Space
 ) -> None:
     """Also if it is the registration, which holds the keys of all the others."""
     home = make_home()
@@ -49,6 +50,8 @@ async def test_the_rest_is_shown_and_called_incomplete(
         lost = allergy.id if what == "allergy" else node.people.newest(patient)
         place = node.desk.disk.get(Space.ENTRY_ID, lost)
     rot(home, space, place if space is Space.ENTRY else patient + place)
+    if space is Space.SUBJECT:  # a large database is opened unchecked, so its index is not repaired
+        monkeypatch.setattr("p2pmed.storage.home.ALWAYS_BYTES_MAX", 0)
     async with open_node(home, passphrase=PASSPHRASE, network=False) as node:
         timeline = await node.timelines.by_date(patient)
         assert (timeline.of, timeline.missing, timeline.closed, timeline.absent) == (2, 1, 0, 0)
@@ -64,6 +67,12 @@ async def test_the_rest_is_shown_and_called_incomplete(
                 page = await clinic.get(re.search(r'href="(/p/[^/"]+)', found)[1])
             assert "This record is not complete" in page
             assert "not asked yet" not in page
+    if space is Space.SUBJECT:  # an opening that checks makes the index again
+        monkeypatch.setattr("p2pmed.storage.home.ALWAYS_BYTES_MAX", ALWAYS_BYTES_MAX)
+        async with open_node(home, passphrase=PASSPHRASE, network=False) as node:
+            timeline = await node.timelines.by_date(patient)
+            assert (timeline.of, timeline.missing) == (3, 0)
+            assert (await node.charts.show(patient)).must_not_have.state is State.KNOWN
 
 
 async def test_erasure_clears_the_spare_keys_of_that_patient(make_home: Any) -> None:
