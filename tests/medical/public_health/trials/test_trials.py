@@ -554,7 +554,7 @@ async def test_each_paper_counts_from_its_own_day(net, meet, later, monkeypatch)
         with pytest.raises(ConfigError, match="withdrawn"):
             await act
     monkeypatch.setattr(
-        net.mu.charts, "deaths", partial(dead_since, li, day_text(start + 20))
+        net.mu.people, "deaths", partial(dead_since, li, day_text(start + 20))
     )  # the record takes no date that lies ahead of the real clock
     with pytest.raises(ConfigError, match="had died"):
         await site.consent(li, trial, 1, "patient")
