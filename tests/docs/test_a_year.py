@@ -211,9 +211,11 @@ def test_a_backup_each_day(tmp_path: Path) -> None:
     """Set up once for a stick; where none is plugged in, the laptop's disk is not taken for it."""
     daily = printed("operate/backup.md", "Each day")
     shown = typed(
-        f"{CLINIC}{RUNS}{daily}ls /media/STICK/*-daily-*\numount /media/STICK\n! {daily}",
+        f"{CLINIC}{RUNS}{daily}ls /media/STICK/*-daily-*\numount /media/STICK\n! {daily}"
+        "! p2pmed backup --home clinic-a --daily /media/STICK\n",
         tmp_path,
     )
+    assert "no USB drive is plugged in" in shown
     assert "same disk as the home" in shown
 
 
