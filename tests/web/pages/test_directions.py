@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from p2pmed.medical.pages.record_words import ClinicLanguage
-from p2pmed.sentences import error_text, say, say_count
+from p2pmed.sentences import error_text, say, say_check, say_count
 from p2pmed.web.catalogues import catalogue
 from tests.medical.care.prescriptions.test_pages import _patient
 
@@ -70,7 +70,7 @@ def test_a_page_names_no_option_of_a_terminal() -> None:
 def test_a_warning_has_its_english_beside_it() -> None:
     """Only where our own words warn: a card's code has capital letters, too."""
     chinese = ClinicLanguage("zh")
-    assert "CAREFUL" in chinese.said(say("CAREFUL: {0}", "x"))
+    assert "CAREFUL" in chinese.said(say_check("CAREFUL: {0}", "x"))
     assert "span" not in chinese.said(say("number {0}", "DO NOT HOLD"))
     assert chinese.said(say_count(2, "pack")) == "2包"
 
