@@ -17,7 +17,7 @@ async def main() -> None:
         who = Demographics(patient=east.patients.new_pseudonym(), names=(PatientName(text="Wang"),))
         patient, registered = await east.patients.register(who, readers=[west.box_key])
         await registered.replicated(1)
-        visit = await west.visits.record(patient, reasons=["headache"], upper="128", lower="82")
+        visit = await west.visits.record(patient, reasons=("headache",), upper="128", lower="82")
         await visit.receipt.final()
         print("in the village:", visit.receipt.level)
         async with join("county") as hospital:

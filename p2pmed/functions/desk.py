@@ -76,6 +76,9 @@ class Receipt(Protocol):
     async def final(self, *, timeout: float | None = None) -> Place:  # noqa: ASYNC109
         """Wait until a quorum certified it. Raises ``TimeoutError``."""
 
+    async def anchored(self, *, timeout: float | None = None) -> object:  # noqa: ASYNC109
+        """Wait until the county's certified ledger has it. Raises ``TimeoutError``."""
+
 
 class Device(Value):
     """A member's device, for people."""

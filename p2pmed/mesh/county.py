@@ -31,6 +31,7 @@ from p2pmed.mesh.outcomes import (
     awaited_by,
     execute_cut_off,
     execute_spend,
+    is_awaited,
     is_spend,
     keeps_outcomes,
     outcome_of,
@@ -130,6 +131,9 @@ class Villages(Protocol):
 
     def find(self, entry_id: bytes) -> Entry | None:
         """An entry, if its body is here."""
+
+    def place(self, entry_id: bytes) -> tuple[LaneKey, int] | None:
+        """The log and seq of an entry, also of one whose body is not here."""
 
     def height_of(self, ledger: bytes, entry: Entry) -> int | None:
         """The height at which ``ledger`` ordered ``entry``, if that block is here."""
@@ -359,6 +363,16 @@ class CountyMachine:
         kept = tuple(refused[:REFUSED_PER_ANCHOR_MAX])
         return Anchor(ledger=ledger, start=start, height=done, head=head, refused=kept)
 
+    def _waits_in_vain(self, entry: Entry, state: Readable, ledger: bytes) -> bool:
+        """Whether a waiting entry of ``ledger`` names one that the county has not ordered.
+
+        The county has ordered all that the anchored blocks do, so that ledger refused it too.
+        """
+        if entry.envelope.ledger != ledger or not is_awaited(state, entry.id):
+            return False
+        places = map(self._villages.place, entry.envelope.refs)
+        return not all(place and is_ordered_here(state, *place) for place in places)
+
     def _spend(
         self, entry: Entry, layer: Layer, context: BlockContext, by: bytes
     ) -> Verdict | None:
@@ -367,6 +381,8 @@ class CountyMachine:
         One whose type the county did not know when it ordered it is left to ``entry.resume``.
         One that follows an awaited step is postponed; one that was, and has its turn, is executed.
         """
+        if self._postpones and self._waits_in_vain(entry, layer, context.ledger):
+            return postponing.give_up(layer, entry, by=by)
         if self._postpones and postponing.is_postponed(layer, entry.id):
             if not postponing.has_turn(layer, entry.id):
                 return None

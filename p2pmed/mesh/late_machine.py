@@ -71,9 +71,6 @@ KINDS: Final[tuple[Kind[Any], ...]] = (_RESUME, replace(_RESUME, since=6, until=
 class History(Villages, Protocol):
     """What a node holds of entries and of other ledgers."""
 
-    def place(self, entry_id: bytes) -> tuple[LaneKey, int] | None:
-        """The log and seq of an entry, also of one whose body is not here."""
-
     def height(self, ledger: bytes) -> int:
         """The height of the last block of ``ledger`` that is here."""
 

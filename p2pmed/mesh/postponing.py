@@ -4,6 +4,7 @@ Bundles reach a county in any order, so an entry may be ordered there while its 
 *awaited*: absent, a spend whose village's block has not come, or waiting itself. The entry is then
 *postponed*. It is executed once nothing that it names is awaited, by the anchor of its own block or
 by ``entry.resume``, as of the time at which it would have been executed without waiting.
+If a predecessor is still absent when the entry's own block is anchored, the entry is refused.
 
 No transaction type knows of this: naming the predecessor in ``refs`` is enough.
 """
@@ -15,6 +16,7 @@ from typing import TYPE_CHECKING, Annotated, Final
 
 import msgspec
 
+from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Registry
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import BlockContext, Readable, Verdict, View
@@ -113,6 +115,16 @@ def release(
     outcomes.keep_outcome(view, entry, verdict)
     if by:
         _RELEASED.put(view, _Released(), by, entry.id)
+    return verdict
+
+
+def give_up(view: View, entry: Entry, *, by: bytes) -> Verdict:
+    """Refuse a waiting entry whose predecessor its own ledger did not have either."""
+    verdict = Verdict(code=Rejection.REFERENCE_MISSING.value)
+    _POSTPONED.delete(view, entry.id)
+    outcomes.keep_outcome(view, entry, verdict)
+    outcomes.forget_awaited(view, entry)
+    _RELEASED.put(view, _Released(), by, entry.id)
     return verdict
 
 
