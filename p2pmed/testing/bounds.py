@@ -59,7 +59,7 @@ from p2pmed.node.core.comparing import SLICE_ROWS
 from p2pmed.node.core.ended_logs import ENTRIES_MAX
 from p2pmed.node.core.given_logs import RUNS_MAX
 from p2pmed.node.core.proven_blocks import WAITING_BLOCKS_MAX
-from p2pmed.node.core.resuming import WAITING_MAX
+from p2pmed.node.core.resuming import NAMED_MAX, WAITING_MAX
 from p2pmed.node.core.rewriting import EARLY_MAX
 from p2pmed.node.core.scrubbing import AWAITED_MAX
 from p2pmed.node.core.shared_logs import PATIENTS_MAX
@@ -103,7 +103,7 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
         gossip.antientropy.AntiEntropy _asks _talks mirrors
         gossip.broadcast.Broadcast _behind _pushed
         gossip.duty.Duty _merits
-        node.core.ledgers.Ledgers versions
+        node.core.ledgers.Ledgers clock_offsets versions
         node.core.proposing.Proposing _links
         gossip.membership.Membership _peers _resting
         gossip.overlay.Overlay _from _guests _near _told
@@ -126,6 +126,7 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
         node.core.candidates.Sights _read _roles
         node.core.spreading.Spreading _apart _clocks_ahead _walls
         node.core.seat_upkeep.Tending _accused
+        node.core.renewing.Renewing _links
         node.core.resuming.Resuming _links
         node.core.updating.Updating _links
         node.core.urgent.Urgent _given
@@ -227,7 +228,7 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
     (
         BLOCK_ENTRIES_MAX,
         """
-        ledger.executing.Executed entries verdicts
+        ledger.executing.Executed effects entries verdicts
         ledger.intake._Batch entries suspects
         """,
     ),
@@ -252,9 +253,14 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
         """
         ledger.parts.HeldState _before _keys
         ledger.state.Layer _sorted _sorted_of added writes
+        node.core.customers.Customers _issued ledgers
         """,
     ),
     (WAITING_MAX, "node.core.resuming.Resuming _waiting"),
+    (NAMED_MAX, "node.core.resuming.Resuming _named"),
+    (CODE_MAX, "node.core.customers.Customers _spends"),
+    (LANES_MAX, "node.core.customers.Customers _read"),
+    (LANES_MAX, "node.core.renewing.Renewing _terms"),  # one for each device's credential
     (WAITING_MAX, "node.core.county.AnchorWatch _resumed"),  # what a county once had waiting
     (LEDGERS_MAX, "node.core.county.VillageBlocks _editions"),
     (LEDGERS_MAX * CODE_MAX, "node.core.county.AnchorWatch _early"),
