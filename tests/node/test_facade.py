@@ -133,7 +133,7 @@ async def test_a_reader_that_is_too_slow_is_told_so() -> None:
     """What it missed is bounded in memory, and not silent."""
     async with local_network("clinic") as network:
         (node,) = network.nodes
-        events = node.events()
+        events = node.events(kinds=())  # no transactions: the log may still be opening
         first = asyncio.ensure_future(anext(events))
         await asyncio.sleep(0)
         for number in range(QUEUE_MAX + 5):
