@@ -277,9 +277,10 @@ async def test_the_database_is_bounded_and_expiry_makes_room(tmp_path: Path, day
             assert 8 <= len(written) <= 16
             await written[-1].final()
             calls = [node.machine(Counter).add(1, key="n" * 16_000) for _ in range(20)]
-            refused = (await asyncio.gather(*calls, return_exceptions=True))[-1]
-            assert isinstance(refused, p2pmed.DiskFull)
-            assert "limit of 1 MB" in str(refused)
+            done = await asyncio.gather(*calls, return_exceptions=True)
+            refused = [each for each in done if isinstance(each, p2pmed.DiskFull)]
+            assert refused  # not always the last: its group is smaller, and may fit
+            assert "limit of 1 MB" in str(refused[0])
         days()
     assert (home / "node.db").stat().st_size < 1_200_000
     async with joined(home, text, Counter, **options) as node:
