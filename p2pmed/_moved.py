@@ -37,6 +37,8 @@ MOVED: Final = {
     "medical.equipment": "medical.supply.equipment",
     "medical.waste": "medical.supply.waste",
     "medical.terminology": "medical.care.terminology",
+    "medical.terminology.spelling": "medical.catalogue.spelling",
+    "medical.care.terminology.spelling": "medical.catalogue.spelling",
     "medical.forms": "medical.care.forms",
     "medical.visits": "medical.care.visits",
     "medical.prescriptions": "medical.care.prescriptions",

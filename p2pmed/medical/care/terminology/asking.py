@@ -28,7 +28,7 @@ from p2pmed.medical.care.terminology.loading import works
 from p2pmed.medical.care.terminology.resources import CodeSystem, Coding, Concept, ConceptMap
 from p2pmed.medical.care.terminology.rows import Work
 from p2pmed.medical.care.terminology.sets import Query, find_work, members, system_of
-from p2pmed.medical.care.terminology.spelling import searchable
+from p2pmed.medical.catalogue.spelling import searchable
 from p2pmed.sentences import say
 
 PAGE_MAX: Final = 1_000

@@ -14,7 +14,7 @@ from p2pmed.functions.desk import Rows
 from p2pmed.medical.care.terminology.answers import Found, FoundCodes
 from p2pmed.medical.care.terminology.rows import Work
 from p2pmed.medical.care.terminology.sets import Query, members
-from p2pmed.medical.care.terminology.spelling import (
+from p2pmed.medical.catalogue.spelling import (
     KEYED_MIN,
     distance,
     keys,

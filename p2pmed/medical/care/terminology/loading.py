@@ -23,7 +23,7 @@ from p2pmed.medical.care.terminology.resources import (
     written,
 )
 from p2pmed.medical.care.terminology.rows import WORK, Work, name_id
-from p2pmed.medical.care.terminology.spelling import keys, searchable
+from p2pmed.medical.catalogue.spelling import keys, searchable
 from p2pmed.sentences import say
 from p2pmed.values import replace
 

@@ -46,6 +46,7 @@ from p2pmed.medical.care.terminology.resources import (
 )
 from p2pmed.medical.care.terminology.rows import Work
 from p2pmed.medical.care.terminology.sets import find_work, given_set, system_of
+from p2pmed.medical.catalogue import Catalogue, starter
 from p2pmed.medical.fhir.display.codes import codings_of, concept_text
 from p2pmed.medical.fhir.display.parts import plain
 from p2pmed.sentences import sentence_of
@@ -66,6 +67,10 @@ class Terminology:
 
     def __init__(self, desk: Desk) -> None:
         self._desk = desk
+
+    def catalogue(self) -> Catalogue:
+        """The catalogue that holds at this place."""
+        return starter()
 
     @act(ADMINISTRATOR, example="/media/stick/icd-10.tgz", words=words.loaded, does="Save")
     async def load(

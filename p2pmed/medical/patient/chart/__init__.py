@@ -14,6 +14,7 @@ from datetime import date
 from typing import Any, Final
 
 from p2pmed.functions.function import Function
+from p2pmed.medical.catalogue import Catalogue, starter
 from p2pmed.medical.fhir.display.parts import plain
 from p2pmed.medical.fhir.display.standing import is_of_another, is_over, stands_in_summary
 from p2pmed.medical.fhir.display.stored import death_of
@@ -40,7 +41,7 @@ from p2pmed.medical.patient.chart.problems import problems_of
 from p2pmed.medical.patient.chart.sources import Ended, Item, Listed, Source, State, days_of
 from p2pmed.medical.patient.chart.weight import Weight, weight_of
 from p2pmed.medical.record.timeline import Mark
-from p2pmed.values import Discreet, replace
+from p2pmed.values import Discreet, field, replace
 
 __all__ = [
     "ALLERGY",
@@ -97,6 +98,8 @@ class Chart(Discreet, kw_only=True):
     died: str = ""
     """A FHIR date, ``yes`` if nobody knows the date, or empty."""
     relatives: tuple[Relative, ...] = ()
+    catalogue: Catalogue = field(default_factory=starter)
+    """By which its records were read."""
 
     def holds(self, members: Mapping[str, Any]) -> bool:
         """Whether one of the resources of which the chart was made speaks of what goes on."""

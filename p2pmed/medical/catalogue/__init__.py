@@ -1,0 +1,32 @@
+"""The catalogue: complaints, illnesses, tests, allergens, services and outcomes, as data. Pure.
+
+Words mean a row only if somebody chose it, or if they are exactly one of its names. All other
+words *wait* to be coded; no function guesses at them. ``node.codes.catalogue()`` is the starter
+rows with those of the county and the clinic, and ``starter()`` the starter rows alone.
+
+``rows.py`` has the row and its spreadsheet, ``lookup.py`` finds one by name or code, and
+``suggestions.py`` several by loose words. ``diagnoses.py`` and ``results.py`` say what a typed or
+stored diagnosis or test means.
+"""
+
+from __future__ import annotations
+
+from p2pmed.medical.catalogue.diagnoses import Certainty, Diagnosis, diagnosis_in, typed_diagnosis
+from p2pmed.medical.catalogue.lookup import Catalogue, starter
+from p2pmed.medical.catalogue.results import Result, is_test, result_in, typed_result
+from p2pmed.medical.catalogue.rows import PROBLEMS, Row
+
+__all__ = [
+    "PROBLEMS",
+    "Catalogue",
+    "Certainty",
+    "Diagnosis",
+    "Result",
+    "Row",
+    "diagnosis_in",
+    "is_test",
+    "result_in",
+    "starter",
+    "typed_diagnosis",
+    "typed_result",
+]

@@ -1,0 +1,159 @@
+"""What a diagnosis or the reason for a visit means: its row, its codes, and how certain it is."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+from enum import StrEnum
+from functools import cache
+from typing import Any, Final
+
+from p2pmed.medical.catalogue.lookup import Catalogue, spelled, standard_codes, starter, words_of
+from p2pmed.medical.catalogue.rows import ICD_CODE, PROBLEMS, Row, system_of
+from p2pmed.medical.fhir.display.codes import codings_of
+from p2pmed.medical.fhir.display.parts import objects, plain
+from p2pmed.medical.record.typed_fields import ICD_10, TERMINOLOGY
+from p2pmed.values import Discreet, replace
+
+
+class Certainty(StrEnum):
+    """How certain the writer of a diagnosis said it is."""
+
+    DIAGNOSED = "diagnosed"
+    """Neither doubted nor said to be confirmed."""
+    SUSPECTED = "suspected"
+    CONFIRMED = "confirmed"
+    RULED_OUT = "ruled-out"
+
+
+_STATUSES: Final = {
+    **dict.fromkeys(("provisional", "differential", "unconfirmed"), Certainty.SUSPECTED),
+    "confirmed": Certainty.CONFIRMED,
+    "refuted": Certainty.RULED_OUT,
+}
+_CHOICE: Final = re.compile(
+    rf"(?:(.*?) ?\()?(?:#([a-z0-9._-]*)|((?i:{ICD_CODE})))(?:, ({'|'.join(Certainty)}))?(?(1)\))"
+)
+"""A code or a row's id, alone or behind words: ``Gout (M10)``, ``AWD (#cholera, suspected)``."""
+_OF_A_VISIT: Final = re.compile("Encounter/[0-9a-f]{32}")
+
+
+class Diagnosis(Discreet, kw_only=True):
+    """Words, and what they count as."""
+
+    words: str
+    row: Row | None = None
+    codes: tuple[str, ...] = ()
+    """Of ICD-10, and of SNOMED CT. A code of ICD-10 counts also where it has no row."""
+    certainty: Certainty = Certainty.DIAGNOSED
+
+    @property
+    def waits(self) -> bool:
+        """Whether nobody has said what it counts as."""
+        return self.row is None and ICD_10 not in map(system_of, self.codes)
+
+    @property
+    def choice(self) -> str:
+        """The text of which ``typed_diagnosis`` makes the same again."""
+        meant = self._own_code or f"#{self.row.id if self.row else ''}"
+        return f"{self.words} ({meant}, {self.certainty})"
+
+    @property
+    def _own_code(self) -> str:
+        code = next(iter(self.codes), "")
+        return "" if self.row and self.row.code == code else code
+
+    def counts_as(self, language: str = "en") -> str:
+        """Such as ``Cholera, suspected``; empty while it waits."""
+        name, sure = self.row.name(language) if self.row else "", starter().rows.get(self.certainty)
+        name = f"{name} {self._own_code}".strip()
+        return "" if self.waits else f"{name}, {sure.name(language)}" if sure else name
+
+    def concept(self, catalogue: Catalogue) -> dict[str, Any]:
+        """The words and the code, as FHIR."""
+        if not self.codes or (self.words and not self._own_code):
+            return catalogue.concept(self.row, self.words)
+        coding = {"coding": [{"system": ICD_10, "code": self.codes[0]}]}
+        return coding | {"text": self.words} if self.words else coding
+
+    @property
+    def status(self) -> dict[str, Any] | None:
+        """The certainty, as a Condition's ``verificationStatus``."""
+        code = next((code for code, each in _STATUSES.items() if each is self.certainty), "")
+        coding = {"system": f"{TERMINOLOGY}condition-ver-status", "code": code}
+        chosen = {"userSelected": True} if self.certainty is Certainty.CONFIRMED else {}
+        return {"coding": [coding | chosen]} if code else None
+
+
+def typed_diagnosis(catalogue: Catalogue, text: str) -> Diagnosis:
+    """What a text means by the choice that it carries, or by an exact name."""
+    text = " ".join(text.split())
+    match = _CHOICE.fullmatch(text)
+    if match is None or not (match[3] or match[2] in catalogue.rows or (match[4] and not match[2])):
+        return _named(catalogue, text)
+    named, code = _named(catalogue, match[1] or ""), (match[3] or "").upper()
+    row = catalogue.rows.get(match[2]) or catalogue.by_code(code)
+    if code and named.row and named.row.code == code:
+        row = named.row
+    if row and row.kind not in PROBLEMS:
+        return Diagnosis(words=text)
+    is_of_it = named.row == row or named.certainty is Certainty.SUSPECTED
+    return Diagnosis(
+        words=named.words or (row.name() if row and not code else "" if code else text),
+        row=row,
+        codes=(code,) if code else _codes(row),
+        certainty=Certainty(match[4] or (named.certainty if is_of_it else "diagnosed")),
+    )
+
+
+def diagnosis_in(catalogue: Catalogue, members: Mapping[str, Any]) -> Diagnosis:
+    """What a stored Condition means; for any other concept, pass ``{"code": concept}``."""
+    concept = members.get("code")
+    row, codes = catalogue.row_in(concept, PROBLEMS), tuple(standard_codes(concept))
+    found = Diagnosis(words=words_of(concept), row=row, codes=codes)
+    if found.waits:
+        found = _named(catalogue, found.words)
+    if ICD_10 not in map(system_of, codes):
+        found = replace(found, codes=tuple(dict.fromkeys((*_codes(found.row), *codes))))
+    visits = (plain(each.get("reference")) for each in objects([members.get("encounter")]))
+    # Until 0.4.0 a visit wrote "confirmed" for whatever was typed without a question mark.
+    is_default = any(map(_OF_A_VISIT.fullmatch, visits)) or found.certainty != "diagnosed"
+    for coding in codings_of(members.get("verificationStatus")):
+        said = _STATUSES.get(plain(coding.get("code")))
+        if said and (said != "confirmed" or coding.get("userSelected") or not is_default):
+            return replace(found, certainty=said)
+    return found
+
+
+def _codes(row: Row | None) -> tuple[str, ...]:
+    return (row.code,) if row and row.code else ()
+
+
+def _named(catalogue: Catalogue, words: str) -> Diagnosis:
+    """A row's name, alone or beside a certainty's. Of other words only a doubt is kept."""
+    sure = Certainty.DIAGNOSED
+    for name, certainty in _readings(words):
+        if row := catalogue.named(name, PROBLEMS):
+            return Diagnosis(words=words, row=row, codes=_codes(row), certainty=certainty)
+        sure = certainty if certainty is Certainty.SUSPECTED else sure
+    return Diagnosis(words=words, certainty=sure)
+
+
+def _readings(words: str) -> Iterator[tuple[str, Certainty]]:
+    yield words, Certainty.DIAGNOSED
+    text = spelled(words)
+    for certainty, pattern in _certainties():
+        if (name := pattern.sub("", text)) != text:
+            yield name, certainty
+
+
+@cache
+def _certainties() -> list[tuple[Certainty, re.Pattern[str]]]:
+    """Each certainty's names, as whole words at either end of a text."""
+    found, edge = [], "(?:(?<![a-z])|(?![a-z]))"
+    for row in starter().of("certainty"):
+        names = "|".join(map(re.escape, sorted(map(spelled, row.every_name), key=len)[::-1]))
+        found.append(
+            (Certainty(row.id), re.compile(rf"^(?:{names}){edge}|{edge}\(?(?:{names})\)?$"))
+        )
+    return found

@@ -1,0 +1,142 @@
+"""Finds the row that a name or a code means exactly."""
+
+from __future__ import annotations
+
+import csv
+import re
+from collections.abc import Collection, Iterable, Iterator
+from functools import cache, cached_property
+from importlib.resources import files
+from typing import Any, Final
+
+import msgspec
+
+from p2pmed.medical.catalogue.rows import OWN, Row, row_of, system_of
+from p2pmed.medical.catalogue.suggestions import Index
+from p2pmed.medical.fhir.display.codes import codings_of, concept_text
+from p2pmed.medical.fhir.display.parts import plain
+from p2pmed.medical.record.names import NAME_CHARS_MAX, folded
+from p2pmed.medical.record.typed_fields import ICD_10, LOINC, SNOMED_CT
+
+SOURCE: Final = "p2pmed's starter set, made by a model: own names with bare standard codes"
+LICENCE: Final = "names: as p2pmed; codes: ICD-10 (WHO), LOINC (Regenstrief), SNOMED International"
+_SYSTEMS: Final = {
+    ICD_10: re.compile(r"^$|icd[-_ ]?10(?!.?pcs)|icd/release/10|^i10$|113883\.6\.(?:3|90)$"),
+    LOINC: re.compile(r"^$|loinc|^ln$|113883\.6\.1$"),
+    SNOMED_CT: re.compile(r"^$|snomed|^sct$|113883\.6\.96$"),
+}
+"""By address, by HL7 version 2's short name, or by OID."""
+_NO_MEANING: Final = re.compile(r"(?<=\w)-(?=\w)|[,،\u200b-\u200f]|[.。](?!\d)")
+
+
+def spelled(text: str) -> str:
+    """Without case, accents, width, commas and hyphens. Signs stay: ``HIV -`` is not ``HIV``."""
+    if len(text) > NAME_CHARS_MAX:
+        return text
+    return " ".join(_NO_MEANING.sub(" ", folded(text)).split())
+
+
+def _key(name: str) -> str:
+    return spelled(name).replace(" ", "")
+
+
+def standard_codes(concept: Any) -> Iterator[str]:
+    """A FHIR concept's well-formed codes of ICD-10, LOINC and SNOMED CT."""
+    for coding in codings_of(concept):
+        code, system = plain(coding.get("code")).upper(), plain(coding.get("system")).lower()
+        if (shape := system_of(code)) and _SYSTEMS[shape].search(system):
+            yield code
+
+
+def words_of(concept: Any) -> str:
+    """What the author wrote; earlier versions stored words such as ``T2DM`` as a code."""
+    return concept_text(concept).removesuffix(" (ICD-10)")
+
+
+class Catalogue:
+    """Rows by id, name and code. A later row extends an earlier one of its id."""
+
+    def __init__(self, rows: Iterable[Row]) -> None:
+        self.rows: dict[str, Row] = {}
+        for row in rows:
+            self.rows[row.id] = _extended(self.rows[row.id], row) if row.id in self.rows else row
+        self._names: dict[str, list[Row]] = {}
+        self._codes: dict[str, Row] = {}
+        self._also: dict[str, Row] = {}
+        for row in self.rows.values():
+            for key in set(map(_key, row.every_name)) - {""}:
+                self._names.setdefault(key, []).append(row)
+            self._codes.setdefault(row.code.replace(".", ""), row)
+            self._also |= {code.replace(".", ""): row for code in row.also}
+
+    def extended(self, rows: Iterable[Row]) -> Catalogue:
+        """A catalogue with further rows."""
+        return Catalogue((*self.rows.values(), *rows))
+
+    def of(self, *kinds: str) -> list[Row]:
+        """The rows of some kinds."""
+        return [row for row in self.rows.values() if row.kind in kinds]
+
+    def called(self, text: str, kinds: Collection[str]) -> list[Row]:
+        """All rows of which ``text`` is exactly a name."""
+        key = _key(text)
+        rows = self._names.get(key) or self._names.get(re.sub(r"[1-9]\d?", "#", key), ())
+        return [row for row in rows if row.kind in kinds]
+
+    def named(self, text: str, kinds: Collection[str]) -> Row | None:
+        """The row of which ``text`` is exactly a name, if there is only one."""
+        rows = self.called(text, kinds)
+        return rows[0] if len(rows) == 1 else None
+
+    def by_code(self, code: str) -> Row | None:
+        """The first row with a standard code, or else the narrowest that includes it."""
+        bare = code.replace(".", "")
+        if bare and (row := self._codes.get(bare) or self._also.get(bare)):
+            return row
+        wider = range(len(bare) - 1, 2, -1) if system_of(code) == ICD_10 else ()
+        return next(filter(None, (self._also.get(bare[:length]) for length in wider)), None)
+
+    def row_in(self, concept: Any, kinds: Collection[str]) -> Row | None:
+        """The row of a FHIR concept: by its codes, or by a name that they do not contradict."""
+        ids = (plain(e.get("code")) for e in codings_of(concept) if e.get("system") == OWN)
+        codes, named = list(standard_codes(concept)), self.named(words_of(concept), kinds)
+        if named and system_of(named.code) in map(system_of, codes) and named.code not in codes:
+            named = None
+        agreed = named if named and named.code in codes else None
+        rows = (*map(self.rows.get, ids), agreed, *map(self.by_code, codes), named)
+        return next((row for row in rows if row and row.kind in kinds), None)
+
+    def concept(self, row: Row | None, words: str) -> dict[str, Any]:
+        """A FHIR concept with the writer's words, and the row's codes if there is a row."""
+        if row is None:
+            return {"text": words}
+        display = {} if words == row.name() else {"display": row.name()}
+        system, first = system_of(row.code), starter().by_code(row.code)
+        codings = [{"system": system, "code": row.code, **display}] if system else []
+        if first is None or first.id != row.id:  # the standard code alone does not tell the row
+            codings.append({"system": OWN, "code": row.id, **display})
+        return {"coding": codings, "text": words}
+
+    def suggest(self, text: str, kinds: Collection[str], count: int = 8) -> list[Row]:
+        """Rows that loose words may mean, the likeliest first. They are for a person to choose."""
+        rows = (*self.called(text, kinds), *self.index.find(text, kinds, count))
+        return list({row.id: row for row in rows}.values())[:count]
+
+    @cached_property
+    def index(self) -> Index:
+        """Built at its first use, which takes a second or two for 20,000 rows."""
+        return Index(self.rows.values())
+
+
+def _extended(row: Row, by: Row) -> Row:
+    said = {name: value for name, value in msgspec.structs.asdict(by).items() if value}
+    names = tuple(dict.fromkeys((*row.every_name, *by.names)))  # older records have the old names
+    return msgspec.structs.replace(row, **said | {"names": names, "kind": row.kind})
+
+
+@cache
+def starter() -> Catalogue:
+    """The rows that ship. No clinician has confirmed them."""
+    lines = files(__package__).joinpath("starter.csv").read_text("utf-8").splitlines()
+    credit = {"source": SOURCE, "licence": LICENCE}
+    return Catalogue(row_of(cells | credit) for cells in csv.DictReader(lines))

@@ -1,0 +1,147 @@
+"""What a test and its result mean: a row, with one of its results or a number in its unit."""
+
+from __future__ import annotations
+
+import re
+import unicodedata
+from collections.abc import Mapping
+from decimal import Decimal
+from typing import Any, Final
+
+from p2pmed.medical.catalogue.lookup import Catalogue, spelled, standard_codes, words_of
+from p2pmed.medical.catalogue.rows import Row
+from p2pmed.medical.fhir.display.codes import codes_in
+from p2pmed.medical.fhir.display.parts import objects, plain
+from p2pmed.medical.fhir.display.values import choice_text
+from p2pmed.medical.fhir.reading import quantity_of
+from p2pmed.medical.record.typed_fields import UCUM
+from p2pmed.values import Discreet, replace
+
+TESTS: Final = ("test", "service")
+"""The kinds that may have a result."""
+NAME_CHARS_MAX: Final = 80
+"""Of a name that no colon parts from its result."""
+_COLON: Final = re.compile(r"(?<!\d)[:：]|[:：](?!\d)|(?<![<>])=")
+"""1:160 and 12:30 are one thing."""
+_CHOICE: Final = re.compile(r"(.*?) ?\(#([a-z0-9._-]+)\)")
+_NUMBER: Final = re.compile(r"([<>]=?)? ?(\d{1,9}(?:\.\d{1,20}|,\d\d?)?) ?(\D.*)?")
+"""1,200 may be two different numbers, and is not taken."""
+
+
+class Result(Discreet, kw_only=True):
+    """A test as it was written, and what it counts as."""
+
+    words: str
+    said: str = ""
+    """The result as it was written; empty until there is one."""
+    row: Row | None = None
+    codes: tuple[str, ...] = ()
+    answer: Row | None = None
+    """One of the row's ``results``, such as ``positive``."""
+    value: Decimal | None = None
+    """In the row's first unit."""
+    comparator: str = ""
+    """``<``, ``<=``, ``>=`` or ``>`` if the value is only a bound."""
+
+    @property
+    def waits(self) -> bool:
+        """Whether nobody has said which test it is, or what its result counts as."""
+        if self.row is None:
+            return not self.codes
+        is_asked = bool(self.said and (self.row.results or self.row.units))
+        return is_asked and self.answer is None and self.value is None
+
+    def counts_as(self, language: str = "en") -> str:
+        """Such as ``Haemoglobin: 9.5 g/dL``; empty while it waits."""
+        if self.waits or self.row is None:
+            return ""
+        said = self.answer.name(language) if self.answer else self.said
+        if self.value is not None:
+            said = f"{self.comparator}{self.value:f} {unit_of(self.row)}"
+        return f"{self.row.name(language)}: {said}".rstrip(": ")
+
+    def members(self, catalogue: Catalogue) -> dict[str, Any]:
+        """The ``code`` and the value of its Observation."""
+        found: dict[str, Any] = {"code": catalogue.concept(self.row, self.words)}
+        if self.answer:
+            return found | {"valueCodeableConcept": catalogue.concept(self.answer, self.said)}
+        if self.row is None or self.value is None:
+            return found | ({"valueString": self.said} if self.said else {})
+        unit = {"unit": unit_of(self.row), "system": UCUM, "code": self.row.units[0]}
+        bound = {"comparator": self.comparator} if self.comparator else {}
+        if f"{self.value:f}" not in self.said.replace(",", "."):  # converted from another unit
+            found["note"] = [{"text": self.said}]
+        return found | {"valueQuantity": {"value": self.value, **bound, **unit}}
+
+
+def unit_of(row: Row) -> str:
+    """A test's unit as people write it; empty if it has none."""
+    return re.sub("[{}_]", "", row.units[0]) if row.units else ""
+
+
+def is_test(members: Mapping[str, Any]) -> bool:
+    """Whether a resource is filed as a laboratory's."""
+    return any("laboratory" in codes_in(each) for each in objects(members.get("category")))
+
+
+def typed_result(catalogue: Catalogue, text: str) -> Result:
+    """What ``Malaria test: negative`` means; either part may carry a choice, ``(#positive)``."""
+    text = " ".join(text.split())
+    name, said, *_ = (*map(str.strip, _COLON.split(text, maxsplit=1)), "")
+    words, row = _chosen(catalogue, name or text, TESTS)
+    if (row := row or catalogue.named(words, TESTS)) or said:
+        return _result(catalogue, Result(words=words, said=said if name else "", row=row))
+    for cut in range(min(len(text), NAME_CHARS_MAX), 0, -1):
+        if re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9]|-.", text[cut - 1 : cut + 1]):
+            continue
+        if row := catalogue.named(text[:cut], TESTS):
+            parts = Result(words=text[:cut].strip(), said=text[cut:].strip(" :："), row=row)
+            if (found := _result(catalogue, parts)).answer or found.value is not None:
+                return found
+    return Result(words=words)
+
+
+def result_in(catalogue: Catalogue, members: Mapping[str, Any]) -> Result:
+    """What a stored Observation, or one of its components, means as a test."""
+    concept, said = members.get("code"), choice_text(members, "value")
+    row, codes = catalogue.row_in(concept, TESTS), tuple(standard_codes(concept))
+    if not (row or codes or said):
+        return typed_result(catalogue, words_of(concept))
+    found = Result(words=words_of(concept), said=said, row=row, codes=codes)
+    if quantity := quantity_of(members):
+        number = f"{plain(quantity.get('comparator'))}{quantity.get('value')}"
+        unit = plain(quantity.get("code") or quantity.get("unit"))
+        return replace(_result(catalogue, replace(found, said=f"{number} {unit}")), said=said)
+    answer = catalogue.row_in(members.get("valueCodeableConcept"), ("result",))
+    return _result(catalogue, replace(found, answer=answer))
+
+
+def _chosen(catalogue: Catalogue, text: str, kinds: tuple[str, ...]) -> tuple[str, Row | None]:
+    match = _CHOICE.fullmatch(text)
+    row = catalogue.rows.get(match[2]) if match else None
+    return (match[1] or row.name(), row) if match and row and row.kind in kinds else (text, None)
+
+
+def _result(catalogue: Catalogue, test: Result) -> Result:
+    """With the row's code, and with what ``said`` means for this row."""
+    row, (said, chosen) = test.row, _chosen(catalogue, test.said, ("result",))
+    chosen = chosen or test.answer
+    answers = [chosen] if chosen else catalogue.called(said, ("result",))
+    answers = [each for each in answers if (each.id in row.results if row else test.codes)]
+    codes = tuple(dict.fromkeys((*test.codes, *([row.code] if row and row.code else ()))))
+    test = replace(test, said=said, codes=codes, answer=answers[0] if len(answers) == 1 else None)
+    number = _NUMBER.fullmatch(unicodedata.normalize("NFKC", said).strip())
+    if row is None or not row.units or number is None:
+        return test
+    value, unit = Decimal(number[2].replace(",", ".")), _unit(number[3] or "")
+    factors = {_unit(name): by or "1" for name, _, by in (e.partition("=") for e in row.units)}
+    least, _, most = row.range.partition("-")
+    if unit in factors or not (unit or (most and not Decimal(least) <= value <= Decimal(most))):
+        return replace(
+            test, value=value * Decimal(factors.get(unit, 1)), comparator=number[1] or ""
+        )
+    return test
+
+
+def _unit(text: str) -> str:
+    return re.sub("[{}_ ]", "", spelled(text))
