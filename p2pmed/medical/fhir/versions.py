@@ -16,6 +16,10 @@ from p2pmed.medical.fhir.resources import occurred_day, occurred_ms
 from p2pmed.medical.fhir.subject import numbers_of
 
 WITHDRAWN: Final = "entered-in-error"
+_IS_FINAL: Final = {
+    **dict.fromkeys(("registered", "partial", "preliminary"), False),
+    **dict.fromkeys(("final", "amended", "corrected", "appended"), True),
+}
 THINGS: Final = (
     *("code", "vaccineCode", "medicationCodeableConcept", "medicationReference"),
     *("type", "class", "category", "scope"),
@@ -24,8 +28,15 @@ THINGS: Final = (
 
 
 def order(one: bytes, other: bytes) -> int:
-    """1 if ``one`` is newer than ``other`` by their own word, -1 if older, 0 if they do not say."""
-    first, second = _meta(one), _meta(other)
+    """1 if ``one`` is newer than ``other`` by their own word, -1 if older, 0 if they do not say.
+
+    A preliminary result is older than a final one, whenever a server stored it.
+    """
+    both = [msgspec.json.decode(raw) for raw in (one, other)]
+    final = [_IS_FINAL.get(str(each.get("docStatus", each.get("status")))) for each in both]
+    if set(final) == {True, False}:
+        return 1 if final[0] else -1
+    first, second = map(_meta, both)
     times = [_updated(meta) for meta in (first, second)]
     if None not in times and times[0] != times[1]:
         return 1 if times > times[::-1] else -1
@@ -46,7 +57,7 @@ def is_withdrawn(resource: bytes) -> bool:
 
 def is_partial(resource: bytes) -> bool:
     """Whether a server left elements out (the tag SUBSETTED): R4 has such a one replace nothing."""
-    tags = _meta(resource).get("tag")
+    tags = _meta(msgspec.json.decode(resource)).get("tag")
     tags = tags if isinstance(tags, list) else []
     return any(isinstance(tag, dict) and tag.get("code") == "SUBSETTED" for tag in tags)
 
@@ -69,8 +80,8 @@ def _thing(members: Mapping[str, Any]) -> Any:
     return next((members[name] for name in THINGS if name in members), None)
 
 
-def _meta(resource: bytes) -> Mapping[str, Any]:
-    meta = msgspec.json.decode(resource).get("meta")
+def _meta(members: Mapping[str, Any]) -> Mapping[str, Any]:
+    meta = members.get("meta")
     return meta if isinstance(meta, dict) else {}
 
 

@@ -7,16 +7,16 @@ the pen (2027 for 2026) would stand as the newest for a year, and hide what come
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from datetime import date
 from typing import Any, Final
 
 import msgspec
 
-from p2pmed.errors import Invalid, InvalidTransaction
+from p2pmed.errors import ConfigError, Invalid
 from p2pmed.functions.calendars import CLOCK_HINT, asked_about
 from p2pmed.medical.fhir.json import parse, typed
-from p2pmed.medical.fhir.reading import status_of
+from p2pmed.medical.fhir.reading import own_codes, status_of
 from p2pmed.medical.fhir.resources import occurred_ms
 from p2pmed.sentences import say
 
@@ -43,6 +43,12 @@ HAPPENED: Final = {
 """By type: where FHIR R4 says when something was, and not when it shall be."""
 PLANS: Final = frozenset({"entered-in-error", "intended", "not-done", "planned", "preparation"})
 """States in which the same members say when it shall be, or say nothing that counts."""
+AFTER_BIRTH: Final = frozenset(
+    {"Encounter", "Immunization", "MedicationAdministration", "MedicationDispense"}
+)
+"""Types that cannot be about an unborn child, as a hospital's scan or diagnosis can."""
+LAST_PERIOD: Final = "8665-2"
+"""LOINC: the value of such an Observation is a past day too."""
 SKEW_MS: Final = 3_600_000
 """Of two machines' clocks: a laboratory's may be ahead."""
 _DATING: Final = (
@@ -52,13 +58,18 @@ _DATING: Final = (
 """The members that say whether a resource has happened."""
 
 
-def check_lived(raw: bytes, *, today: date, now_ms: int, path: str = "") -> None:
-    """Refuse a resource that puts what has happened ahead, or further back than anybody lives.
+def dates_in(raw: bytes, path: str = "") -> list[tuple[str, str]]:
+    """The path and the text of each date at which a resource says that something happened."""
+    found = _said(parse(raw, path or "document"))
+    return [(".".join(filter(None, (path, name))), text) for name, text in found]
 
-    ``today`` is the clinic's, at ``now_ms``. Raises ``InvalidTransaction`` that names the member.
+
+def doubt_of(dates: Iterable[tuple[str, str]], *, today: date, now_ms: int) -> ConfigError | None:
+    """The error for the first date that lies ahead, or further back than anybody lives.
+
+    ``today`` is the clinic's, at ``now_ms``.
     """
-    for name, text in _said(parse(raw, path or "document")):
-        what = ".".join(filter(None, (path, name)))
+    for what, text in dates:
         question = asked_about(text, today, what)
         if "T" in text:
             # The day is that of the place where it was written, which may be ahead of this one.
@@ -70,7 +81,8 @@ def check_lived(raw: bytes, *, today: date, now_ms: int, path: str = "") -> None
                     say("{0}: {1} o'clock is still to come", what, text[11:16]), hint=CLOCK_HINT
                 )
         if question is not None:
-            raise InvalidTransaction(question.sentence, hint=question.hint)
+            return question
+    return None
 
 
 def has_happened(raw: bytes) -> bool:
@@ -90,3 +102,5 @@ def _said(members: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
             value = value.get(inner) if isinstance(value, dict) else None
         if type(value) is str:
             yield name, value
+    if type(day := members.get("valueDateTime")) is str and LAST_PERIOD in own_codes(members):
+        yield "valueDateTime", day

@@ -8,9 +8,9 @@ from typing import Any
 
 import pytest
 
-from p2pmed.errors import InvalidTransaction
+from p2pmed.errors import ConfigError
 from p2pmed.medical.fhir.resources import occurred_ms
-from p2pmed.medical.record.lived import check_lived
+from p2pmed.medical.record.lived import dates_in, doubt_of
 
 NOW = "2026-12-23T22:30:00Z"
 TODAY = date(2026, 12, 24)
@@ -20,7 +20,8 @@ TODAY = date(2026, 12, 24)
 def check(kind: str, **members: Any) -> None:
     """As a clinic does."""
     raw = json.dumps({"resourceType": kind, **members}).encode()
-    check_lived(raw, today=TODAY, now_ms=occurred_ms(NOW, "now"))
+    if error := doubt_of(dates_in(raw), today=TODAY, now_ms=occurred_ms(NOW, "now")):
+        raise error
 
 
 @pytest.mark.parametrize(
@@ -61,6 +62,6 @@ def test_today_and_plans_are_taken(kind: str, members: dict[str, Any]) -> None:
 )
 def test_a_slip_of_the_year_is_named(kind: str, members: dict[str, Any], why: str) -> None:
     """With its place in the file."""
-    with pytest.raises(InvalidTransaction) as caught:
+    with pytest.raises(ConfigError) as caught:
         check(kind, **members)
     assert why in str(caught.value)

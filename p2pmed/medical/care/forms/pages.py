@@ -149,6 +149,7 @@ async def _show(
     *,
     seen: frozenset[str] = frozenset(),
     more: bool = False,
+    fault: Invalid | None = None,
 ) -> web.StreamResponse:
     """The form; faults are told of fields that were ``seen``. ``more``: there is something new."""
     status = 400 if seen and not more else 200
@@ -162,6 +163,7 @@ async def _show(
         filled=filled,
         seen=seen,
         more=more,
+        refused=fault,
         shown=shown,
     )
 
@@ -178,7 +180,10 @@ async def _answered(site: Site, request: web.Request) -> web.StreamResponse:
         return await _show(site, request, filled, seen=seen, more=bool(more))
     handle = request.match_info["handle"]
     patient = site.handles.patient(handle)
-    kept = await site.node.forms.keep(filled, patient)
+    try:
+        kept = await site.node.forms.keep(filled, patient)
+    except Invalid as error:
+        return await _show(site, request, filled, seen=seen, fault=error)
     await site.node.visits.unfinished.drop(patient, _mark(_url(request)))
     if kept.still_read:
         person = await site.person(request)

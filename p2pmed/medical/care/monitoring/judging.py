@@ -34,7 +34,7 @@ from p2pmed.medical.care.monitoring.facts import (
 )
 from p2pmed.medical.care.monitoring.resources import Measure, needs_reading
 from p2pmed.medical.care.monitoring.thresholds import THRESHOLDS, Threshold, Urgency
-from p2pmed.medical.care.visits.danger import ADULT_MONTHS, BABY_MONTHS, find_danger
+from p2pmed.medical.care.visits.danger import ADULT_MONTHS, BABY_MONTHS, alarms_of, find_danger
 from p2pmed.medical.care.visits.numbers import (
     PULSE_PRESSURE,
     WEIGHT_DAYS,
@@ -314,20 +314,24 @@ class History:
                 yield _raised(line, reading)
 
     def _danger(self, reading: Taken) -> Iterator[Raised]:
-        """The danger signs of a visit; the table has its own lines for sugar."""
+        """The danger signs of a visit; sugar and an adult's pulse have their own lines here."""
         values = reading.values
-        may_count = any(e.name in values and e.counts(values[e.name]) for e in usual().values)
-        if reading.measure is Measure.SUGAR or not may_count:
+        age = self.age(reading.day)
+        may_count = any(
+            each.counts(value) and age.may_be(*each.months or (0, None))
+            for name, value in values.items()
+            for each in alarms_of(name, at_home=True)
+        )
+        if "sugar" in values or ("pulse" in values and age.may_be(ADULT_MONTHS)) or not may_count:
             return
         danger = find_danger(
             (),
             [Reading(name=name, typed="", value=value) for name, value in values.items()],
-            months=self.age(reading.day),
+            months=age,
             pregnant=self._holds("pregnant", reading.day),
+            at_home=True,
         )
-        is_age_needed = (
-            not self.age(reading.day).is_known and reading.measure is not Measure.PRESSURE
-        )
+        is_age_needed = not age.is_known and reading.measure is not Measure.PRESSURE
         if danger.level or (danger.again and is_age_needed):
             is_first = danger.level is Level.FIRST
             action = table.EMERGENCY if is_first else table.SEE_TODAY

@@ -177,7 +177,6 @@ THRESHOLDS: Final = (
     Threshold(
         topic="temperature",
         at_least={"temperature": Decimal("39.5")},
-        under={"temperature": Decimal(35)},
         urgency=Urgency.TODAY,
         action=SEE_TODAY,
         source=USUAL,

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from decimal import Decimal
-from functools import partial
+from functools import cache, partial
 from typing import Final
 
 from p2pmed.medical.care.visits.growth import GrowthTables, coarse_limit, z_score
@@ -92,6 +92,7 @@ def find_danger(
     told_earlier: Iterable[str] = (),
     growth: GrowthTables | None = None,
     gender: str = "",
+    at_home: bool = False,
 ) -> Danger:
     """What puts somebody before others.
 
@@ -109,12 +110,13 @@ def find_danger(
     told |= {words: Level.WITH for words in told_earlier if known.get(words) == Level.WITH}
     found: dict[str, Level] = {words: level for words, level in told.items() if level != "with"}
     again: dict[str, None] = {}
-    for reading, alarm, certain in _alarms(measured, age, pregnant):
+    for reading, alarm, certain in _alarms(measured, age, pregnant, at_home):
         before = (earlier or {}).get(alarm.name)
         still = not alarm.twice or (before is not None and alarm.counts(before))
         what = f"{usual().measurement(reading.name).label} {reading.text}"
         if not certain:
-            again[f"How old? For a {alarm.who} this is a danger sign: {what}"] = None
+            if not any(each.endswith(what) for each in again):
+                again[f"How old? For a {alarm.who} this is a danger sign: {what}"] = None
             if age.is_known:  # a small child in any case: it stays on the list meanwhile
                 found.setdefault(what, Level.NEXT)
         elif still and (told or not alarm.sign):
@@ -133,19 +135,40 @@ def find_danger(
     return Danger(level=worst if found else None, words=every, again=tuple(again), z_score=z)
 
 
+@cache
+def alarms_of(name: str, *, at_home: bool = False) -> tuple[Alarm, ...]:
+    """The limits of a measurement: those of the programmes, and the cells of the triage table.
+
+    The table's inner limits sort a waiting room, so they do not hold ``at_home``.
+    """
+    found = [each for each in usual().values if each.name == name]
+    until = Age().oldest + 1
+    for since, lowest, low, high, highest in reversed(usual().triage.get(name, ())):
+        who: Who = "all" if until > ADULT_MONTHS else "child" if until > BABY_MONTHS else "baby"
+        cell = partial(Alarm, who=who, name=name, months=(since, until))
+        found += [cell(level=Level.FIRST, under=lowest), cell(level=Level.FIRST, over=highest)]
+        if not at_home:
+            found += [cell(level=Level.NEXT, under=low), cell(level=Level.NEXT, over=high)]
+        until = since
+    return tuple(found)
+
+
 def _alarms(
-    measured: Sequence[Reading], age: Age, pregnant: bool
+    measured: Sequence[Reading], told: Age, pregnant: bool, at_home: bool
 ) -> Iterator[tuple[Reading, Alarm, bool]]:
     """Values that count, each with the line of the table that says so, and whether it is certain:
     a small child's line is if some line counts at every age that the patient can have.
     """
-    groups = groups_of(age, pregnant=pregnant)
     for reading in measured:
+        # Every adult's pulse and pressure would be a baby's danger sign.
+        is_adult = not told.is_known and (pregnant or reading.name in ("pulse", "upper", "lower"))
+        age = Age(youngest=ADULT_MONTHS) if is_adult else told
+        groups = groups_of(age, pregnant=pregnant)
         value = _METER.get(reading.word, reading.value)
         lines = [
             (alarm, alarm.months or YOUNG.get(alarm.who))
-            for alarm in usual().values
-            if alarm.name == reading.name and alarm.who in groups
+            for alarm in alarms_of(reading.name, at_home=at_home)
+            if alarm.months or alarm.who in groups
             if value is not None and alarm.counts(value)
         ]
         always = all(

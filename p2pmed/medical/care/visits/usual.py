@@ -130,6 +130,8 @@ class Usual(Value, kw_only=True):
     measurements: tuple[Measurement, ...]
     flows: dict[str, Flow]
     signs: tuple[Signs, ...]
+    triage: dict[str, tuple[tuple[int, Decimal, Decimal, Decimal, Decimal], ...]]
+    """By vital sign: from which month of age, and two low and two high limits."""
     values: tuple[Alarm, ...]
     thin: tuple[tuple[Decimal, Decimal], ...]
     """By a child's length in cm, the body mass index under which it is severely wasted."""

@@ -159,11 +159,33 @@ class Persons:
         given their servers one name.
         """
         known = await self.known(found)
-        if known is None or set(numbers_of(known)) & set(person.numbers):
+        if known is None or (
+            set(numbers_of(known)) & set(person.numbers) and not self._answers.new
+        ):
             return found
         if agreement(patient, known) == "other":
             return self._ask(document, person, [found], "has the address of")
         return found
+
+    async def may_replace(self, patient: bytes, raw: bytes) -> bool:
+        """Whether the Patient ``raw`` may replace the details of ``patient``.
+
+        Raises ``Question`` if that would leave no name, or clearly another person.
+        """
+        known, new = await self.known(patient) or {}, await by_size(len(raw), json_of, raw)
+        name, blanks = patient.hex()[:8], name_words(known) and not name_words(new)
+        if self._answers.patient == patient or not (blanks or agreement(new, known) == "other"):
+            return True
+        if self._answers.new:
+            return False
+        raise Question(
+            say("Patient: it would remove the name of {0}", name)
+            if blanks
+            else say("Patient: it would turn {0} into another person", name),
+            hint=say(
+                "if that is right, import the file with --patient {0}; if not, with --new", name
+            ),
+        )
 
     def _ask(
         self, document: Document, person: Person, maybe: list[bytes], why: str

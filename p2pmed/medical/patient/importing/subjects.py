@@ -7,20 +7,19 @@ files it, never a guess; ``Sure`` is the answer to it.
 from __future__ import annotations
 
 from collections.abc import Iterable
-from functools import partial
 from typing import TYPE_CHECKING, Annotated, Final, TypedDict
 
 from p2pmed.aio.threads import by_size
 from p2pmed.aio.turns import give_way
 from p2pmed.errors import InvalidTransaction
 from p2pmed.functions.function import Says
-from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.references import names_of
 from p2pmed.medical.fhir.subject import numbers_of
 from p2pmed.medical.patient.importing.journal import Journal, journal_key
 from p2pmed.medical.patient.importing.persons import Answers, Persons
-from p2pmed.medical.record.lived import check_lived
+from p2pmed.medical.record.access.dates import wrong_date
+from p2pmed.medical.record.lived import AFTER_BIRTH, dates_in
 from p2pmed.medical.record.patients import PATIENTS
 from p2pmed.medical.record.subject import Subject, differences, subject_of
 from p2pmed.sentences import say
@@ -48,11 +47,15 @@ class Sure(TypedDict, total=False):
     """Its dates are right, and the machine's clock is not."""
 
 
-async def check_days(node: Records, resource: Resource, sure: Sure, path: str = "") -> None:
-    """Refuse what has happened on a day to come. Raises ``InvalidTransaction``."""
+async def check_days(
+    node: Records, resource: Resource, sure: Sure, path: str = "", patient: bytes = b""
+) -> None:
+    """Refuse an event in the future, or before the birth. Raises ``InvalidTransaction``."""
     if not sure.get("clock_behind"):
-        check = partial(check_lived, today=today(node), now_ms=node.opener.now_ms(), path=path)
-        await by_size(len(resource.raw), check, resource.raw)
+        dates = await by_size(len(resource.raw), dates_in, resource.raw, path)
+        is_born = resource.type in AFTER_BIRTH and not sure.get("same_person")
+        if error := await wrong_date(node, dates, patient if is_born else b""):
+            raise InvalidTransaction(error.sentence, hint=error.hint)
 
 
 async def check_record(
@@ -63,7 +66,7 @@ async def check_record(
     What is about no person at all is refused in any case. A Patient that ``amends`` one may say
     anything of that person. Raises ``InvalidTransaction`` that names the place in the resource.
     """
-    await check_days(node, resource, sure)
+    await check_days(node, resource, sure, patient=patient)
     is_person = amends and resource.type == "Patient"
     subject = None if is_person else await by_size(len(resource.raw), subject_of, resource.raw)
     await _check(node, patient, [subject] if subject else [], sure)
@@ -78,7 +81,7 @@ async def check_entries(
     for number, entry in enumerate(entries, 1):
         if number % 64 == 0:
             await give_way()
-        await check_days(node, entry.resource, sure, entry.path)
+        await check_days(node, entry.resource, sure, entry.path, patient)
         subject = await by_size(len(entry.resource.raw), subject_of, entry.resource.raw)
         if subject is not None:
             path = ".".join(filter(None, (entry.path, subject.path)))

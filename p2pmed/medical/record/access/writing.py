@@ -13,9 +13,11 @@ from p2pmed.errors import Denied, InvalidTransaction
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.fhir.categories import amended_category
 from p2pmed.medical.fhir.resources import Resource, read_resource
+from p2pmed.medical.record.access.dates import wrong_date
 from p2pmed.medical.record.access.refiled import as_refiled, kept_in
 from p2pmed.medical.record.access.sent_back import correction, result_drafts, sent_back
 from p2pmed.medical.record.drafts import record_drafts
+from p2pmed.medical.record.lived import dates_in
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.records import own_versions, seal_record
 from p2pmed.medical.record.retracting import retraction
@@ -47,6 +49,7 @@ class Together:
         self._node = node
         self._patient = patient
         self._drafts: list[Draft] = []
+        self._dates: list[tuple[str, str]] = []
         self._ends: list[int] = []
         """Which drafts are records; those before them are their parts."""
         self.resources: list[bytes] = []
@@ -71,6 +74,8 @@ class Together:
             instead = instead and as_refiled(node, instead)
             before = kept_in(node, instead or about)
             resource = replace(resource, category=amended_category(before, resource.category))
+        else:  # a wrong date that is stored already must not prevent its correction
+            self._dates += [(say("date"), text) for _, text in dates_in(raw)]
         self.resources.append(raw)
         self.filed.append(resource)
         at = len(self._drafts)
@@ -117,7 +122,9 @@ class Together:
         return self.add(raw)
 
     async def write(self) -> list[Receipt]:
-        """All receipts, in order; durable on return."""
+        """All receipts, in order; durable on return. Raises ``ConfigError`` for a wrong date."""
+        if error := await wrong_date(self._node, self._dates, self._patient):
+            raise error
         local = (lambda _: self.local) if self.local else None
         written = await self._node.submit_drafts(self._drafts, local=local)
         return [written[end] for end in self._ends]

@@ -40,6 +40,7 @@ from p2pmed.medical.supply.stockbook.bodies import AnyLot, Quantity
 from p2pmed.medical.supply.stockbook.keeping import unfit
 from p2pmed.medical.supply.stockbook.patients import had_before, tell_place, told_patient
 from p2pmed.medical.supply.stockbook.rows import COUNTS, goods_key
+from p2pmed.medical.supply.stockbook.views import lots_after
 from p2pmed.sentences import error_text, say
 from p2pmed.wire import codec
 from p2pmed.wire.codec import OptionalId, Wire
@@ -120,10 +121,12 @@ class LooseGoods:
         self, item: str, quantity: int, *, lot: str, source: End, day: int, days: int
     ) -> tuple[Lots, list[Finding]]:
         """The lots to take from, and what speaks against them: the one that is named, else what
-        was warm or ends first. Nothing of an item that does not lie there.
+        was warm or ends first. Nothing of an item that did not lie there on ``day``.
         """
         desk, lying = self._node.desk, self.lying(source)
-        there = lying.get(item, {})
+        is_past = day < desk.days.this_day() and not lot
+        later = lots_after(desk, source.place, item, day) if is_past else set()
+        there = {name: held for name, held in lying.get(item, {}).items() if name not in later}
         warm = {name: warm_percent(desk, item, name, source.place) for name in there}
         order = sorted(there, key=lambda name: (-warm[name], there[name][1], name))
         names = [lot] if lot else [name for name in order if there[name][0] > 0] or order[-1:]

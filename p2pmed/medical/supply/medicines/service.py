@@ -90,6 +90,7 @@ REGAIN_S: Final = 600
 PURPOSE: Final = "prescription.accept"
 NO_LOT: Final = "recall and expiry: no loose lot of it lies here. Read the pack"
 OTHER_UNIT: Final = "stock, recall and expiry: it is listed in another unit. Read the pack"
+CAME_LATER: Final = "stock: every lot came after that day, so it is not lowered"
 NO_COUNT: Final = "stock: nobody has said how many, so it is not lowered"
 
 Named: TypeAlias = Annotated[str, Says(help="its name or code: `medicines list`", limit=200)]
@@ -348,10 +349,7 @@ class Medicines:
     ) -> tuple[Receipt, Judged]:
         """Check, give and record one medicine at once. Raises ``Against`` and ``Denied``."""
         must_be_one(wish.medicine)
-        now = self._node.desk.now_ms()
-        if at is not None and at > now:
-            raise Invalid("day: it has not come yet")
-        written, moment = Together(self._node, patient), local_time(at or now)
+        written, moment = Together(self._node, patient), local_time(at or self._node.desk.now_ms())
         giving = await self.hand_out(written, patient, [wish], at=moment, because=because, **more)
         if giving.stopped:
             raise giving.stopped[0].refusal(because)
@@ -523,7 +521,7 @@ class Medicines:
             day=(day - EPOCH).days,
             days=amounts.days,
         )
-        return lots, found, () if amounts.quantity else (NO_COUNT,)
+        return lots, found, () if lots else (CAME_LATER if amounts.quantity else NO_COUNT,)
 
     def _why_no_lot(self, one: Judged, source: End) -> str:
         """A name without its strength means no row, though lots of that substance may lie here."""

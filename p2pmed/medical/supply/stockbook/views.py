@@ -76,6 +76,13 @@ def first_days(desk: Desk, place: str, *, shelved: bool) -> dict[str, int]:
     return found
 
 
+def lots_after(desk: Desk, place: str, item: str, day: int) -> set[str]:
+    """The lots of an item that first reached the shelves of a place after ``day``."""
+    sql = """SELECT lot FROM stock_move WHERE place = ? AND item = ? AND shelved = 1
+        GROUP BY lot HAVING min(day) > ?"""
+    return {lot for (lot,) in desk.views.query(BOOK, sql, (place, item, day))}
+
+
 def moves_since(
     desk: Desk, place: str, day: int
 ) -> tuple[Counter[tuple[str, str]], list[tuple[int, Move]]]:

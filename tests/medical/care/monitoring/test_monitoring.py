@@ -96,7 +96,7 @@ def condition(text):
         ("pulse", ["42", "43"], [("", "today")]),
         ("pulse", ["72 次/分"], []),
         ("upper", ["130"], [("", "today")]),
-        ("temperature", ["34.9"], [("temperature", "today")]),
+        ("temperature", ["34.9"], [("temperature", "now")]),
         ("pulse", ["130"], [("pulse", "today")]),
         ("upper", ["1300/80"], [("", "today")]),
         ("upper", ["80/130"], [("", "today")]),

@@ -9,6 +9,7 @@ import pytest
 from p2pmed.medical.care.visits.danger import find_danger, signs_for, signs_in
 from p2pmed.medical.care.visits.numbers import read_numbers
 from p2pmed.medical.care.visits.privacy import shown_danger
+from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.patient.chart import Age
 
 BABY, INFANT, TODDLER, SCHOOL, ADULT = 1, 6, 30, 90, 600
@@ -26,9 +27,20 @@ def danger(months, *signs, pregnant=False, earlier=None, **typed):
         (ADULT, ["Snake or poison"], {}, "first"),
         (SCHOOL, ["Has a fit now"], {}, "first"),
         (SCHOOL, [], {"oxygen": "89"}, "first"),
-        (ADULT, [], {"oxygen": "90"}, None),
+        (ADULT, [], {"oxygen": "90"}, "next"),
+        (ADULT, [], {"oxygen": "92"}, None),
+        (ADULT, [], {"upper": "70", "lower": "40", "pulse": "140"}, "first"),
+        (ADULT, [], {"upper": "198", "lower": "128"}, "first"),
+        (ADULT, ["Chest pain"], {"upper": "190", "lower": "115"}, "first"),
+        (ADULT, [], {"breaths": "40"}, "first"),
+        (ADULT, [], {"sugar": "1.8"}, "first"),
+        (ADULT, [], {"sugar": "Lo"}, "first"),
+        (ADULT, [], {"pulse": "150"}, "next"),
+        (ADULT, [], {"pulse": "151"}, "first"),
+        (INFANT, [], {"pulse": "151"}, None),
+        (SCHOOL, [], {"breaths": "31"}, "next"),
         (ADULT, [], {"upper": "201", "lower": "100"}, "first"),
-        (ADULT, [], {"upper": "190", "lower": "100"}, None),
+        (ADULT, [], {"upper": "190", "lower": "100"}, "next"),
         (ADULT, ["Strong headache"], {"upper": "190", "lower": "100"}, "first"),
         (ADULT, ["Strong headache"], {"upper": "138", "lower": "84"}, None),
         (ADULT, ["Confused"], {"upper": "170", "lower": "112"}, "first"),
@@ -139,3 +151,17 @@ def test_a_very_thin_child_is_seen_first():
     assert danger(8, weight="7.0", height="69").level is None
     assert danger(0, weight="2.7", height="49").level is None
     assert read_numbers({"arm": "31"}, months=ADULT, last={})[0].question is None
+
+
+@pytest.mark.parametrize(
+    "name", ["pulse", "breaths", "temperature", "oxygen", "upper", "lower", "sugar"]
+)
+def test_the_triage_table_has_no_hole(name):
+    """At every age the lowest and highest value that can be recorded is seen first."""
+    for months in (*range(146), 600, 1_300):
+        least, _, _, most = usual().limits(name, months)
+        _, *limits = max(row for row in usual().triage[name] if row[0] <= months)
+        assert limits == sorted(limits)
+        for value in (least,) if name == "oxygen" else (least, most):
+            assert danger(months, **{name: str(value)}).level == "first", (months, value)
+        assert danger(months, **{name: str(limits[1])}).level is None, months

@@ -174,7 +174,7 @@ async def test_a_danger_sign_stays_until_somebody_says_what_was_done(opened_at):
     """The visit does not end it, nor does a restart."""
     laptop = await opened_at("laptop")
     patient = await register(laptop)
-    said = await laptop.visits.record(patient, upper="212", lower="120")
+    said = await laptop.visits.record(patient, upper="212", lower="110")
     assert (said.danger.level, said.danger.words) == ("first", ("Pressure, upper 212 mmHg",))
     assert (await laptop.visits.today()).waiting[0].danger == said.danger.words
     await laptop.visits.settle(patient, Ended.SENT)

@@ -419,3 +419,36 @@ async def test_what_was_erased_stays_erased(bring: Bring, told: Any, node: Any) 
     assert await told() == {"": [], "Thida Aung": ["Potassium: 4.4"]}
     await bring(_bundle(_person(), _seen("6", "4.6")))
     assert await told() == {"": [], "Thida Aung": ["Potassium: 4.4", "Potassium: 4.6"]}
+
+
+@pytest.mark.parametrize("status", ["final", "corrected"])
+async def test_a_preliminary_result_displaces_no_final_one(
+    bring: Bring, told: Any, status: str
+) -> None:
+    """Whether it calls itself newer, says nothing, or stands in the same file."""
+    await bring(_bundle(_person(), _seen("k", "6.9", 1, status=status)))
+    holds = await told()
+    for version in (0, 2):
+        await bring(_bundle(_person(), _seen("k", "4.0", version, status="preliminary")))
+        assert await told() == holds
+    await bring(_bundle(_person(), _seen("n", "5.0"), _seen("n", "3.0", status="preliminary")))
+    assert sorted((await told())["Thida Aung"]) == sorted(["Potassium: 5.0", *holds["Thida Aung"]])
+
+
+@pytest.mark.parametrize("is_same", [True, False])
+async def test_it_asks_before_a_patient_becomes_another_or_nameless(
+    bring: Bring, told: Any, ask: Any, node: Any, is_same: bool
+) -> None:
+    """Though address and number are the same; both answers are obeyed."""
+    card = {"identifier": [{"system": "urn:card", "value": "7"}]}
+    await bring(_bundle(_person(**card)))
+    other = _person(name=[{"family": "Zhao", "given": ["Gang"]}], birthDate="1950", **card)
+    for newer, why in ((other, "another person"), (_resource("Patient", "1", **card), "the name")):
+        assert why in (await bring(_bundle(newer)))["refused"][0]["why"]
+        assert list(await told()) == ["Thida Aung"]
+    [row] = (await ask(node, "patient.list"))["patients"]
+    await bring(_bundle(other), **({"patient": row["patient"]} if is_same else {"new": True}))
+    await bring(_bundle(other, _seen("k", "4.1")))
+    assert await told() == {"Gang Zhao": ["Potassium: 4.1"]} | (
+        {} if is_same else {"Thida Aung": []}
+    )
