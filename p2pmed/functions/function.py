@@ -44,6 +44,7 @@ from p2pmed.functions.columns import answer_lines, field_lines, verdict_lines
 from p2pmed.functions.deciding import deciding
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.hooks import Link, load
+from p2pmed.functions.local import LocalTable
 from p2pmed.functions.parameters import Parameter, Says, parameters_of
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, CARE, StaffRole, StaffRoles
 from p2pmed.identity.roles import Role
@@ -380,7 +381,7 @@ class Function(Value, kw_only=True):
     views: tuple[str, ...] = ()
     """Its ``View`` objects: SQL tables that the node derives from records or from the state."""
     local: tuple[str, ...] = ()
-    """Its ``LocalTable`` objects, which the node clears when a patient's data is erased."""
+    """Modules with its ``LocalTable`` objects, which the node clears when a patient is erased."""
     erase: str = ""
     """A function that is given an ``Erased``, and deletes what was kept elsewhere, as in files."""
     unfinished: str = ""
@@ -409,6 +410,11 @@ class Function(Value, kw_only=True):
     def transaction_types(self) -> Sequence[Kind[Any]]:
         """The transaction types that this function declares."""
         return [kind for name in self.kinds for kind in import_module(name).KINDS]
+
+    def local_tables(self) -> Sequence[LocalTable]:
+        """The local tables that this function declares."""
+        found = (each for name in self.local for each in vars(import_module(name)).values())
+        return [each for each in found if isinstance(each, LocalTable)]
 
     def acts(self) -> Sequence[Act]:
         """The function's operations in the order of their declaration, base classes first."""

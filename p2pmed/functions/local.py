@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING, Literal
 
 from p2pmed.values import Value
-from p2pmed.world import Disk, Space, rows_under
+from p2pmed.world import ROWS_A_PAGE, Disk, Space
 
 if TYPE_CHECKING:
     from p2pmed.functions.hooks import Erased
+
+Row = tuple[bytes, bytes]
 
 
 class LocalTable(Value):
@@ -20,12 +22,13 @@ class LocalTable(Value):
     * ``patient``: keys begin with a pseudonym, and go when that patient's whole record does;
     * ``entry``: such keys go as soon as any entry of that patient does;
     * ``all``: any row may tell of anybody, so every erasure empties the table;
+    * ``hook``: the function's ``erase`` hook deletes or rewrites them, by what they hold;
     * ``never``: it holds nothing of a patient.
     """
 
     prefix: bytes
     """Begins the key of each row in the database, which all functions share: ``b"beds.diet."``."""
-    erased: Literal["patient", "entry", "all", "never"]
+    erased: Literal["patient", "entry", "all", "hook", "never"]
     spared: bytes = b""
     """With ``entry``: rows whose key has this after the pseudonym go only with the whole record."""
 
@@ -37,9 +40,25 @@ class LocalTable(Value):
         """Set a row, or delete it with ``None``; it is durable with the node's next commit."""
         disk.stage(Space.LOCAL, self.prefix + key, value)
 
-    def rows(self, disk: Disk, start: bytes = b"") -> Iterator[tuple[bytes, bytes]]:
+    def row(self, key: bytes, value: bytes | None) -> tuple[bytes, bytes | None]:
+        """What ``submit_drafts(local=...)`` takes to set a row in the commit of a transaction."""
+        return self.prefix + key, value
+
+    def first(self, disk: Disk, count: int, start: bytes = b"", after: bytes = b"") -> list[Row]:
+        """The first ``count`` of ``rows``, or of those beyond the key ``after``."""
+        under = self.prefix + start
+        found = disk.scan(
+            Space.LOCAL, under + (after and after + b"\0"), under + b"\xff" * 129, limit=count
+        )
+        return [(key[len(under) :], value) for key, value in found]
+
+    def rows(self, disk: Disk, start: bytes = b"", after: bytes = b"") -> Iterator[Row]:
         """The rows whose keys begin with ``start``, in order; each key is given without it."""
-        return rows_under(disk, Space.LOCAL, self.prefix + start)
+        while True:
+            yield from (page := self.first(disk, ROWS_A_PAGE, start, after))
+            if len(page) < ROWS_A_PAGE:
+                return
+            after = page[-1][0]
 
     def erase(self, erased: Erased) -> None:
         """Delete the rows that go with an erasure."""
@@ -51,3 +70,9 @@ class LocalTable(Value):
         for rest, _ in list(self.rows(erased.disk, start)):
             if erased.wholly or not self.spared or not rest.startswith(self.spared):
                 self.put(erased.disk, start + rest, None)
+
+
+def put_rows(disk: Disk, rows: Iterable[tuple[bytes, bytes | None]]) -> None:
+    """Set rows that ``LocalTable.row`` made, where no transaction goes with them."""
+    for key, value in rows:
+        disk.stage(Space.LOCAL, key, value)

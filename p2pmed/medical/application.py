@@ -51,6 +51,7 @@ FILES: Final = (
         attribute="imports",
         context="records",
         needs=("closing",),
+        local=("p2pmed.medical.patient.importing.journal",),
         erase="p2pmed.medical.patient.importing.journal:erase",
     ),
     Function(

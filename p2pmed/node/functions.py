@@ -257,8 +257,8 @@ def forget(functions: Iterable[Function], erased: Erased) -> bool:
         try:
             if each.erase:
                 load(each.erase)(erased)
-            for table in each.local:
-                load(table).erase(erased)
+            for table in each.local_tables():
+                table.erase(erased)
         except StorageError:
             raise
         except Exception as error:  # one function's fault must not keep the keys from being erased

@@ -20,6 +20,7 @@ import msgspec
 
 from p2pmed.engine import Entropy
 from p2pmed.errors import DecodeError, Denied, LocalProtocolError, Locked
+from p2pmed.functions.local import LocalTable
 from p2pmed.identity import sealing
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
@@ -216,10 +217,10 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
 )
 
 
-BY_PROGRAM: Final = b"program."
+BY_PROGRAM: Final = LocalTable(b"program.", erased="never")
 """With an entry's id, the row of ``Space.LOCAL`` that names the token which asked for it: JSON of
 its name, its maker, and whether it was lent to an application."""
-BY_PHONE: Final = b"carrier."
+BY_PHONE: Final = LocalTable(b"carrier.", erased="never")
 """With an entry's id, the row of ``Space.LOCAL`` which says that a phone fetched a list: the name
 of its carrier, padded and wrapped to this device."""
 CARRIER_DOMAIN: Final = "carrier of a list"

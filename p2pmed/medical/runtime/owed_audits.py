@@ -143,7 +143,7 @@ class OwedAudits:
             await node.submit_drafts(
                 [Draft(body=each, subject=SEARCHES, actor=note.actor) for each in bodies],
                 local=lambda ids: [
-                    (BY_PROGRAM + each, note.program) for each in ids if note.program
+                    BY_PROGRAM.row(each, note.program) for each in ids if note.program
                 ],
             )
         return True
@@ -160,7 +160,7 @@ def naming_program(drafts: Sequence[Draft], local: LocalRows | None) -> LocalRow
         return local
     return lambda ids: [
         *(local(ids) if local else ()),
-        *((BY_PROGRAM + ids[at], told) for at in places),
+        *(BY_PROGRAM.row(ids[at], told) for at in places),
     ]
 
 

@@ -83,7 +83,7 @@ def medical_rules(
         erasures=partial(Shredding, forget=forget, views=views, remind=remind),
         must_keep=leads_on,
         facility_of=facility_of,
-        cursors=(CURSOR, VIEWED),
+        cursors=(CURSOR.prefix, VIEWED),
     )
 
 

@@ -26,5 +26,5 @@ FUNCTION: Final = Function(
     erase="p2pmed.medical.care.messages.rows:erase",
     pages=("p2pmed.medical.care.messages.pages:add_messages",),
     menu=(Link("/messages", "Reminders"),),
-    local=("p2pmed.medical.care.messages.rows:OUT", "p2pmed.medical.care.messages.rows:NUMBER"),
+    local=("p2pmed.medical.care.messages.inbox", "p2pmed.medical.care.messages.rows"),
 )

@@ -13,6 +13,7 @@ from datetime import datetime
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import ConfigError, Conflict, Denied, Invalid, InvalidTransaction
+from p2pmed.functions.local import LocalTable
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.care.messages import resources as fhir
 from p2pmed.medical.care.messages.danger_words import is_about_the_frail, names_danger
@@ -30,7 +31,6 @@ from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.record.envelope import Envelope
 from p2pmed.wire import codec
-from p2pmed.world import Space, rows_under
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
@@ -41,7 +41,7 @@ WAITING_MAX: Final = 1_000
 DELAYED_DAYS: Final = 14
 """A network keeps a message no longer: an older date is a wrong clock's."""
 
-NO_HEADERS: Final = b"sms without headers"
+NO_HEADERS: Final = LocalTable(b"sms without headers", erased="never")
 """Row of ``Space.LOCAL``: the format of the last message hides missing parts."""
 
 
@@ -59,11 +59,11 @@ class Inbox:
 
     def keys(self) -> list[bytes]:
         """Of all messages that wait."""
-        return [key for key, _ in rows_under(self._node.desk.disk, Space.LOCAL, IN)]
+        return [key for key, _ in IN.rows(self._node.desk.disk)]
 
     def has_work(self) -> bool:
         """Whether a message has not been looked at, or a patient was erased."""
-        erased = rows_under(self._node.desk.disk, Space.LOCAL, ERASED)
+        erased = ERASED.rows(self._node.desk.disk)
         return any(True for _ in erased) or not self._tried.issuperset(self.keys())
 
     async def collect(self, spool: Spool) -> None:
@@ -73,9 +73,9 @@ class Inbox:
         arrived = arrived[: max(0, WAITING_MAX - len(self.keys()))] if arrived else []
         for message, parts in arrived:
             key = self._occasions.key(parts[0].name, message.text)
-            desk.disk.stage(Space.LOCAL, IN + key, self.sealed(codec.encode(message)))
+            IN.put(desk.disk, key, self.sealed(codec.encode(message)))
         if arrived:
-            desk.disk.stage(Space.LOCAL, NO_HEADERS, None if spool.has_headers else b"\1")
+            NO_HEADERS.put(desk.disk, b"", None if spool.has_headers else b"\1")
             await desk.flush()
             await asyncio.to_thread(spool.delete, *(e for _, parts in arrived for e in parts))
 
@@ -90,7 +90,7 @@ class Inbox:
     def waiting(self, *, new: bool = False) -> dict[bytes, Arrived]:
         """By key, the oldest first; without text if it does not open. Raises ``Locked``."""
         found = {}
-        for key, sealed in list(rows_under(self._node.desk.disk, Space.LOCAL, IN)):
+        for key, sealed in list(IN.rows(self._node.desk.disk)):
             if not (new and key in self._tried):
                 raw = self._opened(sealed)
                 closed = Arrived(sender="", sent="", came_ms=0, text="")
@@ -104,18 +104,18 @@ class Inbox:
 
     def _unstage(self, key: bytes) -> None:
         self.urgent.discard(key)
-        for prefix in (IN, HEEDED):
-            self._node.desk.disk.stage(Space.LOCAL, prefix + key, None)
+        for table in (IN, HEEDED):
+            table.put(self._node.desk.disk, key, None)
 
     async def forget_erased(self) -> None:
         """Delete what came from erased patients, unless another patient has the same number."""
         disk = self._node.desk.disk
-        for rest, sealed in list(rows_under(disk, Space.LOCAL, ERASED)):
+        for rest, sealed in list(ERASED.rows(disk)):
             number = self._opened(sealed).decode()
             for key, message in () if self._occasions.holders(number) else self.waiting().items():
                 if is_same_number(dialled(message.sender), number):
                     self._unstage(key)
-            disk.stage(Space.LOCAL, ERASED + rest, None)
+            ERASED.put(disk, rest, None)
             disk.scrub()
             await self._node.desk.flush()
 
@@ -174,7 +174,7 @@ class Inbox:
     async def _suspend(self, key: bytes, message: Arrived) -> None:
         """End messages to a wrong number; once, since a person may renew a consent meanwhile."""
         node, number = self._node, dialled(message.sender)
-        if node.desk.disk.get(Space.LOCAL, HEEDED + key):
+        if HEEDED.get(node.desk.disk, key):
             return
         now = local_time(node.desk.now_ms())
         for patient in self.senders(message):
@@ -185,7 +185,7 @@ class Inbox:
                 written.add(fhir.consent(about, agreed.number, agreed.language, wrong=True))
                 await written.write()
                 await node.views.refresh(TEXTED, patients=[agreed.patient])
-        node.desk.disk.stage(Space.LOCAL, HEEDED + key, b"\1")
+        HEEDED.put(node.desk.disk, key, b"\1")
         await node.desk.flush()
 
     async def _stop(self, patients: list[bytes]) -> None:
@@ -213,7 +213,7 @@ class Inbox:
         if not understood:
             await self._must_be_listed(patient)
         written = Together(node, patient)
-        written.local.append((IN + key, None))
+        written.local.append(IN.row(key, None))
         about = About(patient=patient, visit="", at=local_time(at_ms))
         text = message.text.strip()
         if said.numbers:

@@ -25,14 +25,14 @@ from p2pmed.functions.local import LocalTable
 from p2pmed.medical.care.messages.spool import Spool
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
-from p2pmed.world import Disk, Space
+from p2pmed.world import Disk
 
-MODEM: Final = b"sms.m"
+MODEM: Final = LocalTable(b"sms.m", erased="never")
 OUT: Final = LocalTable(b"sms.o", erased="patient")
-IN: Final = b"sms.i"
-HEEDED: Final = b"sms.w"
+IN: Final = LocalTable(b"sms.i", erased="hook")
+HEEDED: Final = LocalTable(b"sms.w", erased="hook")
 NUMBER: Final = LocalTable(b"sms.n", erased="patient")
-ERASED: Final = b"sms.x"
+ERASED: Final = LocalTable(b"sms.x", erased="hook")
 KEY_BYTES: Final = 10
 
 
@@ -57,7 +57,7 @@ class Fate(IntEnum):
 
 def modem_of(disk: Disk) -> Modem | None:
     """The modem, if there is one."""
-    raw = disk.get(Space.LOCAL, MODEM)
+    raw = MODEM.get(disk)
     return codec.decode(raw, Modem) if raw else None
 
 
@@ -86,4 +86,4 @@ def erase(erased: Erased) -> None:
         spool = Spool(modem.folder)
         spool.delete(*(path for key, (_, path) in spool.ours().items() if key in keys))
     if number := NUMBER.get(disk, patient):
-        disk.stage(Space.LOCAL, ERASED + blake2b(number, digest_size=KEY_BYTES).digest(), number)
+        ERASED.put(disk, blake2b(number, digest_size=KEY_BYTES).digest(), number)

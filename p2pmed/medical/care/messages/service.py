@@ -14,6 +14,7 @@ from p2pmed.functions.asked import Patient
 from p2pmed.functions.calendars import calendar_day
 from p2pmed.functions.finding import day_text, find_one
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.local import put_rows
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, CARE, DESK
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.care.messages import resources as fhir
@@ -49,7 +50,6 @@ from p2pmed.sentences import say
 from p2pmed.storage.given import local_path
 from p2pmed.values import Moment
 from p2pmed.wire import codec
-from p2pmed.world import Space
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
@@ -126,7 +126,7 @@ class Messages:
                     await self._inbox.collect(Spool(old.folder))
                     await self._settle(Spool(old.folder), keep=set(), others=Fate.FAILED)
             row = codec.encode(Modem(named, from_hour, until_hour)) if named else None
-            await self._set(rows.MODEM, row)
+            await self._set(rows.MODEM.prefix, row)
         self._last_round = (0, 0)
         return self.status()
 
@@ -138,7 +138,7 @@ class Messages:
         return ModemStatus(
             folder=modem.folder if modem else "",
             hours=(modem.from_hour, modem.until_hour) if modem else (0, 0),
-            no_headers=bool(self._node.desk.disk.get(Space.LOCAL, NO_HEADERS)),
+            no_headers=bool(NO_HEADERS.get(self._node.desk.disk)),
             unusable=Spool(modem.folder).unusable() or modem.folder * self._is_failing
             if modem
             else "",
@@ -441,7 +441,7 @@ class Messages:
             raise ConfigError("the patient has no such telephone number", hint=hint)
         written = Together(self._node, patient)
         written.add(fhir.consent(self._now(patient), chosen[0], language))
-        written.local.append((rows.NUMBER.prefix + patient, self._inbox.sealed(chosen[0].encode())))
+        written.local.append(rows.NUMBER.row(patient, self._inbox.sealed(chosen[0].encode())))
         [receipt] = await written.write()
         self._last_round = (0, 0)
         return receipt
@@ -538,5 +538,5 @@ class Messages:
         return About(patient=patient, visit="", at=local_time(self._node.desk.now_ms()))
 
     async def _set(self, key: bytes, row: bytes | None) -> None:
-        self._node.desk.disk.stage(Space.LOCAL, key, row)
+        put_rows(self._node.desk.disk, [(key, row)])
         await self._node.desk.flush()

@@ -18,6 +18,7 @@ FUNCTION: Final = Function(
     help="a day's list on a phone without the node, and the visits that come back",
     service="p2pmed.medical.care.phones.service:Phones",
     attribute="phones",
+    local=("p2pmed.medical.care.phones.lists",),
     places=CLINICS,
     context="records",
     needs=("charts", "closing", "search", "timelines", "tokens", "vaccines", "visits"),

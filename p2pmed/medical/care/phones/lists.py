@@ -25,22 +25,22 @@ from enum import IntEnum
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import LocalProtocolError
+from p2pmed.functions.local import LocalTable
 from p2pmed.medical.record.access.ended import revoking
 from p2pmed.values import Discreet, replace
 from p2pmed.wire import codec
 from p2pmed.wire.codec import TimeMs, Wire
 from p2pmed.wire.hashing import digest
-from p2pmed.world import Space, rows_under
 
 if TYPE_CHECKING:
     from p2pmed.functions.hooks import Erased
     from p2pmed.medical.ports import Writing
 
-LISTS: Final = b"phone.l"
-VISITS: Final = b"phone.v"
-PEOPLE: Final = b"phone.p"
-REVOKED: Final = b"phone.r"
-RIGHTS: Final = b"phone.b"
+LISTS: Final = LocalTable(b"phone.l", erased="hook")
+VISITS: Final = LocalTable(b"phone.v", erased="never")
+PEOPLE: Final = LocalTable(b"phone.p", erased="never")
+REVOKED: Final = LocalTable(b"phone.r", erased="never")
+RIGHTS: Final = LocalTable(b"phone.b", erased="never")
 KEPT_MS: Final = 100 * 86_400_000
 """A phone that was forgotten in a drawer still brings its visits in."""
 VISITS_MAX: Final = 500
@@ -118,11 +118,11 @@ class Carried(Discreet, kw_only=True):
 
 def erase(erased: Erased) -> None:
     """End the lists that no phone has taken yet: any of them may name the erased patient."""
-    rows = list(rows_under(erased.disk, Space.LOCAL, LISTS)) if erased.losing_keys else []
+    rows = list(LISTS.rows(erased.disk)) if erased.losing_keys else []
     for name, raw in rows:
         if (lent := codec.decode(raw, Lent)).state is State.OFFERED:
             ended = replace(lent, state=State.ENDED, sealed=b"")
-            erased.disk.stage(Space.LOCAL, LISTS + name, codec.encode(ended))
+            LISTS.put(erased.disk, name, codec.encode(ended))
 
 
 class PhoneRows:
@@ -149,7 +149,7 @@ class PhoneRows:
         lent = self.lent(name)
         if lent is not None and lent.state < state:
             row = replace(lent, state=state, since_ms=self._now(), sealed=b"")
-            await self._set(LISTS + name, codec.encode(row))
+            await self._set(LISTS, name, codec.encode(row))
 
     async def learn(self, name: bytes, secrets: bytes) -> None:
         """Know a list by what its phone carries: the computer that made it is gone.
@@ -169,7 +169,7 @@ class PhoneRows:
                 secrets=secrets,
                 sealed=b"",
             )
-            await self._set(LISTS + name, codec.encode(row))
+            await self._set(LISTS, name, codec.encode(row))
 
     async def bring(self, name: bytes, visit: bytes, sealed: bytes) -> None:
         """Keep a visit; durable on return, and once however often it is brought.
@@ -178,7 +178,7 @@ class PhoneRows:
         """
         if (lent := self.lent(name)) is None:
             raise LocalProtocolError("this clinic knows no such list", hint="ask where it was made")
-        if self._node.desk.disk.get(Space.LOCAL, VISITS + name + visit) is not None:
+        if VISITS.get(self._node.desk.disk, name + visit) is not None:
             return
         if len(sealed) > VISIT_BYTES_MAX or len(list(self.visits(name))) >= VISITS_MAX:
             raise LocalProtocolError("that is too much for one list", hint="keep the phone")
@@ -194,22 +194,22 @@ class PhoneRows:
 
     def lent(self, name: bytes) -> Lent | None:
         """A list by its name."""
-        raw = self._node.desk.disk.get(Space.LOCAL, LISTS + name) if name else None
+        raw = LISTS.get(self._node.desk.disk, name) if name else None
         return codec.decode(raw, Lent) if raw and len(name) == NAME_BYTES else None
 
     def rights(self, name: bytes) -> Rights | None:
         """Whose rights a list ends with; ``None`` if another computer made it."""
-        raw = self._node.desk.disk.get(Space.LOCAL, RIGHTS + name)
+        raw = RIGHTS.get(self._node.desk.disk, name)
         return codec.decode(raw, Rights) if raw else None
 
     def lists(self) -> Iterator[tuple[bytes, Lent]]:
         """All that are known."""
-        for name, raw in rows_under(self._node.desk.disk, Space.LOCAL, LISTS):
+        for name, raw in LISTS.rows(self._node.desk.disk):
             yield name, codec.decode(raw, Lent)
 
     def visits(self, of: bytes = b"") -> Iterator[Carried]:
         """Visits that came; of one list, or of all."""
-        for key, raw in rows_under(self._node.desk.disk, Space.LOCAL, VISITS + of):
+        for key, raw in VISITS.rows(self._node.desk.disk, of):
             whole = of + key
             yield Carried(
                 list=whole[:NAME_BYTES],
@@ -221,24 +221,24 @@ class PhoneRows:
 
     async def keep(self, name: bytes, lent: Lent, rights: Rights) -> None:
         """A new list; what is long over is forgotten."""
-        now = self._now()
+        now, disk = self._now(), self._node.desk.disk
         for known, row in list(self.lists()):
             visits = list(self.visits(known))
             if row.made_ms < now - KEPT_MS and all(each.step is Step.SAVED for each in visits):
                 for each in visits:
-                    self._stage(VISITS + known + each.visit, None)
-                self._stage(LISTS + known, None)
-                self._stage(REVOKED + known, None)
-                self._stage(RIGHTS + known, None)
+                    VISITS.put(disk, known + each.visit, None)
+                LISTS.put(disk, known, None)
+                REVOKED.put(disk, known, None)
+                RIGHTS.put(disk, known, None)
             elif row.sealed and row.until_ms < now:  # no phone took it
-                self._stage(LISTS + known, codec.encode(replace(row, sealed=b"")))
-        self._stage(REVOKED + name, self._revoked())
-        self._stage(RIGHTS + name, codec.encode(rights))
-        await self._set(LISTS + name, codec.encode(lent))
+                LISTS.put(disk, known, codec.encode(replace(row, sealed=b"")))
+        REVOKED.put(disk, name, self._revoked())
+        RIGHTS.put(disk, name, codec.encode(rights))
+        await self._set(LISTS, name, codec.encode(lent))
 
     def is_in_doubt(self, name: bytes) -> bool:
         """Whether any patient has revoked this device's access since the list was made."""
-        return self._node.desk.disk.get(Space.LOCAL, REVOKED + name) != self._revoked()
+        return REVOKED.get(self._node.desk.disk, name) != self._revoked()
 
     def _revoked(self) -> bytes:
         return digest("phone revoked", b"".join(sorted(revoking(self._node.desk))))
@@ -247,22 +247,19 @@ class PhoneRows:
         """Where a visit stands now; of one that is saved only that is kept."""
         head = bytes([carried.step]) + carried.came_ms.to_bytes(8)
         sealed = b"" if carried.step is Step.SAVED else carried.sealed
-        await self._set(VISITS + carried.list + carried.visit, head + sealed)
+        await self._set(VISITS, carried.list + carried.visit, head + sealed)
 
     def met(self, person: bytes) -> bytes:
         """The patient whom a phone met as ``person``; the same if nobody said otherwise."""
-        return self._node.desk.disk.get(Space.LOCAL, PEOPLE + person) or person
+        return PEOPLE.get(self._node.desk.disk, person) or person
 
     async def was(self, person: bytes, patient: bytes) -> None:
         """Whom a phone met as ``person`` is known here as ``patient``."""
-        await self._set(PEOPLE + person, patient)
+        await self._set(PEOPLE, person, patient)
 
     def _now(self) -> int:
         return self._node.desk.clock.wall_ms()
 
-    def _stage(self, key: bytes, value: bytes | None) -> None:
-        self._node.desk.disk.stage(Space.LOCAL, key, value)
-
-    async def _set(self, key: bytes, value: bytes | None) -> None:
-        self._stage(key, value)
+    async def _set(self, table: LocalTable, key: bytes, value: bytes | None) -> None:
+        table.put(self._node.desk.disk, key, value)
         await self._node.desk.flush()

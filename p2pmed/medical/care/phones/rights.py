@@ -72,11 +72,11 @@ async def audit_carrier(node: Records, name: bytes, rights: Rights | None) -> No
     if rights is None or not rights.readings:
         return
     bodies = (codec.decode(each, AuditSearch) for each in rights.readings)
-    written = RIGHTS + name, codec.encode(replace(rights, readings=()))
+    written = RIGHTS.row(name, codec.encode(replace(rights, readings=())))
     with node.sessions.unattended():
         await node.submit_drafts(
             [Draft(body=each, subject=SEARCHES, actor=rights.carrier) for each in bodies],
-            local=lambda ids: [written, *((BY_PHONE + each, rights.name) for each in ids)],
+            local=lambda ids: [written, *(BY_PHONE.row(each, rights.name) for each in ids)],
         )
 
 

@@ -38,6 +38,6 @@ FUNCTION: Final = Function(
     tasks=("keep",),
     timeline="p2pmed.medical.care.prescriptions.in_records:TIMELINE",
     undone="p2pmed.medical.care.prescriptions.finding:is_taken_back",
-    local=("p2pmed.medical.care.prescriptions.voiding:VOIDED_HERE",),
+    local=("p2pmed.medical.care.prescriptions.voiding",),
     hooks=("patient_named",),
 )

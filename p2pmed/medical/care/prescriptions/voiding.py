@@ -15,12 +15,11 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import ConfigError
-from p2pmed.functions.local import LocalTable
+from p2pmed.functions.local import LocalTable, put_rows
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.care.prescriptions.bodies import TAG_BYTES, PrescriptionEnd, PrescriptionVoid
 from p2pmed.medical.care.prescriptions.finding import Found, opened, void_tag
 from p2pmed.values import Discreet
-from p2pmed.world import Space
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
@@ -77,4 +76,4 @@ async def report_given(node: Records) -> None:
                 draft = Draft(body=body, subject=found.name, refs=refs)
                 await node.submit_drafts([draft], local=lambda _, row=row: [row])  # type: ignore[misc]
             elif desk.days.this_day() > found.terms.until + WATCHED_DAYS:
-                desk.disk.stage(Space.LOCAL, *row)
+                put_rows(desk.disk, [row])

@@ -58,9 +58,6 @@ FUNCTION: Final = Function(
         "p2pmed.medical.care.visits.saved_pages:add_saved_visit",
         "p2pmed.medical.care.visits.withheld_pages:add_withheld",
     ),
-    local=(
-        "p2pmed.medical.care.visits.unfinished:FORMS",
-        "p2pmed.medical.care.visits.unfinished:UNNAMED",
-    ),
+    local=("p2pmed.medical.care.visits.service", "p2pmed.medical.care.visits.unfinished"),
     hooks=("dangers", "agenda.closed_words", "agenda.read_person"),
 )

@@ -21,6 +21,7 @@ from p2pmed.functions.asked import Day, Patient, Record, When
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.finding import day_text
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.local import LocalTable
 from p2pmed.functions.roles import ADMINISTRATOR, CARE, DESK
 from p2pmed.medical.care.visits import resources as fhir
 from p2pmed.medical.care.visits import words
@@ -103,7 +104,6 @@ from p2pmed.medical.supply.medicines.gate import Judged
 from p2pmed.medical.supply.medicines.wishes import Wish
 from p2pmed.sentences import say
 from p2pmed.values import Discreet, asdict, replace
-from p2pmed.world import Space
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
@@ -158,7 +158,7 @@ Closed: TypeAlias = Annotated[
     Texts,
     Says(option="closed-test", help="a test that others read only if the patient allows it"),
 ]
-GROWTH: Final = b"growth-tables"
+GROWTH: Final = LocalTable(b"growth-tables", erased="never")
 """The row of ``Space.LOCAL`` that holds them."""
 TABLE_CHARS_MAX: Final = 200_000
 LEAVES: Final = "left without being seen"
@@ -778,12 +778,12 @@ class Visits:
             length=await by_size(len(lying), read_table, lying, "length"),
             height=await by_size(len(standing), read_table, standing, "height"),
         )
-        self._node.desk.disk.stage(Space.LOCAL, GROWTH, msgspec.msgpack.encode(tables))
+        GROWTH.put(self._node.desk.disk, b"", msgspec.msgpack.encode(tables))
         await self._node.desk.flush()
         return GrowthLoaded(rows=sum(map(len, (*tables.length.values(), *tables.height.values()))))
 
     def _growth(self) -> GrowthTables | None:
-        raw = self._node.desk.disk.get(Space.LOCAL, GROWTH)
+        raw = GROWTH.get(self._node.desk.disk)
         return msgspec.msgpack.decode(raw, type=GrowthTables) if raw else None
 
     def _read(self, numbers: Numbers, now: Standing, *, sure: bool) -> list[Reading]:

@@ -16,6 +16,7 @@ FUNCTION: Final = Function(
     help="sealed parcels that patients carry between two places",
     service="p2pmed.medical.exchange.couriers.service:Couriers",
     attribute="couriers",
+    local=("p2pmed.medical.exchange.couriers.labels",),
     context="machine",
     needs=("attachments",),
     on_demand=True,

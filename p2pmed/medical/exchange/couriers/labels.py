@@ -13,18 +13,19 @@ from typing import Annotated, Final
 import msgspec
 
 from p2pmed.aio.threads import by_size
+from p2pmed.functions.local import LocalTable
 from p2pmed.ledger.transaction import LaneKey
 from p2pmed.limits import LANES_MAX
 from p2pmed.node.stick.contents import Known
 from p2pmed.node.stick.parcel import LABEL_BYTES_MAX
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes16, Bytes32, Count, OptionalId, Text, TimeMs, Wire
-from p2pmed.world import Disk, Space, rows_under
+from p2pmed.world import Disk
 
 PARCELS_MAX: Final = 64
 """Remembered for each place, in each direction."""
 FILES_MAX: Final = 65_536
-_PLACE: Final = b"courier place "
+_PLACE: Final = LocalTable(b"courier place ", erased="never")
 """Row of ``Space.LOCAL``, before a place: a ``Route``."""
 
 
@@ -100,25 +101,25 @@ class Route(Wire):
 
 def routes(disk: Disk) -> Iterator[tuple[str, Route]]:
     """Every place with which parcels were exchanged."""
-    for place, raw in rows_under(disk, Space.LOCAL, _PLACE):
+    for place, raw in _PLACE.rows(disk):
         yield place.decode(), _read(raw)
 
 
 def route_to(disk: Disk, place: str) -> Route:
     """What is remembered of one place."""
-    raw = disk.get(Space.LOCAL, _PLACE + place.encode())
+    raw = _PLACE.get(disk, place.encode())
     return _read(raw) if raw else Route()
 
 
 async def read_ahead(disk: Disk, place: str) -> None:
     """Decode a long route in a thread, so that ``route_to`` is quick."""
-    if raw := disk.get(Space.LOCAL, _PLACE + place.encode()):
+    if raw := _PLACE.get(disk, place.encode()):
         await by_size(len(raw), _read, raw)
 
 
 def keep(disk: Disk, place: str, route: Route) -> None:
     """Stage it."""
-    disk.stage(Space.LOCAL, _PLACE + place.encode(), codec.encode(route))
+    _PLACE.put(disk, place.encode(), codec.encode(route))
 
 
 @lru_cache(maxsize=2)  # one act asks several times, and a label may be megabytes

@@ -21,6 +21,10 @@ FUNCTION: Final = Function(
     help="counties under a province: heads, recalls, revocations, and what was spent twice",
     service="p2pmed.medical.exchange.province.service:Province",
     attribute="province",
+    local=(
+        "p2pmed.medical.exchange.province.letters",
+        "p2pmed.medical.exchange.province.at_province",
+    ),
     places=(Role.COUNTY, Role.AUTHORITY),
     context="machine",
     tasks=("keep",),

@@ -15,6 +15,7 @@ from msgspec.structs import replace
 
 from p2pmed.consensus.interface import header_digest
 from p2pmed.errors import CredentialError, DecodeError
+from p2pmed.functions.local import LocalTable
 from p2pmed.identity.credentials import covers
 from p2pmed.identity.revocation import Revocation, may_revoke
 from p2pmed.kinds.registry import Member
@@ -52,12 +53,11 @@ from p2pmed.mesh.qualifications import (
 from p2pmed.mesh.seats import nodes_of
 from p2pmed.node.ports import Operator
 from p2pmed.wire.codec import Text, Wire
-from p2pmed.world import Space
 
 MARKS_A_TURN: Final = 256
-_PASSED: Final = b"province passed/"
+_PASSED: Final = LocalTable(b"province passed/", erased="never")
 """Row of ``Space.LOCAL``, before the id of a recall or revocation that was written again here."""
-_AGAIN: Final = b"province again/"
+_AGAIN: Final = LocalTable(b"province again/", erased="never")
 """The same, before the id of the entry that repeats it."""
 
 
@@ -178,8 +178,7 @@ class ProvinceBooks:
             raise CredentialError("a report with a recall or revocation that is false") from None
         if entry.kind not in CONTROL or body is None or opening.lane != entry.lane:
             raise CredentialError("a report with a recall or revocation that is false")
-        passed = _PASSED + entry.id
-        if node.desk.logs.place(entry.id) or node.desk.disk.get(Space.LOCAL, passed) is not None:
+        if node.desk.logs.place(entry.id) or _PASSED.get(node.desk.disk, entry.id) is not None:
             return
         if isinstance(body, Revocation):
             if not self._may_revoke(opening, body, control.target):
@@ -193,10 +192,12 @@ class ProvinceBooks:
             if OVERSEERS.isdisjoint(author.roles):
                 return  # it holds at its author's place alone
             if not self._counts(body, entry, county.place.encode()):
-                node.desk.disk.stage(Space.LOCAL, passed, b"")
+                _PASSED.put(node.desk.disk, entry.id, b"")
                 return
         draft = Draft(body=body, is_repeated=True)
-        await node.submit_drafts([draft], local=lambda ids: [(passed, b""), (_AGAIN + ids[0], b"")])
+        await node.submit_drafts(
+            [draft], local=lambda ids: [_PASSED.row(entry.id, b""), _AGAIN.row(ids[0], b"")]
+        )
 
     async def _pass_on_papers(self, report: Report, sender: Member) -> None:
         """Repeat lost cards and withdrawn certificates once; the latter not of another county."""
@@ -263,7 +264,7 @@ class ProvinceBooks:
             for entry in desk.logs.of_kinds(lane, 0, end, ("medicine.recall",))
             if isinstance(said := desk.body(entry), MedicineRecall)
             and (said.medicine, said.lot) == (body.medicine, body.lot)
-            and desk.disk.get(Space.LOCAL, _AGAIN + entry.id) is None
+            and _AGAIN.get(desk.disk, entry.id) is None
         ]
         return bool(words) and not max(words)[1]
 

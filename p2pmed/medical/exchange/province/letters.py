@@ -8,6 +8,7 @@ from typing import Annotated, Final, Generic, TypeVar
 import msgspec
 
 from p2pmed.errors import DecodeError, Invalid
+from p2pmed.functions.local import LocalTable
 from p2pmed.gossip.messages import RawEntry
 from p2pmed.kinds.fields import Code, Day
 from p2pmed.kinds.registry import Member
@@ -22,7 +23,7 @@ from p2pmed.node.ports import Machine
 from p2pmed.node.stick.parcel import LABEL_BYTES_MAX
 from p2pmed.wire import codec, cose
 from p2pmed.wire.codec import Bytes16, Bytes32, Count, OptionalId, Text, TimeMs, Wire
-from p2pmed.world import Disk, Space, rows_under
+from p2pmed.world import Disk
 
 CONTROL: Final = (
     *("drug.recall", "medicine.recall", "device.recall"),
@@ -141,26 +142,29 @@ class Answer(Wire):
     """Those that the other county has decided otherwise, each with that county's ruling."""
 
 
+LOCAL: Final = LocalTable(b"province ", erased="never")
+
+
 class Rows(Generic[RowT]):
-    """Rows of one type in ``Space.LOCAL``."""
+    """Rows of one type in ``LOCAL``."""
 
     def __init__(self, disk: Disk, name: str, row: type[RowT]) -> None:
-        self._disk, self._prefix, self._row = disk, f"province {name}/".encode(), row
+        self._disk, self._prefix, self._row = disk, f"{name}/".encode(), row
 
     def get(self, key: bytes = b"") -> RowT | None:
         """One of them."""
-        raw = self._disk.get(Space.LOCAL, self._prefix + key)
+        raw = LOCAL.get(self._disk, self._prefix + key)
         return None if raw is None else self._read(raw)
 
     def under(self, key: bytes = b"") -> Iterator[tuple[bytes, RowT]]:
         """Those whose keys begin so, with the rest of each key."""
-        for rest, raw in rows_under(self._disk, Space.LOCAL, self._prefix + key):
+        for rest, raw in LOCAL.rows(self._disk, self._prefix + key):
             yield rest, self._read(raw)
 
     def put(self, row: RowT | None, key: bytes = b"") -> None:
         """Stage a row, or its deletion."""
         raw = None if row is None else codec.encode(row)
-        self._disk.stage(Space.LOCAL, self._prefix + key, raw)
+        LOCAL.put(self._disk, self._prefix + key, raw)
 
     def _read(self, raw: bytes) -> RowT:
         return codec.decode(raw, self._row, limit=LABEL_BYTES_MAX)

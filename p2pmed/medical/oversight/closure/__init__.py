@@ -20,5 +20,5 @@ FUNCTION: Final = Function(
     context="records",
     needs=("disputes", "equipment", "functions", "medicines", "mesh", "vaccines"),
     on_demand=True,
-    local=("p2pmed.medical.oversight.closure.patients:WITHHELD",),
+    local=("p2pmed.medical.oversight.closure.patients",),
 )

@@ -13,6 +13,7 @@ FUNCTION: Final = Function(
     help="who has read what",
     service="p2pmed.medical.patient.audit.service:Audit",
     attribute="audit",
+    local=("p2pmed.medical.record.reads",),
     aliases=("reads",),
     context="records",
     needs=("cards", "tokens"),

@@ -47,7 +47,6 @@ from p2pmed.medical.record.searches import (
 )
 from p2pmed.mesh.membership import member
 from p2pmed.values import Discreet, Moment, replace
-from p2pmed.world import Space
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
@@ -131,7 +130,7 @@ class Audit:
         Empty if nobody was named or the node is locked; ``None`` for any other reading.
         """
         node = self._node
-        if (raw := node.desk.disk.get(Space.LOCAL, BY_PHONE + event.entry)) is None:
+        if (raw := BY_PHONE.get(node.desk.disk, event.entry)) is None:
             return None
         with contextlib.suppress(Locked):
             envelope = Envelope(CARRIER_DOMAIN, (node.network,))
@@ -143,7 +142,7 @@ class Audit:
         categories = None
         if event.records is not None:
             categories = tuple(sorted({category for category, _ in event.records}))
-        token = self._node.desk.disk.get(Space.LOCAL, BY_PROGRAM + event.entry)
+        token = BY_PROGRAM.get(self._node.desk.disk, event.entry)
         is_shown = event.purpose != Purpose.UPKEEP.value  # upkeep gives a program nothing
         program, maker, *lent = json.loads(token) if token and is_shown else ("", "")
         carrier = self.carrier(event)

@@ -18,5 +18,5 @@ FUNCTION: Final = Function(
     attribute="cards",
     context="records",
     needs=("charts", "emergency"),
-    local=("p2pmed.medical.patient.cards.service:TRIES",),
+    local=("p2pmed.medical.patient.cards.service",),
 )

@@ -17,6 +17,7 @@ FUNCTION: Final = Function(
     help="who may read a patient's record",
     service="p2pmed.medical.patient.consent.service:Consent",
     attribute="consent",
+    local=("p2pmed.medical.record.access.recall_contacts",),
     context="records",
     needs=("cards",),
     erase="p2pmed.medical.record.access.recall_contacts:erase",

@@ -36,14 +36,16 @@ from typing import Any, Final
 import msgspec
 
 from p2pmed.functions.hooks import Erased
+from p2pmed.functions.local import LocalTable
 from p2pmed.identity import sealing
 from p2pmed.values import Value, replace
-from p2pmed.world import Disk, Space, rows_under
+from p2pmed.world import Disk
 
 Row = tuple[bytes, bytes | None]
 """Key and value in ``Space.LOCAL``; ``None`` deletes."""
 
-PREFIX: Final = b"fhir."
+JOURNAL: Final = LocalTable(b"fhir.", erased="hook")
+PREFIX: Final = JOURNAL.prefix
 ID_BYTES: Final = 32
 PERSON_BYTES: Final = 16
 SHORT: Final = 16
@@ -80,27 +82,27 @@ def forget_people(disk: Disk, patient: bytes) -> None:
     """Drop every row that leads to ``patient``: with the device's key a name could be tried. Of an
     address at a server stays that it was erased, or the next export would bring it back.
     """
-    for name, value in rows_under(disk, Space.LOCAL, PREFIX + b"g"):
+    for name, value in JOURNAL.rows(disk, b"g"):
         if value == patient:
-            disk.stage(Space.LOCAL, PREFIX + b"g" + name, ERASED)
+            JOURNAL.put(disk, b"g" + name, ERASED)
     for kind in (b"w", b"r", b"o"):
-        for name, value in rows_under(disk, Space.LOCAL, PREFIX + kind):
+        for name, value in JOURNAL.rows(disk, kind):
             if patient in (people := _people(value)):
                 rest = b"".join(each for each in people if each != patient)
-                disk.stage(Space.LOCAL, PREFIX + kind + name, rest or None)
-    for name, _ in rows_under(disk, Space.LOCAL, PREFIX + b"t"):
+                JOURNAL.put(disk, kind + name, rest or None)
+    for name, _ in JOURNAL.rows(disk, b"t"):
         if name[SHORT:].startswith(patient):
-            disk.stage(Space.LOCAL, PREFIX + b"t" + name, None)
+            JOURNAL.put(disk, b"t" + name, None)
     for kind in (b"k", b"s", b"i", b"m"):
-        for name, _ in rows_under(disk, Space.LOCAL, PREFIX + kind + patient):
-            disk.stage(Space.LOCAL, PREFIX + kind + patient + name, None)
+        for name, _ in JOURNAL.rows(disk, kind + patient):
+            JOURNAL.put(disk, kind + patient + name, None)
 
 
 def forget_records(disk: Disk, patient: bytes, records: Container[bytes]) -> None:
     """Drop what is noted of some records: with the device's key their content could be tried. That
     a resource was erased stays, or the next export would bring it back.
     """
-    for name, value in rows_under(disk, Space.LOCAL, PREFIX + b"i" + patient):
+    for name, value in JOURNAL.rows(disk, b"i" + patient):
         held = _unpacked(value)
         if any(one.record in records for one in held):
             value = b"".join(
@@ -108,7 +110,7 @@ def forget_records(disk: Disk, patient: bytes, records: Container[bytes]) -> Non
                 for one in held
                 if one.record not in records or any(one.content)  # nothing is left of a frame
             )
-            disk.stage(Space.LOCAL, PREFIX + b"i" + patient + name, value or None)
+            JOURNAL.put(disk, b"i" + patient + name, value or None)
 
 
 _GONE: Final[dict[str, Any]] = {"record": bytes(32), "content": bytes(16), "former": True}
@@ -137,6 +139,12 @@ class Journal:
             asked.update(part)
         return asked.digest()
 
+    def _get(self, row: bytes) -> bytes | None:
+        return JOURNAL.get(self._disk, row[len(PREFIX) :])
+
+    def _under(self, row: bytes) -> Iterator[tuple[bytes, bytes]]:
+        return JOURNAL.rows(self._disk, row[len(PREFIX) :])
+
     def _hash(self, kind: bytes, *parts: bytes) -> bytes:
         return PREFIX + kind + self._digest(kind, *parts)
 
@@ -148,19 +156,19 @@ class Journal:
 
     def is_complete(self, document: bytes) -> bool:
         """Whether all of the document is written."""
-        return self._disk.get(Space.LOCAL, document) is not None
+        return self._get(document) is not None
 
     def file_record(self, document: bytes) -> bytes:
         """The file record of a complete document."""
-        return (self._disk.get(Space.LOCAL, document) or b"")[:ID_BYTES]
+        return (self._get(document) or b"")[:ID_BYTES]
 
     def has_faults(self, document: bytes) -> bool:
         """Whether some lines of a complete document were left out: they are named again."""
-        return len(self._disk.get(Space.LOCAL, document) or b"") > ID_BYTES
+        return len(self._get(document) or b"") > ID_BYTES
 
     def is_begun(self, document: bytes) -> bool:
         """Whether an import of the document was cut short."""
-        return any(True for _ in rows_under(self._disk, Space.LOCAL, self._part(document)))
+        return any(True for _ in self._under(self._part(document)))
 
     def begun(self, document: bytes) -> Row:
         """The first resources of the document are written."""
@@ -170,7 +178,7 @@ class Journal:
         """The document is complete."""
         part = self._part(document)
         rows: list[Row] = [(document, file_record + b"\x01" * faults)]
-        rows += [(part + name, None) for name, _ in rows_under(self._disk, Space.LOCAL, part)]
+        rows += [(part + name, None) for name, _ in self._under(part)]
         return rows
 
     @staticmethod
@@ -181,11 +189,11 @@ class Journal:
 
     def named(self, identity: Iterable[bytes]) -> bytes | None:
         """Whom a released version imported under this identity, or ``None``."""
-        return self._disk.get(Space.LOCAL, self._hash(b"w", *identity))
+        return self._get(self._hash(b"w", *identity))
 
     def referred(self, name: str) -> tuple[bytes, ...]:
         """The pseudonyms of those whom a name or a number means."""
-        return _people(self._disk.get(Space.LOCAL, self._hash(b"r", name.encode())) or b"")
+        return _people(self._get(self._hash(b"r", name.encode())) or b"")
 
     def leads(self, names: Iterable[str], patient: bytes) -> Iterator[tuple[bytes, bytes]]:
         """What is ``added`` so that ``patient`` is meant by ``names``, beside whom these mean."""
@@ -199,7 +207,7 @@ class Journal:
             wanted.setdefault((key, len(piece)), {})[piece] = None
         rows: dict[bytes, bytes] = {}
         for (key, size), pieces in wanted.items():  # one pass over a row, however many it gains
-            value = rows.get(key) or self._disk.get(Space.LOCAL, key) or b""
+            value = rows.get(key) or self._get(key) or b""
             held = pieces.keys() & (value[at : at + size] for at in range(0, len(value), size or 1))
             rows[key] = b"".join((value, *(each for each in pieces if each not in held)))
         return rows
@@ -214,7 +222,7 @@ class Journal:
 
     def known_version(self, patient: bytes) -> bytes | None:
         """Up to which version of the patient's details the names are known."""
-        return self._disk.get(Space.LOCAL, PREFIX + b"k" + patient)
+        return self._get(PREFIX + b"k" + patient)
 
     def is_known(self, patient: bytes, version: bytes) -> Row:
         """The patient's names are known up to ``version``, a transaction."""
@@ -222,7 +230,7 @@ class Journal:
 
     def id_at(self, patient: bytes, server: str) -> bytes | None:
         """By which id ``server`` knows the patient, as ``id_row`` spells it."""
-        return self._disk.get(Space.LOCAL, self.id_row(patient, server, "")[0])
+        return self._get(self.id_row(patient, server, "")[0])
 
     def id_row(self, patient: bytes, server: str, id_: str) -> tuple[bytes, bytes]:
         """``server`` knows the patient by this id."""
@@ -249,7 +257,7 @@ class Journal:
 
     def whose(self, place: bytes) -> bytes | None:
         """Whose record has the resource of this row, or ``None``."""
-        return self._disk.get(Space.LOCAL, place)
+        return self._get(place)
 
     def was_erased(self, name: str, local: str = "") -> bool:
         """Whether what an address means was erased here: somebody, or a resource that is called
@@ -263,24 +271,24 @@ class Journal:
 
     def versions(self, row: bytes) -> list[Imported]:
         """The versions of a resource that are here, in the order of their coming."""
-        return _unpacked(self._disk.get(Space.LOCAL, row) or b"")
+        return _unpacked(self._get(row) or b"")
 
     def everywhere(self, name: str) -> Iterator[bytes]:
         """The rows of resources of this name about anybody: looks at all."""
         ending = self.resource(b"", name)[len(PREFIX) + 1 :]
-        for row, _ in rows_under(self._disk, Space.LOCAL, PREFIX + b"i"):
+        for row, _ in self._under(PREFIX + b"i"):
             if row.endswith(ending):
                 yield PREFIX + b"i" + row
 
     def records(self, patient: bytes) -> Iterator[tuple[bytes, list[Imported]]]:
         """All resources about a patient that are known, by their rows."""
         prefix = PREFIX + b"i" + patient
-        for name, value in rows_under(self._disk, Space.LOCAL, prefix):
+        for name, value in self._under(prefix):
             yield prefix + name, _unpacked(value)
 
     def named_thing(self, patient: bytes, record: bytes) -> bytes | None:
         """The record in the directory that a record of ``patient`` names, or ``None``."""
-        return self._disk.get(Space.LOCAL, PREFIX + b"m" + patient + record)
+        return self._get(PREFIX + b"m" + patient + record)
 
     def names_thing(self, patient: bytes, record: bytes, thing: bytes) -> Row:
         """A record of ``patient`` names ``thing``, a record in the directory."""
@@ -293,7 +301,7 @@ class Journal:
     def thing_came(self, name: str, thing: bytes) -> Iterator[Row]:
         """What lacked the thing of this name, which means one everywhere, now names it."""
         row = self._lacking(name)
-        for lacking, _ in rows_under(self._disk, Space.LOCAL, row):
+        for lacking, _ in self._under(row):
             yield self.names_thing(lacking[:PERSON_BYTES], lacking[PERSON_BYTES:], thing)
             yield row + lacking, None
 
@@ -304,7 +312,7 @@ class Journal:
 
     def directory(self) -> bytes | None:
         """The pseudonym under which what is about no patient is kept, or ``None``."""
-        return self._disk.get(Space.LOCAL, PREFIX + b"o")
+        return self._get(PREFIX + b"o")
 
     def opened_directory(self, pseudonym: bytes) -> Row:
         """The directory is registered."""

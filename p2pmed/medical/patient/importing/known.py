@@ -20,6 +20,7 @@ import msgspec
 
 from p2pmed.aio.turns import give_way
 from p2pmed.errors import InvalidTransaction
+from p2pmed.functions.local import put_rows
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.fhir.bundles import links_of
 from p2pmed.medical.fhir.json import canonical_json
@@ -41,7 +42,6 @@ from p2pmed.medical.record.records import RecordAmend, record_row
 from p2pmed.medical.record.subject import led_to
 from p2pmed.mesh.membership import member
 from p2pmed.values import Discreet, replace
-from p2pmed.world import Space
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
@@ -160,9 +160,8 @@ class Known:
                 step = replace(step, former=kind == FORMER_TYPE)
                 row, packed = step.row, step.imported(record).pack()
                 if step.place and not step.former:
-                    self._node.desk.disk.stage(Space.LOCAL, step.place, patient)
-            for key, value in self._journal.added([(row, packed)]).items():
-                self._node.desk.disk.stage(Space.LOCAL, key, value)
+                    put_rows(self._node.desk.disk, [(step.place, patient)])
+            put_rows(self._node.desk.disk, self._journal.added([(row, packed)]).items())
 
     def frame(self, patient: bytes, record: bytes) -> tuple[bytes, bytes]:
         """What is added to the journal for a skeleton or a file record: there is nothing in it."""

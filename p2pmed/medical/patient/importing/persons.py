@@ -16,6 +16,7 @@ import msgspec
 
 from p2pmed.aio.threads import by_size
 from p2pmed.errors import InvalidTransaction
+from p2pmed.functions.local import put_rows
 from p2pmed.medical.fhir.alike import agreement, is_relative, name_words, who
 from p2pmed.medical.fhir.json import canonical_json
 from p2pmed.medical.fhir.references import names_of, read_pointer
@@ -35,7 +36,6 @@ from p2pmed.medical.record.patients import PATIENTS
 from p2pmed.medical.record.person import Version
 from p2pmed.sentences import say
 from p2pmed.values import Value
-from p2pmed.world import Space
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
@@ -398,8 +398,7 @@ class Persons:
                 self._stage([self._journal.is_known(patient, life[-1][1].id)])
 
     def _stage(self, rows: Iterable[Row]) -> None:
-        for key, value in rows:
-            self._node.desk.disk.stage(Space.LOCAL, key, value)
+        put_rows(self._node.desk.disk, rows)
 
 
 def _place(key: bytes, person: Person) -> str:

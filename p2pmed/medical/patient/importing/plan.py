@@ -14,6 +14,7 @@ from functools import cache
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.aio.threads import by_size
+from p2pmed.functions.local import put_rows
 from p2pmed.medical.fhir.categories import amended_category
 from p2pmed.medical.fhir.json import canonical_json
 from p2pmed.medical.fhir.resources import Resource, read_resource
@@ -27,7 +28,6 @@ from p2pmed.medical.record.keyring import KeyRing
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.records import all_versions, record_row
 from p2pmed.values import replace
-from p2pmed.world import Space
 
 if TYPE_CHECKING:
     from p2pmed.aio.receipts import Receipt
@@ -316,8 +316,7 @@ class Planner:
             rows.update((journal.place(name), patient) for name in person.names)
             if person.server and person.id:
                 rows.update([journal.id_row(patient, person.server, person.id)])
-            for key, value in rows.items():
-                desk.disk.stage(Space.LOCAL, key, value)
+            put_rows(desk.disk, rows.items())
             if not number % PEOPLE_A_COMMIT:
                 await desk.flush()
 

@@ -15,6 +15,7 @@ FUNCTION: Final = Function(
     help="search encrypted records",
     service="p2pmed.medical.patient.search.service:Search",
     attribute="search",
+    local=("p2pmed.medical.patient.search.index_table",),
     context="records",
     views=("p2pmed.medical.patient.search.names:NAMES",),
     erase="p2pmed.medical.patient.search.index_table:erase",

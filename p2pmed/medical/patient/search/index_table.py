@@ -29,6 +29,7 @@ from typing import Any, Final
 
 from p2pmed.aio.turns import give_way
 from p2pmed.functions.hooks import Erased
+from p2pmed.functions.local import LocalTable
 from p2pmed.ledger.logs import Logs
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.record.blind_index import (
@@ -41,15 +42,15 @@ from p2pmed.medical.record.blind_index import (
 from p2pmed.medical.record.matching import MatchEntry
 from p2pmed.medical.record.records import RecordRetract
 from p2pmed.wire.codec import Wire
-from p2pmed.world import Disk, Space
+from p2pmed.world import Disk
 
-TOKENS: Final = b"it"
-INDEXED: Final = b"in"
-MOVED: Final = b"io"
-UNINDEXED: Final = b"iu"
-KEYS: Final = b"ik"
-MATCHES: Final = b"im"
-CURSOR: Final = b"ic"
+TOKENS: Final = LocalTable(b"it", erased="hook")
+INDEXED: Final = LocalTable(b"in", erased="hook")
+MOVED: Final = LocalTable(b"io", erased="never")
+UNINDEXED: Final = LocalTable(b"iu", erased="hook")
+KEYS: Final = LocalTable(b"ik", erased="never")
+MATCHES: Final = LocalTable(b"im", erased="hook")
+CURSOR: Final = LocalTable(b"ic", erased="never")
 SEALED_KINDS: Final = frozenset({"patient.register", "record.add", "record.amend"})
 READ_KINDS: Final = frozenset({"index.entry", "index.key", "match.entry"})
 
@@ -59,7 +60,6 @@ FLUSH_EVERY: Final = 8_192
 """Entries whose rows are made durable at once: some ten megabytes."""
 HITS_MAX: Final = 512
 """People that one token may name; more are noise, or somebody's flood."""
-PAGE: Final = 512
 LAST: Final = b"\xff" * 33
 """After every pseudonym and id."""
 
@@ -90,8 +90,8 @@ class IndexTable:
         async with self._lock:
             count = 0
             for lane in list(self._logs()):
-                key = CURSOR + lane.key.to_bytes()
-                at = int.from_bytes(self._disk.get(Space.LOCAL, key) or b"", "big")
+                key = lane.key.to_bytes()
+                at = int.from_bytes(CURSOR.get(self._disk, key) or b"", "big")
                 end = lane.durable_next
                 while at < end:
                     until = min(end, at + SLICE)
@@ -99,7 +99,7 @@ class IndexTable:
                         self._take(entry)
                     count += until - at
                     at = until
-                    self._disk.stage(Space.LOCAL, key, at.to_bytes(8, "big"))
+                    CURSOR.put(self._disk, key, at.to_bytes(8, "big"))
                     await give_way()
                     if count % FLUSH_EVERY < SLICE:
                         await self._flush()
@@ -112,36 +112,35 @@ class IndexTable:
             return  # what it said was erased
         kind = entry.kind
         if kind in SEALED_KINDS:
-            self._disk.stage(Space.LOCAL, UNINDEXED + entry.id, b"")
+            UNINDEXED.put(self._disk, entry.id, b"")
         elif kind == "record.retract":
             retracted = self._body(entry)
             if isinstance(retracted, RecordRetract):  # of a correction, perhaps
-                self._disk.stage(Space.LOCAL, UNINDEXED + retracted.record, b"")
+                UNINDEXED.put(self._disk, retracted.record, b"")
         elif kind in READ_KINDS:
             body: Any = self._body(entry)
             if isinstance(body, IndexEntry) and body.whole:
                 self._take_tokens(entry, body)
             elif isinstance(body, IndexKey):
                 self.keys_seen += 1
-                key = KEYS + scope_id(body.use, body.place) + entry.id
-                self._disk.stage(Space.LOCAL, key, b"")
+                KEYS.put(self._disk, scope_id(body.use, body.place) + entry.id, b"")
             elif isinstance(body, MatchEntry):
-                self._disk.stage(Space.LOCAL, MATCHES + entry.envelope.subject, entry.id)
+                MATCHES.put(self._disk, entry.envelope.subject, entry.id)
 
     def _take_tokens(self, entry: Entry, body: IndexEntry) -> None:
         subject = entry.envelope.subject
         for number, (record, tokens) in enumerate(split_tokens(body)):
-            key = INDEXED + body.scope + (record or subject)
-            held = self._disk.get(Space.LOCAL, key)
+            key = body.scope + (record or subject)
+            held = INDEXED.get(self._disk, key)
             if held is not None:
                 if not self._overtakes(entry, body.epoch, held, record):
                     continue
                 self._drop(held[4:], record)
                 if not record:  # by a device that had not heard of a correction, perhaps
-                    self._disk.stage(Space.LOCAL, UNINDEXED + entry.id, b"")
-            self._disk.stage(Space.LOCAL, key, body.epoch.to_bytes(4, "big") + entry.id)
+                    UNINDEXED.put(self._disk, entry.id, b"")
+            INDEXED.put(self._disk, key, body.epoch.to_bytes(4, "big") + entry.id)
             for token in tokens:
-                self._disk.stage(Space.LOCAL, _token_row(entry.id, number, token), subject + record)
+                TOKENS.put(self._disk, _token_row(entry.id, number, token), subject + record)
 
     def _overtakes(self, entry: Entry, epoch: int, held: bytes, record: bytes) -> bool:
         """Whether the tokens of ``entry`` take the place of those that are ``held``."""
@@ -160,84 +159,72 @@ class IndexTable:
         for number, (target, tokens) in enumerate(split_tokens(body)):
             if target == record:
                 for token in tokens:
-                    self._disk.stage(Space.LOCAL, _token_row(entry_id, number, token), None)
+                    TOKENS.put(self._disk, _token_row(entry_id, number, token), None)
 
     # --- questions ------------------------------------------------------------------------
 
     def named_by(self, token: bytes) -> list[tuple[bytes, bytes]]:
         """Pseudonyms under ``token``, each with the record's id or nothing."""
-        start = TOKENS + token
         assert len(token) == TOKEN_BYTES
-        rows = self._disk.scan(Space.LOCAL, start, start + b"\xff" * 9, limit=HITS_MAX)
+        rows = TOKENS.first(self._disk, HITS_MAX, token)
         return [(value[:16], value[16:]) for _, value in rows]
 
     def indexed(self, scope: bytes, target: bytes) -> tuple[int, bytes] | None:
         """The epoch under which a person or record is indexed in ``scope``, and the entry that has
         the tokens; or ``None``.
         """
-        held = self._disk.get(Space.LOCAL, INDEXED + scope + target)
+        held = INDEXED.get(self._disk, scope + target)
         return None if held is None else (int.from_bytes(held[:4], "big"), held[4:])
 
     def unindexed(self, after: bytes, limit: int) -> list[bytes]:
         """Ids, greater than ``after``, of sealed entries that nobody here has settled yet."""
-        start, end = UNINDEXED + after + b"\x00", UNINDEXED + b"\xff" * 33
-        return [key[2:] for key, _ in self._disk.scan(Space.LOCAL, start, end, limit=limit)]
+        return [key for key, _ in UNINDEXED.first(self._disk, limit, after=after)]
 
     def is_waiting(self, entry_id: bytes) -> bool:
         """Whether nobody here has settled this entry yet."""
-        return self._disk.get(Space.LOCAL, UNINDEXED + entry_id) is not None
+        return UNINDEXED.get(self._disk, entry_id) is not None
 
     def wait(self, entry_id: bytes) -> None:
         """An entry is to be looked at, whether it has tokens."""
-        self._disk.stage(Space.LOCAL, UNINDEXED + entry_id, b"")
+        UNINDEXED.put(self._disk, entry_id, b"")
 
     def settle(self, entry_id: bytes) -> None:
         """An entry is indexed, or cannot be: it is not looked at again."""
-        self._disk.stage(Space.LOCAL, UNINDEXED + entry_id, None)
+        UNINDEXED.put(self._disk, entry_id, None)
 
     def outdated(self, scope: bytes, epoch: int, rows_max: int) -> Iterator[bytes]:
         """People and records of ``scope`` that are indexed under an epoch before ``epoch``, among
         the next ``rows_max``. Each is named once: whoever asks has it looked at.
         """
         new = epoch.to_bytes(4, "big")
-        held = self._disk.get(Space.LOCAL, MOVED + scope) or b""
+        held = MOVED.get(self._disk, scope) or b""
         after = held[4:] if held[:4] == new else b""
         if after == LAST:
             return
-        rows = self._walk(INDEXED + scope, after=after)
+        rows = INDEXED.rows(self._disk, scope, after)
         for key, value in islice(rows, rows_max):
-            after = key[18:]
+            after = key
             if value[:4] < new:
-                self._disk.stage(Space.LOCAL, MOVED + scope, new + after)
+                MOVED.put(self._disk, scope, new + after)
                 yield after
         is_last = next(rows, None) is None
-        self._disk.stage(Space.LOCAL, MOVED + scope, new + (LAST if is_last else after))
+        MOVED.put(self._disk, scope, new + (LAST if is_last else after))
 
     def key_entries(self, scope: bytes) -> list[bytes]:
         """Ids of the ``index.key`` of a scope."""
-        return [key[18:] for key, _ in self._walk(KEYS + scope)]
+        return [key for key, _ in KEYS.rows(self._disk, scope)]
 
     def matches(self) -> Iterator[tuple[bytes, bytes]]:
         """Pseudonyms, each with the id of its newest ``match.entry``."""
-        for key, value in self._walk(MATCHES):
-            yield key[2:], value
+        return MATCHES.rows(self._disk)
 
     def match_of(self, patient: bytes) -> bytes | None:
         """The id of the newest ``match.entry`` of ``patient``, or ``None``."""
-        return self._disk.get(Space.LOCAL, MATCHES + patient)
-
-    def _walk(self, prefix: bytes, *, after: bytes = b"") -> Iterator[tuple[bytes, bytes]]:
-        start, end = prefix + (after and after + b"\x00"), prefix + b"\xff" * 64
-        while True:
-            rows = self._disk.scan(Space.LOCAL, start, end, limit=PAGE)
-            yield from rows
-            if len(rows) < PAGE:
-                return
-            start = rows[-1][0] + b"\x00"
+        return MATCHES.get(self._disk, patient)
 
 
 def _token_row(entry_id: bytes, number: int, token: bytes) -> bytes:
-    return TOKENS + token + entry_id[:6] + number.to_bytes(2, "big")
+    return token + entry_id[:6] + number.to_bytes(2, "big")
 
 
 def forget_tokens(
@@ -249,20 +236,20 @@ def forget_tokens(
     and so is the person, by the id of the ``registration``.
     """
     subject = entry.envelope.subject
-    if isinstance(body, MatchEntry) and disk.get(Space.LOCAL, MATCHES + subject) == entry.id:
-        disk.stage(Space.LOCAL, MATCHES + subject, None)
-    disk.stage(Space.LOCAL, UNINDEXED + entry.id, None)
+    if isinstance(body, MatchEntry) and MATCHES.get(disk, subject) == entry.id:
+        MATCHES.put(disk, subject, None)
+    UNINDEXED.put(disk, entry.id, None)
     if not isinstance(body, IndexEntry) or not body.whole:
         return
     for number, (record, tokens) in enumerate(split_tokens(body)):
         for token in tokens:
-            disk.stage(Space.LOCAL, _token_row(entry.id, number, token), None)
-        key = INDEXED + body.scope + (record or subject)
-        if (disk.get(Space.LOCAL, key) or b"")[4:] == entry.id:
-            disk.stage(Space.LOCAL, key, None)
+            TOKENS.put(disk, _token_row(entry.id, number, token), None)
+        key = body.scope + (record or subject)
+        if (INDEXED.get(disk, key) or b"")[4:] == entry.id:
+            INDEXED.put(disk, key, None)
         source = record or registration
         if source not in gone:
-            disk.stage(Space.LOCAL, UNINDEXED + source, b"")
+            UNINDEXED.put(disk, source, b"")
 
 
 def _age(entry: Entry) -> tuple[int, bytes]:

@@ -18,6 +18,7 @@ FUNCTION: Final = Function(
     help="what patients think of a clinic, by slips without names",
     service="p2pmed.medical.public_health.feedback.service:Feedback",
     attribute="feedback",
+    local=("p2pmed.medical.public_health.feedback.service",),
     places=MEDICINES,
     context="records",
     kinds=("p2pmed.medical.public_health.feedback.rules",),

@@ -20,6 +20,7 @@ from p2pmed.functions.asked import NamedFacility
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import built, day_text, find_row, own_place
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.local import LocalTable
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, BILLING
 from p2pmed.identity.credentials import covers
 from p2pmed.kinds.fields import DAY_MS
@@ -38,7 +39,6 @@ from p2pmed.medical.public_health.feedback.rules import BAG_SLOTS, BOXES, SLIPS,
 from p2pmed.medical.public_health.feedback.slips import QUESTIONS, Slip, Tick
 from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.sentences import say
-from p2pmed.world import Space, rows_under
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
@@ -49,9 +49,9 @@ OPEN_DAYS: Final = 92
 LATE_DAYS: Final = 365
 """After so long its slips are no longer taken."""
 LOOK_S: Final = 600.0
-_WEEK: Final = b"feedback.week"
-_OUT: Final = b"feedback.out."
-_OWN: Final = b"feedback.own."
+_WEEK: Final = LocalTable(b"feedback.week", erased="never")
+_OUT: Final = LocalTable(b"feedback.out.", erased="never")
+_OWN: Final = LocalTable(b"feedback.own.", erased="never")
 
 
 def _box(desk: Desk, text: str) -> bytes:
@@ -199,8 +199,8 @@ class Feedback:
             raise Invalid("this device takes no slips", hint="`p2pmed feedback collect`")
         sealed = slips.sealed(built(lambda: Slip(secret, ticks, text.strip())), council.box_key)
         async with self._writing:
-            prefix = _OWN if is_own else _OUT
-            held, mark = self._waiting(prefix), slips.mark_of(desk.key, secret)
+            table = _OWN if is_own else _OUT
+            held, mark = self._waiting(table), slips.mark_of(desk.key, secret)
             before = next((key for key in held if key.endswith(mark)), None)
             if before and not correct:
                 hint = "if that was a typing error, say so (--correct)"
@@ -208,8 +208,8 @@ class Feedback:
             if correct and not before:
                 hint = "the council can type it in, and that counts"
                 raise NotFound("no answer of this slip waits here", hint=hint)
-            key = before or prefix + len(held).to_bytes(4, "big") + mark
-            desk.disk.stage(Space.LOCAL, key, sealed)
+            key = before or len(held).to_bytes(4, "big") + mark
+            table.put(desk.disk, key, sealed)
             await desk.flush()
         return SlipTaken(waiting=len(self._waiting(_OUT)))
 
@@ -244,16 +244,16 @@ class Feedback:
             bags = [rules.FeedbackBag(tuple(slots[at : at + BAG_SLOTS])) for at in starts]
             desk.must_know(bags)
             week = None if last else (desk.days.this_day() // 7).to_bytes(4, "big")
-            rows = [(_WEEK, week), *((key, None) for key in waiting)]
+            rows = [_WEEK.row(b"", week), *(_OUT.row(key, None) for key in waiting)]
             drafts = [Draft(body=each) for each in bags]
             return (await self._node.submit_drafts(drafts, local=lambda _: rows))[-1]
 
     def _week(self) -> int | None:
-        raw = self._desk.disk.get(Space.LOCAL, _WEEK)
+        raw = _WEEK.get(self._desk.disk)
         return None if raw is None else int.from_bytes(raw, "big")
 
-    def _waiting(self, prefix: bytes) -> dict[bytes, bytes]:
-        return {prefix + at: raw for at, raw in rows_under(self._desk.disk, Space.LOCAL, prefix)}
+    def _waiting(self, table: LocalTable) -> dict[bytes, bytes]:
+        return dict(table.rows(self._desk.disk))
 
     def _slip(self, code: str) -> tuple[bytes, BoxRow]:
         """Raises ``ConfigError`` or ``Denied`` with the reason why it is not taken."""
@@ -350,7 +350,7 @@ class Feedback:
 
 def unfinished(desk: NodeDesk) -> Iterator[str]:
     """Answers that would be lost if this place closed now."""
-    if next(iter(rows_under(desk.disk, Space.LOCAL, _OUT)), None):
+    if next(iter(_OUT.rows(desk.disk)), None):
         yield say("Slips of feedback wait here: p2pmed feedback send")
 
 

@@ -19,6 +19,7 @@ FUNCTION: Final = Function(
     help="totals over many clinics, without any clinic's figure",
     service="p2pmed.medical.public_health.sums.service:Sums",
     attribute="sums",
+    local=("p2pmed.medical.public_health.sums.service",),
     places=(Role.CLINIC, Role.COUNTY),
     context="records",
     needs=("reports",),

@@ -16,6 +16,7 @@ from p2pmed.errors import ConfigError, Conflict, Denied, Invalid
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import built, find_one, own_place
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.local import LocalTable
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, CARE
 from p2pmed.functions.sheet_tables import Sheet
 from p2pmed.functions.upkeep import PAUSE_S, Upkeep
@@ -46,7 +47,6 @@ from p2pmed.mesh.membership import member
 from p2pmed.sentences import say
 from p2pmed.values import replace
 from p2pmed.wire import codec
-from p2pmed.world import Space, rows_under
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
@@ -56,7 +56,8 @@ OFFER_DAYS: Final = 60
 """A clinic whose newest offer is older is not asked."""
 KEY_DAYS: Final = OFFER_DAYS + steps.OPEN_DAYS
 LISTED_MAX: Final = 12
-_KEY: Final = b"sums.key."
+_WRITTEN: Final = LocalTable(b"sums.", erased="never")
+_KEY: Final = LocalTable(b"sums.key.", erased="never")
 
 QUESTION_SHEET: Final = Sheet(
     columns=SHEET.columns,
@@ -74,7 +75,7 @@ Question: TypeAlias = Annotated[bytes, Says(help="first digits of its number", f
 
 
 def _mark(kind: str, question: bytes = b"") -> bytes:
-    return f"sums.{kind}.".encode() + question
+    return f"{kind}.".encode() + question
 
 
 class Sums:
@@ -205,7 +206,7 @@ class Sums:
         kept = Envelope("sum.offer").wrap(me.box_key, secret)
         draft = Draft(body=SumOffer(sealing.box_public(secret), desk.days.this_day()))
         [receipt] = await self._node.submit_drafts(
-            [draft], local=lambda ids: [(_KEY + ids[0], kept)]
+            [draft], local=lambda ids: [_KEY.row(ids[0], kept)]
         )
         return receipt
 
@@ -279,14 +280,14 @@ class Sums:
 
     async def _write_once(self, body: Step, note: bytes = b"\x01") -> Receipt:
         """Write a step together with its mark: after a power cut there are both, or neither."""
-        row = _mark(self._node.desk.kind_of(body).name, body.question), note
+        row = _WRITTEN.row(_mark(self._node.desk.kind_of(body).name, body.question), note)
         [receipt] = await self._node.submit_drafts([Draft(body=body)], local=lambda _: [row])
         return receipt
 
     def _has(self, kind: str, question: bytes) -> bool:
         """Whether this device took a step: by its mark, or, after a restore, by its old log."""
         desk = self._node.desk
-        if desk.disk.get(Space.LOCAL, _mark(kind, question)) is not None:
+        if _WRITTEN.get(desk.disk, _mark(kind, question)) is not None:
             return True
         filed = STEPS.scan(desk.state(), question, f"{kind}\0".encode())
         return any(row.device == desk.key for _, row in filed)
@@ -303,7 +304,7 @@ class Sums:
             raise Invalid(say("this device is not asked"), hint="`p2pmed sums join`")
         if board.lists() or not showing.is_open(asked, today):
             raise Conflict(say("this sum is closed"))
-        marks = rows_under(desk.disk, Space.LOCAL, _mark("sum.give"))
+        marks = _WRITTEN.rows(desk.disk, _mark("sum.give"))
         own = {question: codec.decode(raw, steps.Spent) for question, raw in marks}
         return steps.spend(asked.question, (self._spent_by(own_place(desk)) | own).values(), today)
 
@@ -344,14 +345,14 @@ class Sums:
 
     def _secret(self, offer: bytes) -> bytes:
         desk = self._node.desk
-        kept = desk.disk.get(Space.LOCAL, _KEY + offer)
+        kept = _KEY.get(desk.disk, offer)
         return (kept and Envelope("sum.offer").unwrap(kept, desk.secrets().values())) or b""
 
     async def _forget_keys(self, today: int) -> None:
         """Delete the keys that no open question can name, so that old shares open for nobody."""
         desk = self._node.desk
-        for offer, _ in list(rows_under(desk.disk, Space.LOCAL, _KEY)):
+        for offer, _ in list(_KEY.rows(desk.disk)):
             if (row := OFFERS.get(desk.state(), offer)) and today - row.offer.day > KEY_DAYS:
-                desk.disk.stage(Space.LOCAL, _KEY + offer, None)
+                _KEY.put(desk.disk, offer, None)
                 desk.disk.scrub()
                 await desk.flush()

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.errors import Denied
 from p2pmed.functions.finding import own_place
 from p2pmed.functions.hooks import Erased
+from p2pmed.functions.local import LocalTable
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.fhir.json import parse
@@ -24,14 +25,13 @@ from p2pmed.medical.record.searches import AuditSearch
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
 from p2pmed.wire.text import printable
-from p2pmed.world import Space, rows_under
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
 
 MEDICINE: Final = "urn:p2pmed:medicine"
 LOT: Final = "urn:p2pmed:lot"
-_ROW: Final = b"recall contact."
+_ROW: Final = LocalTable(b"recall contact.", erased="hook")
 
 
 class Contact(Wire):
@@ -89,14 +89,14 @@ async def keep_contact(node: Records, patient: bytes) -> None:
         audit=tuple(audit),
     )
     sealed = _envelope(node, patient).wrap(node.keys.box_public, codec.encode(contact))
-    node.desk.disk.stage(Space.LOCAL, _ROW + patient, sealed)
+    _ROW.put(node.desk.disk, patient, sealed)
     await node.desk.flush()
 
 
 async def drop_contact(node: Records, patient: bytes) -> None:
     """Delete the copy, if there is one."""
-    if node.desk.disk.get(Space.LOCAL, _ROW + patient) is not None:
-        node.desk.disk.stage(Space.LOCAL, _ROW + patient, None)
+    if _ROW.get(node.desk.disk, patient) is not None:
+        _ROW.put(node.desk.disk, patient, None)
         node.desk.disk.scrub()
         await node.desk.flush()
 
@@ -104,12 +104,12 @@ async def drop_contact(node: Records, patient: bytes) -> None:
 def erase(erased: Erased) -> None:
     """Delete the copy with the patient, or with the registration."""
     if erased.wholly or erased.registration in erased.records:
-        erased.disk.stage(Space.LOCAL, _ROW + erased.patient, None)
+        _ROW.put(erased.disk, erased.patient, None)
 
 
 def kept_lots(node: Records) -> Iterator[tuple[bytes, str, str, int]]:
     """Patient, code, lot and time of the loose medicines in all copies."""
-    for patient, _ in list(rows_under(node.desk.disk, Space.LOCAL, _ROW)):
+    for patient, _ in list(_ROW.rows(node.desk.disk)):
         if contact := _opened(node, patient):
             yield from ((patient, *lot) for lot in contact.lots)
 
@@ -125,7 +125,7 @@ async def contacts(node: Records, patients: Iterable[bytes]) -> dict[bytes, Cont
 
 
 def _opened(node: Records, patient: bytes) -> Contact | None:
-    sealed = node.desk.disk.get(Space.LOCAL, _ROW + patient)
+    sealed = _ROW.get(node.desk.disk, patient)
     if sealed is None or not has_ended(node.desk, patient):
         return None
     raw = _envelope(node, patient).unwrap(sealed, node.sessions.boxes().values())

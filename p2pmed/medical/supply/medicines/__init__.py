@@ -29,9 +29,6 @@ FUNCTION: Final = Function(
     tasks=("keep",),
     pages=("p2pmed.medical.supply.medicines.pages:add_medicine_pages",),
     menu=(Link("/formulary", "List of medicines", "storeroom", "medicines.add"),),
-    local=(
-        "p2pmed.medical.supply.medicines.booking:UNBOOKED",
-        "p2pmed.medical.supply.medicines.booking:BACK",
-    ),
+    local=("p2pmed.medical.supply.medicines.booking",),
     hooks=("bars",),
 )

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from p2pmed.errors import ConfigError, Denied
+from p2pmed.functions.local import LocalTable
 from p2pmed.medical import Coding, Demographics, Encounter, PatientName
 from p2pmed.medical.patient.search import index_table, indexing
 from p2pmed.medical.record import terms
@@ -263,12 +264,10 @@ async def test_new_keys_are_looked_for_once_in_a_large_index(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """A few rows at a time, and never again: a search costs the same with a million of them."""
-    walked: list[bytes] = []
-    walk = index_table.IndexTable._walk
+    walked: list[LocalTable] = []
+    rows = LocalTable.rows
     monkeypatch.setattr(
-        index_table.IndexTable,
-        "_walk",
-        lambda table, prefix, **after: walked.append(prefix[:2]) or walk(table, prefix, **after),
+        LocalTable, "rows", lambda table, *given: walked.append(table) or rows(table, *given)
     )
     monkeypatch.setattr(indexing, "MOVED_AT_ONCE", 1)
     async with local_network("clinic", "clinic") as network:
@@ -288,6 +287,7 @@ async def test_new_keys_are_looked_for_once_in_a_large_index(
         for _ in range(5):
             assert set(await found(one, name="Wang")) == set(who)
         assert min(epochs()) > max(before)
+        assert index_table.INDEXED in walked
         walked.clear()
         assert set(await found(one, name="Wang")) == set(who)
         assert index_table.INDEXED not in walked
