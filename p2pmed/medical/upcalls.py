@@ -6,11 +6,17 @@ them. Each method here is implemented by the one function that names it in ``Fun
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import AbstractContextManager
 from typing import TYPE_CHECKING, Any, Protocol
 
 if TYPE_CHECKING:
     from p2pmed.aio.receipts import Receipt
+    from p2pmed.functions.hooks import Result
+    from p2pmed.medical.fhir.resources import Resource
+    from p2pmed.medical.patient.closing.answers import StillRead
+    from p2pmed.medical.patient.closing.findings import Arriving
+    from p2pmed.medical.record.access.patient_keys import Hand
     from p2pmed.medical.supply.drugs.answers import ShelfLot
     from p2pmed.medical.supply.medicines.checks import Order
 
@@ -50,3 +56,26 @@ class Hooks(Protocol):
 
     async def number_of(self, patient: bytes, record: bytes, series: str) -> int | None:
         """A dose's number in a series; 0 if it does not count, ``None`` for an unknown series."""
+
+    def alone(self, patient: bytes) -> Hand:
+        """The patient's own keys, where this device is their only custodian. Raises ``Denied``."""
+
+    async def close_pregnancies(
+        self, patient: bytes, written: Iterable[Resource], *, only_recent: bool = False
+    ) -> object:
+        """Restrict the entries of a pregnancy that a restricted record has just ended."""
+
+    async def with_record(self, patient: bytes, arriving: Sequence[Arriving]) -> list[Resource]:
+        """A file's resources, each as restricted as its source in the patient's record."""
+
+    def collecting(self) -> AbstractContextManager[list[StillRead]]:
+        """Collect what ``close_pregnancies`` could not restrict within the block."""
+
+    async def results(self, patient: bytes) -> list[Result]:
+        """The readable results that came back from a patient's referrals."""
+
+    async def return_result(self, referral: bytes, result: bytes, **sure: Any) -> Receipt:
+        """Send a FHIR resource back to the facility that referred the patient."""
+
+    async def withdrawal(self, record: bytes) -> str:
+        """The reason to publish when a certificate is withdrawn; empty for other records."""

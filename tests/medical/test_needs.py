@@ -16,6 +16,7 @@ from homes import PASSPHRASE
 from p2pmed import Node, open_node
 from p2pmed.functions.function import Function
 from p2pmed.medical import Demographics, PatientName, Records
+from p2pmed.medical.application import SHARED
 from p2pmed.medical.upcalls import Hooks
 from p2pmed.node.contexts import members
 from p2pmed.node.functions import all_functions
@@ -82,7 +83,7 @@ def direct(module: str, name: str) -> tuple[set[str], set[tuple[str, str]]]:
 
 
 def used_by(function: Function) -> set[str]:
-    """What a function's code takes from its context, beyond what that has without ``needs``."""
+    """What a function's code takes from its context."""
     ahead = [tuple(each.split(":")) for each in (function.service, function.timeline) if each]
     seen, used = set(ahead), set()
     while ahead:
@@ -90,14 +91,14 @@ def used_by(function: Function) -> set[str]:
         used |= own
         ahead += called - seen
         seen |= called
-    return used - members(function.context) - set(function.attributes)
+    return used - set(function.attributes)
 
 
 def test_needs_name_exactly_what_is_used() -> None:
     """Also on paths that no other test takes, no service meets an undeclared name."""
     declared = [each for each in all_functions() if each.context != "desk"]
     assert {each.service: sorted(each.needs) for each in declared} == {
-        each.service: sorted(used_by(each)) for each in declared
+        each.service: sorted(used_by(each) - members(each.context)) for each in declared
     }
 
 
@@ -106,6 +107,10 @@ def test_needs_have_no_cycle() -> None:
     declared = list(all_functions())
     names = {name: each.attribute for each in declared for name in each.attributes}
     needs = {each.attribute: {names.get(e, e) for e in each.needs} for each in declared}
+    for each in declared:  # every context of records offers some services without being asked
+        needs[each.attribute] |= {names[name] for name in used_by(each) if name in names}
+    for each in SHARED:
+        assert used_by(each) & names.keys() <= {"tokens"}, each.service
     TopologicalSorter(needs).prepare()
     lowest = {"timelines", "charts", "search"}
     assert set().union(*map(needs.get, lowest)) & set(needs) <= {*lowest, "terminology"}

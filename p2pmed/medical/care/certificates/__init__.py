@@ -25,6 +25,7 @@ FUNCTION: Final = Function(
     attribute="certificates",
     context="records",
     needs=("cards", "visits"),
+    hooks=("withdrawal",),
     views=("p2pmed.medical.care.certificates.withdrawals:WITHDRAWALS",),
     pages=("p2pmed.medical.care.certificates.pages:add_certificates",),
 )

@@ -23,6 +23,7 @@ FUNCTION: Final = Function(
     places=(*CLINICS, Role.COUNTY),
     context="records",
     needs=("codes", "linking", "timelines"),
+    hooks=("results", "return_result"),
     kinds=("p2pmed.medical.care.referrals.rules", "p2pmed.medical.care.referrals.exam_windows"),
     pages=("p2pmed.medical.care.referrals.pages:add_referrals",),
     views=(

@@ -16,5 +16,5 @@ FUNCTION: Final = Function(
     local=("p2pmed.medical.record.reads",),
     aliases=("reads",),
     context="records",
-    needs=("cards", "tokens"),
+    needs=("tokens",),
 )

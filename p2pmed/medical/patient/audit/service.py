@@ -26,6 +26,7 @@ from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.parts import delegate
 from p2pmed.medical.patient.audit.answers import ReadRow, ReadsOf
 from p2pmed.medical.patient.audit.words import reads
+from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.medicine_names import case_keys
 from p2pmed.medical.record.access.reader import Reader
 from p2pmed.medical.record.consent import Purpose
@@ -189,7 +190,7 @@ class Audit:
         self, patient: bytes, secrets: Mapping[bytes, bytes | BoxSecret], newest: int = 0
     ) -> Iterator[ReadEvent | None]:
         logs = self._node.desk.logs
-        entries = self._node.patients.about(patient)
+        entries = lookups.about(self._node, patient)
         for number, entry in enumerate(entries, 1):
             if not number % MANY:
                 yield None
@@ -279,7 +280,7 @@ class Audit:
     def _patients_own(self, patient: bytes) -> dict[bytes, bytes | BoxSecret]:
         held: dict[bytes, bytes | BoxSecret] = dict(self._node.opener.secrets(patient))
         with contextlib.suppress(Denied, LocalProtocolError):
-            hand = self._node.cards.custodians.alone(patient)
+            hand = self._node.hooks.alone(patient)
             return {**held, **hand.secrets.box_secrets()}
         return held
 

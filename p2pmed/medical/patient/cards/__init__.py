@@ -18,5 +18,6 @@ FUNCTION: Final = Function(
     attribute="cards",
     context="records",
     needs=("charts", "emergency"),
+    hooks=("custodians.alone",),
     local=("p2pmed.medical.patient.cards.service",),
 )

@@ -18,5 +18,6 @@ FUNCTION: Final = Function(
     attribute="closing",
     context="records",
     needs=("consultations", "linking", "referrals", "timelines"),
+    hooks=("close_pregnancies", "collecting", "with_record"),
     pages=("p2pmed.medical.patient.closing.pages:add_closing",),
 )

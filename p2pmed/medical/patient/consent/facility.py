@@ -14,6 +14,7 @@ from p2pmed.errors import LocalProtocolError
 from p2pmed.identity.sealing import box_id
 from p2pmed.kinds.roles import STAFF
 from p2pmed.ledger.drafts import Draft
+from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.consent import EPOCHS, readers
 from p2pmed.medical.record.facilities import FacilityKey, FacilityPolicy, facility_keys, policy_of
 from p2pmed.medical.record.keyring import Category
@@ -84,7 +85,7 @@ class Facility:
         older = {box_id(row.public) for row in rows[:-1]}
         newest = box_id(rows[-1].public) if rows else b""
         found = self._node.consent.own_place.without_facility()
-        for patient in self._node.patients.known():
+        for patient in lookups.known(self._node):
             grantees = {grant.row.grantee for grant in readers(state, patient)}
             epoch = EPOCHS.get(state, patient)
             if grantees & older and newest not in (epoch.recipients if epoch else ()):

@@ -23,6 +23,7 @@ from p2pmed.aio.turns import give_way
 from p2pmed.errors import Denied, LocalProtocolError, P2pmedError
 from p2pmed.functions.upkeep import PAUSE_S, Upkeep
 from p2pmed.identity.sealing import box_id
+from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.consent import grants
 from p2pmed.medical.record.facilities import FacilityKeyRow, facility_keys
 from p2pmed.medical.record.keyring import Category
@@ -70,7 +71,7 @@ class OwnPlace:
         if not shared:
             return []
         place, found = self._node.consent.facility.place, []
-        for patient in self._node.patients.known() if patients is None else patients:
+        for patient in lookups.known(self._node) if patients is None else patients:
             row = patient_row(state, patient)
             author = member(state, row.author) if row else None
             if author is None or author.place != place:
@@ -89,7 +90,7 @@ class OwnPlace:
         if not former:
             return []
         found = []
-        for patient in self._node.patients.known() if patients is None else patients:
+        for patient in lookups.known(self._node) if patients is None else patients:
             rows = [grant.row for grant in grants(self._node.state(), patient)]
             standing = {row.grantee for row in rows if not row.revoked}
             if not former.isdisjoint(standing) and own not in {row.grantee for row in rows}:
@@ -101,7 +102,7 @@ class OwnPlace:
         if len(self._node.sessions.boxes()) < 2:
             return None
         try:
-            return self._node.cards.custodians.alone(patient)
+            return self._node.hooks.alone(patient)
         except (Denied, LocalProtocolError):
             return None
 
@@ -112,7 +113,7 @@ class OwnPlace:
         """
         if len(self._node.sessions.boxes()) < 2 and not self._keys():
             return 0
-        waiting = self._node.patients.known() if self._fresh is None else list(self._fresh)
+        waiting = lookups.known(self._node) if self._fresh is None else list(self._fresh)
         done = 0
         for at in range(0, len(waiting), AT_ONCE):
             done += await self._give(waiting[at : at + AT_ONCE])

@@ -21,6 +21,7 @@ from p2pmed.errors import DecodeError, Denied, LocalProtocolError, P2pmedError
 from p2pmed.functions.upkeep import PAUSE_S, Upkeep
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.pieces import must_be_whole
 from p2pmed.medical.record.consent import EPOCH_KEYS
 from p2pmed.medical.record.records import RecordAdd, RecordAmend, RecordReseal, reseals
@@ -53,7 +54,7 @@ class Resealing:
         except Denied:
             return []
         epochs = {key.key_id: key.epoch for key in ring}
-        for entry in self._node.patients.about(patient):
+        for entry in lookups.about(self._node, patient):
             body = self._node.body(entry)
             if not isinstance(body, RecordAdd | RecordAmend):
                 continue
@@ -101,7 +102,7 @@ class Resealing:
             for patient in self._begun_here():
                 self.upkeep.stir()  # more may come under the old key
                 await self._node.desk.find_parts(patient)
-                count = len(self._node.patients.about(patient))
+                count = len(lookups.about(self._node, patient))
                 if seen.get(patient) != count:
                     # A full disk, say: the next news is another chance.
                     with contextlib.suppress(P2pmedError):
@@ -124,7 +125,7 @@ class Resealing:
     async def run_all(self) -> int:
         """The same for every patient whose keys have turned; how many records."""
         done = 0
-        for patient in self._node.patients.known():
+        for patient in lookups.known(self._node):
             done += len(await self.run(patient))
         return done
 

@@ -53,6 +53,7 @@ from p2pmed.medical.patient.consent.requests import Asked, Requests
 from p2pmed.medical.patient.consent.resealing import Resealing
 from p2pmed.medical.patient.consent.words import policy, renewed
 from p2pmed.medical.patient.consent.words import readers as reader_lines
+from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.patient_keys import Hand, at_hand
 from p2pmed.medical.record.access.recall_contacts import drop_contact, keep_contact
 from p2pmed.medical.record.consent import (
@@ -165,12 +166,7 @@ class Consent:
 
     def own_key(self) -> bytes:
         """The X25519 key of this facility, or of this device where it has none."""
-        state = self._node.state()
-        me = member(state, self._node.key)
-        found = current_facility_key(state, me.place) if me and not me.revoked else None
-        # A facility key whose secret is not here would lock this device out.
-        here = found is not None and box_id(found) in self._node.opener.secrets()
-        return found if found is not None and here else self._node.keys.box_public
+        return lookups.own_key(self._node)
 
     def first_scopes(self, named: Iterable[bytes]) -> dict[bytes, tuple[Category, ...]]:
         """Which categories of a new patient's record each reader gets by default, by the reader's
@@ -464,8 +460,7 @@ class Consent:
 
     def refs(self, patient: bytes, *others: bytes) -> tuple[bytes, ...]:
         """The ids that a new transaction about a patient must refer to, in order, each once."""
-        found = (*self._node.patients.refs(patient), *others)
-        return tuple(dict.fromkeys(ref for ref in found if ref))
+        return lookups.refs(self._node, patient, *others)
 
     @act(DESK, name="grant", example='3f2a "County hospital" --category laboratory', wrote="grant")
     async def share(

@@ -58,7 +58,7 @@ async def add_bundle(
             Arriving(place=at, resource=resources[at], url=entry.full_url or "")
             for at, entry in enumerate(bundle.entries)
         ]
-        resources = await node.closing.with_record(patient, arriving)
+        resources = await node.hooks.with_record(patient, arriving)
     receipts: list[Receipt] = []
     drafts: list[Draft] = []
     ends: list[int] = []
@@ -74,7 +74,7 @@ async def add_bundle(
         await _name(node, skeleton, patient)
     else:  # by itself the file does not say whose it is: an export puts the Patient to its results
         await node.submit_drafts(await _drafts(node, skeleton, patient))
-    await node.closing.close_pregnancies(patient, resources, only_recent=True)
+    await node.hooks.close_pregnancies(patient, resources, only_recent=True)
     return receipts
 
 

@@ -14,6 +14,6 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.patient.linking.service:Linking",
     attribute="linking",
     context="records",
-    needs=("search",),
+    needs=("search", "timelines"),
     hooks=("encode",),
 )

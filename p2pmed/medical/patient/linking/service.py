@@ -22,6 +22,7 @@ from p2pmed.functions.roles import ANYBODY, DESK
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.patient.linking.answers import Candidate, Candidates, LinkRow, LinksOf
 from p2pmed.medical.patient.linking.words import proposed, shown
+from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.people import sources_of
 from p2pmed.medical.record.blind_index import IndexUse, may_begin, scope_id, scope_row
 from p2pmed.medical.record.consent import Purpose
@@ -165,7 +166,7 @@ class Linking:
         await self._node.catch_up()
         items: list[tuple[bytes, TimelineItem]] = []
         for pseudonym in self.person(patient):
-            items += [(pseudonym, item) for item in await self._node.patients.timeline(pseudonym)]
+            items += [(pseudonym, item) for item in await self._node.timelines.of(pseudonym)]
         return sorted(items, key=lambda pair: (pair[1].recorded_ms, pair[1].id))
 
     # --- proposing ----------------------------------------------------------------------------
@@ -268,9 +269,9 @@ class Linking:
 
         Raises ``Denied`` if this device lacks the key that makes it.
         """
-        return purpose_pseudonym(self._node.patients.ring(patient), purpose, audience)
+        return purpose_pseudonym(self._node.opener.ring(patient), purpose, audience)
 
     # --- parts --------------------------------------------------------------------------------
 
     def _refs(self, patient: bytes) -> tuple[bytes, ...]:
-        return self._node.patients.refs(patient)
+        return lookups.refs(self._node, patient)

@@ -15,7 +15,6 @@ from p2pmed.aio.receipts import Receipt
 from p2pmed.aio.threads import LONG_BYTES, by_size
 from p2pmed.aio.turns import give_way
 from p2pmed.errors import (
-    DecodeError,
     Denied,
     Invalid,
     InvalidTransaction,
@@ -59,6 +58,7 @@ from p2pmed.medical.patient.registration.typed_person import Typed, correction, 
 from p2pmed.medical.patient.search import PersonFound
 from p2pmed.medical.patient.timelines.service import TimelineItem
 from p2pmed.medical.practice import as_registered
+from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.open_details import open_secrets, without_secrets
 from p2pmed.medical.record.access.patient_keys import Custody, at_hand
 from p2pmed.medical.record.access.people import Life, entries_in
@@ -75,7 +75,6 @@ from p2pmed.medical.record.patients import (
     PatientRegister,
     patient_row,
 )
-from p2pmed.medical.record.patients import PatientRow as StoredPatient
 from p2pmed.medical.record.person import Correction
 from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.medical.record.records import (
@@ -308,9 +307,9 @@ class Registration:
             referrals = self._node.opener.lent_records.received(subject)
             if category is not None or len(referrals) != 1:
                 raise
-            return await self._node.referrals.return_result(referrals[0], resource.raw, **sure)
+            return await self._node.hooks.return_result(referrals[0], resource.raw, **sure)
         receipt = (await self._node.submit_drafts(drafts))[-1]
-        await self._node.closing.close_pregnancies(subject, [resource])
+        await self._node.hooks.close_pregnancies(subject, [resource])
         return receipt
 
     async def add_bundle(
@@ -417,7 +416,7 @@ class Registration:
             self._node, target, resource, patient, reason=reason, answers=answers, sealed=sealed
         )
         receipt = (await self._node.submit_drafts(drafts))[-1]
-        await self._node.closing.close_pregnancies(patient, [resource])
+        await self._node.hooks.close_pregnancies(patient, [resource])
         return receipt
 
     async def retract(self, target: bytes, *, reason: str, answers: bytes = b"") -> Receipt:
@@ -456,29 +455,18 @@ class Registration:
         """The ids that a new transaction about a patient must refer to: the registration, if
         another device made it.
         """
-        found = self.refs_so_far(patient)
-        return self._refs(patient_row(self._node.state(), patient)) if found is None else found
+        return lookups.refs(self._node, patient)
 
     def refs_so_far(self, patient: bytes) -> tuple[bytes, ...] | None:
         """The ids that a new transaction about a patient must refer to, by the cached state.
 
         As ``refs``, but ``None`` if the last computed state does not have the registration yet.
         """
-        row = patient_row(self._node.desk.so_far, patient)
-        return None if row is None else self._refs(row)
-
-    def _refs(self, row: StoredPatient | None) -> tuple[bytes, ...]:
-        return () if row is None or row.author == self._node.key else (row.entry,)
+        return self.refs(patient) if patient_row(self._node.desk.so_far, patient) else None
 
     def category_of(self, entry: Entry | None) -> Category | None:
         """The privacy category of a record; ``None`` if it is not here or not readable."""
-        if entry is None:
-            return None
-        try:
-            ring = self._node.opener.ring(entry.envelope.subject)
-        except Denied:
-            return None
-        return self._node.opener.category_of(entry, ring)
+        return lookups.category_of(self._node, entry)
 
     def _subject_of(self, record: bytes) -> bytes:
         row = record_row(self._node.state(), record)
@@ -493,7 +481,7 @@ class Registration:
 
     def known(self) -> list[bytes]:
         """Pseudonyms of all patients registered, final or provisional."""
-        return [pseudonym for pseudonym, _ in PATIENTS.scan(self._node.state())]
+        return lookups.known(self._node)
 
     def is_known(self, patient: bytes) -> bool:
         """Whether this pseudonym is registered, final or provisional."""
@@ -514,8 +502,7 @@ class Registration:
 
     def about(self, patient: bytes) -> list[Entry]:
         """A patient's transactions as in ``entries``, without the parts of long records."""
-        found = self._node.desk.about(patient)
-        return sorted(found, key=lambda entry: (entry.envelope.hlc, entry.id))
+        return lookups.about(self._node, patient)
 
     async def timeline(self, patient: bytes, *, as_of_ms: int | None = None) -> list[TimelineItem]:
         """A patient's records in causal order, decrypted where permitted, corrections marked.
@@ -544,7 +531,7 @@ class Registration:
         if entry is None:
             return None
         if entry.kind == SENT_BACK:
-            results = await self._node.referrals.results(entry.envelope.subject)
+            results = await self._node.hooks.results(entry.envelope.subject)
             found = (each for each in results if each.id == entry.id)
             return next(((each.kind, each.resource, each.occurred_ms) for each in found), None)
         body = (await self._node.reader.read([entry], purpose=purpose)).get(entry.id)
@@ -555,11 +542,7 @@ class Registration:
 
         Call it inside ``node.reader.to_show``, which audits the read; ``opened`` does both.
         """
-        try:
-            opened = self._node.opener.read(entry)
-        except (Denied, DecodeError, LocalProtocolError):
-            return None
-        return (opened.type, opened.resource, opened.occurred_ms) if opened else None
+        return lookups.decrypted(self._node, entry)
 
     def read(self, entry: Entry) -> OpenedBody | None:
         """Decrypt a record, as ``Opener.read`` does; ``None`` if the transaction is no record."""
@@ -777,7 +760,7 @@ class Registration:
         """
         if card is not None and card.patient != patient:
             raise Invalid("that card is another patient's", hint="see `p2pmed card scan`")
-        with at_hand(self._node, patient, card), self._node.closing.collecting() as stay:
+        with at_hand(self._node, patient, card), self._node.hooks.collecting() as stay:
             if (await _read(fhir)).type == "Bundle":
                 receipts = await self.add_bundle(fhir, patient=patient, category=category, **sure)
             else:
@@ -812,7 +795,7 @@ class Registration:
         earlier = rivals_of(
             self._node.state(), record if dispute else as_refiled(self._node, record)
         )
-        with self._node.closing.collecting() as stay:
+        with self._node.hooks.collecting() as stay:
             receipt = await self.amend(record, fhir, reason=reason, answers=dispute, **sure)
         is_person = self._node.people.is_about(receipt.entry)  # corrections of a person add up
         return Amended(
@@ -880,7 +863,7 @@ class Registration:
                 each for each in versions if (row := record_row(state, each)) and not row.retracted
             ]
             said += [(each, reason) for each in standing or [record]]
-            if withdrawal := await self._node.certificates.withdrawal(record):
+            if withdrawal := await self._node.hooks.withdrawal(record):
                 said.append((record, withdrawal))  # whoever is shown the paper is told
         drafts = [
             retraction(self._node, each, patient, reason=why, answers=dispute)

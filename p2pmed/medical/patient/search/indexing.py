@@ -18,6 +18,7 @@ from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.fhir.resources import Resource
 from p2pmed.medical.patient.search.index_keys import IndexKeys
 from p2pmed.medical.patient.search.index_table import IndexTable
+from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.bodies import open_all
 from p2pmed.medical.record.access.people import Life, entries_in, sources_of
 from p2pmed.medical.record.blind_index import (
@@ -118,7 +119,7 @@ class Indexing:
                     tokens=first + b"".join(tokens[some]),
                 )
 
-            return Draft(body=body, subject=patient, refs=self._node.patients.refs(patient))
+            return Draft(body=body, subject=patient, refs=lookups.refs(self._node, patient))
 
         return [draft(at) for at in range(0, max(len(records), 1), RECORDS_MAX)]
 
@@ -313,5 +314,5 @@ class Indexing:
             records=tuple(record for record, _ in records),
             tokens=person + b"".join(tokens for _, tokens in records),
         )
-        refs = (*self._node.patients.refs(patient), *sources)
+        refs = (*lookups.refs(self._node, patient), *sources)
         return Draft(body=body, subject=patient, refs=refs)

@@ -35,6 +35,7 @@ from p2pmed.medical.patient.timelines.answers import RecordRow, ShownRecord, Tim
 from p2pmed.medical.patient.timelines.apart import Apart
 from p2pmed.medical.patient.timelines.known_then import Then
 from p2pmed.medical.patient.timelines.wording import describe_items, read_together
+from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.bodies import keys_of
 from p2pmed.medical.record.access.pieces import is_erased
 from p2pmed.medical.record.access.rewritten import first_writings
@@ -190,7 +191,7 @@ class Timelines:
             if entry.kind in self.apart.kinds:
                 category = await self.apart.category_of(entry, item.resource)
             else:
-                category = node.patients.category_of(entry)
+                category = lookups.category_of(node, entry)
             if category in SENSITIVE:
                 found.add(item.id)
         return found
@@ -408,7 +409,7 @@ class _Items:
     def renew(self, entries: Iterable[Entry]) -> None:
         """Ask again for keys, of ``entries``: leave may have ended while others had their turn."""
         try:
-            self._ring = self._node.patients.ring(self._patient)
+            self._ring = self._node.opener.ring(self._patient)
         except Denied:
             self._ring = KeyRing(self._patient)
         own = (entry for entry in entries if entry.envelope.subject == self._patient)

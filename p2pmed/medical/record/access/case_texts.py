@@ -19,6 +19,7 @@ from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
 from p2pmed.limits import RECORD_BYTES_MAX
 from p2pmed.medical.fhir.secrecy import hints_at
+from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.medicine_names import open_keys
 from p2pmed.medical.record.access.pieces import must_be_whole
 from p2pmed.medical.record.case_keys import CaseKeys, open_case
@@ -129,12 +130,12 @@ class Islands:
         patients = patient_keys(self._node.state(), patient)
         if not patients:
             raise LocalProtocolError("no such patient is known here")
-        own = self._node.keys.box_public if closed else self._node.consent.own_key()
+        own = self._node.keys.box_public if closed else lookups.own_key(self._node)
         return [own, patients[-1].patient_key]
 
     def is_closed(self, words: str, records: Iterable[bytes]) -> bool:
         """Whether a case names a secret, or brings a closed record along."""
-        kept = (self._node.patients.category_of(self._node.find(each)) for each in records)
+        kept = (lookups.category_of(self._node, self._node.find(each)) for each in records)
         return bool(hints_at(words)) or not SENSITIVE.isdisjoint(kept)
 
     def withholds(self, answer: Entry, asker: bytes, secret: Callable[[], Category | None]) -> bool:

@@ -11,11 +11,13 @@ from __future__ import annotations
 import contextlib
 from collections import OrderedDict
 from collections.abc import Iterable, Iterator, Mapping
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import DecodeError, Denied, LocalProtocolError
 from p2pmed.identity.credentials import covers
 from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.case_keys import RecordKey, open_case, record_key
 from p2pmed.medical.record.category_keys import CategoryKey
 from p2pmed.medical.record.patients import PatientRegister
@@ -53,7 +55,7 @@ class LentRecords:
         """The referrals without which this device could not read ``records`` of ``patient``."""
         if not self.received(patient):
             return ()
-        category_of, find = self._node.patients.category_of, self._node.find
+        category_of, find = partial(lookups.category_of, self._node), self._node.find
         closed = [record for record in records if category_of(find(record)) is None]
         found = (name for record in closed for name, _ in self._found(patient, record))
         return tuple(dict.fromkeys(found))

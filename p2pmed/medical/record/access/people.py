@@ -17,6 +17,7 @@ from p2pmed.errors import LocalProtocolError
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.fhir.resources import without_files
+from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.opening import parsed
 from p2pmed.medical.record.delegation import DELEGATIONS
 from p2pmed.medical.record.keyring import Category
@@ -65,7 +66,7 @@ class People:
             (each, entry)
             for each, entry in found
             if not each.supersedes
-            or self._node.patients.category_of(entry) is category
+            or lookups.category_of(self._node, entry) is category
             or lent.key(entry)  # whoever sent it along had looked
         ]
         return sorted(found, key=lambda pair: (pair[1].envelope.hlc, pair[0].id))
@@ -76,7 +77,7 @@ class People:
         """
         row = patient_row(self._node.state(), patient)
         entry = self._node.find(row.entry) if row else None
-        return self._node.patients.category_of(entry) or Category.DEMOGRAPHICS
+        return lookups.category_of(self._node, entry) or Category.DEMOGRAPHICS
 
     def lives(self, patients: Iterable[bytes]) -> dict[bytes, Life]:
         """The registrations and corrections of several patients, by patient."""
@@ -224,7 +225,7 @@ class People:
         return await by_size(size, _briefly if brief else put_together, versions)
 
     def _opened(self, entry: Entry) -> bytes | None:
-        found = self._node.patients.open(entry)
+        found = lookups.decrypted(self._node, entry)
         return found[1] if found and found[0] == "Patient" else None
 
     # --- what was made from it ----------------------------------------------------------------

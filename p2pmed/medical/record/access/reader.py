@@ -32,6 +32,7 @@ from p2pmed.errors import DecodeError, Denied, LocalProtocolError, P2pmedError
 from p2pmed.functions.deciding import DECISION, decision
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.reading_notes import TAGS_MAX, ReadingNotes
 from p2pmed.medical.record.access.request import Audited, request, requesting
 from p2pmed.medical.record.consent import Purpose
@@ -592,7 +593,7 @@ class Reader:
                 network=self._node.network,
                 entropy=self._node.desk.entropy,
             )
-            refs = self._node.patients.refs(patient)
+            refs = lookups.refs(self._node, patient)
             yield Draft(body=body, subject=patient, refs=refs, actor=actor)
 
 

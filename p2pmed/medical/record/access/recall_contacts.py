@@ -68,7 +68,7 @@ async def keep_contact(node: Records, patient: bytes) -> None:
     details, items = None, []
     with contextlib.suppress(Denied), node.reader.deciding():
         details = await node.people.details(patient)
-        items = await node.patients.timeline(patient)
+        items = await node.timelines.of(patient)
     audit = node.reader.searches_of([(patient, Category.GENERAL)])
     if details is None or not audit:
         return

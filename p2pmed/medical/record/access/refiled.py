@@ -11,6 +11,7 @@ from weakref import WeakKeyDictionary
 from p2pmed.errors import DecodeError
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.fhir.labels import NARROWEST
+from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.case_texts import is_of_this_place
 from p2pmed.medical.record.access.medicine_names import medicine_keys, named, open_keys
 from p2pmed.medical.record.access.opening import REFILED
@@ -50,7 +51,7 @@ def as_refiled(node: Records, record: bytes) -> bytes:
     """
     while len(later := amendments(node.state(), record)) == 1:
         entry = node.find(later[0])
-        if not (entry and _is_refiling(node, entry) and node.patients.category_of(entry)):
+        if not (entry and _is_refiling(node, entry) and lookups.category_of(node, entry)):
             break
         record = entry.id
     return record
@@ -64,12 +65,12 @@ def kept_in(node: Records, record: bytes) -> Category | None:
     versions = list(filter(None, map(node.find, all_versions(state, record))))
     for entry in versions:
         if not amendments(state, entry.id):
-            newest = node.patients.category_of(entry)
+            newest = lookups.category_of(node, entry)
             if newest in SENSITIVE:
                 return newest
             if newest is None and any(_is_refiling(node, each) for each in versions):
                 return NARROWEST
-    return node.patients.category_of(node.find(record))
+    return lookups.category_of(node, node.find(record))
 
 
 def writers(node: Records, record: bytes) -> set[bytes]:
@@ -103,7 +104,7 @@ def closed_since(node: Records, patient: bytes, copy: Entry, since_ms: int) -> l
             first = node.find(first_version(state, entry.id))
             is_source = first and since_ms << 16 <= first.envelope.hlc < made
             if first and is_source and _same_place(node, first, copy):
-                category = node.patients.category_of(node.find(later_versions(state, entry.id)[-1]))
+                category = lookups.category_of(node, node.find(later_versions(state, entry.id)[-1]))
                 found += [category is not None] if category in (None, *SENSITIVE) else []
     return found
 
@@ -188,7 +189,7 @@ def is_closed_now(node: Records, entry: Entry, patients: Collection[bytes]) -> b
     if entry.envelope.subject not in patients:
         return any(is_shut(node, patient, entry) for patient in patients)
     later = later_versions(node.state(), entry.id)[1:]
-    return bool(later) and node.patients.category_of(node.find(later[-1])) is None
+    return bool(later) and lookups.category_of(node, node.find(later[-1])) is None
 
 
 def opening_key(node: Records, patient: bytes, entry: Entry) -> bytes | None:

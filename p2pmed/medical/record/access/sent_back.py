@@ -19,6 +19,7 @@ from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.resources import Resource, read_resource
+from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.case_texts import Islands, is_of_this_place, sealed_drafts
 from p2pmed.medical.record.referrals import REFERRAL_PURPOSE, ResultReturn
 from p2pmed.medical.record.sealed import SealedDraft
@@ -60,7 +61,7 @@ def result_drafts(
         ahead or seal(),
         lambda sealed: ResultReturn(referral=referral, sealed=sealed),
         patient=patient,
-        refs=node.consent.refs(patient, referral),
+        refs=lookups.refs(node, patient, referral),
         before=before,
     )
 

@@ -13,6 +13,7 @@ from p2pmed.errors import Denied, InvalidTransaction
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.fhir.categories import amended_category
 from p2pmed.medical.fhir.resources import Resource, read_resource
+from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.dates import wrong_date
 from p2pmed.medical.record.access.refiled import as_refiled, kept_in
 from p2pmed.medical.record.access.sent_back import correction, result_drafts, sent_back
@@ -84,8 +85,8 @@ class Together:
         try:
             sealed = seal_record(
                 resource,
-                ring=node.patients.ring(patient),
-                place=node.patients.place(patient),
+                ring=node.opener.ring(patient),
+                place=node.opener.place(patient),
                 entropy=node.desk.entropy,
             )
         except Denied:
@@ -96,7 +97,7 @@ class Together:
         drafts = record_drafts(
             sealed,
             patient,
-            node.consent.refs(patient, instead),
+            lookups.refs(node, patient, instead),
             before=at,
             supersedes=instead,
             reason=reason,

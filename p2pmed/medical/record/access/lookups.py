@@ -1,0 +1,63 @@
+"""What every service asks about a patient's transactions, without needing another service."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from p2pmed.errors import DecodeError, Denied, LocalProtocolError
+from p2pmed.identity.sealing import box_id
+from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.record.facilities import current_facility_key
+from p2pmed.medical.record.keyring import Category
+from p2pmed.medical.record.patients import PATIENTS, patient_row
+from p2pmed.mesh.membership import member
+
+if TYPE_CHECKING:
+    from p2pmed.medical.ports import Records
+
+
+def known(node: Records) -> list[bytes]:
+    """The pseudonyms of all registered patients."""
+    return [pseudonym for pseudonym, _ in PATIENTS.scan(node.state())]
+
+
+def about(node: Records, patient: bytes) -> list[Entry]:
+    """A patient's transactions in causal order, without the parts of long records."""
+    return sorted(node.desk.about(patient), key=lambda entry: (entry.envelope.hlc, entry.id))
+
+
+def refs(node: Records, patient: bytes, *others: bytes) -> tuple[bytes, ...]:
+    """What a new transaction must refer to: another device's registration, then ``others``."""
+    row = patient_row(node.desk.so_far, patient) or patient_row(node.state(), patient)
+    registration = b"" if row is None or row.author == node.key else row.entry
+    return tuple(dict.fromkeys(filter(None, (registration, *others))))
+
+
+def category_of(node: Records, entry: Entry | None) -> Category | None:
+    """The privacy category of a record; ``None`` if it is not here or not readable."""
+    if entry is None:
+        return None
+    try:
+        ring = node.opener.ring(entry.envelope.subject)
+    except Denied:
+        return None
+    return node.opener.category_of(entry, ring)
+
+
+def decrypted(node: Records, entry: Entry) -> tuple[str, bytes, int | None] | None:
+    """A record's type, bytes and time; ``None`` if this device cannot read it."""
+    try:
+        opened = node.opener.read(entry)
+    except (Denied, DecodeError, LocalProtocolError):
+        return None
+    return (opened.type, opened.resource, opened.occurred_ms) if opened else None
+
+
+def own_key(node: Records) -> bytes:
+    """The X25519 key of this facility, or of this device where it has none."""
+    state = node.state()
+    me = member(state, node.key)
+    found = current_facility_key(state, me.place) if me and not me.revoked else None
+    # A facility key whose secret is not here would lock this device out.
+    here = found is not None and box_id(found) in node.opener.secrets()
+    return found if found is not None and here else node.keys.box_public
