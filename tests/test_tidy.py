@@ -399,6 +399,17 @@ def test_functions_read_through_the_reader(path: Path) -> None:
     assert not found, found[0]
 
 
+@of_every_module
+def test_functions_keep_local_rows_in_declared_tables(path: Path) -> None:
+    """Only a declared table is seen by erasure."""
+    if package_of(path) != "medical" or path.relative_to(PACKAGE).parts[1] == "runtime":
+        return
+    text = path.read_text(encoding="utf-8")
+    assert "Space.LOCAL," not in text
+    if "LocalTable(" in text:
+        assert module_of(path) in {name for each in all_functions() for name in each.local}
+
+
 def test_no_class_is_spread_over_files_by_inheritance() -> None:
     """A class with methods is no base of just one class in another file.
 

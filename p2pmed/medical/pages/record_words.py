@@ -14,11 +14,12 @@ from typing import Any, Final
 
 from markupsafe import Markup
 
+from p2pmed.medical import stored_english
 from p2pmed.medical.care.visits.danger import THIN
 from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.fhir.display.elements import spaced
 from p2pmed.medical.supply.medicines.quantities import Unit
-from p2pmed.sentences import in_words, say
+from p2pmed.sentences import ErrorText, in_words, say, sentence_of
 from p2pmed.web.pages.languages import Language, beside
 
 UNITS: Final = {
@@ -51,23 +52,6 @@ _AMOUNT: Final = re.compile(rf"([\d.,/]*[¼½¾]?)[ \u00a0]({'|'.join(UNITS)})s?
 _ANY_AMOUNT: Final = re.compile(rf"\b\d+[ \u00a0](?:{'|'.join(UNITS)})s?\b")
 _COUNTED: Final = re.compile(rf"(\d+)[ \u00a0]({'|'.join(GOODS)})\b")
 _STORED: Final = re.compile(rf"{_COUNTED.pattern}(?: \({_COUNTED.pattern}\))?")
-_DOSE: Final = re.compile(
-    r"(?P<amount>\S+[ \u00a0]\w+) (?P<often>once|twice|(?P<times>\d+) times)"
-    r" (?P<on>a day|on one day a week: NOT every day|on one day in (?P<days>\d+): NOT every day)"
-)
-UNMEASURED: Final = re.compile(
-    r"^(?:no value|typed): | typed, not taken as a value$|^lot .*, pack |^a series of "
-)
-"""How records say that what was typed is no number."""
-REPORTED: Final = re.compile(r"(\d{4}-\d\d-\d\d) ([^:]*)(?:: (.*))?", re.DOTALL)
-"""What came back of a referral: its day, what it is, and what it says."""
-DAY_LAST: Final = re.compile(r"(.+), (\d{4}-\d\d-\d\d)", re.DOTALL)
-"""A record with its day behind it."""
-MARKS_LAST: Final = re.compile(r"(.+) \[([a-z ]+)\]", re.DOTALL)
-"""The same with how it stands."""
-PRESSURE: Final = re.compile(r"\bupper\s([\d.]+)\smmHg; lower\s([\d.]+)\smmHg")
-"""How records of visits say a blood pressure; nurses of all languages read ``138/84``."""
-HOW_OLD: Final = re.compile(r"How old\? For a \w+ this is a danger sign: (.+)")
 COMPLAINT: Final = "complaint"
 """The context of why people come: a fit is something else on a certificate."""
 
@@ -101,7 +85,7 @@ def dose_in(words: NullTranslations, text: str) -> tuple[str, str]:
     """``2 tablets twice a day``, and the sentence with blanks from which that was made; both are
     empty if it is no such sentence, or has no translation.
     """
-    found = _DOSE.fullmatch(text)
+    found = stored_english.DOSE.fullmatch(text)
     if found is None:
         return "", ""
     often = "%(times)s times" if found["times"] else found["often"]
@@ -130,6 +114,31 @@ class ClinicLanguage(Language):
     def amounts(self, sentence: str) -> str:
         return amounts_in(self._words, sentence)
 
+    def warning(self, text: str | BaseException) -> str:
+        """What speaks against a medicine, sentence by sentence, with the English beside it."""
+        if isinstance(text, BaseException):
+            text = sentence_of(text)
+        if self.code == "en":
+            return text
+        if isinstance(text, ErrorText):
+            return beside(in_words(text, self), text)
+        return beside(" ".join(map(self._sentence, stored_english.warning_parts(text))), text)
+
+    def _sentence(self, text: str) -> str:
+        bare = text.rstrip(".:")
+        said = self.told(bare)
+        if said != bare:
+            return said + text[len(bare) :]
+        said = self.told(text)
+        if said != text:
+            return said
+        what, colon, why = text.partition(": ")  # of several things that were typed or scanned
+        return f"{self.told(what)}{colon}{self.told(why)}"
+
+    def dated(self, line: str) -> str:
+        """A line of somebody's record, with its days as the clinic writes them."""
+        return stored_english.PRINTED_DAY.sub(lambda found: self.day(found[0]), line)
+
     def asked(self, question: str) -> str:
         """What a number is asked about, with its name."""
         said = self.told(question)
@@ -140,14 +149,14 @@ class ClinicLanguage(Language):
 
     def value(self, text: str) -> str:
         """What a record found, or how a medicine is taken."""
-        if UNMEASURED.search(text):
+        if stored_english.UNMEASURED.search(text):
             return self.told(text)
         if text in results():
             return self.gettext(text)
         dose, semicolon, amount = text.partition("; ")
         if (said := self.dose(dose)) != dose:
             return said + semicolon + self.amount(amount)
-        return PRESSURE.sub(r"\1/\2 mmHg", text)
+        return stored_english.PRESSURE.sub(r"\1/\2 mmHg", text)
 
     def dose(self, text: str) -> str:
         """How a medicine is taken, with the English beside the translation."""
@@ -187,16 +196,16 @@ class ClinicLanguage(Language):
 
     def printed(self, line: str) -> str:
         """A line of a certificate, with its days as the clinic writes them; a lot is no date."""
-        return self.told(line if line.startswith("Lot: ") else self.dated(line))
+        return self.told(line if stored_english.names_a_lot(line) else self.dated(line))
 
     def recorded(self, line: str) -> str:
         """A line of somebody's record: its danger signs and doses are said with their English."""
-        if found := DAY_LAST.fullmatch(line):
+        if found := stored_english.DAY_LAST.fullmatch(line):
             return Markup("{}, {}").format(self.recorded(found[1]), self.day(found[2]))
         parts = line.split(", ")
         if signs().issuperset(parts):
             return Markup(", ").join(map(self.care, parts))
-        if found := MARKS_LAST.fullmatch(line):
+        if found := stored_english.MARKS_LAST.fullmatch(line):
             return Markup("{} [{}]").format(self.recorded(found[1]), self.gettext(found[2]))
         what, colon, value = line.rpartition(": ")
         what, value = (what, value) if colon else (line, "")
@@ -207,7 +216,7 @@ class ClinicLanguage(Language):
 
     def reported(self, line: str) -> str:
         """A line of what came back of a referral."""
-        found = REPORTED.fullmatch(line)
+        found = stored_english.REPORTED.fullmatch(line)
         if found is None:
             return self.told(line)
         said = Markup("{}, {}").format(self.day(found[1]), self.told(found[2]))
@@ -216,7 +225,7 @@ class ClinicLanguage(Language):
     def care(self, english: str) -> str:
         if self.is_translated and ", " in english and len(parts := _signs_in(english)) > 1:
             return Markup(", ").join(map(self.care, parts))
-        if self.is_translated and (asked := HOW_OLD.fullmatch(english)):
+        if self.is_translated and (asked := stored_english.HOW_OLD.fullmatch(english)):
             question = say("How old? For a small child this is a danger sign:")
             return Markup("{} {}").format(
                 beside(in_words(question, self), question), self.care(asked[1])
@@ -231,7 +240,7 @@ class ClinicLanguage(Language):
     def filters(self) -> Iterator[tuple[str, Any]]:
         yield from super().filters()
         yield "spaced", spaced
-        names = "asked complaint dose paper printed recorded reported suggested value"
+        names = "asked complaint dated dose paper printed recorded reported suggested value warning"
         for name in names.split():
             yield name, getattr(self, name)
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import AsyncExitStack
 from typing import Any, TypeAlias
@@ -58,7 +59,8 @@ class Button:
     """A button that does ``operation``; its value is the operation's last word, or ``value``.
 
     Each argument comes from the field of its own name, or of the name that ``fields`` gives, or
-    from ``fixed``. A button whose form is not so simple has its own ``press``.
+    from ``fixed``. Several values stand on lines, or have the pattern ``between`` between them.
+    A button whose form is not so simple has its own ``press``.
     """
 
     def __init__(
@@ -68,11 +70,12 @@ class Button:
         *,
         value: str = "",
         fixed: Mapping[str, Any] | None = None,
+        between: str = "",
         **fields: str,
     ) -> None:
         self.operation, self.value = operation, value or operation.partition(".")[2]
         self.press = press or self._dispatch
-        self._fixed, self._fields = fixed or {}, fields
+        self._fixed, self._fields, self._between = fixed or {}, fields, between
 
     async def _dispatch(self, site: Site, typed: Form) -> Told:
         found = act_named(self.operation, site.functions)
@@ -83,6 +86,8 @@ class Button:
             if text := typed[self._fields.get(each.name, each.name)]:
                 is_handle = each.says.find is not None and text in site.handles
                 text = site.handles.patient(text).hex() if is_handle else text
+                if each.many and self._between:
+                    text = "\n".join(re.split(self._between, text))
                 values.setdefault(each.name, value_of(each, text, MultiDict()))
         arguments = Arguments(values, local=False)
         answer = await carry_out(function, act, site.node, arguments, lambda progress: None)

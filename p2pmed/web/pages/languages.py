@@ -16,15 +16,13 @@ from babel.numbers import format_decimal
 from markupsafe import Markup, escape
 
 from p2pmed.functions.calendars import Calendar, calendar_day
-from p2pmed.sentences import ErrorText, Sentence, in_words, sentence_of, severity_of
+from p2pmed.sentences import Sentence, in_words, sentence_of, severity_of
 from p2pmed.web.catalogues import BEGUN, CHOICE, FIELD, LANGUAGES, catalogue, chosen
 from p2pmed.web.pages.commands import linked
 
 __all__ = ["CARE", "LANGUAGES", "Language", "chosen"]
 
 RIGHT_TO_LEFT: Final = frozenset({"ar"})
-PRINTED_DAY: Final = re.compile(r"(?<=, born )\d{4}$|(?<![\w-])\d{4}-\d\d(?:-\d\d)?(?![\w-])")
-"""A date in a line of a certificate; a year stands alone in a birth date only."""
 WRITTEN: Final = re.compile(
     r"%\(\w+\)s|`[^`]*`|(?:\d+ )?°C|(?<![\w-])\d{4}-\d\d(?:-\d\d(?:[T ]\d\d:\d\d)?)?(?![\w-])"
     r"|(?<!\S)[A-Za-z0-9_.-]+(?:=[A-Za-z0-9.@-]*|(?::[A-Za-z0-9/]+)+|-\d|\.\*)(?![\w-])"
@@ -38,7 +36,6 @@ WHOLE: Final = re.compile(
     r"|\d[\d.,]{0,32} (?:[mµ]?g|kg|ml|mmHg|[A-Z]{3}))(?![\w-])"
 )
 """What is read wrongly if it is broken over two lines: a moment, a telephone, a dose, a sum."""
-SENTENCES: Final = re.compile(r"(?<=[.?]) (?=[A-Z0-9])")
 CARE: Final = "care"
 """The context of sentences that can harm when they are translated wrongly."""
 
@@ -155,31 +152,6 @@ class Language:
         """A FHIR date as it would be typed: in a picture no script turns it round."""
         return calendar_day(day.partition("T")[0], self._calendar)
 
-    def warning(self, text: str | BaseException) -> str:
-        """What speaks against a medicine, sentence by sentence, with the English beside it."""
-        if isinstance(text, BaseException):
-            text = sentence_of(text)
-        if self.code == "en":
-            return text
-        if isinstance(text, ErrorText):
-            return beside(in_words(text, self), text)
-        head, colon, rest = text.partition(": ")
-        parts = SENTENCES.split(rest if head.isupper() else text)
-        if head.isupper():
-            parts.insert(0, head + colon.strip())
-        return beside(" ".join(map(self._sentence, parts)), text)
-
-    def _sentence(self, text: str) -> str:
-        bare = text.rstrip(".:")
-        said = self.told(bare)
-        if said != bare:
-            return said + text[len(bare) :]
-        said = self.told(text)
-        if said != text:
-            return said
-        what, colon, why = text.partition(": ")  # of several things that were typed or scanned
-        return f"{self.told(what)}{colon}{self.told(why)}"
-
     def coded(self, text: str) -> str:
         """A reason or a kind that is kept as a code: its letters are its words."""
         english = text.replace("-", " ").replace("_", " ")
@@ -193,10 +165,6 @@ class Language:
     def amounts(self, sentence: str) -> str:
         """A translated sentence, with the amounts in it translated too."""
         return sentence
-
-    def dated(self, line: str) -> str:
-        """A line of somebody's record, with its days as the clinic writes them."""
-        return PRINTED_DAY.sub(lambda found: self.day(found[0]), line)
 
     def short(self, when: date | str | int) -> str:
         """The same where there is little room."""
@@ -250,7 +218,7 @@ class Language:
         yield "said", lambda line: _whole(linked(self.said(line), self.told))
         yield "warns", severity_of
         yield "begin", lambda text: text[:1].upper() + text[1:]
-        names = "amount at coded dated day digits moment number short warning"
+        names = "amount at coded day digits moment number short"
         for name in names.split():
             yield name, getattr(self, name)
 

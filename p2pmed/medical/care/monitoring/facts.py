@@ -37,6 +37,7 @@ from p2pmed.medical.fhir.json import Number, decimal_of, spelled
 from p2pmed.medical.fhir.reading import own_codes, quantity_of, status_of, time_of
 from p2pmed.medical.fhir.resources import occurred_ms, shown_day
 from p2pmed.medical.patient.chart.pregnancy_clues import Clue, clues_in
+from p2pmed.medical.stored_english import typed_text
 from p2pmed.values import Discreet
 
 Members: TypeAlias = Mapping[str, Any]
@@ -267,7 +268,8 @@ def _value(name: str, part: Members) -> tuple[Decimal | None, str]:
         return METER[meter], meter
     number = _inner(quantity, "value")
     if not isinstance(number, Number):
-        absent = concept_text(part.get("dataAbsentReason")).removeprefix("typed: ")
+        reason = concept_text(part.get("dataAbsentReason"))
+        absent = typed_text(reason) or reason
         return None, choice_text(part, "value") or absent
     unit = plain(_inner(quantity, "code") or _inner(quantity, "unit")).casefold()
     unit, value = _UCUM.get(unit, re.sub(r"^(?:\{[^}]*\}|1)/", "/", unit)), decimal_of(number)

@@ -6,7 +6,6 @@ Rule: what goes along is chosen already by what the receiver needs; the question
 from __future__ import annotations
 
 import json
-import re
 from collections.abc import Iterable, Sequence
 from typing import Any, Final
 
@@ -31,6 +30,7 @@ from p2pmed.medical.patient.chart import GONE, chart_of
 from p2pmed.medical.patient.chart.allergies import reacted_to
 from p2pmed.medical.patient.timelines.wording import describe_together
 from p2pmed.medical.record.referrals import Urgency
+from p2pmed.medical.stored_english import letter_parts
 from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.node.node import Node
 from p2pmed.sentences import say
@@ -51,8 +51,6 @@ RESULTS: Final = frozenset({"results", VITAL})
 """Headings of a summary that a referral brings along."""
 SECTION_TITLES: Final = frozenset(section.title for section in SECTIONS)
 CHOSEN_MAX: Final = 8
-DATED: Final = re.compile(r"^(\d{4}-\d\d-\d\d) (.+)$")
-"""A record in a letter, behind its day."""
 
 
 class Listed(Discreet, kw_only=True):
@@ -325,7 +323,7 @@ async def _one(
     case = await node.referrals.show(found.id)
     raws = (each.encode() for each in case.records)
     along = await node.desk.by_size(sum(map(len, case.records)), lambda: describe_together([*raws]))
-    words_typed, in_words = _parted(case.text or "")
+    words_typed, in_words = letter_parts(case.text or "", SECTION_TITLES)
     return site.show(
         request,
         "referral.html",
@@ -347,18 +345,6 @@ async def _one(
         lines=tuple(lines),
         words=words,
     )
-
-
-def _parted(text: str) -> tuple[str, dict[str, list[str]]]:
-    """What somebody wrote, and records that came along as lines, by the headings of a summary."""
-    written, found = list[str](), dict[str, list[str]]()
-    for line in text.splitlines():
-        title, colon, record = line.partition(": ")
-        if colon and title in SECTION_TITLES:
-            found.setdefault(title, []).append(DATED.sub(r"\2, \1", record))
-        else:
-            written.append(line)
-    return "\n".join(written), found
 
 
 async def _answer(site: Site, request: web.Request) -> web.StreamResponse:

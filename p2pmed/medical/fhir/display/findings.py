@@ -21,6 +21,7 @@ from p2pmed.medical.fhir.display.values import (
     undated,
     until,
 )
+from p2pmed.medical.stored_english import typed_text
 
 Members = Mapping[str, Any]
 
@@ -52,7 +53,7 @@ def _finding(members: Members) -> str:
     value = choice_text(members, "value")
     if not value and "dataAbsentReason" in members:
         reason = concept_text(members["dataAbsentReason"]) or "not known"
-        typed = reason.removeprefix("typed: ")  # as a visit keeps what cannot be
+        typed = typed_text(reason) or reason  # as a visit keeps what cannot be
         value = f"no value: {reason}" if typed == reason else f"{typed} typed, not taken as a value"
     ranges = objects(members.get("referenceRange"))
     told = (concept_text(members.get("interpretation")), *map(_range, ranges[: len(ranges) == 1]))

@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
-from typing import ClassVar
+from typing import ClassVar, Final
 
 from p2pmed.functions.answers import Written
 from p2pmed.functions.desk import Device
 from p2pmed.values import Value
 
 __all__ = ["Book", "CountedShelf", "Lying", "Moved", "Named", "Step", "Stocks"]
+
+ON_ITS_WAY: Final = "on its way here"
+"""The value of ``at`` for goods that were sent to this place. Programs compare it."""
 
 
 class Moved(Written, kw_only=True):

@@ -11,6 +11,7 @@ from typing import Final
 from p2pmed.errors import Conflict, Invalid, NotFound
 from p2pmed.functions.desk import Desk
 from p2pmed.medical.supply.drugs import is_hibcc, pack_readings, typed_code, typed_expiry
+from p2pmed.medical.supply.stockbook.answers import ON_ITS_WAY
 from p2pmed.medical.supply.stockbook.bodies import End, Kept, StockItem
 from p2pmed.medical.supply.stockbook.queries import item_of, items
 from p2pmed.mesh.membership import MEMBERS
@@ -134,7 +135,7 @@ def end_text(end: End, here: str = "") -> str:
     """An end in words; with its place, unless that is ``here``."""
     match end.kind:
         case Kept.WAY:
-            return "on its way here" if end.place == here else f"on its way to {end.place}"
+            return ON_ITS_WAY if end.place == here else f"on its way to {end.place}"
         case Kept.WARD | Kept.TEAM:
             word = f"{end.kind.name.lower()} {end.name}"
         case Kept.LOSS:

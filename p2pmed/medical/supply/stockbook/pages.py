@@ -14,7 +14,8 @@ from p2pmed.errors import Invalid
 from p2pmed.medical.pages.person import person_of
 from p2pmed.medical.pages.storeroom import Button, Form, Told, add_room, told_of
 from p2pmed.medical.supply.stockbook import Why, items
-from p2pmed.medical.supply.stockbook.words import counted, moved
+from p2pmed.medical.supply.stockbook.answers import ON_ITS_WAY
+from p2pmed.medical.supply.stockbook.words import moved
 from p2pmed.web.pages.site import Site
 from p2pmed.wire.hashing import digest
 
@@ -34,8 +35,8 @@ def add_supplies(site: Site) -> None:
         return {
             "person": person,
             "handle": site.handles.handle,
-            "lying": [each for each in found.lying if each.at != "on its way here"],
-            "coming": [each for each in found.lying if each.at == "on its way here"],
+            "lying": [each for each in found.lying if each.at != ON_ITS_WAY],
+            "coming": [each for each in found.lying if each.at == ON_ITS_WAY],
             "low": found.low,
             "is_behind": found.behind,
             "medicines": site.node.medicines.rows(),
@@ -51,8 +52,8 @@ def add_supplies(site: Site) -> None:
         Button("stock.receive", value="came", fixed={"sent": True}),
         Button("stock.move", _move),
         Button("stock.move", _throw, value="waste"),
-        Button("stock.count", _count),
-        Button("stock.count", _count, value="used"),
+        Button("stock.count", at="source", fixed={"reason": "count"}),
+        Button("stock.count", at="source", fixed={"reason": "used"}, value="used"),
         Button("stock.undo"),
         Button("stock.item", _name, value="name"),
     ]
@@ -87,17 +88,6 @@ async def _throw(site: Site, typed: Form) -> Told:
         reason=Why(typed["reason"]),
     )
     return told_of(answer, moved)
-
-
-async def _count(site: Site, typed: Form) -> Told:
-    answer = await site.node.stock.count(
-        typed["item"],
-        typed["quantity"],
-        at=typed["source"] or "store",
-        lot=typed["lot"],
-        reason=Why.USED if typed["act"] == "used" else Why.COUNT,
-    )
-    return told_of(answer, counted)
 
 
 async def _name(site: Site, typed: Form) -> Told:

@@ -32,17 +32,12 @@ def add_waste(site: Site) -> None:
 
     buttons = [
         Button("waste.seal", instead_of="old"),
-        Button("waste.give", _give),
+        Button("waste.give", between=r"\s"),
         Button("waste.take", _take),
-        Button("waste.treat", _treat),
+        Button("waste.treat", between=r"\s"),
         Button("waste.settle"),
     ]
     add_room(site, "/waste", "waste.html", buttons, shows, "number")
-
-
-async def _give(site: Site, typed: Form) -> Told:
-    bags = tuple(typed["bags"].split())
-    return told_of(await site.node.waste.give(typed["to"], bags), words.handed_over)
 
 
 async def _take(site: Site, typed: Form) -> Told:
@@ -55,8 +50,3 @@ async def _take(site: Site, typed: Form) -> Told:
             second=second,
         )
     return told_of(answer, words.handed_over)
-
-
-async def _treat(site: Site, typed: Form) -> Told:
-    bags = tuple(typed["bags"].split())
-    return told_of(await site.node.waste.treat(typed["how"], bags))

@@ -1,0 +1,74 @@
+"""The one module that takes English apart: the wordings that signed records hold.
+
+Records cannot be rewritten, so these wordings are formats and never change. Every other message
+may be reworded freely.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Container
+from typing import Final
+
+DOSE: Final = re.compile(
+    r"(?P<amount>\S+[ \u00a0]\w+) (?P<often>once|twice|(?P<times>\d+) times)"
+    r" (?P<on>a day|on one day a week: NOT every day|on one day in (?P<days>\d+): NOT every day)"
+)
+UNMEASURED: Final = re.compile(
+    r"^(?:no value|typed): | typed, not taken as a value$|^lot .*, pack |^a series of "
+)
+"""How records say that what was typed is no number."""
+REPORTED: Final = re.compile(r"(\d{4}-\d\d-\d\d) ([^:]*)(?:: (.*))?", re.DOTALL)
+"""What came back of a referral: its day, what it is, and what it says."""
+DAY_LAST: Final = re.compile(r"(.+), (\d{4}-\d\d-\d\d)", re.DOTALL)
+"""A record with its day behind it."""
+MARKS_LAST: Final = re.compile(r"(.+) \[([a-z ]+)\]", re.DOTALL)
+"""The same with how it stands."""
+PRESSURE: Final = re.compile(r"\bupper\s([\d.]+)\smmHg; lower\s([\d.]+)\smmHg")
+"""How records of visits say a blood pressure; nurses of all languages read ``138/84``."""
+HOW_OLD: Final = re.compile(r"How old\? For a \w+ this is a danger sign: (.+)")
+PRINTED_DAY: Final = re.compile(r"(?<=, born )\d{4}$|(?<![\w-])\d{4}-\d\d(?:-\d\d)?(?![\w-])")
+"""A date in a line of a certificate; a year stands alone in a birth date only."""
+_SENTENCES: Final = re.compile(r"(?<=[.?]) (?=[A-Z0-9])")
+_DATED: Final = re.compile(r"^(\d{4}-\d\d-\d\d) (.+)$")
+"""A record in a letter, behind its day."""
+
+
+def typed_text(reason: str) -> str:
+    """What was typed, from the reason why an Observation has no value; else empty."""
+    return reason.removeprefix("typed: ") if reason.startswith("typed: ") else ""
+
+
+def symptoms_of(event: str) -> str:
+    """An AdverseEvent's text without the medicine or vaccine that it names."""
+    return event.partition(" (after ")[0]
+
+
+def serial_of(pack: str) -> str:
+    """The serial number in a dispensing's note of a pack."""
+    return pack.removeprefix("pack ")
+
+
+def names_a_lot(line: str) -> bool:
+    """Whether a certificate's line gives a lot number, which may look like a date."""
+    return line.startswith("Lot: ")
+
+
+def warning_parts(text: str) -> list[str]:
+    """A saved warning's heading, if it has one, and its sentences."""
+    head, colon, rest = text.partition(": ")
+    if head.isupper():
+        return [head + colon.strip(), *_SENTENCES.split(rest)]
+    return _SENTENCES.split(text)
+
+
+def letter_parts(text: str, titles: Container[str]) -> tuple[str, dict[str, list[str]]]:
+    """What somebody wrote, and records that came along as lines, by the headings of a summary."""
+    written, found = list[str](), dict[str, list[str]]()
+    for line in text.splitlines():
+        title, colon, record = line.partition(": ")
+        if colon and title in titles:
+            found.setdefault(title, []).append(_DATED.sub(r"\2, \1", record))
+        else:
+            written.append(line)
+    return "\n".join(written), found
