@@ -10,17 +10,18 @@ Broadcasts go out of each interface twice, to its network's own broadcast addres
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import ipaddress
 import socket
 import struct
 from collections.abc import Callable, Iterator, Sequence
+from functools import partial
 from typing import Final
 
 from p2pmed.aio.interfaces import spell_host
 from p2pmed.discovery.beacon import BEACON_BYTES, GROUP, PORT
 from p2pmed.discovery.surroundings import Interface
+from p2pmed.system.sockets import SHARE_PORT, watch
 
 READS_MAX: Final = 64
 """Datagrams taken in one turn of the loop; the kernel drops what it cannot keep."""
@@ -33,7 +34,7 @@ class BeaconSockets:
     def __init__(self, on_heard: Callable[[bytes, str], None]) -> None:
         self._on_heard = on_heard
         self._interfaces: tuple[Interface, ...] = ()
-        self._ears: list[socket.socket] = []
+        self._ears: dict[socket.socket, Callable[[], object]] = {}
         self._joined: set[int] = set()
         self.deaf = ""
         """Why no beacon can be heard; empty if they can."""
@@ -42,7 +43,6 @@ class BeaconSockets:
 
     def open(self) -> None:
         """Hear from now on."""
-        loop = asyncio.get_running_loop()
         for family in (socket.AF_INET, socket.AF_INET6):
             try:
                 ear = _ear(family)
@@ -50,21 +50,14 @@ class BeaconSockets:
                 if family == socket.AF_INET:
                     self.deaf = (error.strerror or type(error).__name__).lower()
                 continue
-            try:
-                loop.add_reader(ear.fileno(), self._read, ear)
-            except NotImplementedError:
-                self.deaf = "this event loop has no plain sockets"
-                ear.close()
-            else:
-                self._ears.append(ear)
+            self._ears[ear] = watch(ear, partial(self._read, ear))
 
     def close(self) -> None:
         """Stop listening; harmless when repeated."""
-        loop = asyncio.get_running_loop()
-        for ear in self._ears:
-            loop.remove_reader(ear.fileno())
+        for ear, stop in self._ears.items():
+            stop()
             ear.close()
-        self._ears = []
+        self._ears = {}
 
     def follow(self, interfaces: Sequence[Interface]) -> None:
         """Send and hear on these from now on."""
@@ -103,7 +96,7 @@ def _ear(family: socket.AddressFamily) -> socket.socket:
     ear = socket.socket(family, socket.SOCK_DGRAM)
     try:
         ear.setblocking(False)
-        ear.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)  # several nodes on one machine
+        ear.setsockopt(socket.SOL_SOCKET, SHARE_PORT, 1)  # several nodes on one machine
         if family == socket.AF_INET6:
             ear.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 1)
         ear.bind(("", PORT))

@@ -25,7 +25,6 @@ from typing import Any, Final
 
 from p2pmed.aio.beacon import BeaconSockets
 from p2pmed.aio.driver import Driver
-from p2pmed.aio.hardening import slept_s
 from p2pmed.aio.interfaces import machine_interfaces, reachable
 from p2pmed.aio.links import Links
 from p2pmed.aio.mdns import Mdns
@@ -37,6 +36,7 @@ from p2pmed.discovery.surroundings import Interface, Looked, Moved, Passed, Surr
 from p2pmed.engine import Instant, Rng
 from p2pmed.errors import P2pmedError
 from p2pmed.limits import HANDSHAKE_MS_MAX, PEER_SILENT_MS
+from p2pmed.system.sleep import slept_s
 from p2pmed.world import Clock
 
 log = logging.getLogger(__name__)

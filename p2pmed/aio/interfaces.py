@@ -9,13 +9,13 @@ from __future__ import annotations
 
 import contextlib
 import ipaddress
-import socket
 from pathlib import Path
 from typing import Any, Final
 
 import ifaddr
 
 from p2pmed.discovery.surroundings import Interface
+from p2pmed.system.sockets import zone_name
 from p2pmed.values import replace
 
 CLASS: Final = Path("/sys/class/net")
@@ -42,7 +42,12 @@ def machine_interfaces() -> tuple[Interface, ...]:
             if (ipv4 or ipv6) and _has_link(adapter.name) and not _is_port(adapter.name):
                 index = adapter.index or 0
                 found.append(
-                    Interface(adapter.name, index, tuple(sorted(ipv4)), tuple(sorted(ipv6)))
+                    Interface(
+                        zone_name(index, adapter.name),
+                        index,
+                        tuple(sorted(ipv4)),
+                        tuple(sorted(ipv6)),
+                    )
                 )
     return tuple(sorted(found)[:INTERFACES_MAX])
 
@@ -76,7 +81,7 @@ def spell_host(name: Any) -> str:
     host = str(name[0]).partition("%")[0]
     if len(name) == 4 and name[3]:
         with contextlib.suppress(OSError):
-            return f"{host}%{socket.if_indextoname(name[3])}"
+            return f"{host}%{zone_name(name[3])}"
     return host
 
 

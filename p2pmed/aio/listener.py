@@ -16,8 +16,8 @@ import errno
 import ipaddress
 import logging
 import socket
-import struct
 from collections.abc import Awaitable, Callable
+from contextlib import suppress
 from typing import Final
 
 from aiohttp import web
@@ -27,6 +27,7 @@ from p2pmed.aio.http_log import HTTP_LOG
 from p2pmed.aio.interfaces import spell_host
 from p2pmed.discovery.records import format_address
 from p2pmed.errors import ConfigError
+from p2pmed.system.sockets import NO_LINGER, watch
 
 log = logging.getLogger(__name__)
 
@@ -46,8 +47,6 @@ REST_S: Final = 0.01
 two milliseconds, and other work has its turn between."""
 NO_ROOM_S: Final = 1.0
 """Rest when this process has no file descriptor left."""
-HANG_UP: Final = struct.pack("ii", 1, 0)
-"""Linger for no time: the kernel forgets the connection at once."""
 CLOSE_S: Final = 2.0
 """How long closing waits for parting words."""
 
@@ -64,20 +63,18 @@ class Door:
         self._socket = listening
         self._admits = admits
         self._welcome = welcome
-        self._resting: asyncio.TimerHandle | None = None
+        self._stop: Callable[[], object] = lambda: None
+        """Ends the watch, or the rest."""
 
     def open(self) -> None:
         """Take connections from now on."""
-        self._resting = None
-        asyncio.get_running_loop().add_reader(self._socket.fileno(), self._answer)
+        self._stop = watch(self._socket, self._answer)
 
     def close(self) -> None:
         """Take no further connections; harmless when repeated."""
-        if self._resting is not None:
-            self._resting.cancel()
-        elif self._socket.fileno() >= 0:
-            asyncio.get_running_loop().remove_reader(self._socket.fileno())
-        self._socket.close()
+        if self._socket.fileno() >= 0:
+            self._stop()
+            self._socket.close()
 
     def _answer(self) -> None:
         for _ in range(ACCEPTS_AT_ONCE):
@@ -93,14 +90,13 @@ class Door:
                 line.setblocking(False)
                 self._welcome(line)
             else:
-                line.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, HANG_UP)
-                line.close()
+                with line, suppress(OSError):  # macOS refuses options once the peer has reset
+                    line.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, NO_LINGER)
         self._rest(REST_S)
 
     def _rest(self, seconds: float) -> None:
-        loop = asyncio.get_running_loop()
-        loop.remove_reader(self._socket.fileno())
-        self._resting = loop.call_later(seconds, self.open)
+        self._stop()
+        self._stop = asyncio.get_running_loop().call_later(seconds, self.open).cancel
 
 
 class Listener:

@@ -55,15 +55,12 @@ class Heard(Value):
 
 def port_taken(host: str, port: int) -> str:
     """Why ``port`` cannot be listened on now; empty if it can."""
-    with socket.socket(socket.AF_INET, socket.SOCK_STREAM) as listener:
-        listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        try:
-            listener.bind((host, port))
-            listener.listen(1)
-        except OSError as error:
-            if error.errno == errno.EADDRINUSE:
-                return "another program listens on it"
-            return (error.strerror or type(error).__name__).lower()
+    try:
+        socket.create_server((host, port)).close()
+    except OSError as error:
+        if error.errno == errno.EADDRINUSE:
+            return "another program listens on it"
+        return (error.strerror or type(error).__name__).partition(" (while")[0].lower()
     return ""
 
 

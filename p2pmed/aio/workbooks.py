@@ -4,28 +4,27 @@ The library that reads workbooks takes memory for every cell up to the farthest 
 sizes and repetitions that a file declares, and aborts its process when memory runs out. A file of
 a few hundred bytes can ask for gigabytes in any of the formats, so the kernel enforces the bound.
 
-The process is ``python -m p2pmed.aio.workbooks``: the file goes to its standard input, the text
-comes from its standard output, and its exit status is one of ``_Exit``.
+The process answers with the text, or ends with a status of ``_Exit``.
 """
 
 from __future__ import annotations
 
 import csv
-import os
-import subprocess
 import sys
 import threading
 from collections.abc import Iterator
+from contextlib import closing
 from enum import IntEnum
 from io import BytesIO, StringIO
 from typing import Final
 from zipfile import ZipFile
 
-from p2pmed.aio.hardening import shield
 from p2pmed.errors import ConfigError
 from p2pmed.extras import Extra
 from p2pmed.functions.saved_tables import NEXT_SHEET, cell_text, csv_text, unreadable
 from p2pmed.sentences import say
+from p2pmed.system.child import Child, serve
+from p2pmed.system.memory import limit, shield
 
 CELLS_MAX: Final = 2_000_000
 UNPACKED_BYTES_MAX: Final = 100_000_000
@@ -41,7 +40,6 @@ _ONE_AT_A_TIME: Final = threading.Lock()
 
 
 class _Exit(IntEnum):
-    READ = 0
     UNREADABLE = 1
     """Python's status after any exception, a panic of the library included."""
     TOO_WIDE = 10
@@ -57,26 +55,15 @@ def table_text(raw: bytes, what: str) -> str:
         return csv_text(raw, what)
     if not Extra.SHEETS.is_installed or getattr(sys, "frozen", False) or not sys.executable:
         raise Extra.SHEETS.missing()
-    environment = {key: each for key, each in os.environ.items() if not key.startswith("P2PMED_")}
-    environment["PYTHONPATH"] = os.pathsep.join(map(os.path.abspath, sys.path))
     try:
-        with _ONE_AT_A_TIME:
-            done = subprocess.run(  # noqa: S603 (this very interpreter)
-                [sys.executable, "-P", "-m", __name__],
-                input=raw,
-                stdout=subprocess.PIPE,
-                stderr=subprocess.DEVNULL,  # a traceback may quote a cell
-                env=environment,
-                timeout=WAIT_S,
-                check=False,
-            )
-    except subprocess.TimeoutExpired:
+        with _ONE_AT_A_TIME, closing(Child(__name__, wait_s=WAIT_S)) as child:
+            return child.ask(raw).decode()
+    except TimeoutError:
         raise _refusal(_Exit.EXHAUSTED, what) from None
+    except ConnectionError:
+        raise _refusal(child.process.returncode, what) from None
     except OSError:
         raise unreadable(what) from None
-    if done.returncode != _Exit.READ:
-        raise _refusal(done.returncode, what)
-    return done.stdout.decode()
 
 
 def _refusal(status: int, what: str) -> ConfigError:
@@ -86,7 +73,7 @@ def _refusal(status: int, what: str) -> ConfigError:
         said = say("{0} has more than {1} characters", what, TEXT_CHARS_MAX)
     elif status == _Exit.UNPACKS_TOO_LARGE:
         said = say("{0} unpacks to more than {1} bytes", what, UNPACKED_BYTES_MAX)
-    elif status == _Exit.EXHAUSTED or status < 0:
+    elif status == _Exit.EXHAUSTED or status not in range(256):  # the system ended it
         said = say("{0} cannot be read with {1} MB in {2} seconds", what, MEMORY_MB, PROCESSOR_S)
     else:
         return unreadable(what)
@@ -96,19 +83,6 @@ def _refusal(status: int, what: str) -> ConfigError:
 
 
 # --- in the process ---------------------------------------------------------------------------
-
-
-def _limit() -> None:
-    shield()  # an abort must leave no core file with patients in it
-    if sys.platform != "win32":
-        import resource
-
-        limits = {resource.RLIMIT_DATA: MEMORY_MB << 20, resource.RLIMIT_CPU: PROCESSOR_S}
-        for name, most in limits.items():
-            most = min(
-                [most, *(e for e in resource.getrlimit(name) if e != resource.RLIM_INFINITY)]
-            )
-            resource.setrlimit(name, (most, most))
 
 
 def _sheets(raw: bytes) -> Iterator[str]:
@@ -132,12 +106,9 @@ def _sheets(raw: bytes) -> Iterator[str]:
             yield text.getvalue()
 
 
-def main() -> None:
-    """Turn the workbook on standard input into text on standard output."""
-    _limit()
+def _answer(raw: bytes) -> bytes:
     try:
-        text = NEXT_SHEET.join(filter(None, _sheets(sys.stdin.buffer.read())))
-        sys.stdout.buffer.write(text.encode())
+        return NEXT_SHEET.join(filter(None, _sheets(raw))).encode()
     except MemoryError:
         sys.exit(_Exit.EXHAUSTED)
     except Exception as error:  # the library refuses 100,000,000 cells itself
@@ -145,4 +116,6 @@ def main() -> None:
 
 
 if __name__ == "__main__":
-    main()
+    shield()  # an abort must leave no core file with patients in it
+    limit(memory=MEMORY_MB << 20, seconds=PROCESSOR_S)
+    serve(_answer)

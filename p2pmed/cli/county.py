@@ -5,7 +5,6 @@ from __future__ import annotations
 import argparse
 import json
 import logging
-import signal
 import sys
 from collections.abc import Awaitable, Callable, Mapping
 from contextlib import suppress
@@ -81,10 +80,10 @@ def _need_extra() -> None:
 def _told_to_stop() -> asyncio.Event:
     import asyncio
 
+    from p2pmed.system.processes import on_stop
+
     asked = asyncio.Event()
-    if sys.platform != "win32":  # there Ctrl-C cancels the loop
-        for number in (signal.SIGINT, signal.SIGTERM):
-            asyncio.get_running_loop().add_signal_handler(number, asked.set)
+    on_stop(asked.set)
     return asked
 
 
@@ -164,12 +163,12 @@ def _trial_lines(answer: Mapping[str, Any]) -> list[str]:
 def _gateway(parsed: argparse.Namespace) -> int:
     """Run a gateway: it takes in channels and bundles, serves views, and keeps nothing."""
     _need_extra()
-    from p2pmed.aio.hardening import shield
-    from p2pmed.aio.supervisor import tell_supervisor
     from p2pmed.cli.run import ready_line
     from p2pmed.county.gateway import open_gateway
     from p2pmed.county.server import serve_gateway
     from p2pmed.node.home.setup import load_keys
+    from p2pmed.system.memory import shield
+    from p2pmed.system.processes import tell_supervisor
 
     async def run() -> None:
         from contextlib import nullcontext

@@ -16,7 +16,7 @@ from pathlib import Path
 from p2pmed.cli.session import add_flag, home_of
 from p2pmed.errors import ConfigError
 from p2pmed.sentences import say
-from p2pmed.storage.disks import STICKS
+from p2pmed.system.drives import STICKS
 
 
 def add_same_disk(parser: argparse.ArgumentParser, run: Callable[..., int]) -> None:
@@ -32,7 +32,7 @@ def add_same_disk(parser: argparse.ArgumentParser, run: Callable[..., int]) -> N
 def destination(parsed: argparse.Namespace, suffix: str) -> tuple[Path, bool]:
     """The new file, absolute, and whether it lies on the home's disk. Raises ``ConfigError``."""
     from p2pmed.node.home.backup import place_of
-    from p2pmed.storage.disks import share_a_disk
+    from p2pmed.system.drives import share_a_disk
 
     home, path = home_of(parsed), Path(parsed.file)
     folder = path if path.is_dir() or parsed.file.endswith("/") else path.parent
@@ -47,7 +47,7 @@ def destination(parsed: argparse.Namespace, suffix: str) -> tuple[Path, bool]:
 
 
 def _refuse_unasked(home: Path, path: Path, folder: Path) -> None:
-    from p2pmed.storage.disks import mount_of
+    from p2pmed.system.drives import mount_of
 
     mount, real = mount_of(folder), folder.resolve()
     for place in STICKS:

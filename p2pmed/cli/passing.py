@@ -19,7 +19,8 @@ from typing import Any
 
 from p2pmed.errors import LocalProtocolError
 from p2pmed.sentences import from_parts, to_parts
-from p2pmed.storage.new_file import flush_and_compare, keep_file, temporary_name
+from p2pmed.storage.files import temporary_name
+from p2pmed.storage.new_file import keep_file
 from p2pmed.web.asking import PASSING, ask, is_served, view_of
 
 
@@ -114,7 +115,6 @@ def _bring_out(copy: Path, path: Path) -> None:
         try:
             temporary.touch(mode=0o600)
             shutil.copyfile(copy, temporary)
-            flush_and_compare(temporary, path)
             keep_file(path, force=True)
         finally:
             temporary.unlink(missing_ok=True)

@@ -7,7 +7,6 @@ import gc
 import json
 import logging
 import os
-import signal
 import sys
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
 from contextlib import AsyncExitStack, asynccontextmanager
@@ -107,10 +106,10 @@ async def serve(
     """Run the node until it is told to stop; the passphrase if it shall start again, or empty."""
     import asyncio
 
-    from p2pmed.aio.hardening import shield
-    from p2pmed.aio.supervisor import tell_supervisor
     from p2pmed.node.home.updates.trial import Standing, note
     from p2pmed.node.node import open_node
+    from p2pmed.system.memory import shield
+    from p2pmed.system.processes import on_stop, tell_supervisor
     from p2pmed.web.asking import is_served
     from p2pmed.web.control import serve_control
 
@@ -128,10 +127,7 @@ async def serve(
         patience_s=0 if await is_served(home) else STARTING_S_MAX,
     )
     asked, again = asyncio.Event(), asyncio.Event()
-    loop = asyncio.get_running_loop()
-    if sys.platform != "win32":  # there Ctrl-C cancels the loop
-        for number in (signal.SIGINT, signal.SIGTERM):
-            loop.add_signal_handler(number, asked.set)
+    on_stop(asked.set)
     ports = {"web": 0}
     async with (
         opening as node,
@@ -187,7 +183,7 @@ async def start_passphrase(parsed: argparse.Namespace) -> str:
     known: str = getattr(parsed, "known", "")
     if known or not parsed.wait:
         return known or passphrase_of(parsed)
-    from p2pmed.aio.supervisor import tell_supervisor
+    from p2pmed.system.processes import tell_supervisor
     from p2pmed.web.waiting import wait_for_passphrase
 
     tell_supervisor("READY=1", "STATUS=waits for its passphrase: p2pmed unlock")

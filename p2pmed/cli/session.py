@@ -131,9 +131,11 @@ def passphrase_of(parsed: argparse.Namespace, *, confirm: bool = False, person: 
 
     if getattr(parsed, "home", None) and not confirm and (open_ := open_passphrase(parsed.home)):
         return open_
-    if getattr(parsed, "passphrase_file", None):
-        return secret_in(Path(parsed.passphrase_file))
     typed: dict[str, str] = vars(parsed).setdefault("typed", {})
+    if getattr(parsed, "passphrase_file", None):
+        if (name := str(parsed.passphrase_file)) not in typed:  # a pipe can be read only once
+            typed[name] = secret_in(Path(name))
+        return typed[name]
     from_environment = os.environ.get(PASSPHRASE_VARIABLE)
     if from_environment is not None:
         return from_environment
@@ -151,7 +153,10 @@ def passphrase_of(parsed: argparse.Namespace, *, confirm: bool = False, person: 
 
 def secret_in(path: Path) -> str:
     """A passphrase or PIN from a file as any editor saves it, without the end of its line."""
-    raw = read_given(path, PASSPHRASE_BYTES_MAX, "passphrase")
+    if str(path) == "-":
+        raw = sys.stdin.buffer.read(PASSPHRASE_BYTES_MAX)
+    else:
+        raw = read_given(path, PASSPHRASE_BYTES_MAX, "passphrase")
     try:
         text = saved_text(raw, str(path))
     except ConfigError:  # in a code page of its own, which homes were locked with all the same
@@ -168,16 +173,12 @@ def type_secret(prompt: str, *, twice: bool = False) -> str:
 
 
 def can_type() -> bool:
-    """Whether somebody can type an answer here.
+    """Whether somebody can type an answer here."""
+    if not sys.stdin.isatty():
+        return False
+    from p2pmed.system.processes import has_keyboard
 
-    A command in the background of a terminal would be stopped as it reads, and wait indefinitely.
-    """
-    if not sys.stdin.isatty() or sys.platform == "win32":
-        return sys.stdin.isatty()
-    try:
-        return os.tcgetpgrp(sys.stdin.fileno()) == os.getpgrp()
-    except OSError:  # a terminal that controls nothing
-        return True
+    return has_keyboard()
 
 
 def can_be_asked(parsed: argparse.Namespace) -> bool:

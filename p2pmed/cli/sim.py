@@ -137,9 +137,9 @@ def _read(resume: Path | None) -> dict[str, dict[str, Any]]:
 
 def _keep(resume: Path | None, everything: dict[str, dict[str, Any]]) -> None:
     if resume is not None:
-        new = resume.with_name(resume.name + ".new")
-        new.write_text(json.dumps(everything, indent=1) + "\n", encoding="utf-8")
-        new.replace(resume)
+        from p2pmed.storage.files import replace_file
+
+        replace_file(resume, json.dumps(everything, indent=1).encode() + b"\n")
 
 
 def _reports(play: OneSeed, seeds: Sequence[int], jobs: int) -> Iterator[SeedReport]:

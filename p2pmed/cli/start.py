@@ -50,12 +50,12 @@ async def _in_the_browser(parsed: argparse.Namespace) -> str:
     import asyncio
     import gc
 
-    from p2pmed.aio.hardening import shield
     from p2pmed.errors import InUse
     from p2pmed.node.home.config import Config
     from p2pmed.node.laptops.first_run import FirstRun, is_set_up
     from p2pmed.sentences import say
     from p2pmed.storage.home import HomeFile, read_home
+    from p2pmed.system.memory import shield
     from p2pmed.web.asking import is_served
     from p2pmed.web.asking import serving as served_by
     from p2pmed.web.pages.first_run import FirstRunPage

@@ -69,7 +69,7 @@ def _connect(parsed: argparse.Namespace) -> int:
     from p2pmed.county.store import read_access
     from p2pmed.county.store_backups import connect
     from p2pmed.node.home.backup import is_running
-    from p2pmed.storage.disks import share_a_disk
+    from p2pmed.system.drives import share_a_disk
 
     home = home_of(parsed)
     if is_running(home):

@@ -20,9 +20,9 @@ from tempfile import TemporaryDirectory
 from typing import Any, Final
 from urllib.parse import quote
 
-from p2pmed.aio.hardening import die_with_parent
 from p2pmed.errors import ConfigError
 from p2pmed.sentences import say
+from p2pmed.system.processes import die_with_parent
 
 USER: Final = "p2pmed"
 START_S: Final = 120.0

@@ -18,11 +18,11 @@ from contextlib import ExitStack, asynccontextmanager, suppress
 from pathlib import Path
 from typing import Final
 
-from p2pmed.aio.hardening import die_with_parent
 from p2pmed.county.store import Access, Store, StoreError, read_access
 from p2pmed.errors import ConfigError
 from p2pmed.sentences import say
 from p2pmed.storage.files import replace_file
+from p2pmed.system.processes import die_with_parent
 
 HOST: Final = "127.0.0.1"
 START_S: Final = 120.0

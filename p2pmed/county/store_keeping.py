@@ -35,8 +35,8 @@ from p2pmed.node.home.backup import backed_up
 from p2pmed.node.home.rotation import Backup, is_fresh, renew
 from p2pmed.node.home.salvage import salvage
 from p2pmed.sentences import say
-from p2pmed.storage.files import FILE_MODE
 from p2pmed.sync.attachments import events
+from p2pmed.system.files import FILE_MODE
 
 if TYPE_CHECKING:
     from p2pmed.node.node import Node

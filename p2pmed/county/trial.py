@@ -17,7 +17,6 @@ from contextlib import AsyncExitStack, ExitStack, asynccontextmanager, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
-from p2pmed.aio.hardening import die_with_parent
 from p2pmed.county.database import Database, DatabaseError
 from p2pmed.county.local_server import LocalServer, local_server, programs
 from p2pmed.county.moving import name_database
@@ -29,6 +28,7 @@ from p2pmed.node.home.setup import init_home
 from p2pmed.sentences import say
 from p2pmed.storage.files import exclusive, replace_file
 from p2pmed.sync.founding import MeshPolicy
+from p2pmed.system.processes import die_with_parent
 from p2pmed.web.asking import ask
 
 if TYPE_CHECKING:

@@ -1,8 +1,7 @@
 """Files that must survive a power cut: replaced whole, locked, or held in reserve.
 
-Rule: a file is replaced by writing a new one beside it, flushing it, renaming
-it over the old one and flushing the folder; a reader sees the old bytes or the new ones.
-Folders are 0700 and files 0600: what is not encrypted is at least not shared.
+A reader of a replaced file sees the old bytes or the new ones (``system/files.py``).
+Folders and files are private: what is not encrypted is at least not shared.
 
 ``spec/storage.md``, section 4.
 """
@@ -11,18 +10,27 @@ from __future__ import annotations
 
 import errno
 import os
-from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager, suppress
+from collections.abc import Iterator, Mapping
+from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 from typing import Final
 
 from p2pmed.errors import ConfigError, DiskFull, InUse, P2pmedError, StorageError
 from p2pmed.sentences import say
-from p2pmed.storage import system
-from p2pmed.storage.system import PRIVATELY
+from p2pmed.system.files import (
+    FILE_MODE,
+    FOLDER_MODE,
+    PRIVATELY,
+    PartFile,
+    flush,
+    flush_folder,
+    is_private,
+    lock,
+    make_private,
+    reserve,
+    when_free,
+)
 
-FILE_MODE: Final = 0o600
-FOLDER_MODE: Final = 0o700
 FILE_BYTES_MAX: Final = 4 * 1024 * 1024
 """Largest file of a home that is read whole; the manifest and keystore are far smaller."""
 
@@ -37,7 +45,6 @@ PROBE_BYTES: Final = 1024 * 1024
 """More than one write of SQLite: a disk that is short of room refuses it."""
 
 _FULL = {errno.ENOSPC, errno.EDQUOT}
-_NO_FLUSH = {errno.EINVAL, errno.ENOTSUP}
 _FORBIDDEN = {errno.EACCES, errno.EPERM, errno.EROFS}
 
 
@@ -60,6 +67,20 @@ def disk_error(error: OSError, path: Path) -> P2pmedError:
     return StorageError(f"the disk failed at {path}: {error.strerror}")
 
 
+@contextmanager
+def writing(path: Path) -> Iterator[None]:
+    """Raise what the operating system says in this block as ``disk_error``."""
+    try:
+        yield
+    except OSError as error:
+        raise disk_error(error, path) from error
+
+
+def temporary_name(path: Path) -> Path:
+    """Where a file is written before it has its name."""
+    return path.with_name(f".{path.name}.new")
+
+
 def write_refused(path: Path) -> P2pmedError | None:
     """Why nothing more can be written to ``path``, which is spoilt or made by the question.
 
@@ -67,14 +88,9 @@ def write_refused(path: Path) -> P2pmedError | None:
     a file that is as long as its file system allows.
     """
     try:
-        handle = os.open(path, os.O_WRONLY | os.O_APPEND | os.O_CREAT | PRIVATELY, FILE_MODE)
-        try:
-            rest = memoryview(bytes(PROBE_BYTES))
-            while rest:
-                rest = rest[os.write(handle, rest) :]
-            os.fsync(handle)
-        finally:
-            os.close(handle)
+        with closing(PartFile(path, os.O_APPEND | os.O_CREAT)) as file:
+            file.write(bytes(PROBE_BYTES))
+            flush(file.handle)
     except OSError as error:
         return disk_error(error, path)
     return None
@@ -88,8 +104,8 @@ def make_folder(path: Path) -> None:
     """
     try:
         path.mkdir(mode=FOLDER_MODE)
-        path.chmod(FOLDER_MODE)
-        kept = path.stat().st_mode & 0o777
+        make_private(path)
+        kept = is_private(path)
         flush_folder(path.parent)
     except FileExistsError:
         raise ConfigError(f"{path} is there already", hint="choose another folder") from None
@@ -97,7 +113,7 @@ def make_folder(path: Path) -> None:
         raise ConfigError(f"no folder {path.parent}") from None
     except OSError as error:
         raise disk_error(error, path) from error
-    if kept != FOLDER_MODE:
+    if not kept:
         path.rmdir()
         raise ConfigError(
             f"the file system under {path} keeps no permissions",
@@ -108,7 +124,7 @@ def make_folder(path: Path) -> None:
 def read_file(path: Path) -> bytes | None:
     """All bytes of a small file, or ``None`` if there is none. Raises ``StorageError``."""
     try:
-        with path.open("rb") as file:
+        with when_free(path.open, "rb") as file:
             content = file.read(FILE_BYTES_MAX + 1)
     except FileNotFoundError:
         return None
@@ -127,22 +143,13 @@ def replace_file(path: Path, content: bytes) -> None:
     Raises ``DiskFull``, ``ConfigError`` (not allowed) or ``StorageError``; the old content
     is then still there.
     """
-    fresh = path.with_name(f".{path.name}.new")
-    flags = os.O_WRONLY | os.O_CREAT | os.O_TRUNC | PRIVATELY
     try:
-        handle = os.open(fresh, flags, FILE_MODE)
-        try:
-            rest = memoryview(content)
-            while rest:
-                rest = rest[os.write(handle, rest) :]
-            os.fsync(handle)
-        finally:
-            os.close(handle)
-        fresh.replace(path)
-        flush_folder(path.parent)
+        with closing(PartFile(temporary_name(path))) as file:
+            file.write(content)
+            file.keep_as(path)
     except OSError as error:
         with suppress(OSError):
-            fresh.unlink()
+            temporary_name(path).unlink()
         raise disk_error(error, path) from error
 
 
@@ -161,10 +168,9 @@ def exclusive(path: Path, what: str) -> Iterator[None]:
         raise ConfigError(f"no folder {path.parent}") from None
     except OSError as error:
         raise disk_error(error, path) from error
-    release: Callable[[], None] = lambda: None  # noqa: E731
     try:
         try:
-            release = system.hold(handle, path)
+            lock(handle)
         except BlockingIOError:
             owner = os.read(handle, 32).strip().decode("ascii", "replace") or "unknown"
             raise InUse(
@@ -174,11 +180,10 @@ def exclusive(path: Path, what: str) -> Iterator[None]:
             raise disk_error(error, path) from error
         with suppress(OSError):  # a full disk must not keep the owner out
             os.ftruncate(handle, 0)
-            system.pwrite(handle, b"%d\n" % os.getpid(), 0)
+            os.write(handle, b"%d\n" % os.getpid())
         yield
     finally:
         os.close(handle)
-        release()
 
 
 class Ballast:
@@ -194,7 +199,7 @@ class Ballast:
             flags = os.O_RDWR | os.O_CREAT | PRIVATELY
             handle = os.open(self._path, flags, FILE_MODE)
             try:
-                system.reserve(handle, self._size_bytes)
+                reserve(handle, self._size_bytes)
             finally:
                 os.close(handle)
         except OSError:
@@ -209,19 +214,6 @@ class Ballast:
         except OSError:
             return False
         return True
-
-
-def flush_folder(path: Path) -> None:
-    """Make names in a folder last. Raises ``OSError``.
-
-    Some file systems, such as CIFS before Linux 4.17, cannot flush a folder: fsync(2), EINVAL. They
-    keep names as they can, and nothing has failed.
-    """
-    try:
-        system.flush_folder(path)
-    except OSError as error:
-        if error.errno not in _NO_FLUSH:
-            raise
 
 
 def write_new(files: Mapping[Path, bytes]) -> None:

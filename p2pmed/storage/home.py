@@ -37,7 +37,6 @@ from typing import Final, TypeVar
 
 from p2pmed.errors import ConfigError, DecodeError, DiskFull, InUse, P2pmedError, StorageError
 from p2pmed.storage.connections import open_reader
-from p2pmed.storage.disks import must_keep_a_home
 from p2pmed.storage.files import (
     GATEWAY,
     disk_error,
@@ -52,6 +51,7 @@ from p2pmed.storage.mending import ALWAYS_BYTES_MAX, MARK, Row, damaged_rows
 from p2pmed.storage.reader import Reader
 from p2pmed.storage.schema import SCHEMA_VERSION, storage_error
 from p2pmed.storage.sqlite import SqliteDisk, open_disk
+from p2pmed.system.drives import must_keep_a_home
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes16, Count, Wire
 from p2pmed.world import Disk, Space

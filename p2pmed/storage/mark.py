@@ -18,14 +18,15 @@ A database of another age than its mark (the released version 0.1.0 makes none) 
 did not end in order are also asked whether their times were set: a write sets both times of a
 file, and ``cp -a``, ``rsync -a`` and ``tar`` set the first one back afterwards.
 
+On Windows and macOS the time of creation stands in for the generation. Windows has no time that
+nobody can set: there only peers tell a copy from within the last run, written over the same files.
+
 ``spec/storage.md``, section 4.
 """
 
 from __future__ import annotations
 
 import os
-import struct
-import sys
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
@@ -33,15 +34,10 @@ from typing import Annotated, Final
 
 import msgspec
 
-from p2pmed.storage.files import FILE_MODE
-from p2pmed.storage.system import PRIVATELY, is_root
+from p2pmed.system.files import PRIVATELY, changed_ns, create_empty, identity, is_root
 from p2pmed.wire.codec import Count, Wire
 
 PREFIX: Final = "mark-"
-
-_LONG: Final = struct.calcsize("l")
-_GET_GENERATION: Final = 2 << 30 | _LONG << 16 | ord("v") << 8 | 1
-"""``_IOR('v', 1, long)``, from ``linux/fs.h``; refused by a system that counts otherwise."""
 
 _SLACK_NS: Final = 1_000_000_000
 """Between the two times of a file that was only written, on a slow machine."""
@@ -87,7 +83,7 @@ def make_mark(home: Path, count: int, *, running: bool) -> Mark:
     """Make the file of this count again. The caller flushes the folder. Raises ``OSError``."""
     path = home / f"{PREFIX}{count}"
     path.unlink(missing_ok=True)  # of a run that was cut off as it began
-    os.close(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL | PRIVATELY, FILE_MODE))
+    create_empty(path)
     return _read_mark(path, count, running=running)
 
 
@@ -120,26 +116,10 @@ def _marks(home: Path) -> list[tuple[int, Path]]:
 def _read_mark(path: Path, count: int, *, running: bool) -> Mark:
     handle = os.open(path, os.O_RDONLY | PRIVATELY)
     try:
-        status = os.fstat(handle)
-        generation = _generation(handle)
-        file = struct.pack(">Q", status.st_ino) + generation if generation else b""
+        file, changed = identity(handle), changed_ns(os.fstat(handle))
     finally:
         os.close(handle)
-    return Mark(count, file, status.st_ctime_ns.to_bytes(12, "big", signed=True), running)
-
-
-def _generation(handle: int) -> bytes:
-    """Four bytes; none where the file system has no generations."""
-    if sys.platform == "win32":
-        return b""
-    import fcntl
-
-    found = bytearray(_LONG)
-    try:
-        fcntl.ioctl(handle, _GET_GENERATION, found)
-    except OSError:
-        return b""
-    return bytes(found[:4])  # the kernel writes an int
+    return Mark(count, file, changed.to_bytes(12, "big", signed=True), running)
 
 
 def _time_was_set(path: Path) -> bool:
@@ -147,4 +127,4 @@ def _time_was_set(path: Path) -> bool:
         status = path.stat()
     except FileNotFoundError:
         return False
-    return status.st_size > 0 and abs(status.st_ctime_ns - status.st_mtime_ns) > _SLACK_NS
+    return status.st_size > 0 and abs(changed_ns(status) - status.st_mtime_ns) > _SLACK_NS

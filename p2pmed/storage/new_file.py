@@ -11,24 +11,16 @@ Blocking: whoever has an event loop runs each call in a thread.
 from __future__ import annotations
 
 import os
-import sys
-from contextlib import suppress
+from contextlib import closing
 from hashlib import blake2b
 from pathlib import Path
-from types import TracebackType
 from typing import Final
 
 from p2pmed.errors import ConfigError, StorageError
-from p2pmed.storage.files import disk_error, flush_folder
-from p2pmed.storage.system import PRIVATELY
+from p2pmed.storage.files import temporary_name, writing
+from p2pmed.system.files import PartFile, drop_cache
 
-MODE: Final = 0o600
 READ_BYTES: Final = 1024 * 1024
-
-
-def temporary_name(path: Path) -> Path:
-    """Where a file is written before it has its name."""
-    return path.with_name(f".{path.name}.new")
 
 
 def refuse_existing(path: Path, *, force: bool) -> None:
@@ -52,58 +44,28 @@ class NewFile:
         self.size = 0
         """Bytes written."""
         self._force = force
-        self._temporary = temporary_name(path)
         self._hash = blake2b(digest_size=32)
-        self._handle = -1
 
     def __enter__(self) -> NewFile:
         refuse_existing(self.path, force=self._force)
-        flags = os.O_RDWR | os.O_CREAT | os.O_TRUNC | PRIVATELY
-        try:
-            self._handle = os.open(self._temporary, flags, MODE)
-        except OSError as error:
-            raise disk_error(error, self.path) from error
+        with writing(self.path):
+            self._file = PartFile(temporary_name(self.path))
         return self
 
     def write(self, piece: bytes) -> None:
         """Append."""
-        rest = memoryview(piece)
-        try:
-            while rest:
-                rest = rest[os.write(self._handle, rest) :]
-        except OSError as error:
-            raise disk_error(error, self.path) from error
+        with writing(self.path):
+            self._file.write(piece)
         self._hash.update(piece)
         self.size += len(piece)
 
     def keep(self) -> None:
         """Flush, read back, give the name; durable on return."""
-        try:
-            os.fsync(self._handle)
-            _compare(self._handle, self._hash.digest(), self.path)
-        except OSError as error:
-            raise disk_error(error, self.path) from error
-        keep_file(self.path, force=self._force)
+        with writing(self.path):
+            _keep(self._file, self._hash.digest(), self.path, force=self._force)
 
-    def __exit__(
-        self,
-        kind: type[BaseException] | None,
-        error: BaseException | None,
-        trace: TracebackType | None,
-    ) -> None:
-        os.close(self._handle)
-        with suppress(OSError):  # it has its name, or is gone with the stick
-            self._temporary.unlink()
-
-
-def keep_file(path: Path, *, force: bool) -> None:
-    """Give the flushed temporary file of ``path`` its name, and flush the folder."""
-    refuse_existing(path, force=force)
-    try:
-        temporary_name(path).replace(path)
-        flush_folder(path.parent)
-    except OSError as error:
-        raise disk_error(error, path) from error
+    def __exit__(self, *ended: object) -> None:
+        self._file.discard()
 
 
 def write_new(path: Path, content: bytes, *, force: bool = False) -> None:
@@ -116,28 +78,22 @@ def write_new(path: Path, content: bytes, *, force: bool = False) -> None:
         file.keep()
 
 
-def flush_and_compare(written: Path, path: Path) -> None:
-    """Flush the file ``written``, meant for ``path``, and read it back from the medium.
-
-    Raises ``OSError``, or ``StorageError`` if the medium did not keep it.
-    """
-    handle = os.open(written, os.O_RDONLY | PRIVATELY)
-    try:
-        meant = _hash_of(handle)
-        os.fsync(handle)
-        _compare(handle, meant, path)
-    finally:
-        os.close(handle)
+def keep_file(path: Path, *, force: bool) -> None:
+    """As ``NewFile.keep``, for what something else wrote under ``temporary_name(path)``."""
+    with writing(path), closing(PartFile(temporary_name(path), 0)) as file:
+        _keep(file, _hash_of(file.handle), path, force=force)
 
 
-def _compare(handle: int, meant: bytes, path: Path) -> None:
-    """Past the cache, as far as the kernel lets us."""
-    if sys.platform == "linux":
-        os.posix_fadvise(handle, 0, 0, os.POSIX_FADV_DONTNEED)
-    if _hash_of(handle) != meant:
-        raise StorageError(
-            f"the medium did not keep what was written to {path}", hint="use another stick"
-        )
+def _keep(file: PartFile, meant: bytes, path: Path, *, force: bool) -> None:
+    def check() -> None:
+        drop_cache(file.handle)
+        if _hash_of(file.handle) != meant:
+            raise StorageError(
+                f"the medium did not keep what was written to {path}", hint="use another stick"
+            )
+        refuse_existing(path, force=force)
+
+    file.keep_as(path, check)
 
 
 def _hash_of(handle: int) -> bytes:

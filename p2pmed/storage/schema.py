@@ -74,6 +74,7 @@ _SETTINGS: Final = (
     # name, value to set, value to read back
     ("journal_mode", "WAL", "wal"),
     ("synchronous", "FULL", 2),
+    ("fullfsync", "1", 1),  # F_FULLFSYNC on macOS, for checkpoints too; nothing elsewhere
     ("foreign_keys", "1", 1),
     ("trusted_schema", "0", 0),
     ("cell_size_check", "1", 1),

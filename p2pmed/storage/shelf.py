@@ -18,15 +18,27 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import suppress
+from contextlib import closing, suppress
 from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import Final
 
 from p2pmed.errors import StorageError
-from p2pmed.storage.files import FILE_MODE, FOLDER_MODE, disk_error, flush_folder
+from p2pmed.storage.files import disk_error, writing
 from p2pmed.storage.scratch import Scratch
-from p2pmed.storage.system import PRIVATELY, pread, pwrite, reserve, room
+from p2pmed.system.files import (
+    FILE_MODE,
+    FOLDER_MODE,
+    PRIVATELY,
+    PartFile,
+    flush_folder,
+    read_at,
+    remove,
+    rename,
+    reserve,
+    room,
+    when_free,
+)
 from p2pmed.wire.chunks import (
     CHUNK_BYTES,
     FILE_BYTES_MAX,
@@ -59,14 +71,12 @@ class Shelf:
     def __init__(self, folder: Path) -> None:
         """Make the folder if it is not there; forget local files that never became whole."""
         self._folder = folder
-        try:
+        with writing(folder):
             if not folder.is_dir():
                 folder.mkdir(mode=FOLDER_MODE)
                 flush_folder(folder.parent)
             for path in folder.glob(f"*{FRESH}"):
                 path.unlink()
-        except OSError as error:
-            raise disk_error(error, folder) from error
 
     def __repr__(self) -> str:
         return f"<Shelf {self._folder}>"
@@ -95,45 +105,25 @@ class Shelf:
         Its tail, if that is here, and the chunks that are still lacking. Raises ``DiskFull``.
         """
         path = self._path(file, PART)
-        try:
-            handle = os.open(path, os.O_RDWR | os.O_CREAT | PRIVATELY, FILE_MODE)
-            try:
-                reserve(handle, stored_bytes(size))
-                os.ftruncate(handle, stored_bytes(size))
-                tail = pread(handle, HASH_BYTES * chunk_count(size), size)
-                if not is_tail(file, size, tail):
-                    return b"", tuple(range(chunk_count(size)))
-                return tail, _lacking(handle, size, split_tail(tail))
-            finally:
-                os.close(handle)
-        except OSError as error:
-            raise disk_error(error, path) from error
+        with writing(path), closing(PartFile(path, os.O_CREAT)) as part:
+            reserve(part.handle, stored_bytes(size))
+            os.ftruncate(part.handle, stored_bytes(size))
+            tail = read_at(part.handle, HASH_BYTES * chunk_count(size), size)
+            if not is_tail(file, size, tail):
+                return b"", tuple(range(chunk_count(size)))
+            return tail, _lacking(part.handle, size, split_tail(tail))
 
     def write(self, file: bytes, offset: int, piece: bytes) -> None:
         """Put verified bytes in their place. Raises ``StorageError``."""
         path = self._path(file, PART)
-        try:
-            handle = os.open(path, os.O_WRONLY | PRIVATELY)
-            try:
-                _write_all(handle, piece, offset)
-            finally:
-                os.close(handle)
-        except OSError as error:
-            raise disk_error(error, path) from error
+        with writing(path), closing(PartFile(path, 0)) as part:
+            part.write(piece, offset)
 
     def finish(self, file: bytes) -> None:
         """The file is whole: flush it and give it its name; durable on return."""
         part = self._path(file, PART)
-        try:
-            handle = os.open(part, os.O_RDWR | PRIVATELY)
-            try:
-                os.fsync(handle)
-            finally:
-                os.close(handle)
-            part.replace(self._path(file))
-            flush_folder(self._folder)
-        except OSError as error:
-            raise disk_error(error, part) from error
+        with writing(part):
+            PartFile(part, 0).keep_as(self._path(file))
 
     # --- reading ----------------------------------------------------------------------------
 
@@ -142,13 +132,13 @@ class Shelf:
         for suffix in ("", PART):
             path = self._path(file, suffix)
             try:
-                handle = os.open(path, os.O_RDONLY | PRIVATELY)
+                handle = when_free(os.open, path, os.O_RDONLY | PRIVATELY)
             except FileNotFoundError:
                 continue
             except OSError as error:
                 raise disk_error(error, path) from error
             try:
-                return pread(handle, length, offset)
+                return read_at(handle, length, offset)
             except OSError as error:
                 raise disk_error(error, path) from error
             finally:
@@ -173,16 +163,15 @@ class Shelf:
 
     def doubt(self, file: bytes) -> None:
         """A file that is not what it was is a part again: its good chunks are kept."""
-        self._rename(self._path(file), self._path(file, PART))
+        with writing(self._path(file)):
+            rename(self._path(file), self._path(file, PART))
 
     def drop(self, file: bytes) -> None:
         """Delete a file and what there is of it in parts; nothing if there is none."""
-        try:
+        with writing(self._path(file)):
             for suffix in ("", PART, UNTOLD):  # the mark last: it says that there is work left
-                self._path(file, suffix).unlink(missing_ok=True)
+                remove(self._path(file, suffix))
             flush_folder(self._folder)
-        except OSError as error:
-            raise disk_error(error, self._path(file)) from error
 
     # --- files that are made here -----------------------------------------------------------
 
@@ -190,23 +179,18 @@ class Shelf:
         """A new file, written from its beginning; ``label`` (random) names it until it is whole."""
         return Incoming(self, self._path(label, FRESH))
 
-    def keep(self, fresh: Path, file: bytes) -> None:
-        """Name the flushed file ``fresh``, and mark it until it is ``told``; durable on return."""
-        mark = self._path(file, UNTOLD)
-        try:  # flushed with the name: if a power cut took the mark alone, it would cost room only
-            mark.touch(FILE_MODE)
-        except OSError as error:
-            raise disk_error(error, mark) from error
-        self._rename(fresh, self._path(file))
+    def keep(self, fresh: PartFile, file: bytes) -> None:
+        """Name the file ``fresh``, and mark it until it is ``told``; durable on return."""
+        # The mark is flushed with the name: if a power cut took it alone, that costs room only.
+        with writing(fresh.path):
+            fresh.keep_as(self._path(file), lambda: self._path(file, UNTOLD).touch(FILE_MODE))
 
     def told(self, files: Iterable[bytes]) -> None:
         """Entries that tell of ``files`` are durable: they stay, whatever happens."""
-        try:
+        with writing(self._folder):
             for file in files:
                 self._path(file, UNTOLD).unlink(missing_ok=True)
             flush_folder(self._folder)
-        except OSError as error:
-            raise disk_error(error, self._folder) from error
 
     def settle(self, is_told: Callable[[bytes], bool]) -> None:
         """At a start: delete what was made here and no entry tells of. Raises ``StorageError``."""
@@ -217,13 +201,6 @@ class Shelf:
                 self.drop(file)
         if marked:
             self.told(marked)
-
-    def _rename(self, path: Path, to: Path) -> None:
-        try:
-            path.replace(to)
-            flush_folder(self._folder)
-        except OSError as error:
-            raise disk_error(error, path) from error
 
     def _path(self, file: bytes, suffix: str = "") -> Path:
         return self._folder / f"{file.hex()}{suffix}"
@@ -251,11 +228,8 @@ class Incoming:
         self._shelf, self._path = shelf, path
         self._leaves: list[bytes] = []
         self.size = 0
-        flags = os.O_RDWR | os.O_CREAT | os.O_EXCL | PRIVATELY
-        try:
-            self._handle = os.open(path, flags, FILE_MODE)
-        except OSError as error:
-            raise disk_error(error, path) from error
+        with writing(path):
+            self._file = PartFile(path, os.O_CREAT | os.O_EXCL)
 
     def write(self, chunk: bytes) -> None:
         """Append one sealed chunk; all but the last have ``CHUNK_BYTES``."""
@@ -266,10 +240,8 @@ class Incoming:
         self.size += len(chunk)
 
     def _append(self, piece: bytes) -> None:
-        try:
-            _write_all(self._handle, piece, None)
-        except OSError as error:
-            raise disk_error(error, self._path) from error
+        with writing(self._path):
+            self._file.write(piece)
 
     @property
     def name(self) -> bytes:
@@ -283,33 +255,19 @@ class Incoming:
     def keep(self) -> bytes:
         """Write the tail, flush, and give the file its name, which is returned."""
         self._append(b"".join(self._leaves))
-        try:
-            os.fsync(self._handle)
-        except OSError as error:
-            raise disk_error(error, self._path) from error
         name = self.name
-        self._shelf.keep(self._path, name)
+        self._shelf.keep(self._file, name)
         return name
 
     def close(self) -> None:
         """Forget it, unless it was kept."""
-        os.close(self._handle)
-        with suppress(OSError):
-            self._path.unlink()
+        self._file.discard()
 
 
 def _lacking(handle: int, size: int, leaves: list[bytes]) -> tuple[int, ...]:
     found = []
     for index, leaf in enumerate(leaves):
         start, length = span(size, index)
-        if chunk_hash(pread(handle, length, start)) != leaf:
+        if chunk_hash(read_at(handle, length, start)) != leaf:
             found.append(index)
     return tuple(found)
-
-
-def _write_all(handle: int, piece: bytes, offset: int | None) -> None:
-    rest = memoryview(piece)
-    while rest:
-        written = os.write(handle, rest) if offset is None else pwrite(handle, rest, offset)
-        rest = rest[written:]
-        offset = None if offset is None else offset + written

@@ -46,7 +46,7 @@ from p2pmed.storage.connections import (
     open_writer,
     transact,
 )
-from p2pmed.storage.files import FILE_MODE, Ballast, disk_error, exclusive
+from p2pmed.storage.files import Ballast, disk_error, exclusive
 from p2pmed.storage.journal import Journal, JournalLimits, Piece
 from p2pmed.storage.memory import Row, StagedMap
 from p2pmed.storage.mending import mend
@@ -59,6 +59,7 @@ from p2pmed.storage.schema import (
     refuse_damage,
     storage_error,
 )
+from p2pmed.system.files import FILE_MODE
 from p2pmed.world import Space
 
 T = TypeVar("T")

@@ -22,7 +22,7 @@ STDERR: Final = 2
 LOADED: Final = (
     "__main__",  # else each process loads the test runner
     "p2pmed.cli.run",
-    "p2pmed.aio.hardening",
+    "p2pmed.system.memory",
     "p2pmed.aio.loop",
     "p2pmed.node.node",
     "p2pmed.medical.runtime.shredding",

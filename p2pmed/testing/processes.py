@@ -23,10 +23,10 @@ from typing import Any, Final
 
 import aiohttp
 
-from p2pmed.aio.hardening import die_with_parent
 from p2pmed.errors import P2pmedError
 from p2pmed.node.home.config import DEFAULT_PORT, Config
 from p2pmed.node.home.setup import create_network, init_home, self_enrol
+from p2pmed.system.processes import die_with_parent
 from p2pmed.testing.forked import Forked
 from p2pmed.testing.homes import ACCEPTS, PASSPHRASE
 from p2pmed.testing.namespaces import Lan, Loopback

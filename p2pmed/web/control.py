@@ -43,7 +43,8 @@ from p2pmed.functions.arguments import read_values
 from p2pmed.node.node import Node
 from p2pmed.node.operations import Arguments, operation_of
 from p2pmed.sentences import say, to_parts
-from p2pmed.storage.files import FILE_MODE, replace_file
+from p2pmed.storage.files import replace_file
+from p2pmed.system.files import FILE_MODE
 from p2pmed.web.asking import KEY_HEADER, PASSING, SOCKET, socket_path, view_of
 from p2pmed.web.long_json import json_bytes
 from p2pmed.web.program import CHANGED, program_mark

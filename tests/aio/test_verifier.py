@@ -49,7 +49,7 @@ async def test_a_long_run_goes_to_a_process_that_may_die(
     with monkeypatch.context() as patch:
         patch.delattr(module, "_verify")
         await check_in_order(verifier)
-    checker._process.kill()
+    checker.process.kill()
     await check_in_order(verifier)
     assert not verifier._beside.is_ready
 
@@ -66,7 +66,7 @@ async def test_the_process_ends(verifier: Verifier, end: str) -> None:
         await asyncio.wrap_future(verifier._beside.thread.submit(bool))
     else:
         await verifier.close()
-    assert checker._process.returncode is not None
+    assert checker.process.returncode is not None
 
 
 async def test_without_an_interpreter_threads_go_on(

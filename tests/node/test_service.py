@@ -12,9 +12,9 @@ from typing import Any
 import pytest
 
 from p2pmed.errors import ConfigError, LocalProtocolError
-from p2pmed.node.home.firewall import open_firewall
 from p2pmed.node.home.service import unit_text
 from p2pmed.node.home.setup import create_network, init_home, self_enrol
+from p2pmed.system.firewall import open_firewall
 from p2pmed.web.asking import ask, is_served
 from p2pmed.web.waiting import wait_for_passphrase
 

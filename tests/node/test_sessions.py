@@ -169,9 +169,9 @@ async def test_a_vault_of_its_own_does_the_same_work(opened: Open) -> None:
     await node.patients.add(note("one"), patient=patient)
     assert len(await node.timelines.of(patient)) == 2
     child = node.sessions.vault._ask.__self__  # type: ignore[attr-defined]
-    assert Path(f"/proc/{child.pid}").exists()
+    assert child.process.poll() is None
     node.sessions.lock()
-    assert not Path(f"/proc/{child.pid}").exists()
+    assert child.process.returncode is not None
     with pytest.raises(Locked):
         await node.timelines.of(patient)
 

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from p2pmed.errors import ConfigError
-from p2pmed.storage.disks import disks_of, mount_of, must_keep_a_home, share_a_disk
+from p2pmed.system.drives import disks_of, mount_of, must_keep_a_home, share_a_disk
 
 
 def make_devices(folder: Path) -> Path:

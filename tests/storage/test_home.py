@@ -279,7 +279,7 @@ async def test_ordinary_days_are_no_copy(
 ) -> None:
     """Neither a moved folder, nor a cut between any two steps, nor a file too many is a copy."""
     if not generations:  # as on tmpfs, overlay and FUSE
-        monkeypatch.setattr(mark, "_GET_GENERATION", 0)
+        monkeypatch.setattr("p2pmed.system.files._GET_GENERATION", 0)
     await run(home_path)
     home_path = home_path.rename(home_path.with_name("moved"))
     assert not await run(home_path)

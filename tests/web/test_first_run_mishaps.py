@@ -13,7 +13,7 @@ from p2pmed import Config, ConfigError, P2pmedError, open_node, pair
 from p2pmed.node.home import daily_backup
 from p2pmed.node.laptops import issuing, villages
 from p2pmed.node.laptops.first_run import FirstRun, Step
-from p2pmed.storage import disks
+from p2pmed.system import drives
 from p2pmed.testing.homes import until
 from p2pmed.web.pages.first_run import FirstRunPage
 from p2pmed.web.server import serve_site
@@ -32,7 +32,7 @@ def begun(home, kind="clinic", name="Mu clinic"):
 def stick(tmp_path, monkeypatch):
     """Every folder passes for a stick, and the system lists none."""
     monkeypatch.setattr(daily_backup, "mount_of", lambda folder: folder)
-    monkeypatch.setattr(disks, "sticks", list)
+    monkeypatch.setattr(drives, "sticks", list)
     for module in (issuing, daily_backup):
         monkeypatch.setattr(module, "share_a_disk", lambda folder, home: False)
     (tmp_path / "stick").mkdir()
@@ -82,7 +82,7 @@ def test_a_stick_that_fails_leaves_no_key_on_the_other(tmp_path, stick, monkeypa
 def test_the_key_is_noticed_under_another_name(county, tmp_path, monkeypatch):
     """A system may mount the same stick elsewhere after a restart."""
     assert county.step is Step.WORDS
-    monkeypatch.setattr(disks, "sticks", lambda: [tmp_path / "drawer"])
+    monkeypatch.setattr(drives, "sticks", lambda: [tmp_path / "drawer"])
     assert county.step is Step.UNPLUG
 
 

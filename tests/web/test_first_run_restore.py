@@ -13,7 +13,7 @@ from p2pmed.mesh.membership import member
 from p2pmed.node.home.backup import SUFFIX, back_up_stopped
 from p2pmed.node.laptops import issuing
 from p2pmed.node.laptops.first_run import FirstRun, Step
-from p2pmed.storage import disks
+from p2pmed.system import drives
 from p2pmed.testing.homes import until
 from p2pmed.web.pages import first_run
 
@@ -72,10 +72,10 @@ async def test_a_restored_computer_is_renewed_with_the_network_key(tmp_path, sti
     run.restore(stick / f"mu-daily-2027-n10{SUFFIX}", WORDS)
     old = issuing.own_credential(run.home)
     async with open_node(run.home, passphrase=WORDS, network=False) as node:
-        monkeypatch.setattr(disks, "sticks", lambda: [stick])
+        monkeypatch.setattr(drives, "sticks", lambda: [stick])
         with pytest.raises(ConfigError, match="no stick with the network's key"):
             await node.laptops.renew("the clerk's own words")
-        monkeypatch.setattr(disks, "sticks", lambda: [stick, tmp_path / "key"])
+        monkeypatch.setattr(drives, "sticks", lambda: [stick, tmp_path / "key"])
         await node.laptops.renew("the clerk's own words")
     new = issuing.own_credential(run.home)
     assert new.not_after > old.not_after

@@ -24,7 +24,6 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, Final
 
-from p2pmed.aio.hardening import die_with_parent
 from p2pmed.cli.demo.day import write_day
 from p2pmed.cli.demo.morning import play_morning
 from p2pmed.cli.demo.screen import Screen
@@ -37,6 +36,7 @@ from p2pmed.node.home.config import Config
 from p2pmed.node.home.setup import create_network, init_home, self_enrol
 from p2pmed.sentences import say, sentence_of
 from p2pmed.sync.founding import MeshPolicy
+from p2pmed.system.processes import die_with_parent
 from p2pmed.testing.census import Census, take_census
 
 PASSPHRASE_WORDS: Final = 3

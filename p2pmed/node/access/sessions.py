@@ -17,7 +17,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import ctypes
 import gc
 import secrets
 import time
@@ -26,7 +25,6 @@ from contextvars import ContextVar
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
-from p2pmed.aio.hardening import slept_s
 from p2pmed.aio.turns import give_way
 from p2pmed.errors import ConfigError, Conflict, Locked
 from p2pmed.identity.persons import Countersignature
@@ -40,6 +38,8 @@ from p2pmed.node.access.tokens import ended_with
 from p2pmed.node.home import staff_files as files
 from p2pmed.node.home.backup import backed_up
 from p2pmed.sentences import say
+from p2pmed.system.memory import trim
+from p2pmed.system.sleep import FROZEN_S, slept_s
 from p2pmed.world import Space, rows_under
 
 if TYPE_CHECKING:
@@ -497,15 +497,16 @@ class Sessions:
         for drop in self.at_lock:
             drop()
         gc.collect()
-        _trim()
+        trim()
 
     async def watch(self, *, look_s: float = LOOK_S) -> None:
         """Background task: lock after inactivity or sleep; runs until it is cancelled."""
         slept = slept_s()
         while True:
+            looked = time.monotonic()
             await asyncio.sleep(look_s)
             slept, before = slept_s(), slept
-            if slept - before > SLEPT_S:
+            if slept - before > SLEPT_S or time.monotonic() - looked > FROZEN_S:
                 self.lock("the machine was asleep")
             for who in list(self._here.values()):
                 if self.idle_s is not None and time.monotonic() - who.touched > self.idle_s:
@@ -633,12 +634,6 @@ class Sessions:
         if self.home is None:
             raise ConfigError("this node has no home in which staff could be")
         return self.home
-
-
-def _trim() -> None:
-    """Give freed memory back to the kernel, where the C library can."""
-    with contextlib.suppress(OSError, AttributeError):
-        ctypes.CDLL(None).malloc_trim(0)
 
 
 class StaffSigner:

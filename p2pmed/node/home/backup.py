@@ -35,7 +35,6 @@ Blocking; whoever has an event loop runs it in a thread.
 
 from __future__ import annotations
 
-import os
 import shutil
 import sqlite3
 from collections.abc import Callable, Iterator, Mapping
@@ -70,12 +69,13 @@ from p2pmed.storage.files import (
     make_folder,
     read_file,
     replace_file,
+    temporary_name,
     write_refused,
 )
 from p2pmed.storage.home import DATABASE, HomeFile, lock_home
 from p2pmed.storage.journal import as_first_schema
 from p2pmed.storage.mending import MARK
-from p2pmed.storage.new_file import flush_and_compare, keep_file, refuse_existing, temporary_name
+from p2pmed.storage.new_file import keep_file, refuse_existing
 from p2pmed.storage.schema import (
     APPLICATION_ID,
     SCHEMA_VERSION,
@@ -83,7 +83,7 @@ from p2pmed.storage.schema import (
     rotten_rows,
     storage_error,
 )
-from p2pmed.storage.system import PRIVATELY, hold
+from p2pmed.system.files import PartFile, flush_file, flush_folder, is_locked
 from p2pmed.wire import codec
 from p2pmed.world import Space
 
@@ -132,17 +132,7 @@ def is_running(home: Path) -> bool:
     """Whether some process holds the home's lock. Raises ``ConfigError`` if there is no home."""
     if not home.is_dir():
         raise NotFound(say("no home at {0}", home), hint="make a home with: p2pmed init")
-    try:
-        handle = os.open(home / "lock", os.O_RDONLY | PRIVATELY)
-    except OSError:
-        return False
-    try:
-        hold(handle, home / "lock", shared=True)()
-    except BlockingIOError:
-        return True
-    finally:
-        os.close(handle)
-    return False
+    return is_locked(home / "lock")
 
 
 def back_up_stopped(home: Path, path: Path, *, force: bool = False) -> dict[str, Any]:
@@ -175,12 +165,11 @@ def copy_home(
         with _sqlite("reading the database"), closing(open_source()) as source:
             chosen = Choice(here={}, elsewhere=0) if for_store else choose_files(home, source)
         _refuse_if_short(path.parent, _size(database) + chosen.bytes + len(files[LIBRARY]))
-        _make_private(temporary)
+        PartFile(temporary).close()
         damaged = -1
         with _sqlite("copying the database", temporary):
             add = partial(add_files, home, chosen)
             damaged, missing = _copy(open_source, temporary, files, add)
-        flush_and_compare(temporary, path)
         keep_file(path, force=force)
         size = path.stat().st_size
         if not for_store:
@@ -261,11 +250,6 @@ def _refuse_if_short(folder: Path, size: int) -> None:
         )
 
 
-def _make_private(path: Path) -> None:
-    flags = os.O_WRONLY | os.O_CREAT | os.O_TRUNC | PRIVATELY
-    os.close(os.open(path, flags, 0o600))
-
-
 def _open_home(database: Path, *, stopped: bool) -> sqlite3.Connection:
     """A stopped database without a log is read as it lies: the WAL's index would need room."""
     logs = (database.with_name(database.name + end) for end in ("-wal", "-journal"))
@@ -326,14 +310,6 @@ def _awaited(backup: sqlite3.Connection) -> int:
     return int(awaited) + max(0, expected - int(rows))
 
 
-def _flush(path: Path) -> None:
-    handle = os.open(path, os.O_RDONLY | PRIVATELY)
-    try:
-        os.fsync(handle)
-    finally:
-        os.close(handle)
-
-
 @contextmanager
 def _sqlite(doing: str, written: Path | None = None) -> Iterator[None]:
     """SQLite's errors as ours; ``written`` is a file that may be spoilt to learn the reason."""
@@ -389,15 +365,15 @@ def restore_home(source: Path, home: Path, *, end_tokens: bool = False) -> dict[
         unpack_staff(home, files[STAFF])
         ended = _end_rights(home, end_tokens=end_tokens)
         database = home / DATABASE
-        _make_private(database)
+        PartFile(database).close()
         with _sqlite("restoring the database"):
             attachments = _put_back(source, database)
             loaded = _library_of(source)
         packed = (
             None if loaded in ("", "{}") else load(f"{LOADED_WORKS}:unpack_works")(home, loaded)
         )
-        _flush(database)
-        _flush(home)
+        flush_file(database)
+        flush_folder(home)
     except BaseException as error:
         shutil.rmtree(home, ignore_errors=True)
         if isinstance(error, OSError):

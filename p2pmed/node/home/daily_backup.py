@@ -38,9 +38,9 @@ from p2pmed.node.home.salvage import salvage
 from p2pmed.node.home.setup import read_chain
 from p2pmed.node.stick.exchanging import exchange, exchanged
 from p2pmed.sentences import joined, say
-from p2pmed.storage.disks import mount_of, share_a_disk, sticks
 from p2pmed.storage.files import open_passphrase
 from p2pmed.storage.home import HomeFile, read_home
+from p2pmed.system.drives import mount_of, share_a_disk, sticks
 
 if TYPE_CHECKING:
     from p2pmed.node.ports import Operator

@@ -17,11 +17,11 @@ from typing import Final
 
 from p2pmed.errors import ConfigError, NotFound
 from p2pmed.node.home.config import read_config
-from p2pmed.node.home.firewall import open_firewall
 from p2pmed.node.home.updates.installing import base_folder
-from p2pmed.storage.disks import STICKS
 from p2pmed.storage.home import HomeFile, read_home
-from p2pmed.storage.system import is_root
+from p2pmed.system.drives import STICKS
+from p2pmed.system.files import is_root
+from p2pmed.system.firewall import open_firewall
 from p2pmed.values import Value
 
 UNITS: Final = Path("/etc/systemd/system")

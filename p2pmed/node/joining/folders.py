@@ -15,8 +15,9 @@ from typing import Final
 
 from p2pmed.errors import Conflict, InUse
 from p2pmed.sentences import say
-from p2pmed.storage.files import FOLDER_MODE, disk_error, flush_folder
+from p2pmed.storage.files import disk_error
 from p2pmed.storage.home import HomeFile, lock_home
+from p2pmed.system.files import FOLDER_MODE, flush_folder, make_private, rename
 
 SITE: Final = ".p2pmed-new"
 LOCK: Final = "lock"
@@ -40,7 +41,7 @@ def building(home: Path) -> Iterator[Path]:
     try:
         home.resolve().mkdir(mode=FOLDER_MODE, parents=True, exist_ok=True)
         with suppress(PermissionError):  # a volume that belongs to another user
-            home.chmod(FOLDER_MODE)
+            make_private(home)
         with lock_home(home):
             if not is_vacant(home):
                 raise Conflict(say("{0} is there already", home), hint="choose another folder")
@@ -80,8 +81,7 @@ def _move_in(new: Path, home: Path) -> None:
         if each.name != HomeFile.KEYSTORE:
             each.rename(home / each.name)
     flush_folder(home)
-    (new / HomeFile.KEYSTORE).rename(home / HomeFile.KEYSTORE)
-    flush_folder(home)
+    rename(new / HomeFile.KEYSTORE, home / HomeFile.KEYSTORE)
     shutil.rmtree(home / SITE)
     flush_folder(home)
     with suppress(OSError):  # a parent that cannot be read is not ours

@@ -32,8 +32,9 @@ from p2pmed.node.joining.settling import ANYBODY, Village, is_refused, loyal, ow
 from p2pmed.node.laptops.issuing import own_credential
 from p2pmed.node.node import Node, open_node
 from p2pmed.sentences import say
-from p2pmed.storage.files import flush_folder, replace_file
+from p2pmed.storage.files import replace_file
 from p2pmed.storage.home import HomeFile, read_home
+from p2pmed.system.files import flush_folder
 from p2pmed.values import replace
 from p2pmed.wire import codec
 

@@ -30,9 +30,10 @@ from p2pmed.node.joining.folders import building, delete, is_vacant
 from p2pmed.node.laptops import issuing, villages
 from p2pmed.node.node import open_node
 from p2pmed.sentences import say
-from p2pmed.storage import disks
-from p2pmed.storage.files import flush_folder, read_file, replace_file
+from p2pmed.storage.files import read_file, replace_file
 from p2pmed.storage.home import HomeFile
+from p2pmed.system import drives
+from p2pmed.system.files import flush_folder
 from p2pmed.values import replace
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
@@ -165,7 +166,7 @@ class FirstRun:
     def plugged(self) -> list[str]:
         """The sticks with the root key that are in this machine, also under another name."""
         folder = issuing.root_folder(issuing.own_credential(self.home).network)
-        places = dict.fromkeys((*self._progress().sticks, *map(str, disks.sticks())))
+        places = dict.fromkeys((*self._progress().sticks, *map(str, drives.sticks())))
         return [each for each in places if os.path.exists(Path(each) / folder)]
 
     def words(self) -> tuple[str, str]:

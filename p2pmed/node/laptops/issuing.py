@@ -33,10 +33,11 @@ from p2pmed.identity.manifest import open_manifest
 from p2pmed.node.home import setup
 from p2pmed.node.home.daily_backup import PLUG, ROOT_FOLDER
 from p2pmed.sentences import say
-from p2pmed.storage import disks
-from p2pmed.storage.disks import share_a_disk
-from p2pmed.storage.files import disk_error, flush_folder, read_file, replace_file
+from p2pmed.storage.files import disk_error, read_file, replace_file
 from p2pmed.storage.home import HomeFile, lock_home, read_home
+from p2pmed.system import drives
+from p2pmed.system.drives import share_a_disk
+from p2pmed.system.files import flush_folder
 from p2pmed.wire import codec
 
 FILE: Final = "issuing"
@@ -146,7 +147,7 @@ def renew_own(home: Path, keys: DeviceKeys, clerk: str, *, cheap: bool = False) 
     and ``CredentialError`` if that root key was retired.
     """
     own = own_credential(home)
-    folders = (stick / root_folder(own.network) for stick in disks.sticks())
+    folders = (stick / root_folder(own.network) for stick in drives.sticks())
     if (folder := next(filter(os.path.isdir, folders), None)) is None:
         raise ConfigError("no stick with the network's key is plugged in", hint=PLUG)
     root = setup.load_issuer(folder, clerk)

@@ -31,7 +31,7 @@ from p2pmed.node.home.setup import issue_answer
 from p2pmed.node.joining.settling import Village, own_village
 from p2pmed.node.laptops import issuing, villages
 from p2pmed.sentences import say
-from p2pmed.storage.files import flush_folder
+from p2pmed.system.files import flush_folder
 from p2pmed.transport.pairing import BEGUN_MAX, WRONG_MAX, Exchange, Grant, Stage, Window
 from p2pmed.values import Value
 

@@ -29,7 +29,7 @@ from p2pmed.node.home.rotation import DAMAGED
 from p2pmed.node.home.staff_files import DEFAULT_NAME
 from p2pmed.node.laptops.first_run import FirstRun, Step
 from p2pmed.node.laptops.pairing import Pairing, ended, pair
-from p2pmed.storage.disks import share_a_disk, sticks
+from p2pmed.system.drives import share_a_disk, sticks
 from p2pmed.web.guard import HOST, host_fault, is_ours
 from p2pmed.web.pages.languages import chosen
 from p2pmed.web.pages.site import HERE, LANGUAGE, Site, static_file, templates_in

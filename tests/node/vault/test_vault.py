@@ -2,9 +2,6 @@
 
 from __future__ import annotations
 
-import os
-import signal
-import socket
 import subprocess
 import sys
 import threading
@@ -28,8 +25,8 @@ from p2pmed.medical.record.vault import core as vault_core
 from p2pmed.medical.record.vault import messages as m
 from p2pmed.medical.record.vault.core import VaultCore
 from p2pmed.medical.record.vault.face import KeptBox, Vault, inside
-from p2pmed.medical.runtime.vault.child import HEAD_BYTES, spawn
-from p2pmed.medical.runtime.vault.program import serve
+from p2pmed.medical.runtime.vault.child import spawn
+from p2pmed.system.child import GREETING, HEAD_BYTES
 
 ENTROPY = SystemEntropy()
 WORDS = "a row of six words"
@@ -244,7 +241,7 @@ def test_killing_the_child_locks(monkeypatch: pytest.MonkeyPatch) -> None:
     made = spawn()
     begin(made)
     child = made._ask.__self__  # type: ignore[attr-defined]
-    os.kill(child.pid, signal.SIGKILL)
+    child.process.kill()
     for _ in range(2):
         with pytest.raises(Locked, match="gone"):
             made.lend([BOX])
@@ -255,24 +252,19 @@ def test_ending_ends_the_process() -> None:
     """After ``end`` the kernel has no such process any more."""
     made = spawn()
     begin(made)
-    pid = made._ask.__self__.pid  # type: ignore[attr-defined]
+    pid = made._ask.__self__.process.pid  # type: ignore[attr-defined]
     made.end()
     assert not Path(f"/proc/{pid}").exists()
 
 
-def test_the_program_ends_with_its_socket_and_at_rubbish() -> None:
+def test_the_program_ends_with_its_pipe_and_at_rubbish() -> None:
     """No parent, or one that talks nonsense: the program returns."""
     for sent in (b"", b"\xff" * HEAD_BYTES, (3).to_bytes(HEAD_BYTES, "big") + b"abc"):
-        ours, theirs = socket.socketpair()
-        serving = threading.Thread(target=serve, args=(theirs,))
-        serving.start()
-        with ours:
-            ours.sendall(sent)
-            if sent:
-                serving.join(5)
-        serving.join(5)
-        assert not serving.is_alive()
-        theirs.close()
+        words = [sys.executable, "-m", "p2pmed.medical.runtime.vault.program"]
+        with subprocess.Popen(words, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as program:
+            program.stdin.write(sent)
+            program.stdin.flush() if sent else program.stdin.close()
+            assert (program.stdout.read(), program.wait()) == (GREETING, 0)
 
 
 def test_several_threads_may_ask() -> None:
@@ -299,7 +291,7 @@ def test_the_child_is_shielded() -> None:
     """Its core limit is nothing, and only root may look at its memory."""
     made = spawn()
     begin(made)
-    pid = made._ask.__self__.pid  # type: ignore[attr-defined]
+    pid = made._ask.__self__.process.pid  # type: ignore[attr-defined]
     limits = Path(f"/proc/{pid}/limits").read_text()
     line = next(line for line in limits.splitlines() if line.startswith("Max core file size"))
     made.end()
@@ -310,10 +302,10 @@ def test_memory_is_not_locked_where_that_leaves_no_room_to_work_in() -> None:
     """A locked process may take no more than its limit: then no passphrase could be stretched."""
     program = (
         "from pathlib import Path\n"
-        "from p2pmed.aio import hardening\n"
+        "from p2pmed.system import memory\n"
         "from p2pmed.identity.stretching import USUAL, stretch\n"
-        "hardening.ROOM_BYTES = 1 << 60  # more than any limit allows\n"
-        "print(hardening.shield(lock_memory=True)['memory'])\n"
+        "memory.ROOM_BYTES = 1 << 60  # more than any limit allows\n"
+        "print(memory.shield(lock_memory=True)['memory'])\n"
         "stretch('words', salt=bytes(16), cost=USUAL)\n"
         "lines = Path('/proc/self/status').read_text().splitlines()\n"
         "print(next(line.split()[1] for line in lines if line.startswith('VmLck')))\n"
@@ -326,7 +318,7 @@ def test_a_session_says_whether_its_memory_is_locked() -> None:
     """What the vault's process achieved, as the kernel tells it of that process."""
     made = spawn()
     begun = begin(made)
-    pid = made._ask.__self__.pid  # type: ignore[attr-defined]
+    pid = made._ask.__self__.process.pid  # type: ignore[attr-defined]
     lines = Path(f"/proc/{pid}/status").read_text().splitlines()
     locked_kib = next(int(line.split()[1]) for line in lines if line.startswith("VmLck"))
     made.end()

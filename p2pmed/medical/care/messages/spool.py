@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Final
 
 from p2pmed.medical.care.messages.understanding import CHARS_MAX, is_same_number
-from p2pmed.storage.files import flush_folder
+from p2pmed.system.files import flush, flush_folder, rename
 from p2pmed.wire.codec import Wire
 from p2pmed.wire.text import composed
 
@@ -74,7 +74,7 @@ class Spool:
         with path.open("wb") as file:
             file.write(_encoded(text))
             file.flush()
-            os.fsync(file.fileno())
+            flush(file.fileno())
         path.chmod(0o644)  # the daemon is another user; its folder keeps the rest out
         flush_folder(path.parent)
 
@@ -105,13 +105,12 @@ class Spool:
                         file.seek(0)
                         file.write(raw)
                         file.truncate()
-                        os.fsync(file.fileno())
+                        flush(file.fileno())
         return keep
 
     def release(self, staged: Path) -> None:
         """Hand a staged message to the daemon."""
-        staged.rename(staged.with_name(staged.name[1:]))
-        flush_folder(staged.parent)
+        rename(staged, staged.with_name(staged.name[1:]))
 
     def delete(self, *paths: Path) -> None:
         """Delete files of the spool."""

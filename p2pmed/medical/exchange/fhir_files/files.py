@@ -16,7 +16,7 @@ from p2pmed.errors import Conflict, Invalid, NotFound
 from p2pmed.medical.exchange.fhir_files.sources import ENDINGS
 from p2pmed.sentences import say
 from p2pmed.storage.files import disk_error
-from p2pmed.storage.system import PRIVATELY
+from p2pmed.system.files import PRIVATELY
 
 PLAIN: Final = ".json"
 PACKED: Final = ".json.gz"

@@ -32,8 +32,8 @@ from p2pmed.errors import ConfigError, DiskFull
 from p2pmed.identity.release import version_order
 from p2pmed.node.functions import GROUP
 from p2pmed.sentences import say
-from p2pmed.storage.files import disk_error, flush_folder, replace_file
-from p2pmed.storage.system import room
+from p2pmed.storage.files import disk_error, replace_file
+from p2pmed.system.files import flush_folder, room
 from p2pmed.values import Value
 
 VERSIONS: Final = "versions"

@@ -28,9 +28,9 @@ from types import FrameType
 from typing import Final
 
 import p2pmed
-from p2pmed.aio.hardening import die_with_parent
 from p2pmed.errors import DecodeError
 from p2pmed.storage.files import read_file, replace_file
+from p2pmed.system.processes import die_with_parent
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Text, Wire
 

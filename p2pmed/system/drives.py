@@ -18,14 +18,19 @@ from typing import Final
 
 from p2pmed.errors import ConfigError
 
+if sys.platform == "win32":
+    from p2pmed.system import windows
+
 STICKS: Final = tuple(map(Path, ("/media", "/run/media", "/mnt", "/Volumes")))
 """Where systems mount sticks and other disks (FHS 3.0, 3.11 and 3.12; udisks; macOS)."""
 MOUNTS: Final = Path("/proc/self/mountinfo")
 DEVICES: Final = Path("/sys/dev/block")
 
-SHARES: Final = frozenset({"nfs", "nfs4", "cifs", "smb3", "smbfs", "afs", "ceph", "fuse.sshfs"})
+SHARES: Final = frozenset(
+    {"nfs", "nfs4", "cifs", "smb", "smb3", "smbfs", "afs", "ceph", "fuse.sshfs"}
+)
 """SQLite's log needs memory that all its readers share: sqlite.org/wal.html."""
-FAT: Final = frozenset({"vfat", "msdos", "exfat"})
+FAT: Final = frozenset({"vfat", "msdos", "exfat", "fat", "fat32"})
 """They keep no permissions, even if the mount's options show some."""
 
 
@@ -34,7 +39,7 @@ def share_a_disk(one: Path, other: Path) -> bool:
 
     ``other`` need not exist yet, like the home that a backup is to be restored to.
     """
-    other = next(each for each in (other, *other.absolute().parents) if each.exists())
+    other = next((each for each in (other, *other.absolute().parents) if each.exists()), other)
     if one.stat().st_dev == other.stat().st_dev:
         return True
     return not disks_of(one).isdisjoint(disks_of(other))
@@ -43,7 +48,7 @@ def share_a_disk(one: Path, other: Path) -> bool:
 def mount_of(folder: Path) -> Path:
     """Where the file system that ``folder`` is in was mounted."""
     place = folder.resolve()
-    while not os.path.ismount(place):
+    while place != place.parent and not os.path.ismount(place):
         place = place.parent
     return place
 
@@ -62,9 +67,9 @@ def must_keep_a_home(folder: Path, *, mounts: Path = MOUNTS) -> None:
 def disks_of(folder: Path, *, mounts: Path = MOUNTS, devices: Path = DEVICES) -> frozenset[str]:
     """Names of the whole disks under ``folder``; empty where the system does not tell."""
     _, source = _mounted_at(mount_of(folder), mounts)
-    if sys.platform == "win32":
-        return frozenset()
     try:
+        if sys.platform == "win32":
+            return frozenset({str(windows.disk_number(source))})
         number = os.stat(source).st_rdev
         return _whole_disks(devices / f"{os.major(number)}:{os.minor(number)}")
     except OSError:  # no device: memory, or a network share
@@ -73,15 +78,18 @@ def disks_of(folder: Path, *, mounts: Path = MOUNTS, devices: Path = DEVICES) ->
 
 def sticks(*, mounts: Path = MOUNTS) -> list[Path]:
     """Where sticks and other disks are mounted now; a share that is gone would hold us up."""
+    if sys.platform == "win32":
+        return windows.drives()
     if mounts.exists():
         found = [Path(place) for place, kind, _ in _table(mounts) if kind not in SHARES]
         return [path for path in found if any(map(path.is_relative_to, STICKS))]
-    below = [path for place in STICKS for path in (place, *place.glob("*"), *place.glob("*/*"))]
-    return [path for path in below if os.path.ismount(path)]
+    return [path for place in STICKS for path in place.glob("*") if os.path.ismount(path)]
 
 
 def _mounted_at(place: Path, mounts: Path) -> tuple[str, str]:
     """Type and device of what is mounted at ``place``: the last, where several are (proc(5))."""
+    if sys.platform == "win32":
+        return windows.file_system(place), place.drive
     try:
         found = [(kind, source) for path, kind, source in _table(mounts) if path == str(place)]
     except OSError:

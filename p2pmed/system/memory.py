@@ -5,7 +5,7 @@ never raises: a clinic's old kernel must not stop a node.
 
 What Python cannot do: overwrite a ``bytes`` object, or know how many copies of it were made on
 the way. Only the end of a process surely gives its memory back, which is why secrets that open
-records live in one that can be ended (``node/vault``). Memory of this process that was swapped
+records live in one that can be ended (the key vault). Memory of this process that was swapped
 out before it was locked, or a laptop that was put to sleep with its memory on disk, is the
 operating system's: use an encrypted disk.
 """
@@ -15,13 +15,10 @@ from __future__ import annotations
 import contextlib
 import ctypes
 import mmap
-import signal
+import os
 import sys
-import time
-from collections.abc import Callable
 from typing import Final
 
-PR_SET_PDEATHSIG: Final = 1
 PR_SET_DUMPABLE: Final = 4
 MCL_CURRENT: Final = 1
 MCL_FUTURE: Final = 2
@@ -50,26 +47,28 @@ def shield(*, lock_memory: bool = False) -> dict[str, bool]:
     return done
 
 
-def slept_s() -> float:
-    """Seconds for which this machine was suspended since it started; 0 where nobody can say.
+def limit(*, memory: int, seconds: int) -> None:
+    """Bound this process's bytes and processor time. macOS enforces no bound on memory."""
+    if sys.platform == "win32":
+        from p2pmed.system.windows import JOB_MEMORY, JOB_TIME, put_in_job
 
-    The boot-time clock counts sleep and the monotonic one does not (Linux).
-    """
-    if sys.platform != "linux":
-        return 0.0
-    return time.clock_gettime(time.CLOCK_BOOTTIME) - time.clock_gettime(time.CLOCK_MONOTONIC)
+        put_in_job(os.getpid(), JOB_MEMORY | JOB_TIME, memory=memory, seconds=seconds)
+        return
+    import resource
+
+    limits = {resource.RLIMIT_CPU: seconds}
+    if sys.platform != "darwin":
+        limits[resource.RLIMIT_DATA] = memory
+    for name, most in limits.items():
+        most = min([most, *(e for e in resource.getrlimit(name) if e != resource.RLIM_INFINITY)])
+        resource.setrlimit(name, (most, most))
 
 
-def die_with_parent(*, at_once: bool = False) -> Callable[[], None] | None:
-    """What a child does before it begins, so that it is ended when this process dies (Linux)."""
-    if not sys.platform.startswith("linux"):
-        return None
-    libc = ctypes.CDLL(None)  # loaded here: between fork and exec little is allowed
-
-    def ask() -> None:
-        libc.prctl(PR_SET_PDEATHSIG, signal.SIGKILL if at_once else signal.SIGTERM, 0, 0, 0)
-
-    return ask
+def trim() -> None:
+    """Give freed memory back to the kernel, where the C library can."""
+    if sys.platform == "linux":
+        with contextlib.suppress(OSError, AttributeError):
+            ctypes.CDLL(None).malloc_trim(0)
 
 
 def _prctl(option: int, value: int) -> bool:

@@ -1,0 +1,67 @@
+"""Waiting for a socket on any event loop: Windows' default loop has no ``add_reader``."""
+
+from __future__ import annotations
+
+import asyncio
+import select
+import socket
+import struct
+import sys
+import threading
+from collections.abc import Callable
+from contextlib import suppress
+from typing import Final
+
+NO_LINGER: Final = struct.pack("HH" if sys.platform == "win32" else "ii", 1, 0)
+"""For ``SO_LINGER``: the kernel forgets a closed connection at once."""
+SHARE_PORT: Final[int] = getattr(
+    socket, "SO_REUSEPORT" if sys.platform == "darwin" else "SO_REUSEADDR"
+)
+"""The option with which several processes hear broadcasts on one UDP port."""
+
+
+def zone_name(index: int, name: str = "") -> str:
+    """An interface as it stands after the ``%`` of an IPv6 address; Windows takes only numbers."""
+    return str(index) if sys.platform == "win32" else name or socket.if_indextoname(index)
+
+
+def watch(watched: socket.socket, on_readable: Callable[[], None]) -> Callable[[], object]:
+    """Call ``on_readable`` in the loop whenever there is something to read or accept.
+
+    Returns what ends that; call it once, before the socket is closed.
+    """
+    loop = asyncio.get_running_loop()
+    try:
+        loop.add_reader(watched.fileno(), on_readable)
+    except NotImplementedError:
+        return _Watcher(watched, on_readable).stop
+    return lambda: loop.remove_reader(watched.fileno())
+
+
+class _Watcher:
+    """A thread that waits in ``select``, then until the loop has read, and so on."""
+
+    def __init__(self, watched: socket.socket, on_readable: Callable[[], None]) -> None:
+        self._watched, self._on_readable = watched, on_readable
+        self._loop = asyncio.get_running_loop()
+        self._ours, self._theirs = socket.socketpair()  # a byte: go on; closed: stop
+        self._thread = threading.Thread(target=self._wait, name="p2pmed-socket", daemon=True)
+        self._thread.start()
+
+    def _wait(self) -> None:
+        with self._theirs as told, suppress(RuntimeError):  # the loop was closed first
+            while told not in select.select([self._watched, told], [], [])[0]:
+                self._loop.call_soon_threadsafe(self._read)
+                told.recv(1)
+
+    def _read(self) -> None:
+        try:
+            if self._thread.is_alive():
+                self._on_readable()
+        finally:
+            if self._thread.is_alive():
+                self._ours.send(b".")
+
+    def stop(self) -> None:
+        self._ours.close()
+        self._thread.join()
