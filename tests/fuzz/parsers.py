@@ -934,7 +934,7 @@ if "care.messages" in FOLDERS:
                 with suppress(OSError, ValueError):  # no file has such a name
                     (inbox / f"IN{os.fsdecode(name).replace('/', '')}").write_bytes(text)
             try:
-                return [codec.encode(each) for each, _ in Spool(folder).arrived(0)]
+                return [codec.encode(each) for each, *_ in Spool(folder).arrived(0)]
             except P2pmedError as error:
                 raise AssertionError("one message would stop all behind it") from error
 

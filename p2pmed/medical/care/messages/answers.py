@@ -117,6 +117,8 @@ class UnsortedMessage(Discreet, kw_only=True):
     """Whether a word or a number in it may mean danger."""
     doubted: bool = False
     """Whether the number was called wrong, or may not have been the patient's when it was sent."""
+    may_be_half: bool = False
+    """Whether it is a reading that came without the headers that would show a lost first part."""
 
 
 class Unsorted(Discreet):

@@ -19,7 +19,7 @@ from p2pmed.medical.care.messages import resources as fhir
 from p2pmed.medical.care.messages.danger_words import is_about_the_frail, names_danger
 from p2pmed.medical.care.messages.due import AHEAD_DAYS, Occasions
 from p2pmed.medical.care.messages.resources import TEXTED
-from p2pmed.medical.care.messages.rows import ERASED, HEEDED, IN, NUMBER
+from p2pmed.medical.care.messages.rows import BARE, ERASED, HEEDED, IN, NUMBER
 from p2pmed.medical.care.messages.spool import Arrived, Spool
 from p2pmed.medical.care.messages.understanding import dialled, is_same_number, understand
 from p2pmed.medical.care.monitoring.service import Line
@@ -71,13 +71,14 @@ class Inbox:
         desk = self._node.desk
         arrived = await asyncio.to_thread(list, spool.arrived(desk.clock.wall_ms()))
         arrived = arrived[: max(0, WAITING_MAX - len(self.keys()))] if arrived else []
-        for message, parts in arrived:
+        for message, parts, has_headers in arrived:
             key = self._occasions.key(parts[0].name, message.text)
             IN.put(desk.disk, key, self.sealed(codec.encode(message)))
+            BARE.put(desk.disk, key, None if has_headers else b"\1")
+            NO_HEADERS.put(desk.disk, b"", None if has_headers else b"\1")
         if arrived:
-            NO_HEADERS.put(desk.disk, b"", None if spool.has_headers else b"\1")
             await desk.flush()
-            await asyncio.to_thread(spool.delete, *(e for _, parts in arrived for e in parts))
+            await asyncio.to_thread(spool.delete, *(e for _, parts, _ in arrived for e in parts))
 
     def sealed(self, raw: bytes) -> bytes:
         """``raw``, wrapped to this device."""
@@ -104,7 +105,7 @@ class Inbox:
 
     def _unstage(self, key: bytes) -> None:
         self.urgent.discard(key)
-        for table in (IN, HEEDED):
+        for table in (IN, HEEDED, BARE):
             table.put(self._node.desk.disk, key, None)
 
     async def forget_erased(self) -> None:
@@ -131,6 +132,11 @@ class Inbox:
             await self._node.views.refresh(DAYS, patients=names)
         return any(occasions.is_doubted(e, message.sender, self.sent_ms(message)) for e in senders)
 
+    def may_be_half(self, key: bytes, message: Arrived) -> bool:
+        """Whether it has a reading, and nothing shows that words before it were not lost."""
+        is_bare = BARE.get(self._node.desk.disk, key)
+        return bool(is_bare and understand(message.text).numbers)
+
     async def sort(self) -> int:
         """File each new message whose number only one patient has; how many that were."""
         filed, desk = 0, self._node.desk
@@ -145,7 +151,8 @@ class Inbox:
                         await self.drop(key)
                         filed += 1
                         continue
-                if len(senders) == 1 and (said.wrong_number or not await self.is_doubted(message)):
+                is_clear = len(senders) == 1 and not self.may_be_half(key, message)
+                if is_clear and (said.wrong_number or not await self.is_doubted(message)):
                     await self.file(key, message, senders[0])
                     filed += 1
                     continue

@@ -8,6 +8,7 @@ sms.o   patient (16) + key (10)     its ``Fate`` (1), and since when (8). The ke
                                     of the occasion, and stands in the name of the spool's file
 sms.i   keyed hash (10)             a message that came and is in no record, wrapped to the device
 sms.w   the same hash               that this message has suspended the consents of its number
+sms.b   the same hash               that it came without the headers that show a missing part
 sms.n   patient (16)                the patient's number, wrapped to the device
 sms.x   hash (10)                   the same of an erased patient, until what came from it is gone
 ======  ==========================  ==========================================================
@@ -31,6 +32,7 @@ MODEM: Final = LocalTable(b"sms.m", erased="never")
 OUT: Final = LocalTable(b"sms.o", erased="patient")
 IN: Final = LocalTable(b"sms.i", erased="hook")
 HEEDED: Final = LocalTable(b"sms.w", erased="hook")
+BARE: Final = LocalTable(b"sms.b", erased="hook")
 NUMBER: Final = LocalTable(b"sms.n", erased="patient")
 ERASED: Final = LocalTable(b"sms.x", erased="hook")
 KEY_BYTES: Final = 10

@@ -494,6 +494,7 @@ class Messages:
                     came=Moment(self._inbox.sent_ms(message)),
                     urgent=key in self._inbox.urgent,
                     doubted=await self._inbox.is_doubted(message),
+                    may_be_half=self._inbox.may_be_half(key, message),
                     text=message.text,
                     patients=tuple(
                         Sender(patient=e.patient, name=e.name, birth_date=e.birth_date)

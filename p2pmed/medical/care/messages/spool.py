@@ -53,8 +53,6 @@ class Spool:
 
     def __init__(self, folder: str) -> None:
         self._folder = Path(folder)
-        self.has_headers: bool | None = None
-        """Whether the last message of ``arrived`` said which parts it has; ``None`` before one."""
 
     def unusable(self) -> str:
         """The first of its folders that is missing, or in which we may not write."""
@@ -119,8 +117,8 @@ class Spool:
         for folder in dict.fromkeys(each.parent for each in paths):
             flush_folder(folder)
 
-    def arrived(self, now_ms: int) -> Iterator[tuple[Arrived, list[Path]]]:
-        """The messages in the inbox, each with the files of its parts."""
+    def arrived(self, now_ms: int) -> Iterator[tuple[Arrived, list[Path], bool]]:
+        """The messages in the inbox, each with its files and whether they have headers."""
         messages: list[list[Path]] = []
         begun: dict[tuple[str, str], list[Path]] = {}
         paths = (e for e in (self._folder / "inbox").iterdir() if e.name.startswith("IN"))
@@ -138,12 +136,13 @@ class Spool:
                 match = _CAME.fullmatch(parts[0].name)
                 sent, sender = (match[1], _storable(match[3][:40])) if match else ("", "")
                 files = [_contents(each) for each in parts]
-                self.has_headers = files[0].startswith(_DETAIL)
-                whole = _detailed(files[0]) if self.has_headers else _joined(parts, files)
+                has_headers = files[0].startswith(_DETAIL)
+                whole = _detailed(files[0]) if has_headers else _joined(parts, files)
                 # A character may be cut in two between parts.
                 whole = whole.encode("utf-16", "surrogatepass").decode("utf-16", "replace")
                 text = _storable(whole[:CHARS_MAX])
-                yield Arrived(sender=sender, sent=sent, came_ms=written_ms, text=text), parts
+                message = Arrived(sender=sender, sent=sent, came_ms=written_ms, text=text)
+                yield message, parts, has_headers
 
 
 def _encoded(text: str) -> bytes:

@@ -19,7 +19,8 @@ OCCASIONS: Final = {
     "reading": say("A reading from home is late"),
     "vaccine": say("Late for a vaccine"),
 }
-NO_HEADERS = say("Half a message can pass for a whole one. Set inboxformat = detail for Gammu.")
+NO_HEADERS = say("Each reading waits for a person until Gammu has inboxformat = detail.")
+HALF: Final = say("This may be only the end of a longer message: ask whose reading it is.")
 URGENT: Final = say("This message may be urgent: call now")
 WHY: Final = {
     "no-modem": "",
@@ -96,5 +97,6 @@ def unsorted(answer: Mapping[str, Any]) -> list[str]:
         lines.append(_line(each["message"][:8], each["sender"], each["text"] or say("(no text)")))
         lines += [say("  {0}", URGENT)] * bool(each.get("urgent"))
         lines += [say("  {0}", WHY["wrong-number"])] * bool(each.get("doubted"))
+        lines += [say("  {0}", HALF)] * bool(each.get("may_be_half"))
         lines += (say("  {0}", _line(e["patient"][:8], e["name"])) for e in each["patients"])
     return lines or [say("No message waits.")]

@@ -89,8 +89,8 @@ async def test_a_missing_part_shows_wherever_it_was(tmp_path, lost, text):
     async with daemon(tmp_path):
         await until(lambda: not any(tmp_path.glob("modem/sms/1/*")), "the daemon")
     spool = Spool(str(tmp_path / "spool"))
-    assert "|".join(each.text for each, _ in spool.arrived(0)) == text.format(*parts, gap=GAP)
-    assert spool.has_headers
+    assert "|".join(each.text for each, *_ in spool.arrived(0)) == text.format(*parts, gap=GAP)
+    assert all(has_headers for *_, has_headers in spool.arrived(0))
 
 
 async def test_reminders_leave_once_and_a_reading_raises_an_alarm_on_today(make_home, tmp_path):

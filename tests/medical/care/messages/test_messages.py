@@ -46,12 +46,20 @@ async def expected(node, name, phone, language=None):
     return patient
 
 
-def comes(spool, *parts, sender="+95" + NUMBER[3:]):
+def comes(spool, *parts, sender="+95" + NUMBER[3:], headers=True):
     """As the daemon writes a message, a few seconds ago."""
     serial = next(SERIALS)
-    for number, text in enumerate(parts):
+    files = [text.encode("utf-16") for text in parts]
+    if headers:
+        sections = (
+            f"[SMSBackup{at:03}]\nText00 = {text.encode('utf-16-be').hex()}\nCoding = Unicode\n"
+            f"UDH = 05000301{len(parts):02X}{at + 1:02X}\n"
+            for at, text in enumerate(parts)
+        )
+        files = ["\n".join(("; This file format was designed for Gammu", *sections)).encode()]
+    for number, content in enumerate(files):
         path = spool / "inbox" / f"IN20000101_000000_{serial:02}_{sender}_{number:02}.txt"
-        path.write_text(text, encoding="utf-16")
+        path.write_bytes(content)
         os.utime(path, (earlier := path.stat().st_mtime - 1_000 + serial, earlier))
 
 
@@ -536,7 +544,7 @@ async def test_a_number_that_may_be_anothers_files_nothing(opened_at, tmp_path):
         comes(spool, text)
         await texts.receive()
     await texts.agree(mei, Tongue.EN)
-    comes(spool, "my husband has ", "150/95")
+    comes(spool, "my husband has ", "150/95", headers=False)
     min((spool / "inbox").iterdir()).unlink()
     await texts.receive()
     found = [(e.text, e.urgent, e.doubted) for e in (await texts.unsorted()).messages]
@@ -546,13 +554,27 @@ async def test_a_number_that_may_be_anothers_files_nothing(opened_at, tmp_path):
     assert not (await node.monitoring.show(mei)).readings
 
 
+async def test_a_reading_without_headers_waits_for_a_person(opened_at, tmp_path):
+    """Gammu's format ``unicode`` saves a lone last part as it saves a whole message."""
+    node = await opened_at("clinic")
+    mei, spool = await expected(node, "Mei", NUMBER, "en"), await with_modem(node, tmp_path / "s")
+    comes(spool, "BP 190/120", headers=False)
+    comes(spool, "pulse 70")
+    await node.messages.receive()
+    [waiting] = (await node.messages.unsorted()).messages
+    assert (waiting.text, waiting.urgent, waiting.may_be_half) == ("BP 190/120", True, True)
+    assert len((await node.monitoring.show(mei)).readings) == 1
+    await node.messages.sort(waiting.message.hex(), patient=mei)
+    assert len((await node.monitoring.show(mei)).readings) == 2
+
+
 def test_a_character_that_is_cut_between_two_parts_is_joined(tmp_path):
     """An emoji is two units of UTF-16."""
     (tmp_path / "inbox").mkdir()
     for number, text in enumerate(("help \ud83d", "\ude2d")):
         path = tmp_path / "inbox" / f"IN20000101_000000_00_1_{number:02}.txt"
         path.write_bytes(text.encode("utf-16", "surrogatepass"))
-    assert [each.text for each, _ in Spool(str(tmp_path)).arrived(0)] == ["help \U0001f62d"]
+    assert [each.text for each, *_ in Spool(str(tmp_path)).arrived(0)] == ["help \U0001f62d"]
 
 
 async def test_the_computers_of_one_clinic_share_the_list(opened_at, meet, tmp_path):
