@@ -113,6 +113,8 @@ class SqliteDisk:
         """The ballast is spent or could not be had: refuse new records, keep voting."""
         self.damaged = 0
         """How many damaged rows the check at its opening found and could not correct."""
+        self.holds_erased = False
+        """Something that a commit erased is still in the WAL, which another connection reads."""
         self._writer = writer
         self._raw = raw
         self._reader, self._rows = reader, Reader(reader)
@@ -358,7 +360,8 @@ class SqliteDisk:
             folded.append(not busy)
 
         await on_thread(self._writer, self._raw, fold)
-        return folded == [True]
+        self.holds_erased = folded != [True]
+        return not self.holds_erased
 
     def _fold_later(self) -> None:
         loop = asyncio.get_running_loop()

@@ -31,6 +31,7 @@ from functools import partial
 from itertools import islice
 from typing import Final
 
+from p2pmed.engine import Instant
 from p2pmed.errors import LocalProtocolError
 from p2pmed.functions.hooks import Erased
 from p2pmed.kinds.erasable import has_erasable
@@ -71,6 +72,8 @@ the receipt to sign once the patient is deleted from them."""
 VIEWED: Final = b"viewed "
 """Row of ``Space.LOCAL``, before a log's key: no gap of it was filled since the views began it."""
 HEARD_MAX: Final = 1_000_000
+AGAIN_MS: Final = 1_000
+"""Between two looks whether a reader of the database, such as a backup, has let erased bytes go."""
 
 
 def medical_rules(
@@ -194,8 +197,16 @@ class Shredding(Erasures):
                     self._ask_again(turn, entry)
                 elif entry.kind in SHREDDING:
                     self._forget(turn, entry)
-        open_ones = [who for who, heard in self._heard.items() if not all(heard.values())]
-        self._look(turn, open_ones)
+        self._look_at_unanswered(turn)
+
+    def on_deadline(self, turn: Turn) -> None:
+        """Sign the receipts that had to wait for the disk."""
+        if turn.due(self.deadline):
+            self.deadline = None
+            self._look_at_unanswered(turn)
+
+    def _look_at_unanswered(self, turn: Turn) -> None:
+        self._look(turn, [who for who, heard in self._heard.items() if not all(heard.values())])
 
     def _ask_again(self, turn: Turn, shred: Entry) -> None:
         """A receipt that a block ordered before the word it speaks of was refused: say it again."""
@@ -352,6 +363,9 @@ class Shredding(Erasures):
         self, turn: Turn, patient: bytes, shreds: Iterable[bytes], erased: int, left: int
     ) -> None:
         """Say that it is done: nothing of it is on this disk any more."""
+        if getattr(self._disk, "holds_erased", False):  # only a disk with files can
+            self.deadline = Instant(turn.now + AGAIN_MS)
+            return
         registration = patient_row(self._state(), patient)
         in_views = not self._erase_views(patient)
         for shred in shreds:

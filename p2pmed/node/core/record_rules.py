@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from typing import Final
 
+from p2pmed.engine import Instant
 from p2pmed.kinds.registry import Registry
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.logs import Logs
@@ -50,6 +51,10 @@ class Erasures:
 
     def __init__(self, context: ErasureContext) -> None:
         self.mending = Mending(context.disk, context.logs, self.covers)
+        self.deadline: Instant | None = None
+
+    def on_deadline(self, turn: Turn) -> None:
+        """Called at every deadline of the node."""
 
     def kept(self, entry: Entry) -> Entry:
         """``entry`` as it is to be stored."""

@@ -206,6 +206,7 @@ class Replica:
             self.attaching,
             self.snapshots,
             self.scrubbing,
+            self.shredding,
         )
         self.ledgers.resume()
 
@@ -399,6 +400,7 @@ class Replica:
             self.admission.deadline,
             self.attaching.deadline,
             self.snapshots.deadline,
+            self.shredding.deadline,
             self.flushes.deadline,
         )
 

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import asyncio
 import json
+import sqlite3
 from collections.abc import Awaitable, Callable
-from contextlib import suppress
+from contextlib import closing, suppress
 from pathlib import Path
 from typing import Any
 
@@ -356,3 +357,20 @@ async def test_erasure_reaches_what_other_places_hold_under_other_names(
         assert "Amoxicillin" not in seen.medicine
         assert seen.patient == ""
     assert len(clinic.erasure.known()) == 1
+
+
+async def test_no_receipt_comes_while_a_backup_keeps_the_keys_in_the_log(opened_at: Any) -> None:
+    """SQLite cannot empty its log under a reader. Other work goes on meanwhile."""
+    clinic = await opened_at("clinic")
+    patient, _ = await clinic.patients.register(person(clinic, FAMILY))
+    key = (await clinic.patients.add(condition("B20"), patient=patient)).entry.loose
+    folder = clinic.sessions.folder
+    with closing(sqlite3.connect(folder / "node.db")) as backup:
+        backup.execute("BEGIN").execute("SELECT count(*) FROM bulk").fetchall()
+        await clinic.erasure.shred(patient, reason=ShredReason.UNLAWFUL, staff=two(clinic))
+        for family in ("Li", "Zhao", "Wang"):
+            await clinic.patients.register(person(clinic, family))
+        assert key in (folder / "node.db-wal").read_bytes()
+        assert not told(clinic.erasure.known(patient)[0])
+    await answered(clinic, patient)
+    assert not any(key in (folder / name).read_bytes() for name in ("node.db", "node.db-wal"))

@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+from p2pmed.identity.stretching import CHEAP
 from p2pmed.medical import Demographics, PatientName
 from p2pmed.medical.care.messages.texts import Occasion
 from p2pmed.medical.record.access.recall_contacts import kept_lots
 from p2pmed.medical.record.searches import SEARCHES
+from p2pmed.medical.record.shredding import ShredReason
+from p2pmed.world import Space
+from tests.medical.patient.erasure.test_erasure import answered
 
 GTIN, PHONE = "09506000134352", "+959555011201"
 
@@ -16,7 +20,8 @@ async def _treated_and_gone(opened_at, **how):
     who = Demographics(
         patient=node.patients.new_pseudonym(), names=(PatientName(text="Hla"),), phone=PHONE
     )
-    patient = (await node.patients.register(who))[0]
+    enrolled = await node.cards.enrol(who, cost=CHEAP)
+    patient = enrolled.patient
     await node.drugs.commission(GTIN, "L1", "2090-03-31", ["A"])
     await node.drugs.dispense(GTIN, "A", patient, because="asked")
     await node.medicines.add("Zinc 20 mg tablet")
@@ -24,7 +29,7 @@ async def _treated_and_gone(opened_at, **how):
     await node.medicines.give(patient, "Zinc 20 mg tablet", "1", times=1, days=5, because="asked")
     [grant] = node.consent.readers(patient)
     await node.consent.withdraw(patient, grant.grant, own=True, **how)
-    return node, patient
+    return node, patient, enrolled.card.text
 
 
 async def _recall(node, opened_at, meet):
@@ -40,7 +45,7 @@ async def _listed(node):
 
 
 async def test_name_and_telephone_show_for_a_recall_only_and_are_audited(opened_at, meet):
-    node, patient = await _treated_and_gone(opened_at)
+    node, patient, _ = await _treated_and_gone(opened_at)
     assert await _listed(node) == [("", "")]
     assert not (await node.messages.due()).people
     await _recall(node, opened_at, meet)
@@ -55,8 +60,22 @@ async def test_name_and_telephone_show_for_a_recall_only_and_are_audited(opened_
 
 
 async def test_nothing_is_kept_of_a_patient_who_declines(opened_at, meet):
-    node, _ = await _treated_and_gone(opened_at, no_recall_calls=True)
+    node, *_ = await _treated_and_gone(opened_at, no_recall_calls=True)
     await _recall(node, opened_at, meet)
     assert await _listed(node) == [("", "")]
     assert not (await node.messages.due()).people
     assert not list(kept_lots(node))
+
+
+async def test_the_contact_is_erased_with_the_patient(opened_at, meet):
+    node, patient, card = await _treated_and_gone(opened_at)
+    files = [node.sessions.folder / name for name in ("node.db", "node.db-wal")]
+    sealed = node.desk.disk.get(Space.LOCAL, b"recall contact." + patient)[:64]
+    assert any(sealed in each.read_bytes() for each in files)
+    async with node.cards.present(card) as hand:
+        await node.erasure.shred(patient, reason=ShredReason.UNLAWFUL, by=hand)
+    await answered(node, patient)
+    assert not any(sealed in each.read_bytes() for each in files)
+    await _recall(node, opened_at, meet)
+    assert ("Hla", PHONE) not in await _listed(node)
+    assert not (await node.messages.due()).people
