@@ -268,13 +268,14 @@ async def _watch(parsed: argparse.Namespace, url: str, status: Mapping[str, Any]
     from p2pmed.node.home.backup import is_running
 
     whole = status["entries"] + sum(status["ledgers"].values())
+    height = min(status["height"], status["ledgers"].get(status["ledger"], 0))
     async with Database(url) as database:
         with progress_bar(quiet=parsed.json) as report:
             while True:
                 there = await progress(database)
                 done = there["transactions"] + there["blocks"]
                 shown = there["views_height"]  # a seat that is behind may write them first
-                if done >= whole and shown is not None and shown >= status["height"]:
+                if done >= whole and shown is not None and shown >= height:
                     return there
                 report({"what": "transactions and blocks", "done": done, "of": whole})
                 await asyncio.sleep(LOOK_S)

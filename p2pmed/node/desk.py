@@ -234,7 +234,8 @@ class NodeDesk:
     def news_ms(self) -> int | None:
         """The time of the newest block, in milliseconds since 1970; ``None`` without a ledger."""
         home = self._node.inner.replica.home
-        return home.chain.time_ms if home and home.chain.height else None
+        has_blocks = home and (home.chain.height or home.founding.genesis.predecessor)
+        return home.chain.time_ms if home and has_blocks else None
 
     def neighbours_ms(self) -> int | None:
         """Most peers' time, if this machine's clock differs from it by more than a day."""
@@ -299,7 +300,8 @@ class NodeDesk:
             for log in logs
             if log.key.author == device and log.next_seq
         ]
-        here, state = (b"", self._node.ledger), self._node.final_state()
+        here = b"", *self.chains.relatives(self._node.ledger or b"")
+        state = self._node.final_state()
         named = (entry.envelope.ledger for entry in last if entry is not None)
         return any(each not in here and continued_in(state, each) not in here for each in named)
 

@@ -608,13 +608,19 @@ class Node(MedicalServices):
 
         The ledger is this node's own, or a former one for which the transaction was written.
         """
-        place = self.inner.replica.ledgers.moving.final_place(entry, self.final_height(entry))
+        place = self.inner.replica.ledgers.moving.final_place(entry, self._home_height(entry))
         return FinalPlace(*place) if place else None
 
     def final_height(self, entry: Entry) -> int | None:
         """The block height at which a transaction became final, or ``None``; cheaper than
         ``final_place``.
         """
+        home, height = self.inner.replica.home, self._home_height(entry)
+        if home and height == 0:
+            _, height = self.inner.replica.ledgers.moving.first_block(home, entry, 0)
+        return height
+
+    def _home_height(self, entry: Entry) -> int | None:
         home = self.inner.replica.home
         height = home.chain.height_of(entry) if home else None
         if home is None or height is None or height > home.durable_height:

@@ -294,6 +294,22 @@ class Chains:
         seats = epochs.at(genesis.predecessor_height + 1).validators if epochs else ()
         return [seat.node for seat in seats] == [genesis.validators[0].node]
 
+    def restarted_from(self, ledger: bytes) -> dict[bytes, int]:
+        """The ledgers that ``ledger`` continues by restarts, oldest first, and where each ends."""
+        line: dict[bytes, int] = {}
+        while self.is_restart(ledger):
+            genesis = self._known[ledger].founding.genesis
+            ledger = genesis.predecessor
+            line = {ledger: genesis.predecessor_height} | line
+        return line
+
+    def relatives(self, ledger: bytes) -> list[bytes]:
+        """All ledgers that restarts connect with ``ledger``, by generation: they are one mesh's."""
+        found = [next(iter(self.restarted_from(ledger)), ledger)]
+        for each in found:
+            found += filter(self.is_restart, self._successors.get(each, ()))
+        return found
+
     def is_forked(self, ledger: bytes) -> bool:
         """Whether two certified blocks at one height of a ledger have been seen."""
         return self._disk.get(Space.LOCAL, FORKED + ledger) is not None

@@ -172,5 +172,6 @@ def news_of(node: Node) -> dict[bytes, int]:
 def _county(node: Node) -> int | None:
     """The block of this ledger up to which a county has everything; ``None`` if none has told."""
     rows = node.inner.replica.anchoring.village_progress()
-    own = [row["executed"] for row in rows if node.ledger and row["ledger"] == node.ledger.hex()]
-    return own[0] if own and own[0] else None
+    ledger = node.ledger or b""
+    line = {each.hex() for each in (*node.desk.chains.restarted_from(ledger), ledger)}
+    return sum(row["executed"] for row in rows if row["ledger"] in line) or None

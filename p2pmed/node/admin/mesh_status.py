@@ -29,13 +29,15 @@ def mesh_status(node: Machine) -> dict[str, Any]:
     if home is None:
         return {"ledger": None, "programs": programs(node)}
     chains = node.inner.replica.chains
+    earlier = chains.restarted_from(home.ledger)
     return {
         "ledger": home.ledger.hex(),
         "name": home.founding.genesis.name,
         "engine": home.founding.genesis.engine,
         "liars": home.epoch.liars,
         "quorum": home.epoch.quorum,
-        "height": home.chain.height,
+        "height": home.chain.height + sum(earlier.values()),
+        "restarted_from": {ledger.hex(): height for ledger, height in earlier.items()},
         "checkpoint": str(
             mark_of(Checkpoint(home.chain.epoch, home.chain.height, home.chain.head_digest))
         ),

@@ -47,9 +47,10 @@ def status_of(node: Node) -> dict[str, Any]:
     home = replica.home
     logs = replica.logs
     entries = sum(next_seq for _, next_seq in logs.frontier())
-    pending = 0
+    pending = height = 0
     if home is not None:
         chain = home.chain
+        height = chain.height + sum(replica.chains.restarted_from(home.ledger).values())
         pending = sum(
             max(0, next_seq - chain.ordered_next(lane)) for lane, next_seq in logs.frontier()
         )
@@ -79,7 +80,7 @@ def status_of(node: Node) -> dict[str, Any]:
             lambda lane: home.chain.ordered_next(lane) if home else 0,
         ),
         "revoked": replica.trust.is_revoked(node.key),
-        "height": home.chain.height if home else 0,
+        "height": height,
         "state_root": home.chain.state_root.hex() if home else None,
         "consensus": dict(home.engine.status()) if home and home.engine else None,
         "halted": home.halted if home else "",

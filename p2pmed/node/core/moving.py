@@ -110,7 +110,7 @@ class Moving:
             return None
         verdict = None if height is None else home.chain.verdict_of(entry)
         if verdict is not None and verdict.applied:
-            return home.ledger, height or 0, verdict
+            return *self.first_block(home, entry, height or 0), verdict
         later = outcome_of(home.chain.state, entry.id) if verdict else None
         if verdict is None or verdict.code in (Rejection.CARRIED, Rejection.UNKNOWN_TYPE):
             former = self._former_place(entry)
@@ -118,7 +118,17 @@ class Moving:
                 return former
             if later is None and self._is_left_over(entry):
                 return None
-        return (home.ledger, height or 0, later or verdict) if verdict else None
+        return (*self.first_block(home, entry, height or 0), later or verdict) if verdict else None
+
+    def first_block(self, home: HomeLedger, entry: Entry, height: int) -> tuple[bytes, int]:
+        """Ledger and height of the block that ordered what the home has at ``height``.
+
+        A successor has all that it inherited at 0. That stays if the block is not here.
+        """
+        for ledger, end in () if height else self._ledgers.succession.elders(home.founding):
+            if 0 < (there := self._anchoring.villages.height_of(ledger, entry) or 0) <= end:
+                return ledger, there
+        return home.ledger, height
 
     def _former_place(self, entry: Entry) -> tuple[bytes, int, Verdict] | None:
         """Ledger, height and verdict of an entry that a former home of this device decided."""

@@ -242,13 +242,10 @@ class Pruning:
 
     def _place_of(self, home: HomeLedger, entry: Entry) -> tuple[bytes, int] | None:
         """The block that made ``entry`` final: of the home, or of a ledger that it follows."""
-        ledger, height = home.ledger, home.chain.height_of(entry)
+        height = home.chain.height_of(entry)
         if height is None or height > home.durable_height:
             return None
-        elders = self._ledgers.succession.elders(home.founding)
-        while height == 0 and (elder := next(elders, None)) is not None:
-            ledger, _ = elder
-            height = self._anchoring.villages.height_of(ledger, entry)
+        ledger, height = self._ledgers.moving.first_block(home, entry, height)
         return (ledger, height) if height else None
 
     def _let_go(self, turn: Turn, work: _Pass, home: HomeLedger) -> None:

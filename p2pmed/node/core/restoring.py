@@ -179,23 +179,13 @@ class Restoring:
         if epoch is None or len(epoch.validators) > 1 or home.proven.end is not None:
             return None
         is_seat = nodes_of(epoch) == [self._me]
-        for ledger in self._relatives(home.ledger):
+        for ledger in reversed(self._chains.relatives(home.ledger)):
             founding = self._chains.founding(ledger)
             assert founding is not None
             goes_on = self._has_other_seats(ledger) if is_seat else self._is_later(home, founding)
-            if goes_on and self._ledgers.succession.holds_line(founding):
+            if ledger != home.ledger and goes_on and self._ledgers.succession.holds_line(founding):
                 return founding
         return None
-
-    def _relatives(self, home: bytes) -> Iterator[bytes]:
-        """The other ledgers that restarts connect with ``home``, the latest generation first."""
-        first = home
-        while self._chains.is_restart(first) and (founding := self._chains.founding(first)):
-            first = founding.genesis.predecessor
-        found = [first]
-        for ledger in found:
-            found += filter(self._chains.is_restart, self._chains.successors(ledger))
-        return (ledger for ledger in reversed(found) if ledger != home)
 
     def _has_other_seats(self, ledger: bytes) -> bool:
         epoch = self._chains.epoch(ledger)

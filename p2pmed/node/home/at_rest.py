@@ -116,8 +116,7 @@ def _findings(
     credential = open_credential(chain[-1], network_id=network)
     limit: tuple[Finding, ...] = ()
     if not COUNTY_ROLES.isdisjoint(credential.roles):
-        chains = Chains(disk=disk, network=network, open_chain=lambda _: b"", me=credential.subject)
-        limit = tuple(village_limit(chains.villages, villages_max, []))
+        limit = tuple(village_limit(_chains(disk, credential.subject).villages, villages_max, []))
     now_ms, ledger = SystemClock().wall_ms(), disk.get(Space.META, HOME)
     facts = facts_on_disk(disk, now_ms=now_ms, network=network, chain=chain, home=ledger)
     rows = max(facts.damage.rows, len(damaged_at_rest(folder)) - facts.damage.lasting)
@@ -158,15 +157,21 @@ def _home(disk: Disk, ledger: bytes | None, device: bytes) -> dict[str, Any]:
     total = disk.get(Space.META, STATE_SUM + ledger) or lthash.to_bytes(lthash.EMPTY) + bytes(8)
     height = int.from_bytes(total[-8:], "big")
     forked = disk.get(Space.LOCAL, FORKED + ledger) is not None
+    earlier = _chains(disk, device).restarted_from(ledger) if genesis.predecessor else {}
     return {
         "ledger": ledger.hex(),
         "ledger_name": genesis.name,
         "engine": genesis.engine,
         "seat": Epochs(disk, genesis.epoch()).at(height + 1).index_of(device),
-        "height": height,
+        "height": height + sum(earlier.values()),
         "state_root": lthash.state_root(lthash.from_bytes(total[:-8])).hex(),
         "halted": LEDGER_FORKED if forked else PLACING if is_placing(disk) else "",
     }
+
+
+def _chains(disk: Disk, device: bytes) -> Chains:
+    """Only to be read: it could check nothing."""
+    return Chains(disk=disk, network=b"", open_chain=lambda _: b"", me=device)
 
 
 def _lanes(disk: Disk) -> Iterator[tuple[LaneKey, int]]:

@@ -79,20 +79,6 @@ class Prover:
             chain=self.chain_of(entry),
         )
 
-    def before_succession(self, ledger: bytes, entry: Entry) -> tuple[bytes, int]:
-        """The lost ledger and the block that ordered an entry which ``ledger`` began with.
-
-        Raises ``LocalProtocolError``.
-        """
-        while (founding := self._chains.founding(ledger)) and founding.genesis.predecessor:
-            ledger = founding.genesis.predecessor
-            height = self._villages.height_of(ledger, entry)
-            if height and height <= founding.genesis.predecessor_height:
-                return ledger, height
-        raise LocalProtocolError(
-            "the ledger's founding is not here", hint="ask a member of that ledger for the proof"
-        )
-
     async def anchored(self, ledger: bytes, height: int, *, first: int = 1) -> Anchored | None:
         """The anchor by which a county took in block ``height``; ``None`` if none is known.
 

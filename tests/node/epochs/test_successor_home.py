@@ -50,9 +50,9 @@ async def test_the_home_of_a_survivor_verifies(tmp_path: Path) -> None:
         assert (await kept.final(timeout=60)).ledger == new, "there is no county to wait for"
         place = survivor.receipt(spent).final_place
         assert place is not None
-        assert (place.height, place.verdict.code) == (0, "applied")
+        assert (place.ledger, place.verdict.code) == (old, "applied")
         checked = check_proof(await prove(survivor, survivor.find(spent)))
-        assert checked.record.ledger == old
+        assert (checked.record.ledger, checked.record.height) == (old, place.height)
     folder = next(tmp_path.glob("01-*"))
     findings = audit_home(folder)
     assert [(f.where, f.what) for f in findings.found] == []

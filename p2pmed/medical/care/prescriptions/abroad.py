@@ -23,11 +23,13 @@ POLL_S: Final = 0.1
 
 
 def deciding_ledger(node: Records, ledger: bytes) -> bytes:
-    """``ledger``, or the one into which it has merged, by the blocks that are here."""
-    seen = []
-    while ledger not in seen and (into := closed_into(node.desk.chains.epoch(ledger))):
+    """The ledger in which ``ledger`` goes on after restores and merges, by what is here."""
+    chains, seen = node.desk.chains, []
+    while ledger not in seen:
         seen.append(ledger)
-        ledger = into
+        relatives = chains.relatives(ledger)
+        latest = node.ledger if node.ledger and node.ledger in relatives else relatives[-1]
+        ledger = closed_into(chains.epoch(latest)) or latest
     return ledger
 
 
@@ -41,7 +43,9 @@ async def verdict_abroad(node: Records, ledger: bytes, found: Found, hold: Entry
 def _replayed(node: Records, ledger: bytes, found: Found, hold: Entry) -> Verdict | None:
     desk, villages = node.desk, node.desk.villages
     end = villages.height_of(ledger, hold)
-    if end is None or villages.lacks(ledger, hold):
+    line = desk.chains.restarted_from(ledger)
+    is_behind = any(desk.chains.height(name) < last for name, last in line.items())
+    if end is None or is_behind or villages.lacks(ledger, hold):
         return None
     state, view = node.state(), Layer(node.state())
     HELD.delete(view, found.id)
@@ -49,14 +53,19 @@ def _replayed(node: Records, ledger: bytes, found: Found, hold: Entry) -> Verdic
         for key, _ in table.scan(state, found.id):
             table.delete(view, found.id, key)
     written = [each for each in desk.logs.about(found.name) if each.id != found.id]
-    heights = {villages.height_of(ledger, each) for each in written}
-    for height in sorted(each for each in heights if each is not None and each <= end):
-        block = next(villages.blocks(ledger, height - 1, height), None)
+    places = (
+        (name, height)
+        for name, last in (line | {ledger: end}).items()
+        for height in sorted({villages.height_of(name, each) or 0 for each in written})
+        if 0 < height <= last
+    )
+    for name, height in places:
+        block = next(villages.blocks(name, height - 1, height), None)
         if block is None:
             return None
         context = BlockContext(
             network=desk.network,
-            ledger=ledger,
+            ledger=name,
             height=height,
             time_ms=block.time_ms,
             provisional=False,

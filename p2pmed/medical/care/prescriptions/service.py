@@ -408,7 +408,9 @@ class Prescriptions:
         if abroad:
             await self._until_free(found)
             return True
-        return final.ledger in (written_for, continued_in(self._desk.state(), written_for))
+        own, state = self._desk.chains.relatives(final.ledger), self._desk.state()
+        relatives = self._desk.chains.relatives(written_for)
+        return written_for in own or any(continued_in(state, each) in own for each in relatives)
 
     async def _lost(self, found: Found, code: str, *, abroad: bool) -> NoReturn:
         """Raises ``ConfigError`` with the reason why the deciding ledger has refused a hold."""

@@ -66,29 +66,38 @@ def last_answer(node: Operator) -> Answer:
     return Rows(node.desk.disk, "answer", Answer).get() or Answer((), (), ())
 
 
-def reported_height(node: Operator) -> int:
+def unreported(node: Operator) -> dict[bytes, int]:
+    """How many blocks the province lacks, by ledger: first those that a restore has ended."""
+    chains, ledger = node.desk.chains, node.ledger or b""
+    told = {each.ledger: each.height for each in last_answer(node).heads}
+    ended = chains.restarted_from(ledger).items()
+    owed = {each: end - told.get(each, 0) for each, end in ended if end > told.get(each, 0)}
+    return owed | {ledger: chains.height(ledger) - reported_height(node, ledger)}
+
+
+def reported_height(node: Operator, ledger: bytes) -> int:
     """Up to which the province has confirmed this county's blocks.
 
     After a restore the province may name a block that the county has lost, and makes again with
     other contents. The last one on which both agreed then counts.
     """
-    named = _own_head(node, last_answer(node))
+    named = _head(last_answer(node), ledger)
     heads = (named, Rows(node.desk.disk, "agreed", Head).get()) if named else ()
-    return next((each.height for each in heads if each and _is_ours(node, each)), 0)
+    return next((each.height for each in heads if each and _is_ours(node, ledger, each)), 0)
 
 
-def _own_head(node: Operator, answer: Answer) -> Head | None:
-    return next((each for each in answer.heads if each.ledger == node.ledger), None)
+def _head(answer: Answer, ledger: bytes | None) -> Head | None:
+    return next((each for each in answer.heads if each.ledger == ledger), None)
 
 
-def _digest_at(node: Operator, height: int) -> bytes:
-    stored = node.desk.chains.block_at(node.ledger or b"", height) if height else None
+def _digest_at(node: Operator, ledger: bytes, height: int) -> bytes:
+    stored = node.desk.chains.block_at(ledger, height) if height else None
     return header_digest(stored.block.header) if stored else b""
 
 
-def _is_ours(node: Operator, head: Head) -> bool:
-    is_reached = head.ledger == node.ledger and head.height <= node.desk.chains.height(head.ledger)
-    return is_reached and _digest_at(node, head.height) in (head.digest, b"")
+def _is_ours(node: Operator, ledger: bytes, head: Head) -> bool:
+    is_reached = head.ledger == ledger and head.height <= node.desk.chains.height(ledger)
+    return is_reached and _digest_at(node, ledger, head.height) in (head.digest, b"")
 
 
 class _News:
@@ -131,9 +140,9 @@ class _News:
 
 async def report(node: Operator) -> Report:
     """All since the last confirmed block, as far as one letter takes it."""
-    ledger, chains = county_ledger(node), node.desk.chains
-    top = chains.height(ledger)
-    start = height = reported_height(node)
+    chains, ledger = node.desk.chains, next(iter(unreported(node)))
+    top = chains.restarted_from(county_ledger(node)).get(ledger, chains.height(ledger))
+    start = height = reported_height(node, ledger)
     news = _News(node, ledger)
     while height < top and news.size < FULL_BYTES:
         height += 1
@@ -144,7 +153,7 @@ async def report(node: Operator) -> Report:
     founding, epochs = chains.founding(ledger), chains.epochs(ledger)
     if head is None or founding is None or epochs is None:
         raise Invalid("the county has no certified block to report yet")
-    named, state = _own_head(node, last_answer(node)), node.final_state()
+    named, state = _head(last_answer(node), ledger), node.final_state()
     rows = (find_discrepancy(state, each) for each in dict.fromkeys(news.decided))
     decided = [(row.id, Ruling(row.ruling)) for row in rows if row and row.ruling]
     return Report(
@@ -152,7 +161,7 @@ async def report(node: Operator) -> Report:
         handovers=handovers_to(head.header.epoch, epochs, lambda at: chains.block_at(ledger, at)),
         head=head,
         start=start,
-        start_digest=_digest_at(node, start),
+        start_digest=_digest_at(node, ledger, start),
         controls=tuple(news.controls),
         marks=tuple(news.marks.values()),
         decided=tuple(decided[:CONFLICTS_MAX]),
@@ -160,7 +169,7 @@ async def report(node: Operator) -> Report:
         number=last_answer(node).number + 1,
         cards=tuple(news.cards),
         certificates=tuple(news.certificates),
-        compared=(named.height, _digest_at(node, named.height)) if named else (0, b""),
+        compared=(named.height, _digest_at(node, ledger, named.height)) if named else (0, b""),
     )
 
 
@@ -216,7 +225,7 @@ async def heed(node: Operator, answer: Answer) -> int:
     await node.desk.submit_all(bodies)
     if _order(node, answer) >= _order(node, last_answer(node)):
         Rows(node.desk.disk, "answer", Answer).put(replace(answer, entries=()))
-        if (head := _own_head(node, answer)) and _is_ours(node, head):
+        if (head := _head(answer, node.ledger)) and _is_ours(node, head.ledger, head):
             Rows(node.desk.disk, "agreed", Head).put(head)
     await node.desk.flush()
     return new

@@ -139,13 +139,14 @@ class Province:
         node, address = self._node, self._province().address
         if not address:
             raise Invalid("the province has no address here", hint="join again with --address")
-        top = node.desk.chains.height(at_county.county_ledger(node))
+        top = node.desk.chains.height(ledger := at_county.county_ledger(node))
         try:
             for _ in range(LETTERS_MAX):
-                before = at_county.reported_height(node)
+                before = at_county.unreported(node)
                 await self._heed(await _post(address, await self._report()))
-                now = at_county.reported_height(node)
-                if (now >= top or now == before) and not at_county.last_answer(node).more:
+                is_done = at_county.reported_height(node, ledger) >= top
+                is_stuck = at_county.unreported(node) == before
+                if (is_done or is_stuck) and not at_county.last_answer(node).more:
                     break
         except P2pmedError as error:
             self._fault = str(error)
@@ -172,7 +173,7 @@ class Province:
             [CountyHead(**asdict(each)) for each in last.heads],
             waiting,
             differing,
-            unreported=node.desk.chains.height(ledger) - at_county.reported_height(node),
+            unreported=sum(at_county.unreported(node).values()),
             fault=self._fault,
             more=last.more,
             silent_days=self._days_since(max((each.heard_ms for each in last.heads), default=0)),

@@ -89,8 +89,6 @@ async def prove(node: Records, entry: Entry, *, reveal: bool = False) -> bytes:
             )
         opened = Opened(salt=body.salt, resource=body.resource)
     ledger, height, first = place.ledger, place.height, 1
-    if not height:
-        ledger, height = prover.before_succession(ledger, entry)
     record = prover.ordered(ledger, height, entry)
     judge = entry.envelope.ledger
     if record.placed.code == Rejection.CARRIED and (

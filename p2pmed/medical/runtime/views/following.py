@@ -177,7 +177,8 @@ class Follower:
         raw = msgspec.msgpack.encode(now)
         before = store.mark(b"device") or raw
         place, was_placing, ledger, keys = msgspec.msgpack.decode(before)
-        has_moved = (place, was_placing) != now[:2] or ledger not in (b"", now[2])
+        same = b"", now[2], *node.desk.chains.restarted_from(now[2])
+        has_moved = (place, was_placing) != now[:2] or ledger not in same
         if self._is_lost or has_moved or set(keys) - {*now[3]}:
             self._begin_again()
         elif keys != now[3]:
