@@ -20,6 +20,7 @@ from p2pmed.functions.calendars import Calendar
 from p2pmed.identity.roles import Role
 from p2pmed.medical.care.appointments import words as appointments
 from p2pmed.medical.care.certificates import words as certificates
+from p2pmed.medical.care.monitoring.device_files import METER
 from p2pmed.medical.care.surgery.checklist import QUESTIONS, STEPS
 from p2pmed.medical.care.visits.danger import MODERATE, OUTCOME, REMEASURE, THIN
 from p2pmed.medical.care.visits.lists import IN_THE_RECORD, PLANNED
@@ -27,9 +28,12 @@ from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.fhir.display import standing
 from p2pmed.medical.fhir.display.codes import VISITS, concept_text
 from p2pmed.medical.fhir.display.elements import LABELS
+from p2pmed.medical.insurance.payments.statement_tables import STATEMENT
 from p2pmed.medical.oversight.discrepancies import deciding
 from p2pmed.medical.pages import record_words as doses
 from p2pmed.medical.pages.record_words import COMPLAINT
+from p2pmed.medical.patient.roster.lines import REGISTER
+from p2pmed.medical.supply.coldchain.loggers import LOGGER
 from p2pmed.medical.supply.supplies import judging
 from p2pmed.node.functions import functions
 from p2pmed.web.catalogues import ANSWER, BEGUN, CHOICE, ERROR, FIELD, LOCALE, NAME
@@ -127,6 +131,9 @@ def template(*, pages_only: bool = False) -> Catalog:
     ]
     for name, _, message, _, context in sorted(written, key=lambda each: (each[0], each[1])):
         found.add(message, locations=[(name, 0)], context=context)
+    for declared in (REGISTER, STATEMENT, METER, LOGGER):
+        for label in (each for each in declared.labels.values() if each[0].isalpha()):
+            found.add(label)
     for link in (link for function in functions() for link in function.menu):
         found.add(link.label)
     words = (*standing.WORDS.values(), *standing.COMPLETED.values(), *LABELS.values())

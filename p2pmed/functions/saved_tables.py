@@ -59,11 +59,11 @@ def _western(raw: bytes) -> str | None:
 def _chinese(raw: bytes) -> str | None:
     """GBK, if most characters are common ones: Arabic and Cyrillic bytes give rare ones."""
     try:
-        raw.decode("gb2312")
+        raw.decode("gbk")
     except UnicodeDecodeError:
         return None
-    leads = re.findall(rb"([\x80-\xff]).", raw, re.DOTALL)
-    common = sum(lead[0] <= _COMMON_HANZI_END for lead in leads)
+    leads = re.findall(rb"[\x80-\xff].", raw, re.DOTALL)
+    common = sum(min(lead) > 0xA0 and lead[0] <= _COMMON_HANZI_END for lead in leads)
     return raw.decode("gbk") if 4 * common >= 3 * len(leads) else None
 
 

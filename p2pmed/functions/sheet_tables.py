@@ -18,15 +18,17 @@ from typing import Any, Final, TypeAlias, TypeVar
 from p2pmed.errors import ConfigError, Invalid
 from p2pmed.extras import Extra
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.table_files import LeftOut, Table, find_table
+from p2pmed.functions.importing.choices import Choices, Summary
+from p2pmed.functions.table_files import LeftOut, Table, find_table, left_out_lines
 from p2pmed.functions.typed_numbers import whole_number
-from p2pmed.sentences import say
+from p2pmed.sentences import say, say_check
 from p2pmed.values import Value
 
 T = TypeVar("T")
 Lines: TypeAlias = Sequence[tuple[str, dict[str, Any]]]
 """How each line is named in a refusal, and its cells that are not empty."""
 
+SHOWN_MAX: Final = 500
 _FLAGS: Final = {
     **dict.fromkeys(
         ("yes", "true", "1", "oui", "vrai", "sí", "si", "verdadero", "是", "نعم"), True
@@ -79,6 +81,24 @@ class Sheet(Value, kw_only=True):
     def find(self, text: str) -> Table:
         """This table in the text of a file. Raises ``ConfigError``."""
         return find_table(text, self.head, self.head_needed, self.dates)
+
+    def mapped(self, text: str, choices: Choices) -> tuple[str, Summary]:
+        """A file under the template's own head, with its lines at their numbers if they can be."""
+        found, examples = (
+            find_table(text, self.head, self.head_needed, self.dates, choices),
+            self.examples(),
+        )
+        rows = {int(where.rpartition(" ")[2]): row for where, row in found.rows}
+        numbers, written = range(min([2, *rows]), max(rows, default=0) + 1), StringIO()
+        csv.writer(written).writerows([self.head, *(rows.get(at, {}).values() for at in numbers)])
+        told = left_out_lines({"left_out": {"date": found.left_out.date}})
+        if unchanged := ", ".join(str(at) for at, row in rows.items() if row in examples):
+            told.append(say_check("CAREFUL: still the template's example: line {0}", unchanged))
+        used = [name for name in self.head if any(row[name] for row in rows.values())]
+        shown = ((str(at), *(rows[at][name] for name in used)) for at in [*rows][:SHOWN_MAX])
+        return written.getvalue(), Summary(
+            lines=len(rows), told=(*told,), rows=(("#", *used), *shown)
+        )
 
     def examples(self) -> list[dict[str, str]]:
         """The template's lines, with a cell for every column."""

@@ -73,6 +73,7 @@ FOLDERS: Final = (
     "care.monitoring",
     "care.messages",
     "care.takehome",
+    "exchange.tables",
     "exchange.couriers",
     "exchange.province",
 )

@@ -33,6 +33,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.exchange.fhir_files.exchange import Exports, Imports
     from p2pmed.medical.exchange.province.service import Province
     from p2pmed.medical.exchange.resources.index import Index
+    from p2pmed.medical.exchange.tables.service import Tables
     from p2pmed.medical.insurance.arbitration.service import Arbitration
     from p2pmed.medical.insurance.cashier.service import Cashier
     from p2pmed.medical.insurance.claims.service import Claims
@@ -186,6 +187,7 @@ class MedicalServices:
     supplies: Supplies
     surgery: Surgery
     takehome: TakeHome
+    tables: Tables
     teaching: Teaching
     terminology: Terminology
     timelines: Timelines

@@ -36,6 +36,7 @@ from p2pmed.engine import Instant
 from p2pmed.errors import ConfigError, P2pmedError
 from p2pmed.functions import calendars, saved_tables, table_files, typed_dates, typed_numbers
 from p2pmed.functions.arguments import read_values
+from p2pmed.functions.importing.choices import Choices
 from p2pmed.identity.mailed import find_armoured
 from p2pmed.identity.release import Release, version_order
 from p2pmed.ledger.transaction import Envelope, open_entry, sign_entry
@@ -383,9 +384,11 @@ def register(n: int) -> bytes:
 
 
 def _register(raw: bytes) -> object:
-    sheets, days = roster.read_sheets(_text(raw), {}), (calendars.Calendar.GREGORIAN, TODAY, TODAY)
-    sexes = roster.sexes_of(sheets, "")
-    return [roster.person_in(row, bytes(16), sexes, days).to_fhir() for _, row in sheets.lines]
+    sheets, days = (
+        roster.read_sheets(_text(raw), Choices()),
+        (calendars.Calendar.GREGORIAN, TODAY, TODAY),
+    )
+    return [roster.person_in(row, bytes(16), days).to_fhir() for _, row in sheets.lines]
 
 
 def _facts(n: int) -> bytes:

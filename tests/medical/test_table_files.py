@@ -71,6 +71,7 @@ def test_what_stands_beside_the_table_is_named() -> None:
     [
         ("Paracétamol à 25 °C", "cp1252"),
         ("阿莫西林胶囊", "gbk"),
+        ("李镕的阿莫西林", "gbk"),
         ("维生素C片", "gbk"),
         ("ماء", "utf-16"),
     ],

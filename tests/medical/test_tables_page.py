@@ -8,6 +8,9 @@ import re
 import aiohttp
 import pytest
 
+from p2pmed.medical.exchange.tables import pages
+from p2pmed.medical.exchange.tables.service import OPERATIONS
+
 KINDS = {
     *("vaccines.schedule", "cold.limits", "product.publish", "price.publish"),
     *("stock.publish", "stock.opening", "claim.product", "prescription.facts"),
@@ -17,10 +20,16 @@ EVERYTHING = pytest.mark.parametrize(
 )
 
 
-async def sent(clinic, path, name, value, **file):
+@pytest.fixture(autouse=True)
+def no_progress_bar(monkeypatch):
+    monkeypatch.setattr(pages, "WAIT_S", None)
+
+
+async def sent(clinic, path, name, value, turn="", **file):
     """The status and the text of the page that answers a form."""
     form = aiohttp.FormData(default_to_multipart=True)
     form.add_field(name, value, **file)
+    form.add_field("turn", turn)
     async with clinic.client.post(path, data=form, headers={"Origin": clinic.origin}) as page:
         return page.status, await page.text()
 
@@ -31,20 +40,20 @@ async def test_every_template_is_previewed_and_saved(clinic):
     pytest.importorskip("xlsxwriter")
     listed = set(re.findall(r'href="/tables/([^"]+)"', await clinic.get("/tables")))
     assert listed >= KINDS
-    for kind in sorted(listed):
+    for kind in sorted(listed - set(OPERATIONS.values())):
         before = clinic.node.stock.show()
         for ending in ("xlsx", "csv"):
             async with clinic.client.get(f"/tables/{kind}/template.{ending}") as file:
                 raw = (await file.read()).replace(b"County hospital", b"Mu")
             status, text = await sent(clinic, f"/tables/{kind}", "file", raw, filename="t")
             if (kind, ending) != ("claim.product", "xlsx"):  # its hospital is unknown here
-                assert status == 200, text
-            assert "lines read:" in text
+                assert 'value="load"' in text, text
+            assert "Lines:" in text
             assert "example: line" in text
         assert clinic.node.stock.show() == before
         if kind in KINDS:
-            name, table = re.search(r'hidden" name="(table|terms)" value="([^"]*)"', text).groups()
-            status, text = await sent(clinic, f"/acts/{kind}", name, html.unescape(table))
+            turn = re.search(r'name="turn" value="(\d+)"', text)[1]
+            status, text = await sent(clinic, f"/tables/{kind}", "act", "load", turn)
             assert status == 200, text
             assert "Written down." in text
             assert "lines read:" in text
@@ -66,6 +75,6 @@ async def test_every_template_is_previewed_and_saved(clinic):
 async def test_a_name_that_refers_to_nothing_is_refused_with_its_line(clinic, kind, table, said):
     """The preview has no button to save it."""
     status, text = await sent(clinic, f"/tables/{kind}", "file", table.encode(), filename="t")
-    assert status == 400
+    assert (status, 'role="alert"' in text) == (200, True)
     assert said in html.unescape(text)
-    assert f'action="/acts/{kind}"' not in text
+    assert 'value="load"' not in text

@@ -31,7 +31,6 @@ from p2pmed.node.node import Node
 from p2pmed.values import Value
 from p2pmed.web.pages.rights import may_write
 from p2pmed.web.pages.site import Site
-from p2pmed.web.pages.tables import tables_of
 
 SILENT_DAYS: Final = 3
 WEEK_MS: Final = 7 * DAY_MS
@@ -171,7 +170,8 @@ def _to_publish(site: Site) -> list[Act]:
         return []
     return [
         act
-        for act, _, _ in tables_of(site).values()
+        for act, table, _ in site.node.tables.kinds().values()
+        if table.says.sheet
         if act.roles == ADMINISTRATOR and act.writes and act.function not in ("claim", "scheme")
     ]
 

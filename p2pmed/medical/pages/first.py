@@ -19,7 +19,6 @@ from p2pmed.node.functions import functions
 from p2pmed.web.pages.acts import add_acts
 from p2pmed.web.pages.laptops import add_laptops
 from p2pmed.web.pages.site import Site
-from p2pmed.web.pages.tables import add_tables
 
 
 def add_pages(site: Site) -> None:
@@ -37,7 +36,6 @@ def add_pages(site: Site) -> None:
         for name in function.pages:
             load(name)(site)
     add_acts(site)
-    add_tables(site)
     add_smart(site, app)
 
     async def first(request: web.Request) -> web.StreamResponse:

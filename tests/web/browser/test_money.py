@@ -88,8 +88,11 @@ async def test_money_moves_and_nobody_copies_a_code(browser, tmp_path, meet, lan
         bank = Bank(lines=[(today, -3200, mu[0].strip('"')), (today, -1200, "Reference lost")])
         await me.press("[href='/payments/bank']")
         bad = saved("bad.csv", bank.csv().replace("956.00", "956.01"))
-        await me.send("[value=load]", "a bad file", 400, table=bad)
-        await me.send("[value=load]", "a statement", table=saved("bank.xml", bank.camt()))
+        await me.send("[action^='/tables'] .go", "a bad file", file=bad)
+        await shows("956.01")
+        await me.send("#file button", "a preview", file=saved("bank.xml", bank.camt()))
+        await me.press("[value=load]", "a statement")
+        await me.press("main [href='/payments/bank']")
         await me.press("[value=match]", "matched")
         assert [each.state for each in (await insurer.payments.owed()).payments] == ["paid", "paid"]
         await at(clinic, "/payments", "the clinic is paid")

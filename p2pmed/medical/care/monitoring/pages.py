@@ -7,14 +7,11 @@ from typing import Any, Final
 
 from aiohttp import web
 
-from p2pmed.aio.threads import in_thread
-from p2pmed.aio.workbooks import table_text
 from p2pmed.errors import Invalid, P2pmedError
 from p2pmed.functions.finding import day_text
 from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.care.monitoring.answers import ReadingsSaved
-from p2pmed.medical.care.monitoring.device_files import CHARS_MAX
 from p2pmed.medical.care.monitoring.judging import History
 from p2pmed.medical.care.monitoring.resources import Done, Measure, rounded
 from p2pmed.medical.care.monitoring.thresholds import UNCONFIRMED
@@ -49,9 +46,8 @@ def add_monitoring(site: Site) -> None:
         patient = site.handles.patient(request.match_info["handle"])
         async with sent(request) as form:
             typed = {name: text.strip() for name, text in form.texts.items()}
-            raw = form.files["table"].read_bytes() if "table" in form.files else b""
         try:
-            saved = await _change(site, patient, typed, raw)
+            saved = await _change(site, patient, typed)
         except P2pmedError as error:
             return await _page(site, request, typed, fault=error)
         if saved is None:
@@ -75,9 +71,7 @@ async def _decide(site: Site, typed: Mapping[str, str]) -> None:
         await monitoring.correct(reading, typed.get("value", "")[:40], at=at)
 
 
-async def _change(
-    site: Site, patient: bytes, typed: Mapping[str, str], raw: bytes
-) -> ReadingsSaved | None:
+async def _change(site: Site, patient: bytes, typed: Mapping[str, str]) -> ReadingsSaved | None:
     monitoring = site.node.monitoring
     if "reading" in typed:
         await _decide(site, typed)
@@ -87,11 +81,6 @@ async def _change(
             raise Invalid("how many?", hint="write a whole number from 1")
         measure, until = choice(Measure, typed["measure"]), picked_day(typed.get("until", ""))
         await monitoring.plan(patient, measure, every, until=until)
-    elif "upload" in typed:
-        text = None if len(raw) > 5 * CHARS_MAX else await in_thread(table_text, raw, "table")
-        if text is None or len(text) > CHARS_MAX:
-            raise Invalid("the file is too large", hint="export a shorter time")
-        return await monitoring.upload(patient, text)
     else:
         numbers: dict[str, Any] = {each.value: typed.get(each, "")[:40] for each in Measure}
         at = picked_moment(typed.get("at", ""))

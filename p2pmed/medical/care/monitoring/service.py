@@ -16,11 +16,16 @@ from p2pmed.aio.threads import by_count
 from p2pmed.aio.turns import give_way
 from p2pmed.errors import Conflict, Denied, Invalid, NotFound
 from p2pmed.functions.asked import Day, Patient, Record
+from p2pmed.functions.columns import when
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import calendar_day, day_text, moment_ms
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.importing.choices import Summary
+from p2pmed.functions.importing.grids import NO_HOUR
+from p2pmed.functions.importing.loads import Choose, Load, Run, begin, later_loads, loads_at
+from p2pmed.functions.importing.mapping import SHOWN
 from p2pmed.functions.roles import CARE
-from p2pmed.functions.typed_dates import read_stamp, zone_s
+from p2pmed.functions.typed_dates import read_stamp
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.care.monitoring import resources as fhir
 from p2pmed.medical.care.monitoring import words
@@ -35,11 +40,10 @@ from p2pmed.medical.care.monitoring.answers import (
     ReadingsSaved,
     Watchlist,
 )
-from p2pmed.medical.care.monitoring.device_files import CHARS_MAX, read_device_file
+from p2pmed.medical.care.monitoring.device_files import CHARS_MAX, MeterLine, read_device_file
 from p2pmed.medical.care.monitoring.facts import AHEAD_MS, OLDEST_DAYS, Taken, day_of, facts_of
 from p2pmed.medical.care.monitoring.judging import FACT, HOME, History, Raised, median_text, order
 from p2pmed.medical.care.monitoring.resources import (
-    NAMES,
     Done,
     Measure,
     Origin,
@@ -62,7 +66,7 @@ from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.medical.record.records import record_row
 from p2pmed.medical.record.timeline import rivals_of
-from p2pmed.sentences import say
+from p2pmed.sentences import say, say_check
 from p2pmed.values import Discreet, Moment, replace
 
 if TYPE_CHECKING:
@@ -149,16 +153,31 @@ class Monitoring:
         table: Annotated[str, Says(form="table", limit=CHARS_MAX)],
         *,
         device: Device = "",
+        choose: Choose = (),
     ) -> ReadingsSaved:
         """Record the readings in a meter's file; those that are there already count once."""
-        found, lines = await self._node.desk.by_size(len(table), read_device_file, table), []
-        async for where, row in self._node.desk.paced(found.rows, 100):
-            typed = {name: row[name] for name in NAMES}
-            lines.append(Line(typed, self._when(row, where), row["note"]))
-        written = Together(self._node, patient)
-        file = self._node.desk.entropy.token(8).hex()
-        saved = await self.save(written, patient, lines, device, file=file)
-        return replace(saved, left_out=found.left_out)
+        desk = self._node.desk
+        run = begin(desk, "meter", table, choose)
+        run.source = patient.hex()
+        found, left_out = await desk.by_size(len(table), read_device_file, table, run)
+        lines = [Line(e.typed, self._when(e), e.note) async for e in desk.paced(found, 100)]
+        run.identify([(each.stamp, each.typed) for each in found])
+        saved = await self.save(
+            Together(self._node, patient), patient, lines, device, file=run.id, run=run
+        )
+        return replace(saved, left_out=left_out)
+
+    async def take_back(self, load: Load) -> list[str]:
+        """For ``node.tables``: retract a file's readings, so that it can be loaded again."""
+        async with self._writing:
+            readings = (await self._history(load.patient)).readings
+            if records := [each.record for each in readings if each.origin.file == load.id]:
+                await self.withdraw(records[0], reason="wrong-file")
+        is_shared = any(
+            e.summary.first <= load.summary.last for e in later_loads(self._node.desk, load)
+        )
+        again = say_check("CAREFUL: a later file has some of the same days: load it again")
+        return [say("taken back: {0}", len(records)), *[again] * is_shared]
 
     @act(CARE, example="77c0 --reason wrong-patient", does="Withdraw")
     async def withdraw(self, reading: Record, *, reason: CareReason) -> Receipt:
@@ -175,19 +194,14 @@ class Monitoring:
             await self._node.views.refresh(HOME, patients=[patient])
         return receipt
 
-    def _when(self, row: Mapping[str, str], where: str) -> int:
-        """A line's time. No part of its date is made up, and its zone counts."""
-        days, when = self._node.desk.days, f"{row['date']} {row['time']}".strip()
-        stamp = read_stamp(when)
-        if not row["date"] or (stamp is not None and not stamp.date):
-            raise Invalid(say("{0}: not a date", where), code="not-a-date")
-        if stamp is None:
-            at_ms = moment_ms(days, when, where)
-            return at_ms if ":" in when else self._whole(calendar_day(days, when, where))
-        zone = zone_s(row["zone"]) if stamp.zone_s is None else stamp.zone_s
-        if zone is None:
-            return moment_ms(days, when, where)
-        return calendar_day(days, stamp.date, where) * DAY_MS + (stamp.second - zone) * 1_000
+    def _when(self, line: MeterLine) -> int:
+        days, stamp = self._node.desk.days, line.stamp
+        day = calendar_day(days, stamp.date, f"table: line {line.number}")
+        if stamp.second == NO_HOUR:
+            return self._whole(day)
+        if stamp.zone_s is None:
+            return days.clock_ms(day, stamp.second // 60) + stamp.second % 60 * 1_000
+        return day * DAY_MS + (stamp.second - stamp.zone_s) * 1_000
 
     async def save(
         self,
@@ -198,6 +212,7 @@ class Monitoring:
         *,
         again: bool = False,
         file: str = "",
+        run: Run | None = None,
     ) -> ReadingsSaved:
         """Write readings together with what ``written`` has already: all or nothing.
 
@@ -222,15 +237,22 @@ class Monitoring:
                         parts.append(Together(self._node, patient))
                     new.append(taken)
                     parts[-1].add(raw)
+                if run and number % WRITTEN_MAX == 0:
+                    run.report(number, len(lines), "lines")
                 if number % LINES_AT_ONCE == 0:
                     await give_way()
             if not (new or known):
                 raise Invalid("there is no reading in it", hint="give at least one number")
             _refuse_a_missing_unit(new, history)
-            receipts = []
-            for each in filter(None, parts):
-                receipts += await each.write()
-                await self._node.views.refresh(HOME, patients=[patient])  # a part at a time, too
+            receipts = list[Receipt]()
+            if run:
+                run.summary = _summary(lines, new, len(known))
+            async with run.writing(patient=patient) if run else contextlib.nullcontext():
+                for each in filter(None, parts):
+                    receipts += await each.write()
+                    await self._node.views.refresh(HOME, patients=[patient])  # in parts, too
+                    if run:
+                        run.report(min(len(receipts), len(new)), len(new), "records")
             receipt = receipts[-1] if receipts else self._node.receipt(known[0])
         return ReadingsSaved(
             receipt=receipt,
@@ -255,7 +277,8 @@ class Monitoring:
             for e, members in read
             for fact in facts_of(e.id, members, written_ms=e.recorded_ms, mine=True)
         )
-        return [each for each in facts if isinstance(each, Taken)]
+        undone = {each.id for each in loads_at(node.desk, patient) if each.state == "taken-back"}
+        return [e for e in facts if isinstance(e, Taken) and e.origin.file not in undone]
 
     async def foresee(self, patient: bytes | None, lines: Sequence[Line]) -> tuple[bool, bool]:
         """Whether a line would cross a threshold if true, and whether the patient is frail.
@@ -531,6 +554,26 @@ class Monitoring:
 
     def _whole(self, day: int) -> WholeDay:
         return WholeDay(self._node.desk.days.begins_ms(day))
+
+
+def _summary(lines: Sequence[Line], new: Sequence[Taken], known: int) -> Summary:
+    sums = {"new": len(new), "known": known, "doubted": sum(each.doubted for each in new)}
+    told = [say("new readings: {0}; here already: {1}; in doubt: {2}", *sums.values())]
+    for measure in Measure:
+        some = [each for each in new if measure.first in each.values]
+        if some := sorted(some, key=lambda each: each.values[each.measure.first]):
+            told.append(
+                say(
+                    "{0}: {1}",
+                    say(measure.label),
+                    f"{some[0].text} – {some[-1].text} ({len(some)})",
+                )
+            )
+    first, last = (when(end(each.at_ms or 0 for each in lines))[:10] for end in (min, max))
+    rows = ((when(e.at) if e.at else day_text(e.day), e.text, e.origin.note) for e in new[:SHOWN])
+    return Summary(
+        lines=len(lines), first=first, last=last, sums=sums, told=(*told,), rows=(*rows,)
+    )
 
 
 def _refuse_a_missing_unit(readings: Sequence[Taken], history: History) -> None:

@@ -86,7 +86,8 @@ def statement_findings(books: Books, bank: str, file: Statement, quarter: int) -
     for each in books.postings(quarter):
         if each.note == bank and each.event in (Event.LINE, Event.OPENING) and each.day <= last:
             balance += each.on(Account.BANK)
-            if each.event is Event.LINE and each.day >= first and each.source not in lines:
+            stands = each.event is Event.LINE and books.sources.get(each.source) is each
+            if stands and each.day >= first and each.source not in lines:
                 amount = money(each.on(Account.BANK), books.currency)
                 yield say("{0} of {1} is not on the statement", amount, day_text(each.day))
     if file.closing is not None:

@@ -7,12 +7,17 @@ Pure. A ``Bookkeeper`` adds postings to its ``Books`` and lists them in ``new``.
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Iterable, Sequence
 from typing import Any, Final
+
+import msgspec
 
 from p2pmed.errors import ConfigError, Conflict, Invalid
 from p2pmed.functions.columns import money
 from p2pmed.functions.finding import day_text
+from p2pmed.functions.importing.choices import Choices
+from p2pmed.functions.importing.loads import take_back_first
 from p2pmed.medical.insurance.payments.books import (
     Account,
     Books,
@@ -25,6 +30,7 @@ from p2pmed.medical.insurance.payments.books import (
 from p2pmed.medical.insurance.payments.statements import Line, Statement, at_line, tags
 from p2pmed.sentences import say
 from p2pmed.values import Discreet
+from p2pmed.wire.hashing import digest
 
 REFERENCE: Final = re.compile(r"PM[0-9A-F]{10}")
 """Twelve capitals and digits."""
@@ -146,15 +152,21 @@ class Bookkeeper:
     # --- statements ------------------------------------------------------------------------
 
     def statement(
-        self, bank: str, statement: Statement, *, income: Account | None = None, gap: bool = False
+        self,
+        bank: str,
+        statement: Statement,
+        *,
+        income: Account | None = None,
+        gap: bool = False,
+        load: bytes = b"",
+        choices: Choices | None = None,
     ) -> list[tuple[bytes, Line]]:
         """Book and match the lines that are new; returns them with their tags.
 
         Money that came in and matches nothing is booked as ``income``. With ``gap``, a difference
         between the books and the file's first balance is booked as capital.
         """
-        tagged = zip(tags(bank, statement.lines), statement.lines, strict=True)
-        new = [(tag, line) for tag, line in tagged if tag not in self.books.sources]
+        new = self._new(bank, statement, choices or Choices())
         for _, line in new:
             if line.day > self._today + 1:
                 raise Invalid(
@@ -163,7 +175,7 @@ class Bookkeeper:
         if bank not in self.books.banks:
             self._must_be_new(statement)
         if statement.closing is not None and (new or bank not in self.books.banks):
-            self._open(bank, statement.closing, [line for _, line in new], gap=gap)
+            self._open(bank, statement.closing, [line for _, line in new], load, gap=gap)
         premiums = {
             (each.detail.upper(), each.on(Account.COLLECTED))
             for each in self.books.sources.values()
@@ -171,12 +183,56 @@ class Bookkeeper:
         }
         for tag, line in sorted(new, key=lambda each: (each[1].day, each[1].amount > 0)):
             number = re.sub(r"[^!-~]", "", line.id)[:40]
-            named = {"source": tag, "note": bank, "detail": number}
+            named = {"source": tag, "about": load, "note": bank, "detail": number}
             self._post(
                 Event.LINE, line.day, Account.BANK, Account.UNEXPLAINED, line.amount, **named
             )
             self._match(tag, line, premiums, income)
         return new
+
+    def _new(self, bank: str, file: Statement, choices: Choices) -> list[tuple[bytes, Line]]:
+        """The lines that are not booked. A corrected or reworded file would double others."""
+        lines = dict(zip(tags(bank, file.lines), file.lines, strict=True))
+        new = [(tag, line) for tag, line in lines.items() if tag not in self.books.sources]
+        if not new:
+            return new
+        first, last, ids = file.lines[0].day, file.lines[-1].day, {e.id for _, e in new} - {""}
+        own = [e for e in self.books.sources.values() if e.event is Event.LINE and e.note == bank]
+        own = [e for e in own if e.source not in lines and first <= e.day <= last]
+        # Two files may share a day, if balances or the bank's numbers tell their lines apart.
+        follows = file.closing == self.books.banks[bank] + sum(e.amount for _, e in new)
+        own = [e for e in own if first < e.day < last or e.detail in ids or not (ids and e.detail)]
+        if follows or not own:
+            return new
+        said = say(
+            "lines of these days in the books that this file lacks: {0}. If it corrects an earlier "
+            "file, take that load back first",
+            len(own),
+        )
+        answer = choices.ask("/overlap", said, ("same", "new"), holds_for="file")
+        choices.settle()
+        booked, kept = Counter((e.day, e.on(Account.BANK)) for e in own if answer == "same"), []
+        for tag, line in new:
+            booked[line.day, line.amount] -= 1
+            if booked[line.day, line.amount] < 0:
+                kept.append((tag, line))
+        return kept
+
+    def take_back(self, load: bytes) -> int:
+        """Reverse a load's postings and their matches; returns how many lines it had.
+
+        Later loads of the account may have the same lines or rest on their sum, so they go first.
+        """
+        every = [e for e in self.books.sources.values() if e.on(Account.BANK)]
+        own, newest = [e for e in every if e.about == load], {e.note: e.about for e in every}
+        for each in reversed(own):
+            if newest[each.note] != load:
+                raise Conflict(take_back_first(newest[each.note].hex()))
+            if each.source in self.books.matches:
+                self.unmatch(each.source)
+            back = each.turned(each.event, each.day)
+            self._add(msgspec.structs.replace(back, source=b"", about=each.source))
+        return sum(each.event is Event.LINE for each in own)
 
     def _must_be_new(self, statement: Statement) -> None:
         """Refuse a file that was loaded under another account's name. One line may be chance."""
@@ -204,7 +260,9 @@ class Bookkeeper:
         own = (e for e in self.books.sources.values() if e.event is Event.LINE)
         return max((each.day for each in own if each.note == bank), default=0)
 
-    def _open(self, bank: str, closing: int, lines: Sequence[Line], *, gap: bool) -> None:
+    def _open(
+        self, bank: str, closing: int, lines: Sequence[Line], load: bytes, *, gap: bool
+    ) -> None:
         """Make sure that the account has the file's closing balance after these lines."""
         opening, had = closing - sum(line.amount for line in lines), self.books.banks[bank]
         if opening != had and bank in self.books.banks:
@@ -224,7 +282,9 @@ class Bookkeeper:
                     hint="load the missing statement first; --gap books the difference as capital",
                 )
         day = lines[0].day if lines else self._today
-        self._post(Event.OPENING, day, Account.BANK, Account.CAPITAL, opening - had, note=bank)
+        source = load and digest("statement line", load + f"{bank} {day}".encode())[:16]
+        named = {"note": bank, "source": source, "about": load}
+        self._post(Event.OPENING, day, Account.BANK, Account.CAPITAL, opening - had, **named)
 
     def _match(
         self, tag: bytes, line: Line, premiums: set[tuple[str, int]], income: Account | None

@@ -109,7 +109,7 @@ class Posting(Wire, gc=False):
     source: OptionalId = b""
     """A tag for what caused it, which is booked once: a settlement, premium or statement line."""
     about: OptionalId = b""
-    """A tag for the claim, or for the statement line that is matched."""
+    """A tag for the claim, for the statement line that is matched or reversed, or for a load."""
     payment: Text = ""
     """The reference of a payment."""
     note: Text = ""
@@ -123,6 +123,11 @@ class Posting(Wire, gc=False):
         """The opposite posting."""
         changes = {"event": event, "day": day, "debit": self.credit, "credit": self.debit}
         return msgspec.structs.replace(self, **changes)
+
+    @property
+    def is_reversal(self) -> bool:
+        """Whether it takes back a line or an opening balance, which can then be loaded again."""
+        return self.event in (Event.LINE, Event.OPENING) and bool(self.about) and not self.source
 
     def on(self, account: Account) -> int:
         """What it adds to an account's balance; debits are positive."""
@@ -152,6 +157,7 @@ class Books:
         self.payments: dict[str, Payment] = {}
         self.banks = Counter[str]()
         """The balance of each bank account, by its name."""
+        self._standing = Counter[str]()
         self.owed = Counter[str]()
         """What each provider is owed beyond the payments that are ordered; negative if it owes."""
         self.in_transit = Counter[str]()
@@ -167,6 +173,9 @@ class Books:
             self.sources.setdefault(posting.source, posting)
         if Account.BANK in (posting.debit, posting.credit):
             self.banks[posting.note] += posting.on(Account.BANK)
+            self._standing[posting.note] += -1 if posting.is_reversal else 1
+            if not self._standing[posting.note]:
+                del self.banks[posting.note]
         if posting.party:
             self.owed[posting.party] -= posting.on(Account.OWED)
             self.in_transit[posting.party] -= posting.on(Account.IN_TRANSIT)
@@ -188,7 +197,10 @@ class Books:
         self._post_line(posting)
 
     def _post_line(self, posting: Posting) -> None:
-        if posting.event is Event.LINE:
+        if posting.is_reversal:
+            for each in (self.sources, self.open_lines, self.matches):
+                each.pop(posting.about, None)
+        elif posting.event is Event.LINE:
             self.open_lines[posting.source] = posting
         elif posting.event is Event.MATCHED:
             self.open_lines.pop(posting.about, None)

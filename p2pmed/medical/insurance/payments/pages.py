@@ -12,7 +12,6 @@ from typing import Any, Final, TypeAlias
 
 from aiohttp import web
 
-from p2pmed.errors import Invalid
 from p2pmed.functions.asked import reason_code
 from p2pmed.functions.columns import money
 from p2pmed.functions.finding import own_place
@@ -72,11 +71,7 @@ def add_payments(site: Site) -> None:
         Button("payments.account", number="account"),
     ]
     room("/payments", "payments.html", paying, showing(_owed))
-    matching = [
-        Button("payments.reconcile", _load, value="load"),
-        Button("payments.match", _match),
-        Button("payments.unmatch"),
-    ]
+    matching = [Button("payments.match", _match), Button("payments.unmatch")]
     room("/payments/bank", "payments_bank.html", matching, showing(_books))
     sealing = [
         Button("payments.seal", _seal),
@@ -99,7 +94,11 @@ async def _owed(site: Site) -> dict[str, Any]:
 
 async def _books(site: Site) -> dict[str, Any]:
     payments = site.node.payments
-    return {"found": await payments.books(), "debts": await payments.owed()}
+    return {
+        "found": await payments.books(),
+        "debts": await payments.owed(),
+        "texts": payments.texts,
+    }
 
 
 async def _seals(site: Site) -> dict[str, Any]:
@@ -133,18 +132,6 @@ def _file(typed: Form) -> dict[str, Any]:
         "columns": tuple(f"{name}={typed[name]}" for name in COLUMNS if typed[name]),
         "dates": next((each for each in DateOrder if each.value == typed["dates"]), None),
     }
-
-
-async def _load(site: Site, typed: Form) -> Told:
-    if not typed["table"]:
-        raise Invalid("choose a file")
-    answer = await site.node.payments.reconcile(
-        typed["table"],
-        income=KINDS_OF_LINE.get(typed["income"]),
-        gap=bool(typed["gap"]),
-        **_file(typed),
-    )
-    return replace(told_of(answer, words.loaded), found={e.line: e.text for e in answer.open})
 
 
 async def _match(site: Site, typed: Form) -> Told:

@@ -9,14 +9,16 @@ import re
 from collections.abc import Callable, Iterable, Sequence
 from copy import copy
 from functools import cache, partial
-from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
+from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
 from p2pmed.errors import Conflict, Denied, Invalid, NotFound
-from p2pmed.functions.answers import Written
+from p2pmed.functions.answers import Written, plain
 from p2pmed.functions.asked import DeviceKey, Facility, Hidden, reason_code
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import built, find_one, own_place
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.importing.choices import Choices
+from p2pmed.functions.importing.loads import Choose, Load, begin
 from p2pmed.functions.roles import ADMINISTRATOR
 from p2pmed.functions.typed_dates import DateOrder
 from p2pmed.functions.typed_numbers import minor_units
@@ -69,9 +71,10 @@ from p2pmed.medical.insurance.payments.rules import (
     last_sealed,
 )
 from p2pmed.medical.insurance.payments.statement_tables import read_statement_table
-from p2pmed.medical.insurance.payments.statements import CHARS_MAX, Statement, too_long
+from p2pmed.medical.insurance.payments.statements import CHARS_MAX, Statement, summary_of, too_long
 from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.sentences import say, say_check
+from p2pmed.values import replace
 from p2pmed.wire.codec import Wire
 from p2pmed.wire.text import composed, printable
 
@@ -116,15 +119,20 @@ LineKind: TypeAlias = Annotated[Account | None, Says(choices=KINDS_OF_LINE)]
 
 
 def read_statements(
-    text: str, currency: str = "", columns: Sequence[str] = (), dates: DateOrder | None = None
+    text: str,
+    currency: str = "",
+    columns: Sequence[str] = (),
+    dates: DateOrder | None = None,
+    choices: Choices | None = None,
 ) -> tuple[Statement, ...]:
     """The statements in a file of either format. Raises ``ConfigError``."""
     if len(text) > CHARS_MAX:
         raise too_long()
     if text.lstrip("\ufeff \r\n").startswith("<"):
         return read_camt(text)
-    named = {each.partition("=")[0].strip(): each.partition("=")[2] for each in columns}
-    return (read_statement_table(text, currency, named, dates),)
+    choices = choices or Choices()
+    choices.name_columns(columns)
+    return (read_statement_table(text, choices, currency, dates),)
 
 
 def _quarter(text: str) -> int:
@@ -209,6 +217,8 @@ class Payments:
     def __init__(self, desk: Desk, *, scheme: Scheme) -> None:
         self._desk, self._dues = desk, Dues(desk, scheme.book)
         self._journals: dict[tuple[bytes, tuple[bytes, ...]], Journal] = {}
+        self.texts: dict[bytes, str] = {}
+        """Of the last statement's open lines, to match them by; the journal keeps no text."""
         self._writing = desk.one_at_a_time()  # a button that is pressed twice books once
 
     # --- what is owed ----------------------------------------------------------------------
@@ -351,6 +361,7 @@ class Payments:
         dates: Dates = None,
         income: Annotated[LineKind, Says(help="what other money that came in is")] = None,
         gap: Annotated[bool, Says(help="book a gap since the last statement as capital")] = False,
+        choose: Choose = (),
     ) -> answers.Reconciled:
         """Load a statement of a bank or a mobile-money operator, and match its lines.
 
@@ -360,15 +371,20 @@ class Payments:
             funds = await self._to_write()
             known = list(funds.keepers)
             usual = currency.strip().upper() or (known[0] if len(known) == 1 else "")
-            files = await self._read(statement, usual, columns, dates)
+            run = begin(self._desk, "statement", statement, choose)
+            files = await self._read(statement, usual, columns, dates, run)
+            run.summary = summary = summary_of(files)
+            run.identify([(file.currency, e.day, e.amount) for file in files for e in file.lines])
             if bank and len({each.account for each in files}) > 1:
                 raise Invalid("bank: this file has several accounts; leave the name out")
             new, left, banks = 0, list[answers.BankLine](), []
             for file in files:
                 keeper = funds.of(file.currency)
                 books, name = keeper.books, _bank(bank, file, keeper.books)
-                book = partial(keeper.statement, name, file, income=income, gap=gap)
-                lines = await self._desk.by_size(len(statement), book)
+                book = partial(keeper.statement, name, file, income=income, gap=gap, choices=run)
+                lines = await self._desk.by_size(
+                    len(statement), partial(book, load=bytes.fromhex(run.id))
+                )
                 texts = {
                     tag: printable(line.text) for tag, line in lines if tag in books.open_lines
                 }
@@ -380,16 +396,29 @@ class Payments:
             if not new and all(each.event is not Event.OPENING for each in every):
                 funds.of(files[-1].currency).must_end_alike(banks[-1].name, files[-1])
                 raise Conflict("the statement has no line that is not loaded already")
-            return answers.Reconciled(
-                receipt=await self._write(funds),
-                new=new,
-                known=sum(len(file.lines) for file in files) - new,
-                matched=new - len(left),
-                skipped=tuple(number for file in files for number in file.skipped),
-                open=tuple(left),
-                banks=showing.balances_shown(banks),
-                checked=all(file.closing is not None for file in files),
-            )
+            found: dict[str, Any] = {
+                "new": new,
+                "known": summary.lines - new,
+                "matched": new - len(left),
+                "skipped": tuple(number for file in files for number in file.skipped),
+                "banks": showing.balances_shown(banks),
+                "checked": all(file.closing is not None for file in files),
+            }
+            told = (*summary.told, *words.loaded(plain(found)))
+            run.summary = replace(summary, told=told, into=banks[-1].name)
+            async with run.writing():
+                self.texts = {each.line: each.text for each in left}
+                return answers.Reconciled(receipt=await self._write(funds), open=(*left,), **found)
+
+    async def take_back(self, load: Load) -> list[str]:
+        """For ``node.tables``: reverse a statement's lines, and what they were matched with."""
+        async with self._writing:
+            funds, tag = await self._to_write(), bytes.fromhex(load.id)
+            counts = (keeper.take_back(tag) for keeper in funds.keepers.values())
+            count: int = await self._desk.by_size(funds.size, sum, counts)
+            if any(keeper.new for keeper in funds.keepers.values()):
+                await self._write(funds)
+            return [say("taken back: {0}", count)]
 
     @act(ADMINISTRATOR, example="3f2a --payment PM3F2A91B0C4", words=words.booked)
     async def match(
@@ -512,6 +541,7 @@ class Payments:
         currency: Currency = "",
         columns: Columns = (),
         dates: Dates = None,
+        choose: Choose = (),
     ) -> answers.CheckedSeal:
         """Check a sealed quarter: an auditor all postings, a provider its own against its claims.
 
@@ -535,7 +565,8 @@ class Payments:
             list, auditing.journal_findings(journal.postings, contents.balances, last)
         )
         usual = currency.strip().upper() or (min(every) if len(every) == 1 else "")
-        for file in await self._read(statement, usual, columns, dates) if statement else ():
+        run = begin(desk, "statement", statement, choose)
+        for file in await self._read(statement, usual, columns, dates, run) if statement else ():
             books = every.get(file.currency) or Books(file.currency)
             name = _bank(bank, file, books)
             findings += await aside(list, auditing.statement_findings(books, name, file, last))
@@ -675,10 +706,8 @@ class Payments:
             raise Conflict("everything is booked already")
         return answers.Booked(receipt=await self._write(funds), postings=count)
 
-    async def _read(
-        self, text: str, currency: str, columns: Sequence[str], dates: DateOrder | None
-    ) -> tuple[Statement, ...]:
-        return await self._desk.by_size(len(text), read_statements, text, currency, columns, dates)
+    async def _read(self, text: str, *how: Any) -> tuple[Statement, ...]:
+        return await self._desk.by_size(len(text), read_statements, text, *how)
 
     def _reference(self, funds: _Funds) -> str:
         while True:

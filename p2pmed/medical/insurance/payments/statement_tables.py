@@ -1,8 +1,6 @@
 """Reads the statements that banks and mobile-money operators export as CSV or workbooks.
 
-Columns are found by their usual names, or by the names that the clerk gives. Amounts are signed,
-or stand in two columns, or beside a column that says debit or credit. A date, an amount or a status
-that could mean two things is asked about.
+Amounts are signed, or stand in two columns, or beside a column that says debit or credit.
 """
 
 from __future__ import annotations
@@ -10,70 +8,37 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from datetime import date
-from itertools import islice
-from typing import Final, TypeAlias
+from functools import lru_cache
+from typing import Final
 
 from p2pmed.errors import ConfigError, Invalid
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.columns import DECIMALS
-from p2pmed.functions.saved_tables import NEXT_SHEET
-from p2pmed.functions.table_files import SEPARATORS, TOTAL, lines_of
-from p2pmed.functions.typed_dates import DateOrder, date_meanings, read_stamp
+from p2pmed.functions.importing.choices import Choices
+from p2pmed.functions.importing.fields import Fields
+from p2pmed.functions.importing.mapping import NO_VALUE, Mapped, Row, table_in
+from p2pmed.functions.typed_dates import DateOrder
 from p2pmed.functions.typed_numbers import AMOUNT_MAX, decimal_mark, number_meanings
 from p2pmed.medical.insurance.payments.statements import (
-    LINES_MAX,
-    NEW_EXPORT,
     TEXT_CHARS_MAX,
     Line,
     Statement,
     at_line,
-    too_long,
     wrong_balance,
 )
 from p2pmed.sentences import say
 from p2pmed.values import replace
 
-TITLES_MAX: Final = 40
-HEAD_CHARS_MAX: Final = 20_000
-NAMES: Final = {
-    "date": "completion time|booking date|posting date|post date|transaction date|trans date|"
-    "txn date|date|date time|date opération|fecha|buchungstag|buchungsdatum|交易日期|交易时间|"
-    "التاريخ|value date",
-    "amount": "amount|transaction amount|montant|importe|monto|betrag|金额|交易金额|المبلغ",
-    "in": "paid in|credit|credits|credit amount|money in|deposit|deposits|deposit amt|crédit|"
-    "abono|收入|收入金额|دائن",
-    "out": "withdrawn|debit|debits|debit amount|money out|paid out|withdrawal|withdrawals|"
-    "withdrawal amt|débit|cargo|支出|支出金额|مدين",
-    "direction": "dr cr|cr dr|debit credit|credit debit|d c|d k|s h|soll haben|af bij|direction|"
-    "收 支|type|transaction type",
-    "balance": "balance|running balance|closing balance|balance after|solde|saldo|余额|الرصيد",
-    "id": "receipt no|receipt|receipt number|transaction id|trans id|id|bank reference|流水号",
-    "status": "transaction status|status|statut|estado|状态",
-    "fee": "fee|fees|charge|charges|service charge|frais|手续费",
-    "currency": "currency|ccy|devise|moneda|währung",
-}
-"""What columns are called, the better name first. All other columns are the line's text."""
-_DONE: Final = re.compile(
-    r"(completed?|success(ful)?|booked|posted|cleared|réussie?|effectuée?|gebucht|"
-    r"completad[oa]|exitos[oa]|(交易)?成功)?"
-)
-_NOT_DONE: Final = re.compile(
-    r"fail(ed|ure)|pending|cancell?ed|declined|rejected|expired|en attente|échouée?|vorgemerkt|"
-    r"pendiente|fallid[oa]|rechazad[oa]|(交易)?失败"
-)
-_SIGNS: Final = {
-    **dict.fromkeys(
-        ("c", "cr", "credit", "crdt", "in", "k", "kredit", "h", "haben", "bij", "收入"), 1
-    ),
-    **dict.fromkeys(("d", "dr", "debit", "dbit", "out", "debet", "s", "soll", "af", "支出"), -1),
-}
+STATEMENT: Final = Fields.beside(__name__, "statement.toml")
 _SYMBOLS: Final = {
     "€": "EUR",
     "£": "GBP EGP SSP",
     "$": "USD AUD CAD NZD SGD HKD LRD NAD MXN ARS CLP COP",
     "¥": "CNY JPY",
     "￥": "CNY JPY",
+    "人民币": "CNY",
     "元": "CNY",
     "₹": "INR",
     "₦": "NGN",
@@ -83,187 +48,213 @@ _SYMBOLS: Final = {
     "USH": "UGX",
 }
 """What may stand beside an amount in these currencies; beside any other it is refused."""
-_FEE: Final = re.compile(
-    r"(^|\d |\b(bank|service|transaction|transfer|payment|bill|funds|merchant|withdrawal|ledger|"
-    r"account|monthly|maintenance|sms|card|eft|rtgs|swift) )(charges?|fees?|commission|comisión)\b|"
-    r"\bfrais (bancaires?|de (tenue|virement|retrait|transfert))\b|^frais$|手续费",
-    re.IGNORECASE,
-)
-"""What a bank calls its own charges; "consultation fees" are somebody else's."""
 _NUMBERS: Final = ("amount", "in", "out", "fee", "balance")
-
-Row: TypeAlias = tuple[int, dict[str, str]]
-"""A line's number, and its cells by meaning."""
+_KNOWN: Final = {*DECIMALS, *" ".join(_SYMBOLS.values()).split(), "元", "€"}
+_OUT: Final = "\n"
+"""Stands among the words for the column of money out; no cell is this."""
+_is_named: Final = lru_cache(8)(STATEMENT.named)
+_MARKS: Final = {"point": ".", "comma": ","}
+NO_CURRENCY: Final = "XXX"
+"""ISO 4217's; any symbol may stand beside its amounts."""
 
 
 def read_statement_table(
-    text: str, currency: str, columns: Mapping[str, str], dates: DateOrder | None = None
+    text: str, choices: Choices, currency: str = NO_CURRENCY, dates: DateOrder | None = None
 ) -> Statement:
-    """``columns`` names a column for a meaning of ``NAMES``. Raises ``ConfigError``."""
-    rows, skipped = _rows(text, columns)
-    named = {row["currency"].upper() for _, row in rows if row["currency"]}
-    currency = currency or (min(named) if named else "")
+    """Raises ``ConfigError``, also with the first open question."""
+    table = table_in(text, STATEMENT, choices)
+    table.read_columns(_doubt)
+    table.must_be_whole()
+    table.read_words("status")
+    table.read_dates(dates)
+    table.drop(lambda row: _is_balance(table, row), NO_VALUE)
+    if currency in ("", NO_CURRENCY):
+        named = Counter(_currency(table, row) for row in table.rows)
+        currency = max(filter(None, named), key=named.__getitem__, default=currency)
+    signs, mark = _signs(table, currency), _mark(table, currency)
     if not re.fullmatch("[A-Z]{3}", currency):
         raise Invalid("currency: which?", hint="such as --currency CNY")
-    _check_directions(rows)
-    mark = decimal_mark(_bare(row[name], currency)[1] for _, row in rows for name in _NUMBERS)
-    steps: list[tuple[list[Line], int | None]] = []
-    for (number, row), day in zip(rows, _days(rows, dates), strict=True):
-        where, other = at_line(number), row["currency"].upper()[:8]
-        if other not in ("", currency):
-            raise Invalid(say("{0}: this is in {1}, the account in {2}", where, other, currency))
-        cell = {name: _minor(row[name], currency, mark, where) for name in _NUMBERS}
-        amount = (cell["in"] or 0) - abs(cell["out"] or 0)
-        if cell["amount"] is not None and not (row["in"] or row["out"]):
-            sign = _SIGNS.get(row["direction"].lower())
-            amount = sign * abs(cell["amount"]) if sign else cell["amount"]
-        is_fee = amount < 0 and bool(_FEE.search(row["text"]))
-        line = Line(
-            number=number, day=day, amount=amount, id=row["id"], text=row["text"], is_fee=is_fee
-        )
-        fee = replace(line, amount=-abs(cell["fee"] or 0), is_fee=True)
-        steps.append(([line, fee] if fee.amount else [line], cell["balance"]))
+    choices.settle()
+    steps = table.read_lines(lambda row: _step(table, row, currency, mark, signs))
+    if not any(balance for _, balance in steps):
+        _ask_about_sums(table, [lines[0].amount for lines, _ in steps])
+        kept = {row.number for row in table.rows}
+        steps = [each for each in steps if each[0][0].number in kept]
+    choices.settle()
     if steps and steps[0][0][0].day > steps[-1][0][0].day:
         steps.reverse()
-    lines = [line for each, _ in steps for line in each if line.amount]
+    lines, closing = [line for each, _ in steps for line in each if line.amount], None
+    moved = {line.number for line in lines}
+    table.drop(lambda row: row.number not in moved, NO_VALUE)
+    try:
+        stated = [(e, _minor(cell, currency, mark, at_line(e[0].number))) for e, cell in steps]
+        closing = _closing(stated, currency)
+    except ConfigError as error:
+        choices.ask("/balances", error.sentence, ["unchecked"], holds_for="file")
+        choices.settle()
     return Statement(
         account="",
         currency=currency,
         lines=tuple(sorted(lines, key=lambda line: line.day)),
-        closing=_closing(steps, currency),
-        skipped=tuple(skipped),
+        closing=closing,
+        skipped=tuple(sorted(each for each in table.skipped if each > table.start)),
     )
 
 
-def _rows(text: str, columns: Mapping[str, str]) -> tuple[list[Row], list[int]]:
-    """The lines that moved money, and the numbers of the others below the head."""
-    if NEXT_SHEET in text:
-        raise Invalid("table: several sheets have such a table", hint="keep one in a copy")
-    start, separator, head, places = _head(text, columns)
-    body = re.split(r"\r\n?|\n", text, maxsplit=start)[start:]
-    rows, skipped = list[Row](), list[int]()
-    others = {at: set[str]() for at in range(len(head)) if at not in places.values()}
-    for number, cells in lines_of("\n" * start + "".join(body), separator):
-        if len(rows) >= LINES_MAX or len(skipped) >= LINES_MAX:
-            raise too_long()
-        if len(cells) > len(head):
-            raise Invalid(say("{0}: more columns than the table's head", at_line(number)))
-        row = dict.fromkeys(NAMES, "")
-        row |= {name: cells[at] for name, at in places.items() if at < len(cells)}
-        rest = (cell for at, cell in enumerate(cells) if at not in places.values())
-        said = (*rest, "" if row["direction"].lower() in _SIGNS else row["direction"])
-        row["text"] = " ".join(" ".join(said).split())[:TEXT_CHARS_MAX]
-        status, has_money = row["status"].lower(), row["amount"] or row["in"] or row["out"]
-        is_total = TOTAL.fullmatch(next(filter(None, cells))) and not re.search(r"\d", row["date"])
-        if cells == head or is_total or _NOT_DONE.fullmatch(status):
-            skipped.append(number)
-        elif not has_money:
-            if row["id"] or (row["date"][:1].isdigit() and not row["balance"]):
-                raise _not_understood(number, "amount")
-            skipped.append(number)
-        elif _DONE.fullmatch(status):
-            rows.append((number, row))
-            if "direction" in columns and row["direction"].lower() not in _SIGNS:
-                raise _not_understood(number, "direction")
-            for at, cell in enumerate(cells):
-                if at in others and len(others[at]) <= len(_SIGNS):
-                    others[at].add(cell.lower())
+def _doubt(table: Mapped, at: int) -> str:
+    """Beside only one of two sides, any column of numbers may be the other."""
+    is_whole = table.places["amount"] or (table.places["in"] and table.places["out"])
+    is_clear = is_whole or table.shapes[at] != "number"
+    return "" if is_clear else say("what is in the column {0}?", repr(table.keys[at]))
+
+
+def _is_balance(table: Mapped, row: Row) -> bool:
+    is_empty = not any(table.cell(row, name) for name in ("amount", "in", "out", "id"))
+    return is_empty and bool(table.cell(row, "balance"))
+
+
+def _ask_about_sums(table: Mapped, amounts: Sequence[int]) -> None:
+    """Some banks write balances and totals as lines: by name, or as the sum of all before them."""
+    came, went, like = 0, 0, []
+    for at, (row, amount) in enumerate(zip(table.rows, amounts, strict=True)):
+        is_sum = (
+            table.choices.is_shown
+            and at >= max(3, len(amounts) - 3)
+            and amount in (came, went, came + went)
+        )
+        if amount and (is_sum or any(STATEMENT.finds("balance", each) for each in row.cells)):
+            like.append((row, say("it may be a balance or a total")))
         else:
-            raise _not_understood(number, "status")
-    _ask_for_direction(rows, {head[at]: said for at, said in others.items()})
-    return rows, skipped
+            came, went = came + max(amount, 0), went + min(amount, 0)
+    table.ask_about("/sums", like, "keep")
 
 
-def _ask_for_direction(rows: Sequence[Row], others: Mapping[str, set[str]]) -> None:
-    """Refuse amounts without signs while a column of unknown name seems to hold the debits."""
-    for _, row in rows:
-        is_signed = re.search(r"[-(\u2212\u2013]|DR$", row["amount"].upper())
-        if is_signed or not row["amount"] or row["direction"].lower() in _SIGNS:
-            return
-    for name, said in others.items():
-        is_sided = said <= set(_SIGNS) and said != {"s"}  # "S" alone may be for "success"
-        if is_sided and any(_SIGNS[each] < 0 for each in said):
-            raise Invalid(
-                say("statement: does the column {0} say debit or credit?", repr(name[:40])),
-                hint="name it with --column direction=NAME, or delete it in a copy",
-            )
+def _currency(table: Mapped, row: Row) -> str:
+    """What the line's own cell says, or else the name of its amount's column."""
+    at = next(at for name in _NUMBERS for at in table.places[name])
+    unit = STATEMENT.parted(table.head[at])[1].upper()
+    named = table.cell(row, "currency").upper()[:8] or unit * (unit in _KNOWN)
+    return _SYMBOLS.get(named, named)
 
 
-def _check_directions(rows: Sequence[Row]) -> None:
-    """Refuse a line that says which way its money went in another way than the others."""
-    sided = [(n, row["direction"].lower() in _SIGNS) for n, row in rows if row["amount"]]
-    if any(is_so for _, is_so in sided):
-        for number in (number for number, is_so in sided if not is_so):
-            raise _not_understood(number, "direction")
-    out = [(n, "-" in e["out"] or "(" in e["out"]) for n, e in rows if re.search("[1-9]", e["out"])]
-    for number in (number for number, is_so in out if is_so != out[0][1]):
-        raise _not_understood(number, "out")
-
-
-def _head(text: str, columns: Mapping[str, str]) -> tuple[int, str, list[str], dict[str, int]]:
-    """The head's line, the separator, its cells, and the place of each meaning."""
-    unknown = sorted(set(columns) - set(NAMES))
-    if unknown:
-        raise Invalid(say("no field {0}; there are {1}", repr(unknown[0]), ", ".join(NAMES)))
-    names = {
-        name: [_name(columns[name])] if name in columns else NAMES[name].split("|")
-        for name in NAMES
-    }
-    for separator in SEPARATORS:
-        top = lines_of(text[:HEAD_CHARS_MAX], separator, singly=True)
-        for number, cells in islice(top, TITLES_MAX):
-            head = list(map(_name, cells))
-            found = {name: [head.index(e) for e in names[name] if e in head] for name in NAMES}
-            places = {name: each[0] for name, each in found.items() if each}
-            has_money = "amount" in places or {"in", "out"} <= set(places)
-            if has_money and {"date", *columns} <= set(places):
-                return number, separator, cells, places
-    raise Invalid(
-        "statement: no line names the columns of the date and the amount",
-        hint="name them, such as --column date=Day --column in=Received --column out=Sent",
+def _signs(table: Mapped, currency: str) -> dict[str, int]:
+    """By word of the direction: what its amounts are multiplied with."""
+    written: dict[str, Counter[bool]] = {}
+    for row in table.rows:
+        if re.search("[1-9]", cell := table.cell(row, "amount")) and not _is_sided(table, row):
+            sign, digits = _bare(cell, currency)
+            is_plus = sign > 0 and not re.search("[-\u2212\u2013]", digits)
+            written.setdefault(table.cell(row, "direction"), Counter())[is_plus] += 1
+    every, meaning = sum(written.values(), Counter[bool]()), STATEMENT.fields["direction"].meaning
+    is_signed = every[False] and all(
+        e[False] for word, e in written.items() if meaning(word) == "out"
     )
+    has_balances = sum(bool(table.cell(row, "balance")) for row in table.rows) > 1
+
+    def propose(word: str) -> str | None:
+        is_bare = STATEMENT.finds("bare", word)
+        return (
+            None
+            if word not in written
+            else "signed"
+            if is_signed and not is_bare
+            else meaning(word)
+        )
+
+    meant = table.read_words("direction", propose, usual="signed" * has_balances)
+    signs = {word: 1 for word in written if meant.get(word, "signed") == "signed"}
+    is_clear = has_balances or every[False] > every[True]  # a credit card has spending as plus
+    is_named = "amount" in table.choices.without or any(
+        _is_named(table.head[at]) for at in table.places["amount"]
+    )
+    if signs and _ask_sign(table, "amount", "in" * is_clear, "in" * is_named) == "out":
+        signs = dict.fromkeys(signs, -1)
+    # Where a word's amounts have both signs, the unusual one marks a reversal.
+    for word in (each for each in written if each not in signs):
+        is_minus = not written[word][True] or (is_signed and meant[word] == "out")
+        signs[word] = -1 if (meant[word] == "out") != bool(is_minus) else 1
+    return signs | {_OUT: _out_sign(table)}
 
 
-def _name(cell: str) -> str:
-    """``Amount (KES)`` as ``amount``, ``Dr/Cr`` as ``dr cr``."""
-    return " ".join(re.findall(r"[^\W_]+", cell[:80].partition("(")[0].lower()))
+def _out_sign(table: Mapped) -> int:
+    """Banks write money out with a minus, or without. With both, one is money back."""
+    cells = (e for at in table.places["out"] for e in table.distinct(at) if re.search("[1-9]", e))
+    ways = {"in" if re.search("[-(\u2212\u2013]|DR$", each.upper()) else "out" for each in cells}
+    if len(ways) > 1:
+        ways = {_ask_sign(table, "out", "", "")}
+    return -1 if "in" in ways else 1
 
 
-def _days(rows: Sequence[Row], given: DateOrder | None) -> list[int]:
-    """All dates of a file have one order of day and month."""
-    texts = [s.date if (s := read_stamp(row["date"])) else row["date"] for _, row in rows]
-    texts = [re.sub(r"^(20\d\d)(\d\d)(\d\d)\b.*", r"\1-\2-\3", text) for text in texts]
-    meanings = [
-        {order: day for order, day in date_meanings(text).items() if len(day) == 3}
-        for text in texts
+def _ask_sign(table: Mapped, field: str, proposed: str, usual: str) -> str:
+    key = table.keys[table.places[field][0]]
+    question = say("what is an amount without a minus in the column {0}?", repr(key))
+    return table.choices.ask(f"{key}/sign", question, ("in", "out"), proposed, usual=usual)
+
+
+def _is_sided(table: Mapped, row: Row) -> bool:
+    return bool(table.cell(row, "in") or table.cell(row, "out"))
+
+
+def _mark(table: Mapped, currency: str) -> str:
+    """The decimal mark; it is asked for if no number shows it and one depends on it."""
+    cells = [
+        _bare(e, currency)[1]
+        for n in _NUMBERS
+        for at in table.places[n]
+        for e in table.distinct(at)
     ]
-    orders = [given] if given else list(DateOrder)
-    for (number, _), each in zip(rows, meanings, strict=True):
-        orders = [order for order in orders if order in each]
-        if not orders:
-            raise _not_understood(number, "date")
-    days = []
-    for (number, _), text, each in zip(rows, texts, meanings, strict=True):
-        if len({each[order] for order in orders}) > 1:
-            raise Invalid(
-                say("{0}: does {1} begin with the day or the month?", at_line(number), text),
-                hint="say so with --dates day-first or --dates month-first",
-            )
-        try:
-            days.append((date(*each[orders[0]]) - EPOCH).days)
-        except ValueError:
-            raise _not_understood(number, "date") from None
-        if days[-1] < 0:
-            raise _not_understood(number, "date")
-    return days
+    mark = decimal_mark(cells)
+    for cell in () if mark or currency in DECIMALS else cells:
+        if sum((each * 100).denominator == 1 for each in number_meanings(cell)) > 1:
+            asked = say("how are numbers such as {0} written?", cell)
+            return _MARKS.get(table.choices.ask("/decimals", asked, _MARKS), "")
+    return mark
+
+
+def _step(
+    table: Mapped, row: Row, currency: str, mark: str, signs: Mapping[str, int]
+) -> tuple[list[Line], str]:
+    """A line with its fee, and the balance that it states."""
+    if (other := _currency(table, row)) and currency not in other.split():
+        raise Invalid(say("{0}: this is in {1}, the account in {2}", "amount", other, currency))
+    cell = {name: _minor(table.cell(row, name), currency, mark, name) for name in _NUMBERS[:-1]}
+    way, day = table.cell(row, "direction"), -1
+    with suppress(ValueError):
+        day = (date.fromisoformat(row.stamp.date) - EPOCH).days
+    if day < 0:
+        raise Invalid(say("{0}: not a date", row.stamp.date))
+    if _is_sided(table, row):
+        amount = (cell["in"] or 0) - (cell["out"] or 0) * signs[_OUT]
+    elif table.cell(row, "amount"):
+        amount = (cell["amount"] or 0) * signs.get(way, 1)
+    else:
+        raise Invalid(say("it has no amount"))
+    places = [
+        *table.places["text"],
+        *table.places["direction"] * (not STATEMENT.finds("bare", way)),
+    ]
+    said = (
+        row.cells[at]
+        for at in (
+            places
+            if table.places["direction"] and _is_named(table.head[table.places["direction"][0]])
+            else sorted(places)
+        )
+    )
+    text = " ".join(" ".join(said).split())[:TEXT_CHARS_MAX]
+    line = Line(number=row.number, day=day, amount=amount, id=table.cell(row, "id"), text=text)
+    fee = replace(line, amount=-abs(cell["fee"] or 0), is_fee=True)
+    line = replace(line, is_fee=amount < 0 and STATEMENT.finds("fee", text))
+    return [line, fee], table.cell(row, "balance")
 
 
 def _bare(cell: str, currency: str) -> tuple[int, str]:
     """The sign and the digits of ``(1,200.00)``, ``1.200,00-`` or ``KES 1,200.00 DR``."""
     text = cell[:64].upper().replace(currency, "")
-    for symbol in (each for each, meant in _SYMBOLS.items() if each in text and currency in meant):
-        text = text.replace(symbol, "")
-    text = text.strip()
+    for symbol, meant in _SYMBOLS.items():
+        if currency in meant or currency == NO_CURRENCY:
+            text = text.replace(symbol, "")
+    text = re.sub(r"^([-+]) +", r"\1", text.strip())
     if text.startswith("(") and text.endswith(")"):
         return -1, text[1:-1]
     if text.endswith(("-", "DR")):
@@ -310,8 +301,3 @@ def _running(steps: Sequence[tuple[list[Line], int | None]], currency: str) -> i
                 raise wrong_balance(lines[0].number, stated, balance, currency)
         balance = balance if stated is None else stated
     return balance
-
-
-def _not_understood(number: int, name: str) -> ConfigError:
-    where = at_line(number)
-    return Invalid(say("{0}: {1} is missing or not understood", where, name), hint=NEW_EXPORT)

@@ -12,6 +12,9 @@ from typing import Final
 
 from p2pmed.errors import ConfigError, Invalid
 from p2pmed.functions.columns import money
+from p2pmed.functions.finding import day_text
+from p2pmed.functions.importing.choices import Summary
+from p2pmed.functions.importing.mapping import SHOWN
 from p2pmed.sentences import say
 from p2pmed.values import Discreet
 from p2pmed.wire import cbor
@@ -59,6 +62,25 @@ def tags(account: str, lines: Sequence[Line]) -> Iterator[bytes]:
         seen[same] += 1
         named = [account, line.day, line.amount, same[2].encode("utf-8", "replace"), seen[same]]
         yield digest("statement line", cbor.encode(named))[:16]
+
+
+def summary_of(files: Sequence[Statement]) -> Summary:
+    """The sums of a file, for its preview."""
+    lines, told, sums = (
+        [(e, file.currency) for file in files for e in file.lines],
+        list[str](),
+        Counter[str](),
+    )
+    for file in files:
+        came, went = (sum(max(0, way * e.amount) for e in file.lines) for way in (1, -1))
+        sums.update({"in": came, "out": went})
+        amounts = (money(each, file.currency) for each in (came, went, came - went))
+        told.append(say("money in: {0}; money out: {1}; together: {2}", *amounts))
+    days = sorted(day_text(each.day) for each, _ in lines) or [""]
+    rows = ((str(e.number), day_text(e.day), money(e.amount, c), e.text) for e, c in lines[:SHOWN])
+    return Summary(
+        lines=len(lines), first=days[0], last=days[-1], sums=sums, told=(*told,), rows=(*rows,)
+    )
 
 
 def at_line(number: int) -> str:

@@ -126,7 +126,7 @@ def loaded(answer: Answer) -> list[str]:
     lines: list[str] = [say("new lines: {0}; matched: {1}; loaded before: {2}", *counts)]
     if answer["skipped"]:
         numbers = ", ".join(map(str, answer["skipped"][:50]))
-        lines.append(say("left out, since no money moved: line {0}", numbers))
+        lines.append(say("left out: line {0}", numbers))
     lines += [say("balance of {0}: {1}", each["name"], _amount(each)) for each in answer["banks"]]
     if not answer["checked"]:
         lines.append(

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 from datetime import date
 from typing import Any, Final
 
@@ -11,8 +11,10 @@ import msgspec
 
 from p2pmed.errors import Invalid
 from p2pmed.functions.calendars import Calendar, age_date, lived_date
-from p2pmed.functions.saved_tables import NEXT_SHEET
-from p2pmed.functions.table_files import SEPARATORS, TITLES_MAX, TOTAL, decide_dates, lines_of
+from p2pmed.functions.importing.choices import Choices
+from p2pmed.functions.importing.fields import Fields
+from p2pmed.functions.importing.mapping import ISO, Mapped, sheets_in
+from p2pmed.functions.typed_dates import date_meanings
 from p2pmed.functions.views import OpenedRecord, Row, View
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.stored import describe_person
@@ -23,34 +25,15 @@ from p2pmed.values import Discreet
 from p2pmed.wire.hashing import digest
 from p2pmed.wire.text import composed
 
-FIELDS: Final = {
-    "name": "name|full name|patient|patient name|姓名|nom complet|nombre completo|الاسم",
-    "family": "family|family name|surname|last name|姓|nom|apellido|apellidos",
-    "given": "given|given name|first name|名|prénom|nombre",
-    "sex": "sex|gender|性别|sexe|sexo|الجنس",
-    "male": "male|男",
-    "female": "female|女",
-    "birth_date": "birth date|date of birth|dob|born|出生日期|date de naissance"
-    "|fecha de nacimiento|تاريخ الميلاد",
-    "age": "age|年龄|âge|edad|العمر",
-    "address": "address|village|住址|地址|adresse|dirección|العنوان",
-    "phone": "phone|telephone|mobile|电话|téléphone|teléfono|الهاتف",
-    "identifier": "identifier|national id|identity number|身份证号",
-    "died": "died|date of death",
-}
-"""What a column can be taken for, and the heads by which it is known."""
-SEXES: Final = {
-    **dict.fromkeys(("m", "male", "男", "homme", "masculin", "hombre", "masculino", "ذكر"), "male"),
-    **dict.fromkeys(
-        ("f", "female", "女", "femme", "féminin", "mujer", "femenino", "أنثى"), "female"
-    ),
-    "other": "other",
-    "unknown": "unknown",
-    "": "unknown",
-}
-LINES_MAX: Final = 20_000
+REGISTER: Final = Fields.beside(__name__, "register.toml")
+LINES_MAX: Final = REGISTER.lines_max
 TAG: Final = "urn:p2pmed:roster"
 """Of a Patient that came from a line: the line's mark, which outlasts a correction."""
+WITHDRAWN: Final = (
+    b'{"resourceType":"Patient","meta":{"tag":[{"system":"urn:p2pmed:subject","code":"withdrawn"}]}'
+    b',"active":false,"name":[{"text":"registered in error"}]}'
+)
+"""Replaces a registration that is taken back. Lists and views pass over this tag's system."""
 _ROUNDED: Final = re.compile(r"\d(?:[.,]\d+)?E\+?\d+|\d{15}0+", re.IGNORECASE)
 _NO_TICK: Final = ("", "0", "-", "no", "false")
 
@@ -69,73 +52,81 @@ def _plainly(text: str) -> str:
     return " ".join(composed(text).casefold().replace("_", " ").split())
 
 
-def _fields(head: Sequence[str], chosen: Mapping[str, str]) -> dict[str, int]:
-    """Which cell of a head is which field. What somebody chose comes before what is guessed."""
-    names = [_plainly(each) for each in head]
-    found = {e: names.index(_plainly(c)) for e, c in chosen.items() if c and _plainly(c) in names}
-    for field, heads in FIELDS.items():
-        free = [
-            at for at, e in enumerate(names) if e in heads.split("|") and at not in found.values()
-        ]
-        if field not in chosen and free:
-            found[field] = free[0]
-    return found
-
-
 def read_sheets(
-    text: str, chosen: Mapping[str, str], calendar: Calendar = Calendar.GREGORIAN
+    text: str,
+    choices: Choices,
+    calendar: Calendar = Calendar.GREGORIAN,
+    sexes: str = "",
+    today: date = date.max,
 ) -> Sheets:
-    """``chosen`` has a column's head by field; an empty one leaves the field out.
+    """Each sheet by itself: it may be another person's. ``sexes`` is ``MALE/FEMALE``.
 
-    Raises ``ConfigError`` if no sheet has a column of names, or a chosen one is in none.
+    Raises ``ConfigError``. Without a preview, an open question only costs its own lines.
     """
-    columns, unread, left_out = dict[str, str](), list[str](), list[str]()
-    lines: list[tuple[str, dict[str, str]]] = []
-    sheets = re.split(NEXT_SHEET[:-1] + r"\r?\n", text)
-    for count, sheet in enumerate(sheets, 1):
-        top = "\n".join(sheet.splitlines()[:TITLES_MAX])
-        heads = [(n, cells, s) for s in SEPARATORS for n, cells in lines_of(top, s, singly=True)]
-        start, head, separator = max(
-            heads, key=lambda e: (len(_fields(e[1], chosen)), len(e[1])), default=(0, [], ",")
-        )
-        fields = _fields(head, chosen)
-        has_names = not fields.keys().isdisjoint(("name", "family", "given"))
-        columns |= {field: head[at] for field, at in fields.items()}
-        unread += [e or str(at + 1) for at, e in enumerate(head) if at not in fields.values()]
-        before = len(lines)
-        for number, cells in lines_of(sheet, separator):
-            where = f"{count}.{number}" if len(sheets) > 1 else str(number)
-            is_title = number < start or TOTAL.fullmatch(next(filter(None, cells)))
-            if is_title or not has_names:
-                left_out.append(where)
-            elif cells != head:
-                row = {field: _cell(cells[at]) for field, at in fields.items() if at < len(cells)}
-                lines.append((where, row | {"": "".join(cells[len(head) :])}))
-        if calendar.has_our_months:  # each sheet by itself: it may be another person's
-            decide_dates([row for _, row in lines[before:]], ("birth_date", "died"))
-    for field, column in chosen.items():
-        if field not in FIELDS or (column and field not in columns):
-            hint = say("it may have {0}", ", ".join(FIELDS))
-            raise Invalid(say("table: no column {0}", repr(f"{field}={column}")), hint=hint)
+    male, _, female = map(_plainly, sexes.partition("/"))
+    if sexes and (not male or not female or male == female):
+        raise Invalid(say("sexes: write what stands for male and for female, as 1/2"))
+    columns, unread, lines = dict[str, str](), list[str](), list[tuple[str, dict[str, str]]]()
+    grids = sheets_in(text, REGISTER, choices)
+    for count, grid in enumerate(grids, 1):
+        table = Mapped(grid, REGISTER, choices, f"{count}." * (len(grids) > 1))
+        table.read_columns()
+        places = {name: at for name in REGISTER.fields for at in table.places[name]}
+        columns |= {name: table.keys[at] for name, at in places.items()}
+        unread += [key for at, key in enumerate(table.keys) if at not in places.values()]
+        if table.lacking():
+            table.drop(lambda _: True, say("no column has names"))
+        meant = _words(table, {male: "male", female: "female"} if sexes else {})
+        if calendar.has_our_months:
+            for at in (*table.places["birth_date"], *table.places["died"]):
+                _spell_out(table, at, today if calendar is Calendar.GREGORIAN else None)
+            table.put_years_first(("birth_date", "died"))
+        for row in table.rows:
+            cells = {
+                e: meant.get((e, row.cells[at]), _cell(row.cells[at])) for e, at in places.items()
+            }
+            lines.append(
+                (f"{table.sheet}{row.number}", cells | {"": "".join(row.cells[len(table.head) :])})
+            )
+    if choices.is_shown:
+        choices.settle()
     if len(lines) > LINES_MAX:
         raise Invalid(say("a register may have {0} lines: part it", LINES_MAX))
-    others = tuple(dict.fromkeys(unread))
-    return Sheets(columns=columns, unread=others, left_out=tuple(left_out), lines=tuple(lines))
+    left_out, others = tuple(e.line for e in choices.left_out), tuple(dict.fromkeys(unread))
+    return Sheets(columns=columns, unread=others, left_out=left_out, lines=tuple(lines))
+
+
+def _words(table: Mapped, said: Mapping[str, str]) -> dict[tuple[str, str], str]:
+    """Our word by field and cell. Beside an H, an M may be *mujer* or *masculin*, and is asked."""
+    sex, died = REGISTER.fields["sex"].meaning, REGISTER.fields["died"].meaning
+    if any(_plainly(table.cell(row, "sex")) == "h" for row in table.rows):
+        said = {"m": "", **said}
+    sexes = table.read_words("sex", lambda e: said.get(_plainly(e), sex(e)) if e else None)
+    deaths = table.read_words("died", lambda e: None if re.search(r"\d\d|^$", e) else died(e))
+    found = {("died", word): "yes" * (each == "yes") for word, each in deaths.items() if each}
+    return found | {("sex", word): each or "?" for word, each in sexes.items()}
+
+
+def _spell_out(table: Mapped, at: int, today: date | None) -> None:
+    """Give 19850312 its hyphens, and 14-Mar-85 its century."""
+    key, whole = table.keys[at], dict[str, str]()
+    short = [e for e in table.distinct(at) if date_meanings(e) and not re.search(r"\d{4}", e)]
+    if today and short and (order := table.date_order(key, short)):
+        days = {e: ISO.format(*parts) for e in short if (parts := date_meanings(e).get(order))}
+        # Only somebody who may be a hundred could be of either century.
+        both = [e for e, day in days.items() if str(today.year - 10) <= day <= today.isoformat()]
+        asked = say("in which years is {0}?", (both or short)[0]), ("recent", "1900s")
+        answer = table.choices.ask(f"{key}/century", *asked, "" if both else "recent")
+        for text, day in days.items() if answer else ():
+            whole[text] = day if answer == "recent" and day <= today.isoformat() else f"19{day[2:]}"
+    for row in table.rows:
+        cell = whole.get(row.cells[at], row.cells[at])
+        row.cells[at] = re.sub(r"^((?:19|20)\d\d)([01]\d)([0-3]\d)$", r"\1-\2-\3", cell)
 
 
 def _cell(text: str) -> str:
     """Without the apostrophe that keeps it from being a formula."""
     return " ".join(re.sub(r"(^|;)'(?=\s*[=+@-])", r"\1", text).split())
-
-
-def sexes_of(sheets: Sheets, said: str) -> Mapping[str, str]:
-    """``said`` is ``MALE/FEMALE``. Beside an H, an M may be *mujer* or *masculin*, and is asked."""
-    male, _, female = map(_plainly, said.partition("/"))
-    if said and (not male or not female or male == female):
-        raise Invalid(say("sexes: write what stands for male and for female, as 1/2"))
-    has_h = any(_plainly(row.get("sex", "")) == "h" for _, row in sheets.lines)
-    known = {word: sex for word, sex in SEXES.items() if not has_h or word != "m"}
-    return known | ({male: "male", female: "female"} if said else {})
 
 
 def name_in(row: Mapping[str, str]) -> str:
@@ -146,21 +137,20 @@ def name_in(row: Mapping[str, str]) -> str:
 def person_in(
     row: Mapping[str, str],
     patient: bytes,
-    sexes: Mapping[str, str],
     days: tuple[Calendar, date, date | None],
 ) -> Demographics:
     """``days`` are the clinic's calendar, today, and the day on which the ages held.
 
     Raises ``ConfigError`` or ``InvalidTransaction`` with the reason.
     """
-    cells = dict.fromkeys(FIELDS, "") | dict(row)
+    cells = dict.fromkeys(REGISTER.fields, "") | dict(row)
     if cells[""]:
         raise Invalid(say("{0}: more columns than the table's head", name_in(row)))
     if not any(char.isalpha() for char in name_in(row)):
         raise Invalid("a patient needs a name")
-    told = [sexes.get(_plainly(cells["sex"]))] if cells["sex"] else []
+    told = [cells["sex"]] if cells["sex"] else []
     told += [sex for sex in ("male", "female") if _plainly(cells[sex]) not in _NO_TICK]
-    if None in told or len(set(told)) > 1:
+    if "?" in told or len(set(told)) > 1:
         raise Invalid(say("sexes: write what stands for male and for female, as 1/2"))
     if _ROUNDED.fullmatch(cells["identifier"]) or _ROUNDED.fullmatch(cells["phone"]):
         raise Invalid(say("the spreadsheet may have rounded a long number: type it as text"))
@@ -229,10 +219,10 @@ def mark_of(raw: bytes) -> str:
     ]
 
 
-def marked(raw: bytes) -> bytes:
-    """A Patient with the mark of its line."""
+def marked(raw: bytes, load: str) -> bytes:
+    """A Patient with the marks of its line and its load."""
     members: dict[str, Any] = msgspec.json.decode(raw)
-    members["meta"] = {"tag": [{"system": TAG, "code": mark_of(raw)}]}
+    members["meta"] = {"tag": [{"system": TAG, "code": each} for each in (mark_of(raw), load)]}
     return msgspec.json.encode(members)
 
 

@@ -14,6 +14,9 @@ from p2pmed.errors import ConfigError, Invalid, InvalidTransaction
 from p2pmed.functions.asked import Day
 from p2pmed.functions.calendars import EPOCH, calendar_day
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.importing.choices import SkippedLine, Summary
+from p2pmed.functions.importing.fields import SKIP
+from p2pmed.functions.importing.loads import Choose, Load, Run, begin
 from p2pmed.functions.roles import ADMINISTRATOR, DESK
 from p2pmed.functions.saved_tables import TABLE_BYTES_MAX
 from p2pmed.functions.sheet_files import Cells, file_of
@@ -29,7 +32,7 @@ from p2pmed.medical.record.matching import (
     blocks_of,
 )
 from p2pmed.medical.record.terms import person_of_resource
-from p2pmed.sentences import say
+from p2pmed.sentences import say, say_check
 from p2pmed.storage.files import write_new
 from p2pmed.storage.given import local_path
 from p2pmed.values import Discreet, replace
@@ -41,6 +44,9 @@ AT_ONCE: Final = 32
 COMPARED_AT_ONCE: Final = 64
 SHOWN: Final = 3
 """Of the people whom a line may be."""
+UNUSED: Final = ("patient.register", "access.", "audit.")
+"""All that a registration has which was only looked at."""
+_MARKED: Final = "SELECT patient FROM roster_mark WHERE mark = ?"
 HEAD: Final = ("name", "sex", "birth_date", "address", "phone", "identifier", "died")
 
 Table: TypeAlias = Annotated[
@@ -56,6 +62,7 @@ class Reading(TypedDict, total=False):
         tuple[str, ...],
         Says(option="column", help="FIELD=HEAD, such as name=Client; FIELD= for none", items=12),
     ]
+    choose: Choose
     ages_on: Annotated[Day | None, Says(help="the day on which the ages held")]
     sexes: Annotated[str, Says(help="what stands for male and for female, as 1/2", limit=40)]
     different: Annotated[
@@ -123,7 +130,8 @@ class Roster:
         self, table: Table, *, report: Progress = None, **how: Unpack[Reading]
     ) -> RosterRead:
         """Show who would be registered from a spreadsheet."""
-        return await self._read(table, how, report, writes=False)
+        run = begin(self._node.desk, "register", table, how.get("choose") or ())
+        return (await self._read(table, how, run, report or run.report))[0]
 
     @act(
         DESK | ADMINISTRATOR,
@@ -136,16 +144,46 @@ class Roster:
         self, table: Table, *, report: Progress = None, **how: Unpack[Reading]
     ) -> RosterRead:
         """Register the patients of a spreadsheet; a second run doubles nobody."""
+        run = begin(self._node.desk, "register", table, how.get("choose") or ())
+        report = report if report and not run.is_shown else run.report
         async with self._adding:
-            return await self._read(table, how, report, writes=True)
+            run.identify()
+            read, new = await self._read(table, how, run, report)
+            found = list(read.lines)
+            async with run.writing():
+                for at, raw in new.items():
+                    report(at, len(found), "lines")
+                    try:
+                        await self._node.patients.register(lines.marked(raw, run.id))
+                        found[at] = replace(found[at], state="registered")
+                    except (ConfigError, InvalidTransaction) as error:
+                        found[at] = replace(found[at], state="refused", why=error.with_hint)
+        report(len(found), len(found), "lines")
+        return replace(read, lines=tuple(found), counts=dict(Counter(e.state for e in found)))
+
+    async def take_back(self, load: Load) -> list[str]:
+        """For ``node.tables``: withdraw a file's registrations, but for those that are in use."""
+        node, count, told = self._node, 0, list[str]()
+        async with self._adding:
+            await node.views.refresh(lines.MARKS)
+            for (patient,) in node.views.query(lines.MARKS, _MARKED, (load.id,)):
+                kinds = (each.kind for each in node.patients.about(patient))
+                if all(each.startswith(UNUSED) for each in kinds):
+                    await node.patients.correct(patient, lines.WITHDRAWN, reason="wrong-file")
+                    count += 1
+                else:
+                    name = lines.cells_of(await node.people.known(patient) or b"{}")["name"]
+                    told.append(say_check("CAREFUL: {0} stays, since the record is in use", name))
+        return [say("taken back: {0}", count), *told]
 
     async def _read(
-        self, table: str, how: Reading, report: Progress, *, writes: bool
-    ) -> RosterRead:
-        node, pairs = self._node, (each.partition("=") for each in how.get("columns") or ())
-        chosen = {field.strip(): head.strip() for field, _, head in pairs}
-        sheets = await asyncio.to_thread(lines.read_sheets, table, chosen, node.desk.days.calendar)
-        sexes, day = lines.sexes_of(sheets, how.get("sexes") or ""), how.get("ages_on")
+        self, table: str, how: Reading, run: Run, report: Callable[[int, int, str], None]
+    ) -> tuple[RosterRead, dict[int, bytes]]:
+        """All lines, and the Patient of each new one by its place among them."""
+        node, day, new = self._node, how.get("ages_on"), dict[int, bytes]()
+        run.name_columns(how.get("columns") or ())
+        local = node.desk.days.calendar, how.get("sexes") or "", today(node)
+        sheets = await asyncio.to_thread(lines.read_sheets, table, run, *local)
         if day is None:
             node.desk.days.must_be_sure()
         days = node.desk.days.calendar, today(node), None if day is None else EPOCH + timedelta(day)
@@ -158,32 +196,49 @@ class Roster:
         for where, row in sheets.lines:
             line = RosterLine(line=where, state="new", name=lines.name_in(row))
             try:
-                who = lines.person_in(row, node.patients.new_pseudonym(), sexes, days)
+                who = lines.person_in(row, node.patients.new_pseudonym(), days)
                 line, raw = (
                     replace(line, birth_date=who.birth_date, gender=who.gender),
                     who.to_fhir(),
                 )
                 known = _Known.of(line, raw)
                 line = await self._judged(known, raw, earlier, is_different=where in different)
+                if line.state == "alike":
+                    asked = (
+                        say("line {0}: {1}: {2}", where, line.name, line.why),
+                        (SKIP, "different"),
+                    )
+                    if run.ask(f"/line {where}", *asked, SKIP, holds_for="file") != SKIP:
+                        line = replace(line, state="new", why="")
                 if line.state == "new":
-                    if writes:
-                        await node.patients.register(lines.marked(raw))
-                        line = replace(line, state="registered")
+                    new[len(found)] = raw
                     earlier.add(known)
             except (ConfigError, InvalidTransaction) as error:
                 line = replace(line, state="refused", why=error.with_hint)
             found.append(line)
-            if report:
-                report(len(found), len(sheets.lines), "lines")
+            report(len(found), len(sheets.lines), "lines")
             await give_way()
         await self._audit([*dict.fromkeys(earlier.told)])
-        return RosterRead(
+        read = RosterRead(
             columns=sheets.columns,
             unread=sheets.unread,
             left_out=sheets.left_out,
             lines=tuple(found),
             counts=dict(Counter(each.state for each in found)),
         )
+        run.left_out += [SkippedLine(e.line, e.why, e.name) for e in found if e.why]
+        born = sorted(each.birth_date for each in found if each.birth_date) or [""]
+        run.summary = Summary(
+            lines=len(found),
+            first=born[0],
+            last=born[-1],
+            sums=read.counts,
+            told=tuple(
+                words.summary({"counts": read.counts, "left_out": (), "unread": read.unread})
+            ),
+            rows=tuple((e.line, e.name, e.birth_date, e.gender) for e in found[: 2 * words.SAMPLE]),
+        )
+        return read, new
 
     async def _audit(self, patients: list[bytes]) -> None:
         for at in range(0, len(patients), AT_ONCE):
@@ -194,10 +249,10 @@ class Roster:
     async def _judged(
         self, known: _Known, raw: bytes, earlier: _Earlier, *, is_different: bool
     ) -> RosterLine:
-        line, mark, sql = known.line, known.mark, "SELECT patient FROM roster_mark WHERE mark = ?"
+        line, mark = known.line, known.mark
         if mark in earlier.marks:
             return replace(line, state="known", why=say("the same as an earlier line"))
-        if same := self._node.views.query(lines.MARKS, sql, (mark,)):
+        if same := self._node.views.query(lines.MARKS, _MARKED, (mark,)):
             earlier.told += [row[0] for row in same]
             return replace(line, state="known")
         if is_different:

@@ -9,8 +9,10 @@ from typing import Final, TypeVar
 import msgspec
 
 from p2pmed.errors import Conflict, Invalid, NotFound
+from p2pmed.functions.columns import when
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import own_place
+from p2pmed.functions.importing.choices import Summary
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.supply.coldchain.answers import Beyond, FileRead, Fridge, ReadOut
 from p2pmed.medical.supply.coldchain.budgets import all_bands, lay_beside, warm_and_there, warmed
@@ -27,6 +29,7 @@ from p2pmed.medical.supply.coldchain.limits import Effect, Limit, Phase, read_li
 from p2pmed.medical.supply.coldchain.loggers import Log
 from p2pmed.medical.supply.coldchain.rows import (
     SENSORS,
+    WARM,
     HoldRow,
     Item,
     SensorRow,
@@ -40,12 +43,13 @@ from p2pmed.medical.supply.coldchain.rules import (
     ITEMS_MAX,
     WARM_MAX,
     ColdRead,
+    ColdWithdraw,
     Held,
 )
 from p2pmed.medical.supply.coldchain.typed import KEPT_MAX, Typed, spans_typed, with_typed
 from p2pmed.medical.supply.medicines.rules import adopted
 from p2pmed.medical.supply.products import KEPT_COLD, product_of
-from p2pmed.sentences import say
+from p2pmed.sentences import say, say_check
 from p2pmed.values import Moment, Value
 
 MINUTE_MS: Final = 60_000
@@ -333,6 +337,33 @@ def file_read(log: Log, found: Found) -> FileRead:
         lines=log.left_out[:LINES_TOLD],
         older=log.readings[0].at_ms < found.known_until,
     )
+
+
+def summary_of(log: Log, found: Found) -> Summary:
+    """What a logger's file comes to, for its preview."""
+    lowest, highest = min(e.lowest for e in log.readings), max(e.highest for e in log.readings)
+    held = len({each.item for body in found.bodies for each in body.items})
+    told = [say("lowest: {0}; highest: {1}", degrees_text(lowest), degrees_text(highest))]
+    if beyond := ", ".join({each.limit.code: 0 for each in found.bodies[-1].excursions}):
+        told.append(
+            say_check("CAREFUL: beyond the limits {0}; packs and lots to hold: {1}", beyond, held)
+        )
+    return Summary(
+        lines=log.taken,
+        into=found.bodies[-1].sensor,
+        first=when(log.readings[0].at_ms)[:10],
+        last=when(log.readings[-1].at_ms)[:10],
+        sums={"lowest": lowest, "highest": highest, "held": held},
+        told=tuple(told),
+        rows=tuple((when(e.at_ms), degrees_text(e.lowest)) for e in log.readings[:LINES_TOLD]),
+    )
+
+
+def withdrawal(desk: Desk, sensor: str, at_ms: int) -> ColdWithdraw:
+    """What takes back a file that ends at ``at_ms``; it is made before the file is written."""
+    state, key = desk.state(), sensor_key(own_place(desk), sensor, logged=True)
+    kept = tuple(reading for reading, row in WARM.scan(state, key) if row.until == at_ms)
+    return ColdWithdraw(sensor, at_ms, kept, SENSORS.get(state, key))
 
 
 def limits_at(desk: Desk) -> tuple[Limit, ...]:

@@ -124,6 +124,17 @@ class ColdRead(Wire):
         return "items: of an excursion that is not there" if strange else ""
 
 
+class ColdWithdraw(Wire):
+    """``cold.withdraw``: a logger's file no longer counts. What it held stays held."""
+
+    sensor: Code
+    at: TimeMs
+    """Of its last reading."""
+    kept: Annotated[tuple[Bytes32, ...], msgspec.Meta(max_length=ITEMS_MAX)]
+    """Earlier entries that end at the same moment."""
+    before: SensorRow | None
+
+
 class ColdHold(Wire):
     """``cold.hold``: these are set aside by hand, at the author's place."""
 
@@ -220,6 +231,17 @@ def _read(act: Act[ColdRead], before: SensorRow | None, limits: Sequence[Limit])
     )
 
 
+def _apply_withdraw(act: Act[ColdWithdraw], view: View) -> None:
+    body, key = act.body, sensor_key(act.member.place, act.body.sensor, logged=True)
+    for reading, row in list(WARM.scan(view, key)):
+        if row.logged_since and row.until == body.at and reading not in body.kept:
+            WARM.put(view, WarmRow(warm=(), logged_since=0, until=row.until), key, reading)
+    if (known := SENSORS.get(view, key)) and known.at == body.at:
+        SENSORS.delete(view, key)
+        if body.before:
+            SENSORS.put(view, body.before, key)
+
+
 def _apply_hold(act: Act[ColdHold], view: View) -> None:
     body, written = act.body, act.entry.envelope.hlc >> 16
     releaser = Releaser.NOBODY if body.spoilt else Releaser.PLACE
@@ -314,6 +336,16 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         roles=KEEPERS,
         since=5,
         rules="Never refused, unless its numbers cannot be. It holds what was beyond a limit.",
+    ),
+    Kind(
+        name="cold.withdraw",
+        body=ColdWithdraw,
+        check=_sound,
+        apply=_apply_withdraw,
+        everywhere=True,
+        roles=KEEPERS,
+        since=7,
+        rules="Never refused. It concerns a thermometer of the author's place, and ends no hold.",
     ),
     Kind(
         name="cold.hold",

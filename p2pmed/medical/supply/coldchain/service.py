@@ -10,11 +10,12 @@ from enum import Enum
 from functools import partial
 from typing import Annotated, Any, TypeAlias
 
-from p2pmed.errors import ConfigError, Invalid
+from p2pmed.errors import ConfigError, Conflict, Invalid
 from p2pmed.functions.asked import ReasonCode, When, reason_code
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import built, moment_ms, own_place
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.importing.loads import Choose, Load, begin, later_loads, take_back_first
 from p2pmed.functions.roles import ANYBODY, STOCK
 from p2pmed.functions.sheet_tables import read_sheet
 from p2pmed.functions.typed_dates import DateOrder
@@ -32,14 +33,24 @@ from p2pmed.medical.supply.coldchain.reading import (
     limits_at,
     logged,
     read_out,
+    summary_of,
     typed,
+    withdrawal,
 )
 from p2pmed.medical.supply.coldchain.rows import Item
-from p2pmed.medical.supply.coldchain.rules import ITEMS_MAX, ColdDecide, ColdHold, ColdLimits
+from p2pmed.medical.supply.coldchain.rules import (
+    ITEMS_MAX,
+    ColdDecide,
+    ColdHold,
+    ColdLimits,
+    ColdWithdraw,
+)
 from p2pmed.medical.supply.coldchain.setting_aside import chosen, find_hold, held_items
 from p2pmed.medical.supply.coldchain.typed import Typed
 from p2pmed.medical.supply.products import hundredths
+from p2pmed.sentences import say, say_check
 from p2pmed.values import replace
+from p2pmed.wire import codec
 
 Dates: TypeAlias = DateOrder
 
@@ -155,9 +166,12 @@ class ColdChain:
         ] = None,
         shipment: Shipment = False,
         beside: Kept = (),
+        choose: Choose = (),
     ) -> ReadOut:
         """Read a temperature logger's file."""
-        read = partial(read_logger, dates=dates, column=column, unit=unit)
+        run = begin(self._desk, "logger", file, choose)
+        run.source = sensor
+        read = partial(read_logger, dates=dates, column=column, unit=unit, choices=run)
         log = await self._desk.by_size(len(file), read, file, self._desk.days.clock_ms)
         readings = log.readings
         if readings[-1].at_ms > self._desk.now_ms() + 3_600_000:
@@ -167,7 +181,20 @@ class ColdChain:
             )
         phase = Phase.SHIPMENT if shipment else Phase.STORE
         found = await logged(self._desk, sensor, readings, phase, beside)
-        return replace(await self._write(found), file=file_read(log, found))
+        run.summary, back = (
+            summary_of(log, found),
+            withdrawal(self._desk, sensor, readings[-1].at_ms),
+        )
+        async with run.writing(undo=codec.encode(back)):
+            return replace(await self._write(found), file=file_read(log, found))
+
+    async def take_back(self, load: Load) -> list[str]:
+        """For ``node.tables``. Holds stay: a true excursion since then has added none."""
+        for each in later_loads(self._desk, load):
+            raise Conflict(take_back_first(each.id))
+        await self._desk.submit(codec.decode(load.undo, ColdWithdraw))
+        stays = say_check("CAREFUL: what is held stays held until somebody releases it")
+        return [say("taken back: {0}", load.summary.lines), *[stays] * bool(self.overview().held)]
 
     async def _write(self, found: Found) -> ReadOut:
         for body in found.bodies[:-1]:

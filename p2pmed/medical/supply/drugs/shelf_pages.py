@@ -47,7 +47,6 @@ def add_shelf(site: Site) -> None:
     add_room(site, "/shelf", "shelf.html", buttons, shelf, "scan")
     buttons = [
         Button("cold.read", _read),
-        Button("cold.load", _load),
         Button("cold.release", lots="lot"),
         Button("cold.discard", lots="lot", fixed={"reason": "spoilt"}),
         Button("cold.close", _close),
@@ -106,13 +105,6 @@ def _read_out(answer: ReadOut) -> Told:
     """What a reading came to; that no limits are published stands on the page anyway."""
     told = told_of(answer, cold_words.read_out)
     return replace(told, lines=tuple(each for each in told.lines if each != cold_words.NO_LIMITS))
-
-
-async def _load(site: Site, typed: Form) -> Told:
-    cold = site.node.cold
-    sensor = cold.sensor(typed["sensor"])
-    answer = await cold.load(sensor, typed["log"], shipment="shipment" in typed)
-    return _read_out(answer)
 
 
 async def _close(site: Site, typed: Form) -> Told:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import time
 from datetime import date
 from decimal import Decimal
@@ -26,7 +27,6 @@ from p2pmed.medical.care.monitoring.facts import (
 )
 from p2pmed.medical.care.monitoring.judging import OLD, History, median_text
 from p2pmed.medical.care.monitoring.resources import (
-    NAMES,
     Done,
     Measure,
     Origin,
@@ -224,12 +224,12 @@ def test_a_meters_file_is_read_by_its_own_names_and_units():
     text = (
         'Date;Time;"Systolic (mmHg)";DIA;Glucose [mg/dL];Model\n31/03/2026;7:30 AM;150;95;126;x\n'
     )
-    table = read_device_file(text + "01/04/2026;08:00;-;-;99;\n")
-    rows = [[row[name] for name in ("upper", "lower", "sugar")] for _, row in table.rows]
+    lines, left_out = read_device_file(text + "01/04/2026;08:00;-;-;99;\n")
+    rows = [[e.typed.get(name, "") for name in ("upper", "lower", "sugar")] for e in lines]
     assert rows == [["150 mmHg", "95", "126 mg/dL"], ["", "", "99 mg/dL"]]
-    assert (table.rows[1][1]["date"], table.left_out.columns) == ("2026-04-01", ("Model",))
-    [(_, row)] = read_device_file("Date-Time;Puls\n16.12.2022 - 14:33;83 bpm\n").rows
-    assert " - " not in row["date"]
+    assert (lines[1].stamp.date, left_out.columns) == ("2026-04-01", ("Model",))
+    [line], _ = read_device_file("Date-Time;Puls\n16.12.2022 - 14:33;83 bpm\n")
+    assert (line.stamp.date, line.stamp.second) == ("2022-12-16", 52_380)
 
 
 @pytest.mark.parametrize(
@@ -240,6 +240,8 @@ def test_a_meters_file_is_read_by_its_own_names_and_units():
         ("BP (mmHg),pulse", "150/95,70", {"upper": "150/95", "pulse": "70"}),
         ("血压(kPa)", "20/12", {"upper": "20/12 kPa"}),
         ("sys,dia,BP", "150,95,150/95", {"upper": "150", "lower": "95"}),
+        ("sugar,Unit of measure", "25,mg/dL", {"sugar": "25 mg/dL"}),
+        ("sugar,in", "25,mg/dL", {"sugar": "25 mg/dL"}),
         ("weight,units", "9,st", {"weight": "9 st"}),
         ("glucose (mmol/L),unit", "25,mg/dL", {"sugar": "25 mmol/L mg/dL"}),
         ("Systole,heart_rate,bodyweight,User", "null,70,72.0,1", {"pulse": "70", "weight": "72.0"}),
@@ -250,36 +252,75 @@ def test_a_meters_file_is_read_by_its_own_names_and_units():
 )
 def test_a_unit_in_its_own_column_belongs_to_its_number(head, line, read):
     """Else a sugar of 25 mg/dL, an emergency, is a high one."""
-    [(_, row)] = read_device_file(f"Patient,Mei\nDate-Time,{head}\n2026-03-31,{line}\n").rows
-    assert {name: row[name] for name in NAMES if row[name]} == read
+    [found], _ = read_device_file(f"Patient,Mei\nDate-Time,{head}\n2026-03-31,{line}\n")
+    assert found.typed == read
 
 
 @pytest.mark.parametrize(
     ("text", "said"),
     [
-        ("date,user,sys\n2026-03-31,1,120\n2026-03-31,2,190\n", "several people"),
-        ("date,sugar,type\n2026-03-31,5,\n2026-03-31,2.4,Control solution\n", "line 3: this is a"),
-        ("date,sugar,Unit of measure\n2026-03-31,25,mg/dL\n", "Unit of measure"),
-        ("date,type,glucose\n2026-03-31,Fasting,5\n2026-03-31,Ketone,0.6\n", "line 3: .*Ketone"),
-        ("date,time,period,sys\n2026-03-31,7:30,PM,140\n", "AM or PM"),
-        ("date,glucose,meal\n2026-03-31,5,1\n2026-03-31,3,9,\n", "line 3: a comma"),
-        ("date,sugar,test\n2026-03-31,5,\n2026-03-31,0.6,Ketone\n", "line 3: the column 'test'"),
-        ("date,sugar,in\n2026-03-31,25,mg/dL\n", "the column 'in'"),
+        ("date,user,sys\n2026-03-31,1,120\n2026-03-31,2,190\n", "'1' mean in the column 'user'"),
+        ("date,type,glucose\n2026-03-31,Fasting,5\n2026-03-31,Ketone,0.6\n", "'Ketone' mean"),
+        ("date,glucose,meal\n2026-03-31,5,1\n2026-03-31,3,9,\n", "line 3: glucose: a comma"),
+        ("date,sugar,test\n2026-03-31,5,\n2026-03-31,0.6,Ketone\n", "the column 'test'"),
         ("date,sys,who\n2026-03-31,190,wife\n", "the column 'who'"),
-        ("date,sugar,QC\n2026-03-31,5.0,0\n2026-03-31,2.4,1\n", "line 3: the column 'QC'"),
         ("date,sys,Valid\n2026-03-31,190,false\n", "the column 'Valid'"),
         ("date,sys,timezone\n2026-03-31 08:00,190,CST\n", "time zone"),
-        ("date,sys,sys 2\n2026-03-31,130,195\n", "'sys 2' has a further"),
+        ("date,sys,sys 2\n2026-03-31,130,195\n", "'sys 2' a further"),
         ("date,sugar,after meal\n2026-03-31,5.5,22.1\n", "a further reading"),
-        ("date,sys,dia,BP\n2026-03-31,130,80,195/125\n", "a further reading"),
         ("date,sys,note\n2026-03-31,,chest pain\n", "line 2: a note without"),
-        ("date,temp,note\n2026-03-31,39,8\n", "line 2: a comma"),
+        ("date,temp,note\n2026-03-31,39,8\n", "line 2: temp: a comma"),
     ],
 )
 def test_a_file_with_numbers_that_are_not_the_patients_is_refused(text, said):
     """Many meters keep two people's readings."""
     with pytest.raises(ConfigError, match=said):
         read_device_file(text)
+
+
+@pytest.mark.parametrize(
+    ("text", "read", "left_out"),
+    [
+        ("date,sugar,type\nD,5,\nD,2.4,Control solution", ["5"], (3,)),
+        ("date,sugar,QC\nD,5.0,0\nD,2.4,1", ["5.0"], (3,)),
+        ("date,sys,dia,BP\nD,130,80,195/125", ["130", "80", "195/125"], ()),
+        (
+            "Device Timestamp,Record Type,Historic Glucose mg/dL,Scan Glucose mg/dL,Ketone mmol/L\n"
+            "D,0,99\nD,1,,120\nD,3,,,0.6",
+            ["99 mg/dL", "120 mg/dL"],
+            (4,),
+        ),
+        (
+            "Index,Timestamp (YYYY-MM-DDThh:mm:ss),Event Type,Glucose Value (mmol/L)\n"
+            "1,,FirstName\n2,,Alert,3.1\n3,D,EGV,6.4\n4,D,EGV,Low",
+            ["6.4 mmol/L", "Low"],
+            (2, 3),
+        ),
+        (
+            "Serial number;Download date;Download time\nU1;08.12.2015;17:04\n"
+            "Date;Time;Result;Unit;Temperature warning;Before meal;Control test\n"
+            "D;08:00;99;mg/dl;;X;\nD;09:00;40;mg/dl;;;X",
+            ["99 mg/dL"],
+            (1, 2, 5),
+        ),
+        (
+            "#,Date and Time,BGValue[mmol/L],Meal Marker\n1,D 07.30.00,7.2,No mark",
+            ["7.2 mmol/L"],
+            (),
+        ),
+    ],
+)
+def test_only_the_patients_readings_are_taken_of_a_makers_file(text, read, left_out):
+    """Tests of the meter, ketones and the limits of alerts are left out, and named."""
+    lines, left = read_device_file(re.sub(r"\bD\b", "2026-03-31", text))
+    assert ([e for line in lines for e in line.typed.values()], left.lines) == (read, left_out)
+
+
+def test_a_zone_by_its_name_has_summer_time():
+    """And the half of the day is found under any name."""
+    rows = "".join(f"2026-{e}-15,7:30,PM,Europe/Paris,140\n" for e in ("01", "07"))
+    lines, _ = read_device_file(f"date,time,period,timezone,sys\n{rows}")
+    assert [(e.stamp.second, e.stamp.zone_s) for e in lines] == [(70_200, 3_600), (70_200, 7_200)]
 
 
 async def test_the_time_in_a_file_is_read_whole_or_doubted(opened_at):

@@ -146,6 +146,22 @@ def test_both_formats_and_a_workbook_name_a_line_alike() -> None:
         ("Date;Amount\n2026-01-02;-1.000,00 €\n2026-01-02;-9,5 €\n", "EUR", [-100_000, -950], None),
         ("Date,Amount\n2026-01-02,$(0.01)\n2026-01-02,-$2.00\n", "USD", [-1, -200], None),
         ("Date,Af Bij,Amount\n2026-01-02,Af,2.00\n2026-01-02,Bij,7\n", "EUR", [-200, 700], None),
+        ("Date,Amount,Side\n2026-01-02,1,D\n2026-01-02,2,C\n", "UGX", [-1, 2], None),
+        (
+            "Date,Type,Amount\n2026-01-02,Deposit,5\n2026-01-02,Withdrawal,3\n2026-01-02,Deposit,-1\n",
+            "UGX",
+            [5, -3, -1],
+            None,
+        ),
+        (
+            "Date,Type,Amount\n2026-01-02,Withdrawal,-3\n2026-01-02,Withdrawal,3\n",
+            "UGX",
+            [-3, 3],
+            None,
+        ),
+        ("Date,Amount (in),Amount (out)\n2026-01-02,5,\n2026-01-02,,3\n", "UGX", [5, -3], None),
+        ('Date,Amount,Text\n2026-01-02,"-1,099.14"\t,a\n', "HKD", [-109_914], None),
+        ("18.09.2017;Rent;-33,87\n19.09.2017;Gift;5,00\n", "EUR", [-3387, 500], None),
         ("Date,Amount,D/K\n2026-01-02,2.00,D\n2026-01-02,7,K\n", "EUR", [-200, 700], None),
     ],
 )
@@ -159,11 +175,11 @@ def test_what_the_file_leaves_open_is_given() -> None:
     """The order of day and month, and the names of unusual columns."""
     text = "When,Got,Gave\n03-04-2026 10:00,,5\n"
     columns = ("date=When", "in=Got", "out=Gave")
-    with pytest.raises(ConfigError, match="line 2: does 03-04-2026 begin with the day"):
+    with pytest.raises(ConfigError, match="03-04-2026 written with the day first"):
         read_statements(text, "KES", columns)
     [line] = read_statements(text, "KES", columns, DateOrder.DAY_FIRST)[0].lines
     assert (day_text(line.day), line.amount) == ("2026-04-03", -500)
-    with pytest.raises(ConfigError, match="line 2: direction"):
+    with pytest.raises(ConfigError, match="'Ut' mean in the column 'Way'"):
         read_statements("Date,Amount,Way\n2026-01-02,1,Ut\n", "KES", ("direction=Way",))
 
 
@@ -171,19 +187,20 @@ def test_what_the_file_leaves_open_is_given() -> None:
     ("text", "fault"),
     [
         (BANK.csv().replace("2,224.56", "2,224.57"), "line 5: the balance is 2,224.57"),
-        (BANK.csv().replace("Completed", "Held", 1), "line 4: status"),
-        (BANK.csv().replace('"1,234.56"', "12x"), "line 6: '12x' is no amount"),
+        (BANK.csv().replace("Completed", "Held", 1), "what does 'Held' mean"),
+        (BANK.csv().replace('"1,234.56"', "12x"), "line 6: in: '12x' is no amount"),
         (BANK.csv().replace('"1,234.56"', "1,234.56"), "line 6: more columns"),
-        (BANK.csv().replace('"1,234.56"', ""), "line 6: amount"),
-        (BANK.csv().replace("2024-10-04", "2024-02-30"), "line 6: date"),
-        ('Date,Amount\n2026-01-02,"1,200"\n', "line 2: '1,200' is no amount"),
-        ("Date,Amount,Currency\n2026-01-02,1,USD\n", "line 2: this is in USD"),
-        ("Date,Amount,Dr/Cr\n2026-01-02,1,DR\n2026-01-02,1,RV\n", "line 3: direction"),
-        ("Date,Debit,Credit\n2026-01-02,1\n2026-01-02,-1\n", "line 3: out"),
-        ("Date,Amount\n2026-01-02,1.00 €\n", "line 2: '1.00 €' is no amount"),
-        ("Date,Amount,Side\n2026-01-02,1,D\n2026-01-02,2,C\n", "column 'Side' say debit"),
-        ("Name,Amount\nWang,1\n", "no line names the columns"),
-        ("Date,Amount\n" + "2026-01-02,1\n" * 10_001, "at most 10000 lines"),
+        (BANK.csv().replace('"1,234.56"', ""), "line 6: it has no amount"),
+        (BANK.csv().replace("2024-10-04", "2024-02-30"), "line 6: 2024-02-30: not a date"),
+        ('Date,Amount\n2026-01-02,"1,200"\n', "how are numbers such as 1,200 written"),
+        ("Date,Amount,Currency\n2026-01-02,1,USD\n", "line 2: amount: this is in USD"),
+        ("Date,Amount,Dr/Cr\n2026-01-02,1,DR\n2026-01-02,1,RV\n", "what does 'RV' mean"),
+        ("Date,Debit,Credit\n2026-01-02,1\n2026-01-02,-1\n", "minus in the column 'Debit'"),
+        ("Date,Amount\n2026-01-02,1.00 €\n", "line 2: amount: '1.00 €' is no amount"),
+        ("Date,Text,Amount\n2026-01-02,Opening balance,9\n", "line 2: it may be a balance"),
+        ('2026-01-02,Rent,"1,010.05"\n', "without a minus in the column '3'"),
+        ("Name,Amount\nWang,1\n", "no column 'date'"),
+        ("Date,Amount\n" + "2026-01-02,1\n" * 10_001, "more than 10000 lines"),
         (BANK.camt()[:-40], "line 7: this is no XML"),
         (BANK.camt().replace("1234.56", "1234.567"), "line 5: '1234.567' is no amount"),
         (BANK.camt().replace("BOOK", "PDNG", 1), "line 4: the balance"),

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import asyncio
+import re
 
 import aiohttp
 import pytest
 
 from p2pmed.aio.workbooks import table_text
-from p2pmed.medical.patient.roster import pages
+from p2pmed.medical.exchange.tables import pages
 from p2pmed.medical.record.person import Correction
 
 SHEET = """Mu village register 2025
@@ -78,14 +79,18 @@ async def test_the_page_registers_what_it_has_shown(clinic, monkeypatch):
         for name, value in fields.items():
             form.add_field(name, value, **({"filename": "r.csv"} if name == "file" else {}))
         headers = {"Origin": clinic.origin}
-        async with clinic.client.post("/roster", data=form, headers=headers) as page:
+        async with clinic.client.post("/tables/roster.add", data=form, headers=headers) as page:
             assert page.status == 200
             return await page.text()
 
     monkeypatch.setattr(pages, "WAIT_S", None)
-    assert '<option value="Client"' in await sent(file=SHEET.encode())
-    chosen = {"name": "Client", "sex": "Sex", "birth_date": "Date of birth", "sexes": "1/2"}
-    assert "Wang Mey" in await sent(**chosen, act="add")
+    assert 'data-key="Client"' in await sent(file=SHEET.encode())
+    chosen = {"choice-2": "name", "choice-5": "skip", "choice-9": "skip"}
+    text = await sent(**chosen, turn="1", act="load")
+    names = {key: name for name, key in re.findall(r'name="(\S+)" data-key="Sex:(.)"', text)}
+    chosen = {names["1"]: "male", names["2"]: "female", names["x"]: "skip"}
+    assert "Wang Mey" in await sent(**chosen, turn="2", act="load")
+    await sent(turn="1", act="load")  # from an older tab
     assert not clinic.node.patients.known()
     register, second, go_on = clinic.node.patients.register, asyncio.Event(), asyncio.Event()
 
@@ -97,12 +102,12 @@ async def test_the_page_registers_what_it_has_shown(clinic, monkeypatch):
 
     monkeypatch.setattr(clinic.node.patients, "register", slowly)
     monkeypatch.setattr(pages, "WAIT_S", 0)
-    await sent(**chosen, act="add")
+    await sent(turn="4", act="load")
     await second.wait()
-    assert '<progress value="1" max="8"' in await clinic.get("/roster")
+    assert '<progress value="1" max="7"' in await clinic.get("/roster")
     go_on.set()
     monkeypatch.setattr(pages, "WAIT_S", None)
-    assert "registered: 3" in await clinic.get("/roster")
+    assert "registered: 2" in await clinic.get("/roster")
     assert "Wang Mei" in await clinic.get("/roster/patients.csv")
 
 

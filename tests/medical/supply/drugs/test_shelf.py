@@ -125,7 +125,6 @@ async def test_rubbish_is_answered_with_a_sentence(clinic):
         ("/cold", {"act": "read", "sensor": "a1", "now": "cold"}),
         ("/cold", {"act": "close", "sensor": "a1", "why": "x"}),
         ("/medicines", {"act": "called", "reason": "x"}),
-        ("/cold", {"act": "load", "sensor": "a1", "log": "%PDF"}),
         ("/medicines", {"act": "scan", "shipment": "hello"}),
     ):
         status, _, page = await clinic.post(path, **form)

@@ -1,0 +1,135 @@
+"""The decisions about one file. Pure.
+
+Each has a key: ``Type`` for a column, ``Type:Withdrawal`` for one of its words, ``Date/order`` for
+anything else about it. A layout is a set of answers. What a person says comes first, then a
+remembered layout, then one that ships, then what the file suggests. The rest are questions.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Literal
+
+from p2pmed.errors import Invalid
+from p2pmed.functions.importing.fields import Fields, folded
+from p2pmed.sentences import say
+from p2pmed.values import Discreet
+from p2pmed.wire.hashing import digest
+
+
+class Choice(Discreet):
+    """One decision about a file; ``--choose KEY=ANSWER`` makes or changes it."""
+
+    key: str
+    question: str
+    options: tuple[str, ...]
+    answer: str
+    """Empty while it is open."""
+
+
+class SkippedLine(Discreet):
+    """A line of a file that is not loaded."""
+
+    line: str
+    why: str
+    text: str
+
+
+class Summary(Discreet, kw_only=True):
+    """What a file comes to."""
+
+    lines: int
+    into: str = ""
+    """The account or the thermometer."""
+    first: str = ""
+    last: str = ""
+    sums: Mapping[str, int] = {}
+    """For programs; money is in minor units, temperatures in hundredths of a degree."""
+    told: tuple[str, ...] = ()
+    rows: tuple[tuple[str, ...], ...] = ()
+    """The first lines, as they are understood."""
+
+
+def fingerprint(*parts: object) -> str:
+    """Stands for text of a file wherever that is stored: any cell may be somebody's name."""
+    return digest("import", ascii(parts).encode()).hex()[:32]
+
+
+class Choices:
+    """Collects what is decided and left out while a file is read."""
+
+    def __init__(self, chosen: Iterable[str] = (), *, is_shown: bool = False) -> None:
+        pairs = (each.rpartition("=") for each in chosen)
+        self.chosen = {folded(key or answer): answer.strip() for key, _, answer in pairs}
+        self.is_shown = is_shown
+        """Whether a person sees a preview. If not, ``usual`` answers hold."""
+        self.without: set[str] = set()
+        """Fields for which no column is proposed."""
+        self.layouts: Mapping[str, tuple[str, Mapping[str, str]]] = {}
+        """Remembered ones by the fingerprint of their head: a name, and answers."""
+        self.source = ""
+        """The patient or thermometer: equal heads of two sources may differ in unit and dates."""
+        self.made: dict[str, Choice] = {}
+        self.learnt: dict[str, dict[str, str]] = {}
+        self.left_out: list[SkippedLine] = []
+        self.top: list[tuple[str, ...]] = []
+        self.labels: Mapping[str, str] = {}
+        self.head = self.layout = ""
+        self._shipped: dict[str, str] = {}
+
+    def name_columns(self, columns: Iterable[str]) -> None:
+        """Take columns that are given as ``FIELD=HEAD``; ``FIELD=`` is none."""
+        for field, _, head in (each.partition("=") for each in columns):
+            self.without.add(field.strip())
+            if head.strip():
+                self.chosen[folded(head)] = field.strip()
+
+    def recognise(self, fields: Fields, head: Sequence[str]) -> None:
+        """Look up the layouts for a head."""
+        self.head, self.labels = fingerprint(fields.kind, *map(folded, head)), fields.labels
+        names = {folded(fields.parted(each)[0]) for each in head}
+        found = next((e for e in fields.layouts if names >= set(map(folded, e.head))), None)
+        self._shipped = {folded(key): e for key, e in found.answers.items()} if found else {}
+        self.layout = found.name if found else self.layouts.get(self.head, ("",))[0]
+        self.learnt.setdefault(self.head, {})
+
+    def known(self, key: str, source: str = "") -> str:
+        """What a layout answers."""
+        answers = self.layouts[self.head][1] if self.head in self.layouts else {}
+        own, common = (answers.get(fingerprint(each, folded(key))) for each in (source, ""))
+        return own or common or self._shipped.get(folded(key), "")
+
+    def ask(
+        self,
+        key: str,
+        question: str,
+        options: Iterable[str],
+        proposed: str = "",
+        *,
+        usual: str = "",
+        holds_for: Literal["head", "source", "file"] = "head",
+    ) -> str:
+        """The answer; empty if it is open. Raises ``ConfigError`` for one that is no option."""
+        options, source = tuple(options), self.source * (holds_for == "source")
+        answer = self.chosen.get(folded(key), "")
+        if answer and answer not in options:
+            hint = say("one of {0}", ", ".join(options))
+            raise Invalid(say("{0}: no such choice", key), hint=hint, code="no-such-choice")
+        if holds_for != "file":
+            answer = answer or next((e for e in options if e == self.known(key, source)), "")
+            self.learn(key, answer or proposed * (len(options) == 1), source)
+        answer = answer or proposed or ("" if self.is_shown else usual)
+        self.made[folded(key)] = Choice(key, question, options, answer)
+        return answer
+
+    def learn(self, key: str, answer: str, source: str = "") -> None:
+        """Note an answer for the layout that a confirmation stores."""
+        if answer:
+            self.learnt[self.head][fingerprint(source, folded(key))] = answer
+
+    def settle(self) -> None:
+        """Raise the first open question as a ``ConfigError``."""
+        for each in self.made.values():
+            if not each.answer:
+                hint = say('answer with --choose "{0}=…": {1}', each.key, ", ".join(each.options))
+                raise Invalid(each.question, hint=hint, code="open-question")

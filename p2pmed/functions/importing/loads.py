@@ -1,0 +1,162 @@
+"""One load of a file, and what a device remembers: its loads and its confirmed layouts.
+
+An operation reads its file with the ``Run`` that ``begin`` gives, and writes inside
+``run.writing``. A preview is the same operation, stopped at that point.
+"""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator, Callable, Iterable
+from contextlib import asynccontextmanager
+from contextvars import ContextVar
+from typing import TYPE_CHECKING, Annotated, Final, TypeAlias, cast
+
+import msgspec
+
+from p2pmed.errors import Conflict, Invalid
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.importing.choices import Choices, Summary, fingerprint
+from p2pmed.functions.local import LocalTable
+from p2pmed.functions.parameters import Says
+from p2pmed.kinds.tables import Newest, Table
+from p2pmed.sentences import say
+from p2pmed.values import Discreet, replace
+
+if TYPE_CHECKING:
+    from p2pmed.node.desk import NodeDesk
+
+Choose: TypeAlias = Annotated[
+    tuple[str, ...],
+    Says(option="choose", metavar="KEY=ANSWER", help="the meaning of a column or a word"),
+]
+
+
+class LayoutRow(Newest):
+    """A layout that a county has published."""
+
+    name: str
+    answers: tuple[tuple[str, str], ...]
+
+
+PUBLISHED: Final = Table("import_layout", LayoutRow, b"IL")
+"""Key: the fingerprint of a head."""
+LAYOUTS: Final = LocalTable(b"import.layout.", "never")
+LOADS: Final = LocalTable(b"import.load.", "patient")
+
+
+class Load(Discreet, kw_only=True):
+    """A file that was loaded on this device."""
+
+    id: str
+    kind: str
+    at_ms: int
+    summary: Summary
+    source: str
+    patient: bytes
+    file: str
+    reading: str
+    undo: bytes
+    """What its function needs to take it back."""
+    state: str = "interrupted"
+    """Or ``loaded``, or ``taken-back``."""
+
+    async def store(self, desk: NodeDesk, state: str) -> None:
+        """Durable on return."""
+        raw = msgspec.json.encode(replace(self, state=state))
+        LOADS.put(desk.disk, self.patient + self.id.encode(), raw)
+        await desk.flush()
+
+
+def loads_at(desk: NodeDesk, patient: bytes = b"") -> list[Load]:
+    """All, or one patient's; the newest first."""
+    found = (msgspec.json.decode(raw, type=Load) for _, raw in LOADS.rows(desk.disk, patient))
+    return sorted(found, key=lambda each: -each.at_ms)
+
+
+def later_loads(desk: Desk, load: Load) -> list[Load]:
+    """Those of the same patient or thermometer that still stand; the newest first."""
+    same = (
+        e
+        for e in loads_at(cast("NodeDesk", desk))
+        if (e.kind, e.source) == (load.kind, load.source)
+    )
+    return [each for each in same if each.at_ms > load.at_ms and each.state != "taken-back"]
+
+
+def layouts_at(desk: NodeDesk) -> dict[str, tuple[str, dict[str, str]]]:
+    """The published layouts, with this device's own answers laid over them."""
+    found = {key.decode(): (e.name, dict(e.answers)) for key, e in PUBLISHED.scan(desk.state())}
+    for key, raw in LAYOUTS.rows(desk.disk):
+        name, answers = found.get(key.decode(), (say("confirmed here before"), {}))
+        found[key.decode()] = name, answers | msgspec.json.decode(raw)
+    return found
+
+
+class Previewed(Exception):
+    """Ends an operation before its first write."""
+
+
+class Run(Choices):
+    """The choices about a file, on a device."""
+
+    def __init__(self, desk: NodeDesk, kind: str, text: str, chosen: Iterable[str]) -> None:
+        super().__init__(chosen)
+        self._desk, self.kind, self._file = desk, kind, fingerprint(kind, text.strip())
+        self.layouts, self.writes, self.id = layouts_at(desk), True, desk.entropy.token(16).hex()
+        self.summary: Summary | None = None
+        self.report: Callable[[int, int, str], None] = lambda *_: None
+        self._earlier: Load | None = None
+        self._reading = ""
+
+    def identify(self, reading: object = None) -> None:
+        """Continue the load of the same file, if one stands and its ``reading`` was the same."""
+        self._reading = fingerprint(reading)
+        for each in loads_at(self._desk):
+            if (each.file, each.source) == (self._file, self.source) and each.state != "taken-back":
+                if each.reading != self._reading:
+                    raise Conflict(
+                        "this file is loaded already, and was read in another way",
+                        hint=take_back_first(each.id),
+                    )
+                self._earlier, self.id = each, each.id
+
+    @asynccontextmanager
+    async def writing(self, *, patient: bytes = b"", undo: bytes = b"") -> AsyncIterator[None]:
+        """The load is on the disk before its first write, so half of one can be taken back."""
+        assert self.summary is not None
+        if not self.writes:
+            raise Previewed
+        for key in (each for each in self.chosen if each not in self.made):
+            raise Invalid(say("table: nothing is called {0}", repr(key)))
+        desk, kept = self._desk, replace(self.summary, sums={}, told=(), rows=())
+        load = self._earlier or Load(
+            id=self.id,
+            kind=self.kind,
+            at_ms=max([desk.now_ms(), *(each.at_ms + 1 for each in loads_at(desk))]),
+            summary=replace(kept, first="", last="") if self.kind == "register" else kept,  # births
+            source=self.source,
+            patient=patient,
+            file=self._file,
+            reading=self._reading,
+            undo=undo,
+        )
+        for head, answers in self.learnt.items() if self.is_shown else ():
+            before = msgspec.json.decode(LAYOUTS.get(desk.disk, head.encode()) or b"{}")
+            LAYOUTS.put(desk.disk, head.encode(), msgspec.json.encode(before | answers))
+        await load.store(desk, "interrupted")
+        yield
+        await load.store(desk, "loaded")
+
+
+RUN: Final = ContextVar[Run | None]("run", default=None)
+"""Set by ``node.tables`` around the operation that it previews or confirms."""
+
+
+def begin(desk: Desk, kind: str, text: str, chosen: Iterable[str]) -> Run:
+    """The run of an operation that loads ``text``."""
+    return RUN.get() or Run(cast("NodeDesk", desk), kind, text, chosen)
+
+
+def take_back_first(load: str) -> str:
+    """The hint of a refusal that an earlier load causes."""
+    return say("take back the load {0} first", load[:8])

@@ -1,0 +1,396 @@
+"""Gives a table's columns, words and dates their meanings. Pure.
+
+Rule: what is unclear becomes one question for its column, and each line that is left out is listed.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Callable, Collection, Iterable, Sequence
+from dataclasses import dataclass
+from functools import cache
+from itertools import zip_longest
+from typing import Final, TypeVar
+
+from p2pmed.errors import ConfigError, Invalid
+from p2pmed.functions.importing import grids
+from p2pmed.functions.importing.choices import Choices, SkippedLine
+from p2pmed.functions.importing.fields import NAME_MAX, SKIP, Fields, fits, folded
+from p2pmed.functions.saved_tables import NEXT_SHEET
+from p2pmed.functions.typed_dates import DateOrder, Stamp, date_meanings, decided_dates
+from p2pmed.sentences import say
+from p2pmed.values import replace
+
+T = TypeVar("T")
+ISO: Final = "{:04}-{:02}-{:02}"
+SHOWN: Final = 5
+WORDS_MAX: Final = 60
+"""Further unknown words of a column share one question, ``COLUMN:*``."""
+YEARS_FROM: Final = 2015
+"""No instrument's two digits mean an earlier year."""
+TOTAL: Final = "((grand |sub)?totals?|sum|.{0,3}[合总]计(金额)?|المجموع):?|```"
+TITLE: Final = say("a title or a total")
+NO_VALUE: Final = say("nothing to load in it")
+
+
+@dataclass(slots=True, repr=False)
+class Row:
+    """A line of the table; it has at least as many cells as the head."""
+
+    number: int
+    cells: list[str]
+    stamp: Stamp = Stamp("", grids.NO_HOUR, None)  # noqa: RUF009 (frozen)
+    """After ``Mapped.read_dates``; its date has the year first."""
+
+
+def sheets_in(text: str, fields: Fields, choices: Choices) -> list[grids.Grid]:
+    """Where each sheet has its table. Raises ``ConfigError`` at once for too many lines."""
+    text = text.removeprefix("\ufeff").replace("\r\n", "\n").replace("\r", "\n").replace("\0", "")
+    if text.count("\n") > 2 * fields.lines_max + grids.TITLES_MAX:
+        raise _too_long(fields)
+
+    @cache
+    def named(cell: str) -> str:
+        chosen = "" if cell.isdecimal() else choices.chosen.get(folded(cell))
+        return (fields.named(cell) or (0, chosen or ""))[1]
+
+    return [grids.find_grid(e, named, is_dated=fields.is_dated) for e in text.split(NEXT_SHEET)]
+
+
+def table_in(text: str, fields: Fields, choices: Choices) -> Mapped:
+    """The file's table; if several sheets have one, that is a question."""
+    sheets = {str(at): each for at, each in enumerate(sheets_in(text, fields, choices), 1)}
+    enough = min(max(each.score[0] for each in sheets.values()), len(fields.needs))
+    name, *rivals = (at for at, each in sheets.items() if each.score[0] >= enough)
+    if len(sheets) > 1:
+        question = say("the file has several sheets: which one is read?")
+        name = choices.ask("/sheet", question, sheets, "" if rivals else name, holds_for="file")
+        choices.settle()
+    return Mapped(sheets[name], fields, choices)
+
+
+def _too_long(fields: Fields) -> ConfigError:
+    said = say("table: more than {0} lines", fields.lines_max)
+    return Invalid(said, hint="export a shorter time", code="too-long")
+
+
+class Mapped:
+    """One sheet's table. A function calls ``read_columns``, then the other steps that it needs."""
+
+    def __init__(self, grid: grids.Grid, fields: Fields, choices: Choices, sheet: str = "") -> None:
+        self.grid, self.fields, self.choices, self.sheet = grid, fields, choices, sheet
+        self.places: dict[str, list[int]] = {name: [] for name in (*fields.fields, SKIP)}
+        self.skipped: list[int] = []
+        numbers = map(str, range(min(len(grid.lines), grid.start + grids.TITLES_MAX)))
+        asked = say("which line names the columns? 0 is none"), (*numbers,), str(grid.start)
+        self.start = start = int(choices.ask(f"{sheet}/head", *asked, holds_for="file"))
+        self.above = list(
+            grids.lines_of("\n".join(grid.lines[:start]), grid.separator, singly=True)
+        )
+        body = "\n" * start + "\n".join(grid.lines[start:])
+        self.rows = [Row(*e) for e in grids.lines_of(body, grid.separator, singly=fields.is_report)]
+        self._written = self.above.pop()[1] if self.above else []
+        if len(self.rows) > fields.lines_max:
+            raise _too_long(fields)
+        self.head = self._fitted(self._written)[: grids.COLUMNS_MAX]
+        counts = Counter(map(folded, self.head))
+        self.keys = [
+            " ".join(e[:NAME_MAX].split()) if e and counts[folded(e)] == 1 else str(at)
+            for at, e in enumerate(self.head, 1)
+        ]
+        for row in self.rows:
+            row.cells += [""] * (len(self.head) - len(row.cells))
+        for line in self.above:
+            self.leave_out(Row(*line), TITLE)
+        sample = self.rows[:: len(self.rows) // grids.SAMPLE + 1]
+        self.shapes = [_shape(e.cells[at] for e in sample) for at in range(len(self.head))]
+        unnamed = [grid.separator, *(str(each == "date") for each in self.shapes)]
+        choices.recognise(fields, self._written or unnamed)
+        first = ((str(row.number), *row.cells) for row in self.rows[:SHOWN])
+        choices.top = choices.top or [("#", *self.keys), *first]
+
+    def _fitted(self, head: list[str]) -> list[str]:
+        """The head with a name, if only an empty one, over each column."""
+        if head and self.rows and self.fields.is_dated:
+            under, middle = self.rows[0].cells, self.rows[len(self.rows) // 2].cells
+            if all(fits(self.fields.units, each.strip("()[]")) for each in under[1:] or under):
+                head = [" ".join(pair).strip() for pair in zip_longest(head, under, fillvalue="")]
+            at, named = (grids.date_at(middle) or 0) + 1, [*map(self.fields.named, head)]
+            is_timed = "time" in map(grids.shape_of, middle[at : at + 1])
+            if self.grid.separator == " " and len(head) != len(middle):
+                head = []  # spaces stand inside its names too
+            elif is_timed and len(head) < len(middle) and (0, "time") not in named[at:]:
+                head = [*head[:at], *[""] * (len(middle) - len(head)), *head[at:]]
+        return head or [""] * max((len(row.cells) for row in self.rows), default=0)
+
+    def cell(self, row: Row, field: str) -> str:
+        """Empty if the field has no column."""
+        return row.cells[self.places[field][0]] if self.places[field] else ""
+
+    def distinct(self, at: int) -> list[str]:
+        """A column's cells, each once."""
+        return list(dict.fromkeys(row.cells[at] for row in self.rows))
+
+    # --- columns ----------------------------------------------------------------------------
+
+    def read_columns(self, doubt: Callable[[Mapped, int], str] = lambda *_: "") -> None:
+        """``doubt`` gives the question about a column without a meaning, if it may matter."""
+        fields, choices, width = self.fields, self.choices, len(self._written)
+        self.drop(lambda row: bool(width) and row.cells[:width] == self._written, TITLE)
+        rivals = self._propose(self._place_given())
+        meant = {at: field for field, places in self.places.items() for at in places}
+        lacking = {fields.fields[group[0]].holds for group in self.lacking()}
+        for at, key in enumerate(self.keys):
+            question = say("what is in the column {0}?", repr(key))
+            answer = meant.get(at, "" if choices.is_shown else rivals.get(at, ""))
+            if not answer and at not in rivals and self.shapes[at] not in lacking:
+                asked = doubt(self, at)
+                question, answer = asked or question, "" if asked else fields.rest
+            choices.ask(key, question, self.places, holds_for="file")
+            choices.made[folded(key)] = replace(choices.made[folded(key)], answer=answer)
+            meant[at] = answer
+        self.places = {e: [at for at in sorted(meant) if meant[at] == e] for e in self.places}
+        self.drop(self._is_total, TITLE)
+
+    def _is_total(self, row: Row) -> bool:
+        is_called_so = fits(TOTAL, next(filter(None, row.cells)))
+        key, *others = self.fields.needs[0]  # a line with a date or a code of its own is none
+        return is_called_so and bool(others or not re.search(r"\d", self.cell(row, key)))
+
+    def _is_free(self, field: str) -> bool:
+        return field == SKIP or not self.places[field] or self.fields.fields[field].many
+
+    def _place_given(self) -> list[int]:
+        """Place the columns that a person or a layout names; returns the others."""
+        chosen, given, keys = self.choices.chosen, [], list(map(folded, self.keys))
+        for at, key in enumerate(keys):
+            bare = folded(self.fields.parted(self.head[at])[0])
+            for other in (str(at + 1), bare, " ".join(re.findall(r"\w+", bare))):
+                if other in chosen and other not in keys:
+                    chosen[key] = chosen.pop(other)
+            field = chosen.get(key) or self.choices.known(key) or self.choices.known(bare)
+            if field in self.places and (key in chosen or field not in self.choices.without):
+                given.append((key not in chosen, at, field))
+        free = list(range(len(keys)))
+        for is_recalled, at, field in sorted(given):
+            self.choices.learn(keys[at], field if self._is_free(field) else self.fields.rest)
+            if self._is_free(field):
+                self.places[field].append(at)
+                free.remove(at)
+            elif not is_recalled:
+                del chosen[keys[at]]
+                self.shapes[at] = "twice"
+        return free
+
+    def _propose(self, free: list[int]) -> dict[int, str]:
+        """Place columns by name, then by content. Returns rivals, each with its usual answer."""
+        fields, named = self.fields, dict[tuple[int, str], list[int]]()
+        rivals = {at: "" for at in free if self.shapes[at] == "twice"}
+        for at in free:
+            if at not in rivals and (found := fields.named(self.head[at])):
+                if fields.is_report and fields.fields[found[1]].words and self._has_decimals(at):
+                    continue  # "Sensor" may stand over its values
+                is_date = found[1] == "time" and self.shapes[at] == "date" and fields.is_dated
+                named.setdefault((NAME_MAX, "date") if is_date else found, []).append(at)
+        closed = set(self.choices.without)
+        for (_, field), places in sorted(named.items()):
+            is_number = fields.fields[field].holds == "number"
+            if field in closed or not self._is_free(field) or (is_number and self.places[field]):
+                continue
+            places = [at for at in places if self.shapes[at] or not is_number] or places[:1]
+            if is_number and len(places) > 1:
+                names, units = zip(*(fields.parted(self.head[at]) for at in places), strict=True)
+                is_one = len(set(names)) == 1 < len(set(units)) and fits(fields.units, units[0])
+                rivals |= dict.fromkeys(places, fields.rest * is_one) | {places[0]: field * is_one}
+                closed.add(field)
+            else:
+                self.places[field] += places if fields.fields[field].many else places[:1]
+        taken = {*rivals, *(at for places in self.places.values() for at in places)}
+        free = [at for at in free if at not in taken]
+        for field in fields.fields:
+            if field not in closed and not self.places[field]:
+                self.places[field] = [at for at in free if self._looks_like(field, at, free)][:1]
+                free = [at for at in free if at not in self.places[field]]
+        return rivals
+
+    def _has_decimals(self, at: int) -> bool:
+        return any(re.search(r"\d[.,]\d", each) for each in self.distinct(at))
+
+    def _looks_like(self, field: str, at: int, free: Sequence[int]) -> bool:
+        declared = self.fields.fields[field]
+        if declared.sign:
+            words = self.distinct(at)
+            return len(words) <= WORDS_MAX and any(fits(declared.sign, folded(e)) for e in words)
+        if field == self.fields.sole and any(field in group for group in self.lacking()):
+            worded = (e for n, f in self.fields.fields.items() if f.words for e in self.places[n])
+            return [each for each in (*free, *worded) if self.shapes[each] == "number"] == [at]
+        if declared.holds == "time":
+            return self.shapes[at] == "time" and bool({at - 1, at + 1} & {*self.places["date"]})
+        return declared.holds == self.shapes[at] == "date"
+
+    def lacking(self) -> list[tuple[str, ...]]:
+        """The needed groups of fields that have no column."""
+        return [group for group in self.fields.needs if not any(self.places[e] for e in group)]
+
+    def must_be_whole(self) -> None:
+        """Raise ``ConfigError`` if a needed column is missing; ask about lines of another shape."""
+        for group in self.lacking():
+            self.choices.settle()
+            raise Invalid(say("table: no column {0}", repr(group[0])))
+        width, is_report = len(self.head), self.fields.is_report
+        wide = [row for row in self.rows if len(row.cells) > width]
+        if is_report:  # it marks some lines, and only a further number is in doubt
+            wide = [e for e in wide if "number" in map(grids.shape_of, e.cells[width:])]
+            wide = [row for row in wide if grids.date_at(row.cells) is not None]
+        why = say("more columns than the table's head")
+        self.ask_about("/wide", [(row, why) for row in wide], "keep")
+        if self.fields.is_dated:
+            like = [Row(*e) for e in self.above if grids.date_at(e[1]) in self.places["date"]]
+            why, is_few = say("it stands above the table's head"), 2 * len(like) <= len(self.rows)
+            self.ask_about("/above", [(row, why) for row in like], usual=SKIP * is_few)
+
+    # --- words, dates and lines -------------------------------------------------------------
+
+    def read_words(
+        self, field: str, propose: Callable[[str], str | None] | None = None, usual: str = ""
+    ) -> dict[str, str]:
+        """The meaning of each word in a field's columns; lines with a word to skip are left out.
+
+        ``propose`` replaces the declared words, and gives ``None`` for a cell that is no word.
+        """
+        declared, meant, choices = self.fields.fields[field], dict[str, str](), self.choices
+        options = tuple(dict.fromkeys((*declared.words, SKIP)))
+        is_private = not any(declared.words.values())  # names of people: no layout holds for them
+        for at in self.places[field]:
+            key, own = self.keys[at], dict[str, str]()
+            for word in self.distinct(at):
+                if (proposed := (propose or declared.meaning)(word)) is not None:
+                    is_other = len(own) >= WORDS_MAX or folded(f"{key}:*") in choices.chosen
+                    is_other &= not (proposed or folded(f"{key}:{word}") in choices.chosen)
+                    name = "*" if is_other else " ".join(word[:NAME_MAX].split())
+                    own[word] = choices.ask(
+                        f"{key}:{name}",
+                        say("what does {0} mean in the column {1}?", repr(name), repr(key)),
+                        options,
+                        proposed,
+                        usual=usual,
+                        holds_for="file" if is_private or is_other else "head",
+                    )
+            gone = [row for row in self.rows if own.get(row.cells[at]) == SKIP]
+            self._remove({row.number: f"{key}: {row.cells[at][:NAME_MAX]}" for row in gone})
+            meant |= own
+        return meant
+
+    def date_order(self, key: str, dates: Collection[str], given: str = "") -> DateOrder | None:
+        """The order that most of a column's dates can have; ``None`` while it is a question."""
+        meant = {order: dict[str, tuple[int, ...]]() for order in DateOrder}
+        for text in dates:
+            for order, parts in date_meanings(text).items():
+                if not self.fields.is_report or parts[0] >= YEARS_FROM or str(parts[0]) in text:
+                    meant[order][text] = parts
+        orders = [e for e in DateOrder if len(meant[e]) == max(map(len, meant.values()))]
+        is_same = all(meant[each] == meant[orders[0]] for each in orders)
+        if is_same and len(orders) > 1:
+            self.choices.chosen.pop(folded(f"{key}/order"), None)
+            return orders[0]
+        # With years of two digits, the wrong order makes a year of each day.
+        years = {each.value: len({parts[0] for parts in meant[each].values()}) for each in orders}
+        likely = [name for name, count in years.items() if count == min(years.values())]
+        is_clear = len(likely) == 1 and (is_same or self.fields.is_report)
+        if given in years:
+            self.choices.chosen.setdefault(folded(f"{key}/order"), given)
+        example = max(dates, key=lambda text: len({meant[each].get(text) for each in orders}))
+        asked = say("is {0} written with the day first, or the month?", example), years
+        answer = self.choices.ask(f"{key}/order", *asked, likely[0] * is_clear, holds_for="source")
+        return DateOrder(answer) if answer else None
+
+    def put_years_first(self, names: Iterable[str]) -> dict[str, str]:
+        """Rewrite the dates of typed columns that have two meanings; returns what each became."""
+        places = [at for name in names for at in self.places[name]]
+        decided = decided_dates(cell for at in places for cell in self.distinct(at))
+        for at in places if self.choices.is_shown else ():
+            rest = [e for e in self.distinct(at) if e not in decided and re.search(r"\d{4}", e)]
+            rest = [each for each in rest if len({*date_meanings(each).values()}) > 1]
+            if rest and (order := self.date_order(self.keys[at], rest)):
+                decided |= {e: ISO.format(*date_meanings(e)[order]) for e in rest}
+        for row in self.rows:
+            row.cells = [decided.get(e, e) if at in places else e for at, e in enumerate(row.cells)]
+        return decided
+
+    def read_dates(self, given: DateOrder | None = None) -> None:
+        """Give each row its ``stamp``, from the fields ``date``, ``time`` and ``half``."""
+        places = [at for name in ("date", "time", "half") for at in self.places.get(name, ())]
+        key, last, fields = self.keys[places[0]], Row(0, []), self.fields
+        for row in self.rows:
+            stamp = grids.stamp_in(" ".join(filter(None, (row.cells[at] for at in places))))
+            if stamp is None and ":" in row.cells[places[0]]:
+                stamp = grids.stamp_in(row.cells[places[0]])
+            if stamp and not stamp.date and fields.is_report and stamp.second >= last.stamp.second:
+                stamp = replace(stamp, date=last.stamp.date)  # it is written once a day
+            if stamp and stamp.date:
+                row.stamp, last = stamp, row
+        numbers = [
+            at for n, e in fields.fields.items() if e.holds == "number" for at in self.places[n]
+        ]
+
+        def is_remark(row: Row) -> bool:
+            if row.stamp.date or re.match(r"\d+[-/.:]\w|#", "".join(row.cells[e] for e in places)):
+                return False
+            is_after = fields.is_report and row.number > last.number
+            return is_after or not any(re.search(r"\d", row.cells[at]) for at in numbers)
+
+        self.drop(is_remark, NO_VALUE)
+        written = dict.fromkeys(row.stamp.date for row in self.rows)
+        order = self.date_order(key, written, given.value if given else "")
+
+        def read(row: Row) -> None:
+            if (parts := date_meanings(row.stamp.date).get(order or DateOrder.YEAR_FIRST)) is None:
+                raise Invalid(say("{0}: not a date", key))
+            row.stamp = replace(row.stamp, date=ISO.format(*parts))
+
+        if order is not None:
+            self.read_lines(read, key)
+
+    def read_lines(self, read: Callable[[Row], T], key: str = "") -> list[T]:
+        """What ``read`` makes of each row. Those that it refuses are one question."""
+        found, faults = [], list[tuple[Row, str]]()
+        for row in self.rows:
+            try:
+                found.append(read(row))
+            except ConfigError as error:
+                faults.append((row, error.sentence))
+        self.ask_about(f"{key}/unread", faults)
+        return found
+
+    def ask_about(
+        self, key: str, faults: Sequence[tuple[Row, str]], *more: str, usual: str = ""
+    ) -> None:
+        """Ask whether the file is loaded without these rows."""
+        if faults:
+            (row, why), options = faults[0], (SKIP, *more)
+            said = say("line {0}: {1} (such lines: {2})", row.number, why, len(faults))
+            if self.choices.ask(key, said, options, usual=usual, holds_for="file") not in more:
+                self._remove({row.number: why for row, why in faults})
+
+    def drop(self, is_so: Callable[[Row], bool], why: str) -> None:
+        """Leave out the rows of which something is true."""
+        self._remove({row.number: why for row in self.rows if is_so(row)})
+
+    def _remove(self, reasons: dict[int, str]) -> None:
+        for row in (row for row in self.rows if row.number in reasons):
+            self.leave_out(row, reasons[row.number])
+        self.rows = [row for row in self.rows if row.number not in reasons]
+
+    def leave_out(self, row: Row, why: str) -> None:
+        """List a line as not loaded."""
+        text = " · ".join(filter(None, row.cells))[: 2 * NAME_MAX]
+        if not text.startswith("sep="):
+            self.skipped.append(row.number)
+            self.choices.left_out.append(SkippedLine(f"{self.sheet}{row.number}", why, text))
+
+
+def _shape(cells: Iterable[str]) -> str:
+    """What a column holds; empty if nothing. Words may stand among its values."""
+    shapes = Counter(grids.shape_of(each) for each in cells if each.strip("-–. "))
+    return max(shapes, key=lambda each: shapes[each] * (1 if each == "text" else 3), default="")

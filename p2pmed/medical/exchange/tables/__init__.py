@@ -1,0 +1,20 @@
+"""Preview, load and take back any table. ``p2pmed.functions.importing`` reads the files."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from p2pmed.functions.function import Function
+
+FUNCTION: Final = Function(
+    name="tables",
+    help="preview a table, load it, or take a load back",
+    service="p2pmed.medical.exchange.tables.service:Tables",
+    attribute="tables",
+    context="records",
+    on_demand=True,
+    needs=("offered", "service"),
+    kinds=("p2pmed.medical.exchange.tables.rules",),
+    local=("p2pmed.functions.importing.loads:LOADS", "p2pmed.functions.importing.loads:LAYOUTS"),
+    pages=("p2pmed.medical.exchange.tables.pages:add_tables",),
+)

@@ -1,0 +1,87 @@
+"""What ``node.tables`` answers, and the same as lines for people."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from p2pmed.functions.columns import columns, moment
+from p2pmed.functions.importing.choices import Choice, SkippedLine, Summary
+from p2pmed.sentences import say
+from p2pmed.values import Discreet, Moment
+
+
+class TablePreview(Discreet, kw_only=True):
+    """What loading a file would do."""
+
+    top: tuple[tuple[str, ...], ...]
+    """The head and the first lines, each after its number."""
+    layout: str
+    choices: tuple[Choice, ...]
+    labels: dict[str, str]
+    """What pages call the options, in English."""
+    summary: Summary | None
+    left_out: tuple[SkippedLine, ...]
+    fault: str
+    """What keeps it from being loaded, beside open choices."""
+    ready: bool
+
+
+class TableLoad(Discreet, kw_only=True):
+    """A file that was loaded on this device."""
+
+    load: str
+    kind: str
+    at: Moment
+    state: str
+    """``loaded``, ``interrupted`` or ``taken-back``."""
+    summary: Summary
+    told: tuple[str, ...] = ()
+    answer: Mapping[str, Any] = {}
+    """Of ``load``: what the function's own operation answers."""
+
+
+class TableLoads(Discreet):
+    """The newest first."""
+
+    loads: tuple[TableLoad, ...]
+
+
+def extent(summary: Mapping[str, Any]) -> str:
+    """How many lines, and of which days."""
+    days = f" ({summary['first']} – {summary['last']})" if summary["first"] else ""
+    return say("lines read: {0}", summary["lines"]) + days
+
+
+def previewed(answer: Mapping[str, Any]) -> list[str]:
+    """The file, the choices, what is left out, the result, and last the questions."""
+    made, summary = answer["choices"], answer["summary"]
+    parts = (
+        columns(answer["top"], empty=""),
+        [answer["layout"], *(f"{e['key']}={e['answer']}" for e in made if e["answer"])],
+        [say("left out: line {0}, {1}: {2}", *each.values()) for each in answer["left_out"]],
+        [*columns(summary["rows"], empty=""), extent(summary), *summary["told"]] if summary else [],
+        [
+            f'{e["question"]}\n  --choose "{e["key"]}=…"  {", ".join(e["options"])}'
+            for e in made
+            if not e["answer"]
+        ],
+        [answer["fault"], say("Preview: nothing is saved yet")],
+    )
+    return [line for part in parts if any(part) for line in ("", *filter(None, part))][1:]
+
+
+def listed(answer: Mapping[str, Any]) -> list[str]:
+    """Of one load, or of several."""
+    rows = [
+        (
+            e["load"][:8],
+            moment(e["at"]),
+            e["kind"],
+            e["summary"]["into"],
+            e["state"],
+            extent(e["summary"]),
+        )
+        for e in answer.get("loads", [answer])
+    ]
+    return [*answer.get("told", ()), *columns(rows, empty=say("no file was loaded here"))]

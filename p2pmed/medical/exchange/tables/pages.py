@@ -1,0 +1,190 @@
+"""One page for every kind of table: ``/tables/OPERATION``.
+
+A file stays in memory until it is loaded, or the node is locked. It is loaded only with the choices
+that its preview has shown.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from functools import partial
+from typing import Any, Final
+
+from aiohttp import web
+
+from p2pmed.aio.threads import in_thread
+from p2pmed.aio.workbooks import table_text
+from p2pmed.errors import Invalid, P2pmedError
+from p2pmed.extras import Extra
+from p2pmed.functions.function import Act, Parameter
+from p2pmed.functions.saved_tables import TABLE_BYTES_MAX
+from p2pmed.functions.sheet_files import TYPES
+from p2pmed.functions.sheet_tables import template_csv, template_xlsx
+from p2pmed.medical.exchange.tables.answers import TableLoad, TablePreview
+from p2pmed.medical.exchange.tables.service import KINDS, How, Tables
+from p2pmed.web.pages.field_words import called
+from p2pmed.web.pages.outcomes import outcome
+from p2pmed.web.pages.site import Site
+from p2pmed.web.pages.uploads import parts
+
+WAIT_S: Final = 3.0
+"""Before the progress bar is shown."""
+AS_CHOICES: Final = (
+    "patient",
+    "choose",
+    "columns",
+    "column",
+    "dates",
+    "unit",
+    "sexes",
+    "different",
+)
+"""Arguments that get no field, since the address or the choices say the same."""
+
+
+@dataclass(slots=True, repr=False)
+class _Work:
+    """One person's file, and how far it has come."""
+
+    text: str = ""
+    chosen: dict[str, str] = field(default_factory=dict)
+    given: dict[str, str] = field(default_factory=dict)
+    turn: int = 0
+    """Counts previews, so that a form from an older one confirms nothing."""
+    progress: tuple[int, int] = (0, 0)
+    preview: TablePreview | None = None
+    done: TableLoad | None = None
+    fault: str = ""
+    task: asyncio.Task[None] | None = None
+
+    def report(self, done: int, total: int, what: str) -> None:
+        self.progress = done, total
+
+    async def run(
+        self, tables: Tables, kind: str, patient: bytes, typed: Mapping[str, str], raw: bytes | None
+    ) -> None:
+        self.fault, self.done, self.progress = "", None, (0, 0)
+        try:
+            if typed.get("undo"):
+                self.done = await tables.undo(typed["undo"])
+            elif raw is not None:
+                self.text, self.chosen, self.preview = "", {}, None
+                self.text = await in_thread(table_text, raw, "file")
+            if not self.text and not self.done:
+                raise Invalid("choose a file")
+            is_confirmed = not self.done and self._take(typed)
+            choose, given = (tuple(map("=".join, e.items())) for e in (self.chosen, self.given))
+            how = How(choose=choose, given=given, patient=patient, report=self.report)
+            self.turn += 1
+            if is_confirmed:
+                self.done = await tables.load(kind, self.text, **how)
+                self.text, self.preview, self.given = "", None, {}
+            elif self.text:
+                self.preview = await tables.preview(kind, self.text, **how)
+                if self.preview.ready or self.preview.fault:  # else later questions wait
+                    asked = {each.key for each in self.preview.choices}
+                    self.chosen = {key: e for key, e in self.chosen.items() if key in asked}
+        except P2pmedError as error:
+            self.fault = error.with_hint
+
+    def _take(self, typed: Mapping[str, str]) -> bool:
+        """Note a form; whether it confirms the preview as it was shown."""
+        before = self.given
+        self.given = {k[5:]: e for k, e in typed.items() if k.startswith("with-") and e}
+        if self.preview is None or typed.get("turn") != str(self.turn):
+            return False
+        answers = ((e, typed.get(f"choice-{at}")) for at, e in enumerate(self.preview.choices))
+        changed = {each.key: answer for each, answer in answers if answer and answer != each.answer}
+        self.chosen |= changed
+        is_same = self.preview.ready and not changed and self.given == before
+        return is_same and typed.get("act") == "load"
+
+
+def add_tables(site: Site) -> None:
+    """The list of tables at ``/tables``, and a page and templates for each."""
+    works: dict[tuple[bytes, str], _Work] = {}
+
+    def forget() -> None:
+        for work in works.values():
+            if work.task:
+                work.task.cancel()
+        works.clear()
+
+    async def closed(app: web.Application) -> None:
+        forget()
+
+    async def listed(request: web.Request) -> web.StreamResponse:
+        acts = [each[0] for each in site.node.tables.kinds().values()]
+        return site.show(request, "tables.html", acts=acts)
+
+    async def page(request: web.Request) -> web.StreamResponse:
+        return await _shown(
+            site, request, works.get((site.node.sessions.person, request.path), _Work())
+        )
+
+    async def pressed(request: web.Request) -> web.StreamResponse:
+        act, _, patient = _table(site, request)
+        if not request.content_type.startswith("multipart/"):
+            raise Invalid("choose a file")
+        sent = [each async for each in parts(request, TABLE_BYTES_MAX)]
+        typed = {name: raw.decode(errors="replace").strip() for name, file, raw in sent if not file}
+        raw = next((raw for _, file, raw in sent if file), None)
+        work = works.setdefault((site.node.sessions.person, request.path), _Work())
+        if work.task is None or work.task.done():
+            work.task = asyncio.create_task(
+                work.run(site.node.tables, act.operation, patient, typed, raw)
+            )
+        raise web.HTTPSeeOther(request.path)
+
+    async def template(request: web.Request) -> web.StreamResponse:
+        (act, table, _), ending = _table(site, request), request.match_info["ending"]
+        if ending not in TYPES or table.says.sheet is None:
+            raise web.HTTPNotFound
+        body = (template_csv if ending == "csv" else template_xlsx)(table.says.sheet)
+        saved_as = {
+            "Content-Disposition": f'attachment; filename="{act.function}-{act.name}.{ending}"'
+        }
+        return web.Response(body=body, content_type=TYPES[ending], headers=saved_as)
+
+    site.node.sessions.at_lock.append(forget)
+    site.node.erasure.at_erasure.append(forget)
+    site.app.on_cleanup.append(closed)
+    site.add("/tables", listed)
+    site.add("/tables/{operation}", page, changes=pressed, does="")
+    site.add("/tables/{operation}/template.{ending}", template)
+    site.add("/p/{handle}/meter", page, changes=pressed, of="monitoring", does="")
+
+
+def _table(site: Site, request: web.Request) -> tuple[Act, Parameter, bytes]:
+    """The operation, its file, and the patient."""
+    found = site.node.tables.kinds().get(request.match_info.get("operation", "monitoring.upload"))
+    if found is None:
+        raise web.HTTPNotFound
+    handle = request.match_info.get("handle")
+    return found[0], found[1], site.handles.patient(handle) if handle else b""
+
+
+async def _shown(site: Site, request: web.Request, work: _Work) -> web.StreamResponse:
+    act, table, patient = _table(site, request)
+    is_busy = bool(work.task and (await asyncio.wait([work.task], timeout=WAIT_S))[1])
+    kind, done = KINDS.get(act.operation), None if is_busy else work.done
+    told: dict[str, Any] = {"lines": done.told if done else (), "warnings": ()}
+    page = await site.show_long(
+        request,
+        "table.html",
+        act=act,
+        work=work,
+        busy=is_busy,
+        told=await outcome(site, act, done.answer) if done and done.answer else told,
+        person=await site.person(request, strip=True) if patient else None,
+        fields=[e for e in act.parameters if not (e.says.form or (kind and e.name in AS_CHOICES))],
+        loads=[each for each in site.node.tables.loads(patient=patient).loads if each.kind == kind],
+        sheet=table.says.sheet,
+        called=partial(called, act),
+        endings=["xlsx", "csv"] if Extra.SHEETS.is_installed else ["csv"],
+    )
+    if is_busy:
+        page.headers["Refresh"] = "1"
+    return page

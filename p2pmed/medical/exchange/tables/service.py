@@ -1,0 +1,231 @@
+"""``node.tables``: preview, load and take back the file of any operation that reads a table.
+
+Each needs the staff roles of that operation.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextlib import suppress
+from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias, TypedDict, Unpack
+
+from p2pmed.errors import ConfigError, Conflict, Denied, Invalid, NotFound
+from p2pmed.functions.answers import Written, plain
+from p2pmed.functions.arguments import Arguments
+from p2pmed.functions.asked import Patient
+from p2pmed.functions.finding import built, find_one
+from p2pmed.functions.function import Act, Parameter, Says, act
+from p2pmed.functions.hooks import load as load_hook
+from p2pmed.functions.importing.choices import Summary
+from p2pmed.functions.importing.loads import RUN, Choose, Load, Previewed, Run, loads_at
+from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
+from p2pmed.functions.saved_tables import TABLE_BYTES_MAX, json_or_sheet
+from p2pmed.functions.typed_numbers import whole_number
+from p2pmed.medical.exchange.tables import answers
+from p2pmed.medical.exchange.tables.answers import TableLoad, TableLoads, TablePreview
+from p2pmed.medical.exchange.tables.rules import TableLayout
+from p2pmed.sentences import say
+from p2pmed.values import Moment
+
+if TYPE_CHECKING:
+    from p2pmed.medical.ports import Records
+
+OPERATIONS: Final = {
+    "register": "roster.add",
+    "statement": "payments.reconcile",
+    "meter": "monitoring.upload",
+    "logger": "cold.load",
+}
+"""These read their file with a ``Run``, and their services have ``take_back``."""
+READERS: Final = {
+    "register": "p2pmed.medical.patient.roster.lines:read_sheets",
+    "statement": "p2pmed.medical.insurance.payments.statement_tables:read_statement_table",
+    "meter": "p2pmed.medical.care.monitoring.device_files:read_device_file",
+    "logger": "p2pmed.medical.supply.coldchain.loggers:read_logger",
+}
+"""A county maps a sample with these: it may have no books, patient or thermometer for it."""
+KINDS: Final = {operation: kind for kind, operation in OPERATIONS.items()}
+
+KindName: TypeAlias = Annotated[
+    str, Says(help="register, statement, meter, logger, or an operation such as price.publish")
+]
+File: TypeAlias = Annotated[str, Says(form="table", limit=TABLE_BYTES_MAX)]
+
+
+class How(TypedDict, total=False):
+    """How a file is read, and the other arguments of its operation."""
+
+    choose: Choose
+    given: Annotated[
+        tuple[str, ...],
+        Says(option="with", metavar="NAME=VALUE", help="such as currency=CNY, or sensor=fridge-1"),
+    ]
+    patient: Patient | None
+    report: Annotated[Callable[[int, int, str], None] | None, Says(hidden=True)]
+
+
+class Tables:
+    """``node.tables``: look, choose, confirm, take back."""
+
+    def __init__(self, node: Records) -> None:
+        self._node = node
+
+    def kinds(self) -> dict[str, tuple[Act, Parameter, str]]:
+        """By operation: its declaration, the argument that is the file, and its service's name."""
+        return {
+            one.operation: (one, each, function.attribute)
+            for function in self._node.offered()
+            for one in function.acts()
+            for each in one.parameters
+            if each.says.sheet or (each.is_document and one.operation in KINDS)
+        }
+
+    @act(
+        ANYBODY,
+        example="statement bank.csv",
+        words=answers.previewed,
+        good="ready",
+        progress="report",
+    )
+    async def preview(self, kind: KindName, file: File, **how: Unpack[How]) -> TablePreview:
+        """Show how a file would be read, with all that is unclear. Nothing is written."""
+        run, fault, ready = self._run(kind, file, how, writes=False), "", False
+        try:
+            await self._call(run, file, how)
+        except Previewed:
+            ready = True
+        except ConfigError as error:
+            fault = "" if error.code == "open-question" else error.with_hint
+        return TablePreview(
+            top=tuple(run.top),
+            layout=run.layout,
+            choices=tuple(run.made.values()),
+            labels=dict(run.labels),
+            summary=run.summary,
+            left_out=tuple(sorted(run.left_out, key=lambda each: (len(each.line), each.line))),
+            fault=fault,
+            ready=ready,
+        )
+
+    @act(
+        ANYBODY, example="statement bank.csv", words=answers.listed, progress="report", does="Save"
+    )
+    async def load(self, kind: KindName, file: File, **how: Unpack[How]) -> TableLoad:
+        """Load a file as its preview shows it, and remember the choices for its head."""
+        run = self._run(kind, file, how, writes=True)
+        answer = await self._call(run, file, how)
+        told = tuple(self._kind(kind)[0].lines(answer))
+        return _shown(self._find(run.id), told=told, answer=answer)
+
+    @act(ANYBODY, name="list", words=answers.listed)
+    def loads(self, *, patient: Patient | None = None) -> TableLoads:
+        """List the files that were loaded on this device."""
+        found = []
+        for each in loads_at(self._node.desk, patient or b""):
+            with suppress(Denied):
+                self._node.desk.require(OPERATIONS.get(each.kind, each.kind))
+                found.append(_shown(each))
+        return TableLoads(tuple(found))
+
+    @act(ANYBODY, example="3f2a", words=answers.listed, does="Withdraw")
+    async def undo(
+        self, load: Annotated[str, Says(help="first digits: `tables list`")]
+    ) -> TableLoad:
+        """Take back all that a file brought."""
+        found = self._find(load)
+        service = self._node.service(self._kind(found.kind)[2])
+        if found.kind not in OPERATIONS:
+            raise Conflict("a published table is corrected by publishing it again")
+        if found.state == "taken-back":
+            raise Conflict("this load is taken back already")
+        await self._node.catch_up()
+        told = await service.take_back(found)
+        await found.store(self._node.desk, "taken-back")
+        return _shown(self._find(load), told=tuple(told))
+
+    @act(ADMINISTRATOR, example='statement bank.csv "Farmers Bank"')
+    async def publish(
+        self,
+        kind: KindName,
+        file: File,
+        name: Annotated[str, Says(limit=60, seen_by="members")],
+        *,
+        choose: Choose = (),
+    ) -> Written:
+        """Publish for all clinics how files like this one are read. No cell of it is published."""
+        run = Run(self._node.desk, kind, file, choose)
+        run.is_shown = True
+        sheet = None if kind in READERS else self._kind(kind)[1].says.sheet
+        read = sheet.mapped if sheet else load_hook(READERS[KINDS.get(kind, kind)])
+        await self._node.desk.by_size(len(file), lambda: read(file, choices=run))
+        known = tuple(sorted(run.learnt.get(run.head, {}).items()))
+        return Written(
+            receipt=await self._node.submit(built(lambda: TableLayout(run.head, name, known)))
+        )
+
+    def _kind(self, kind: str) -> tuple[Act, Parameter, str]:
+        kinds = self.kinds()
+        if (found := kinds.get(OPERATIONS.get(kind, kind))) is None:
+            hint = say("one of {0}", ", ".join(KINDS.get(each, each) for each in kinds))
+            raise NotFound(say("{0}: no such choice", "kind"), hint=hint)
+        self._node.desk.require(found[0].operation)
+        return found
+
+    def _find(self, digits: str) -> Load:
+        known = {bytes.fromhex(each.id): each for each in loads_at(self._node.desk)}
+        return known[find_one(known, digits, "load", "see `p2pmed tables list`")]
+
+    def _run(self, kind: str, file: str, how: How, *, writes: bool) -> Run:
+        self._kind(kind)
+        run = Run(self._node.desk, KINDS.get(kind, kind), file, how.get("choose") or ())
+        run.is_shown, run.writes, run.report = True, writes, how.get("report") or run.report
+        return run
+
+    async def _call(self, run: Run, file: str, how: How) -> dict[str, Any]:
+        (operation, table, service), desk = self._kind(run.kind), self._node.desk
+        values = _values(operation, how) | {table.name: file}
+
+        async def call() -> dict[str, Any]:
+            asked = self._node.service(service), desk, Arguments(values, local=False)
+            answer: dict[str, Any] = plain(await operation.call(*asked, about=desk.writing_about))
+            if not operation.is_good(answer):
+                raise Conflict(operation.lines(answer)[0])
+            return answer
+
+        if (sheet := table.says.sheet) is None:
+            token = RUN.set(run)
+            try:
+                return await call()
+            finally:
+                RUN.reset(token)
+        is_json, run.summary = table.says.form == "json", Summary(lines=0)
+        if not (is_json and file.lstrip().startswith(("{", "["))):
+            file, run.summary = await desk.by_size(len(file), sheet.mapped, file, run)
+        values[table.name] = json_or_sheet(file, "table") if is_json else file
+        value = await table.take(desk, Arguments(values), {})
+        if (check := sheet.check) is not None:
+            await desk.reading(file, lambda there: check(there, value))
+        async with run.writing():
+            return await call()
+
+
+def _values(operation: Act, how: How) -> dict[str, Any]:
+    """``NAME=VALUE`` as the operation's arguments."""
+    known, patient = {each.name: each for each in operation.parameters}, how.get("patient")
+    values: dict[str, Any] = {"patient": patient.hex()} if patient else {}
+    for name, _, text in (each.partition("=") for each in how.get("given") or ()):
+        if (one := known.get(name.replace("-", "_"))) is None:
+            raise Invalid(say("no field {0}; there are {1}", repr(name), ", ".join(known)))
+        if one.many:
+            values.setdefault(one.name, []).append(text)
+        elif one.type is bool:
+            values[one.name] = {"yes": True, "no": False}.get(text, text)
+        else:
+            is_count = one.type is int and not one.says.find and text.isdecimal()
+            values[one.name] = whole_number(text, name) if is_count else text
+    return values
+
+
+def _shown(load: Load, **more: Any) -> TableLoad:
+    known: dict[str, Any] = {"kind": load.kind, "state": load.state, "summary": load.summary}
+    return TableLoad(load=load.id, at=Moment(load.at_ms), **known, **more)

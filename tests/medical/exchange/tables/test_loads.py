@@ -1,0 +1,157 @@
+"""A file is previewed, mapped, loaded, taken back and loaded again."""
+
+from __future__ import annotations
+
+import pytest
+
+from p2pmed.errors import ConfigError
+from p2pmed.functions.finding import day_text
+from p2pmed.functions.importing.loads import LAYOUTS, LOADS, PUBLISHED
+from p2pmed.medical.care.monitoring import service as monitoring
+from p2pmed.medical.insurance.payments.auditing import journal_findings
+from p2pmed.medical.insurance.payments.journal import balances_of
+from p2pmed.medical.record.access.writing import Together
+
+HEAD = "Tarehe;Maelezo;Aina;Kiasi;Salio\n"
+MARCH = f"{HEAD}03/03/2020;Wanjiru;Weka;500.00;600.00\n05/03/2020;Bank charge;Toa;300.00;300.00\n"
+APRIL = f"{HEAD}05/03/2020;Bank charge;Toa;300.00;300.00\n02/04/2020;Kodi;Toa;50.00;250.00\n"
+CHOSEN = ("Kiasi=amount", "Salio=balance", "Aina=direction", "Aina:Weka=in", "Aina:Toa=out")
+RIGHT = (*CHOSEN, "Tarehe/order=day-first")
+KES = ("currency=KES",)
+
+
+def asked(preview):
+    return [each.key for each in preview.choices if not each.answer]
+
+
+async def balances(node):
+    return {each.account: each.amount for each in (await node.payments.books()).balances}
+
+
+async def test_an_unknown_statement_is_mapped_once(opened, ask):
+    """A wrong load leaves nothing behind but its reversal, which an auditor accepts."""
+    node = await opened("Fund", "insurer", "shan")
+    tables = node.tables
+    assert {"Kiasi", "Salio"} <= set(asked(await tables.preview("statement", MARCH)))
+    shown = await ask(
+        node, "tables.preview", kind="statement", file=MARCH, choose=[*RIGHT], given=[*KES]
+    )
+    assert shown["summary"]["sums"] == {"in": 50_000, "out": 30_000}
+    assert (shown["ready"], shown["summary"]["last"]) == (True, "2020-03-05")
+    assert not any((await balances(node), tables.loads().loads, *LAYOUTS.rows(node.desk.disk)))
+    wrong = await tables.load(
+        "statement", MARCH, choose=(*CHOSEN, "Tarehe/order=month-first"), given=KES
+    )
+    with pytest.raises(ConfigError, match="read in another way"):
+        await tables.load("statement", MARCH, choose=RIGHT)
+    await tables.undo(wrong.load[:8])
+    assert (await balances(node), (await node.payments.books()).open) == ({}, ())
+    march = await tables.load("statement", MARCH, choose=RIGHT)
+    assert (await node.payments.reconcile(APRIL)).known == 1
+    assert await balances(node) == {
+        "bank": 25_000,
+        "capital": -10_000,
+        "fees": 30_000,
+        "unexplained": -45_000,
+    }
+    with pytest.raises(ConfigError, match="take back the load"):
+        await tables.undo(march.load)
+    journal = await node.payments._journal(node.key)
+    assert not [
+        *journal_findings(journal.postings, balances_of(journal.books().values(), None), 9_000)
+    ]
+    kept = repr([*LAYOUTS.rows(node.desk.disk), *LOADS.rows(node.desk.disk)]).lower()
+    assert not any(each in kept for each in ("wanjiru", "weka", "kiasi"))
+
+
+async def test_a_reworded_or_corrected_statement_doubles_nothing(opened):
+    """It has no balance that would show it."""
+    node = await opened("Fund", "insurer", "shan")
+    first = "Date,Text,Amount\n2020-03-01,Gift,5.00\n2020-03-02,Rent,-2.00\n"
+    await node.payments.reconcile(first, currency="KES")
+    reworded = first.upper() + "2020-03-03,Tea,-1.00\n"
+    for text in (first.replace("2.00", "2.50"), reworded):
+        assert asked(await node.tables.preview("statement", text)) == ["/overlap"]
+    await node.payments.reconcile(reworded, choose=("/overlap=same",))
+    assert (await balances(node))["bank"] == 200
+
+
+async def test_a_county_publishes_a_layout(opened, meet):
+    """It keeps no books, and tells no word of its sample."""
+    county, fund = await opened("County", "county", "shan"), await opened("Fund", "insurer", "shan")
+    await county.tables.publish("statement", MARCH, "Benki", choose=RIGHT)
+    await meet(county, fund)
+    shown = await fund.tables.preview("statement", APRIL, given=KES)
+    assert (shown.ready, shown.layout, shown.summary.last) == (True, "Benki", "2020-04-02")
+    assert b"weka" not in b"".join(raw for _, raw in fund.state().scan(PUBLISHED.prefix)).lower()
+
+
+async def test_a_register_is_taken_back_but_for_records_in_use(opened_at):
+    """Its words and short dates are read."""
+    node = await opened_at("Mu")
+    text = "Name,Born,Died\nAna Ruiz,19850312,No\nBo Tun,14-Mar-85,Yes\nCy Oo,1990,No\n"
+    done = await node.tables.load("register", text)
+    rows = (await node.roster.table())[0][1:]
+    assert [(e[2], e[-1]) for e in rows] == [
+        ("1985-03-12", ""),
+        ("1985-03-14", "yes"),
+        ("1990", ""),
+    ]
+    await node.monitoring.record(await node.desk.patient("Cy Oo"), pulse="70")
+    assert "Cy Oo stays" in (await node.tables.undo(done.load)).told[1]
+    assert [each[0] for each in (await node.roster.table())[0][1:]] == ["Cy Oo"]
+    with pytest.raises(ConfigError):
+        await node.desk.patient("Ana Ruiz")
+    assert (await node.roster.add(text)).counts == {"registered": 2, "known": 1}
+
+
+async def test_an_interrupted_meters_file_stays_one_load(opened_at, monkeypatch):
+    """Its unit is remembered for this patient only."""
+    node = await opened_at("Mu")
+    await node.roster.add("name,born\nAna,1970\nBo,1950\n")
+    (ana, bo), today, tables = node.patients.known(), node.desk.days.this_day(), node.tables
+    text = "date,sugar\n" + "".join(f"{day_text(today - e)},126\n" for e in (1, 2, 3))
+    write = Together.write
+
+    async def cut(self):
+        await write(self)
+        raise OSError
+
+    with monkeypatch.context() as patched:
+        patched.setattr(monitoring, "WRITTEN_MAX", 2)
+        patched.setattr(Together, "write", cut)
+        with pytest.raises(OSError, match=r"^$"):
+            await tables.load("meter", text, patient=ana, choose=("sugar/unit=mg/dL",))
+    [half] = tables.loads(patient=ana).loads
+    done = await tables.load("meter", text, patient=ana)
+    assert (half.state, done.load, done.answer["saved"]) == ("interrupted", half.load, 1)
+    assert asked(await tables.preview("meter", text, patient=bo)) == ["sugar/unit"]
+    await tables.undo(done.load)
+    assert not (await node.monitoring.show(ana)).readings
+    await node.monitoring.upload(ana, text)
+    assert [e.text for e in (await node.monitoring.show(ana)).readings] == ["7 mmol/L"] * 3
+    assert "more than 40000" in (await tables.preview("meter", "1\n" * 90_000, patient=bo)).fault
+
+
+async def test_a_loggers_file_is_taken_back(opened_at):
+    """The thermometer shows what it did before."""
+    node = await opened_at("Mu")
+    await node.cold.load("fridge", "Time,Temp\n2020-01-01 08:00,4\n")
+    before, text = node.cold.overview(), "Time,Temp\n2020-01-02 08:00,9\n"
+    for _ in range(2):
+        done = await node.tables.load("logger", text, given=("sensor=fridge",))
+        assert node.cold.overview() != before
+        await node.tables.undo(done.load)
+        assert node.cold.overview() == before
+
+
+async def test_a_published_table_may_have_other_names(opened):
+    """A choice that names nothing in the file is a slip."""
+    tables = (await opened("County", "county", "shan")).tables
+    text = "Code,Price,currency,from\n09506000134352,2.50,CNY,03/04/2027\n"
+    assert asked(await tables.preview("price.publish", text)) == ["Code", "Price"]
+    choose = ("Code=gtin", "Price=amount", "from/order=day-first")
+    with pytest.raises(ConfigError, match="nothing is called 'prize'"):
+        await tables.load("price.publish", text, choose=(*choose, "Prize=skip"))
+    assert (await tables.load("price.publish", text, choose=choose)).answer["verdict"] == "applied"
+    assert "2027-04-03" in (await tables.preview("price.publish", text)).summary.rows[1]
