@@ -186,8 +186,8 @@ class MedicalServices:
     supervision: Supervision
     supplies: Supplies
     surgery: Surgery
-    takehome: TakeHome
     tables: Tables
+    takehome: TakeHome
     teaching: Teaching
     terminology: Terminology
     timelines: Timelines

@@ -96,13 +96,17 @@ class Previewed(Exception):
     """Ends an operation before its first write."""
 
 
-class Run(Choices):
-    """The choices about a file, on a device."""
+class Run:
+    """One preview or load of a file, on a device."""
 
     def __init__(self, desk: NodeDesk, kind: str, text: str, chosen: Iterable[str]) -> None:
-        super().__init__(chosen)
+        self.choices = Choices(chosen)
         self._desk, self.kind, self._file = desk, kind, fingerprint(kind, text.strip())
-        self.layouts, self.writes, self.id = layouts_at(desk), True, desk.entropy.token(16).hex()
+        self.choices.layouts, self.writes, self.id = (
+            layouts_at(desk),
+            True,
+            desk.entropy.token(16).hex(),
+        )
         self.summary: Summary | None = None
         self.report: Callable[[int, int, str], None] = lambda *_: None
         self._earlier: Load | None = None
@@ -112,7 +116,10 @@ class Run(Choices):
         """Continue the load of the same file, if one stands and its ``reading`` was the same."""
         self._reading = fingerprint(reading)
         for each in loads_at(self._desk):
-            if (each.file, each.source) == (self._file, self.source) and each.state != "taken-back":
+            if (each.file, each.source) == (
+                self._file,
+                self.choices.source,
+            ) and each.state != "taken-back":
                 if each.reading != self._reading:
                     raise Conflict(
                         "this file is loaded already, and was read in another way",
@@ -126,7 +133,7 @@ class Run(Choices):
         assert self.summary is not None
         if not self.writes:
             raise Previewed
-        for key in (each for each in self.chosen if each not in self.made):
+        for key in (each for each in self.choices.chosen if each not in self.choices.made):
             raise Invalid(say("table: nothing is called {0}", repr(key)))
         desk, kept = self._desk, replace(self.summary, sums={}, told=(), rows=())
         load = self._earlier or Load(
@@ -134,13 +141,13 @@ class Run(Choices):
             kind=self.kind,
             at_ms=max([desk.now_ms(), *(each.at_ms + 1 for each in loads_at(desk))]),
             summary=replace(kept, first="", last="") if self.kind == "register" else kept,  # births
-            source=self.source,
+            source=self.choices.source,
             patient=patient,
             file=self._file,
             reading=self._reading,
             undo=undo,
         )
-        for head, answers in self.learnt.items() if self.is_shown else ():
+        for head, answers in self.choices.learnt.items() if self.choices.is_shown else ():
             before = msgspec.json.decode(LAYOUTS.get(desk.disk, head.encode()) or b"{}")
             LAYOUTS.put(desk.disk, head.encode(), msgspec.json.encode(before | answers))
         await load.store(desk, "interrupted")

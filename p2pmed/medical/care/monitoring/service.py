@@ -158,8 +158,8 @@ class Monitoring:
         """Record the readings in a meter's file; those that are there already count once."""
         desk = self._node.desk
         run = begin(desk, "meter", table, choose)
-        run.source = patient.hex()
-        found, left_out = await desk.by_size(len(table), read_device_file, table, run)
+        run.choices.source = patient.hex()
+        found, left_out = await desk.by_size(len(table), read_device_file, table, run.choices)
         lines = [Line(e.typed, self._when(e), e.note) async for e in desk.paced(found, 100)]
         run.identify([(each.stamp, each.typed) for each in found])
         saved = await self.save(

@@ -97,12 +97,14 @@ class Tables:
         except ConfigError as error:
             fault = "" if error.code == "open-question" else error.with_hint
         return TablePreview(
-            top=tuple(run.top),
-            layout=run.layout,
-            choices=tuple(run.made.values()),
-            labels=dict(run.labels),
+            top=tuple(run.choices.top),
+            layout=run.choices.layout,
+            choices=tuple(run.choices.made.values()),
+            labels=dict(run.choices.labels),
             summary=run.summary,
-            left_out=tuple(sorted(run.left_out, key=lambda each: (len(each.line), each.line))),
+            left_out=tuple(
+                sorted(run.choices.left_out, key=lambda each: (len(each.line), each.line))
+            ),
             fault=fault,
             ready=ready,
         )
@@ -154,13 +156,15 @@ class Tables:
     ) -> Written:
         """Publish for all clinics how files like this one are read. No cell of it is published."""
         run = Run(self._node.desk, kind, file, choose)
-        run.is_shown = True
+        run.choices.is_shown = True
         sheet = None if kind in READERS else self._kind(kind)[1].says.sheet
         read = sheet.mapped if sheet else load_hook(READERS[KINDS.get(kind, kind)])
-        await self._node.desk.by_size(len(file), lambda: read(file, choices=run))
-        known = tuple(sorted(run.learnt.get(run.head, {}).items()))
+        await self._node.desk.by_size(len(file), lambda: read(file, choices=run.choices))
+        known = tuple(sorted(run.choices.learnt.get(run.choices.head, {}).items()))
         return Written(
-            receipt=await self._node.submit(built(lambda: TableLayout(run.head, name, known)))
+            receipt=await self._node.submit(
+                built(lambda: TableLayout(run.choices.head, name, known))
+            )
         )
 
     def _kind(self, kind: str) -> tuple[Act, Parameter, str]:
@@ -178,7 +182,7 @@ class Tables:
     def _run(self, kind: str, file: str, how: How, *, writes: bool) -> Run:
         self._kind(kind)
         run = Run(self._node.desk, KINDS.get(kind, kind), file, how.get("choose") or ())
-        run.is_shown, run.writes, run.report = True, writes, how.get("report") or run.report
+        run.choices.is_shown, run.writes, run.report = True, writes, how.get("report") or run.report
         return run
 
     async def _call(self, run: Run, file: str, how: How) -> dict[str, Any]:
@@ -200,7 +204,7 @@ class Tables:
                 RUN.reset(token)
         is_json, run.summary = table.says.form == "json", Summary(lines=0)
         if not (is_json and file.lstrip().startswith(("{", "["))):
-            file, run.summary = await desk.by_size(len(file), sheet.mapped, file, run)
+            file, run.summary = await desk.by_size(len(file), sheet.mapped, file, run.choices)
         values[table.name] = json_or_sheet(file, "table") if is_json else file
         value = await table.take(desk, Arguments(values), {})
         if (check := sheet.check) is not None:

@@ -372,7 +372,7 @@ class Payments:
             known = list(funds.keepers)
             usual = currency.strip().upper() or (known[0] if len(known) == 1 else "")
             run = begin(self._desk, "statement", statement, choose)
-            files = await self._read(statement, usual, columns, dates, run)
+            files = await self._read(statement, usual, columns, dates, run.choices)
             run.summary = summary = summary_of(files)
             run.identify([(file.currency, e.day, e.amount) for file in files for e in file.lines])
             if bank and len({each.account for each in files}) > 1:
@@ -381,7 +381,9 @@ class Payments:
             for file in files:
                 keeper = funds.of(file.currency)
                 books, name = keeper.books, _bank(bank, file, keeper.books)
-                book = partial(keeper.statement, name, file, income=income, gap=gap, choices=run)
+                book = partial(
+                    keeper.statement, name, file, income=income, gap=gap, choices=run.choices
+                )
                 lines = await self._desk.by_size(
                     len(statement), partial(book, load=bytes.fromhex(run.id))
                 )
@@ -566,7 +568,9 @@ class Payments:
         )
         usual = currency.strip().upper() or (min(every) if len(every) == 1 else "")
         run = begin(desk, "statement", statement, choose)
-        for file in await self._read(statement, usual, columns, dates, run) if statement else ():
+        for file in (
+            await self._read(statement, usual, columns, dates, run.choices) if statement else ()
+        ):
             books = every.get(file.currency) or Books(file.currency)
             name = _bank(bank, file, books)
             findings += await aside(list, auditing.statement_findings(books, name, file, last))

@@ -164,8 +164,10 @@ def _signs(table: Mapped, currency: str) -> dict[str, int]:
     meant = table.read_words("direction", propose, usual="signed" * has_balances)
     signs = {word: 1 for word in written if meant.get(word, "signed") == "signed"}
     is_clear = has_balances or every[False] > every[True]  # a credit card has spending as plus
-    is_named = "amount" in table.choices.without or any(
-        _is_named(table.head[at]) for at in table.places["amount"]
+    is_named = (
+        every[False] > 0
+        or "amount" in table.choices.without
+        or any(_is_named(table.head[at]) for at in table.places["amount"])
     )
     if signs and _ask_sign(table, "amount", "in" * is_clear, "in" * is_named) == "out":
         signs = dict.fromkeys(signs, -1)

@@ -145,7 +145,7 @@ class Roster:
     ) -> RosterRead:
         """Register the patients of a spreadsheet; a second run doubles nobody."""
         run = begin(self._node.desk, "register", table, how.get("choose") or ())
-        report = report if report and not run.is_shown else run.report
+        report = report if report and not run.choices.is_shown else run.report
         async with self._adding:
             run.identify()
             read, new = await self._read(table, how, run, report)
@@ -181,9 +181,9 @@ class Roster:
     ) -> tuple[RosterRead, dict[int, bytes]]:
         """All lines, and the Patient of each new one by its place among them."""
         node, day, new = self._node, how.get("ages_on"), dict[int, bytes]()
-        run.name_columns(how.get("columns") or ())
+        run.choices.name_columns(how.get("columns") or ())
         local = node.desk.days.calendar, how.get("sexes") or "", today(node)
-        sheets = await asyncio.to_thread(lines.read_sheets, table, run, *local)
+        sheets = await asyncio.to_thread(lines.read_sheets, table, run.choices, *local)
         if day is None:
             node.desk.days.must_be_sure()
         days = node.desk.days.calendar, today(node), None if day is None else EPOCH + timedelta(day)
@@ -208,7 +208,7 @@ class Roster:
                         say("line {0}: {1}: {2}", where, line.name, line.why),
                         (SKIP, "different"),
                     )
-                    if run.ask(f"/line {where}", *asked, SKIP, holds_for="file") != SKIP:
+                    if run.choices.ask(f"/line {where}", *asked, SKIP, holds_for="file") != SKIP:
                         line = replace(line, state="new", why="")
                 if line.state == "new":
                     new[len(found)] = raw
@@ -226,18 +226,8 @@ class Roster:
             lines=tuple(found),
             counts=dict(Counter(each.state for each in found)),
         )
-        run.left_out += [SkippedLine(e.line, e.why, e.name) for e in found if e.why]
-        born = sorted(each.birth_date for each in found if each.birth_date) or [""]
-        run.summary = Summary(
-            lines=len(found),
-            first=born[0],
-            last=born[-1],
-            sums=read.counts,
-            told=tuple(
-                words.summary({"counts": read.counts, "left_out": (), "unread": read.unread})
-            ),
-            rows=tuple((e.line, e.name, e.birth_date, e.gender) for e in found[: 2 * words.SAMPLE]),
-        )
+        run.choices.left_out += [SkippedLine(e.line, e.why, e.name) for e in found if e.why]
+        run.summary = _summary(read)
         return read, new
 
     async def _audit(self, patients: list[bytes]) -> None:
@@ -298,3 +288,17 @@ class Roster:
         table, closed = await self.table(report)
         await asyncio.to_thread(lambda: write_new({file: file_of(table, ending)}))
         return RosterSaved(file=str(file), patients=len(table) - 1, closed=closed)
+
+
+def _summary(read: RosterRead) -> Summary:
+    born = sorted(each.birth_date for each in read.lines if each.birth_date) or [""]
+    return Summary(
+        lines=len(read.lines),
+        first=born[0],
+        last=born[-1],
+        sums=read.counts,
+        told=tuple(words.summary({"counts": read.counts, "left_out": (), "unread": read.unread})),
+        rows=tuple(
+            (e.line, e.name, e.birth_date, e.gender) for e in read.lines[: 2 * words.SAMPLE]
+        ),
+    )

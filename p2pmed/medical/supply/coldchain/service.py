@@ -170,8 +170,8 @@ class ColdChain:
     ) -> ReadOut:
         """Read a temperature logger's file."""
         run = begin(self._desk, "logger", file, choose)
-        run.source = sensor
-        read = partial(read_logger, dates=dates, column=column, unit=unit, choices=run)
+        run.choices.source = sensor
+        read = partial(read_logger, dates=dates, column=column, unit=unit, choices=run.choices)
         log = await self._desk.by_size(len(file), read, file, self._desk.days.clock_ms)
         readings = log.readings
         if readings[-1].at_ms > self._desk.now_ms() + 3_600_000:
