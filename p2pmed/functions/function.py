@@ -363,7 +363,7 @@ class Function(Value, kw_only=True):
     is_served: bool = True
     """Whether a built-in function has routes and forms, beside its commands."""
     on_demand: bool = False
-    """A built-in service is built when it is first used, as an application's always is."""
+    """Without effect: every service is built when it is first used."""
     staff: tuple[str, ...] = ()
     """Staff roles, beside the administrator, for those of its changes that declare none."""
     kinds: tuple[str, ...] = ()

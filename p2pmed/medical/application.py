@@ -69,7 +69,6 @@ FILES: Final = (
         attribute="proofs",
         context="records",
         is_served=False,
-        on_demand=True,
     ),
 )
 """Functions that read and write files."""
@@ -229,5 +228,7 @@ class _Hooks:
 
 def _forget_keys(node: Node) -> None:
     node.opener.forget()
-    node.search.forget_keys()
-    node.visits.forget()
+    if "search" in vars(node):  # a service that was never built holds nothing
+        node.search.forget_keys()
+    if "visits" in vars(node):
+        node.visits.forget()

@@ -24,7 +24,7 @@ from p2pmed.sentences import say
 
 log = logging.getLogger(__name__)
 
-TUPLES = ("aliases", "needs", "kinds", "tasks", "hears", "pages", "views")
+TUPLES = ("aliases", "needs", "kinds", "tasks", "hears", "pages", "views", "local")
 
 
 def checked(declared: Iterable[Function], *, medicine: bool) -> tuple[Function, ...]:
@@ -108,6 +108,8 @@ def _faults(function: Function, services: Mapping[str, Function]) -> Iterator[tu
         yield "context", "expected 'desk' or 'records'"
     for module in function.kinds:
         _loaded(function, "kinds", f"{module}:KINDS")
+    for module in function.local:
+        _loaded(function, "local", f"{module}:__name__")
     for field, expected in (("views", View), ("timeline", TimelineSource)):
         for name in _names(function, field):
             if not isinstance(_loaded(function, field, name), expected):

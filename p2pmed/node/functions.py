@@ -55,7 +55,6 @@ OWN: Final = (
         attribute="drives",
         context="machine",
         needs=("attachments",),
-        on_demand=True,
         tasks=("keep",),
     ),
     Function(
@@ -86,7 +85,6 @@ OWN: Final = (
         service="p2pmed.node.admin.itself:Itself",
         attribute="itself",
         context="machine",
-        on_demand=True,
     ),
     Function(
         name="general",
@@ -94,7 +92,6 @@ OWN: Final = (
         service="p2pmed.node.admin.nearby:Nearby",
         attribute="nearby",
         context="machine",
-        on_demand=True,
     ),
     Function(
         name="rows",
@@ -102,7 +99,6 @@ OWN: Final = (
         service="p2pmed.node.admin.itself:Rows",
         attribute="rows",
         context="machine",
-        on_demand=True,
     ),
     Function(
         name="storage",
@@ -111,7 +107,6 @@ OWN: Final = (
         attribute="storage",
         context="machine",
         needs=("attachments",),
-        on_demand=True,
     ),
 )
 """What a node offers beside medicine."""
@@ -123,7 +118,6 @@ _AT_HOME: Final = (
         service="p2pmed.node.admin.roots:Roots",
         attribute="roots",
         context="machine",
-        on_demand=True,
     ),
     Function(
         name="laptops",
@@ -139,7 +133,6 @@ _AT_HOME: Final = (
         service="p2pmed.node.access.staff:Session",
         attribute="session",
         context="machine",
-        on_demand=True,
     ),
     Function(
         name="staff",
@@ -148,7 +141,6 @@ _AT_HOME: Final = (
         attribute="staff",
         context="machine",
         needs=("tokens",),
-        on_demand=True,
     ),
     Function(
         name="bundle",
@@ -157,7 +149,6 @@ _AT_HOME: Final = (
         attribute="bundles",
         context="machine",
         needs=("attachments",),
-        on_demand=True,
     ),
     Function(
         name="backup",
@@ -165,7 +156,6 @@ _AT_HOME: Final = (
         service="p2pmed.node.admin.room:Backups",
         attribute="backups",
         context="machine",
-        on_demand=True,
     ),
     Function(
         name="updating",
@@ -174,7 +164,6 @@ _AT_HOME: Final = (
         attribute="updating",
         context="machine",
         needs=("updates",),
-        on_demand=True,
     ),
 )
 AT_HOME: Final = tuple(replace(each, is_served=False) for each in _AT_HOME)

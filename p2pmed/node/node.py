@@ -171,9 +171,6 @@ class Node(MedicalServices):
         self.root_news = Upkeep(self, "roots.retire")
         for application in applications:
             application.attach(self)
-        for function in services.built_in:
-            if self.has_medicine and not function.on_demand:
-                services.of(function)
         check_timeline_types(functions, {each.name for each in inner.replica.registry}.__contains__)
         inner.news.stored = (
             *services.hooks("hears", services.built_in),
@@ -186,6 +183,10 @@ class Node(MedicalServices):
         epcis = cached_property(lambda self: self.__getattr__("epcis"))
         pathways = cached_property(lambda self: self.__getattr__("pathways"))
         resources = cached_property(lambda self: self.__getattr__("resources"))
+
+        def __dir__(self) -> Iterable[str]:
+            offered = {name for each in self.services.built_in for name in each.attributes}
+            return {*super().__dir__(), *(offered & ATTRIBUTES)}
 
         def __getattr__(self, name: str) -> Any:
             if name in MOVED:

@@ -1,8 +1,8 @@
-"""Builds each function's service once, and gives it its context and the services that it needs."""
+"""Builds each function's service at first use, with its context and the services that it needs."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from functools import partial
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any, Final
@@ -88,9 +88,13 @@ class Services:
     def offered(self) -> tuple[Function, ...]:
         """See ``Node.offered``."""
         served = (each for each in self.built_in if each.is_served)
-        return (*filter(self._is_offered, served), *self._node.functions)
+        roles, chosen = self._roles(), self._node.desk.settings.functions
+        return (*(each for each in served if each.is_offered(roles, chosen)), *self._node.functions)
 
     def _is_offered(self, function: Function) -> bool:
+        return function.is_offered(self._roles(), self._node.desk.settings.functions)
+
+    def _roles(self) -> Collection[str]:
         replica = self._node.inner.replica
         own = replica.trust.opener(replica.identity.chain, replica.me)
-        return function.is_offered(own.roles if own else (), self._node.desk.settings.functions)
+        return own.roles if own else ()

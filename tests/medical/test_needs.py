@@ -149,3 +149,11 @@ async def test_a_service_reaches_only_what_it_declared(make_home: Any) -> None:
         for each in all_functions():
             held = vars(node.services.of(each)).values()
             assert not any(isinstance(value, Node) for value in held), each.service
+
+
+async def test_a_service_is_built_at_first_use(make_home: Any) -> None:
+    async with open_node(make_home(), passphrase=PASSPHRASE, network=False) as node:
+        node.sessions.lock()
+        assert not {"visits", "vaccines", "surgery"} & vars(node).keys()
+        assert "surgery" in dir(node)
+        assert node.surgery is node.service("surgery")

@@ -20,5 +20,4 @@ FUNCTION: Final = Function(
     places=CLINICS,
     context="records",
     needs=("charts", "resources", "timelines"),
-    on_demand=True,
 )

@@ -18,6 +18,5 @@ FUNCTION: Final = Function(
     places=CLINICS,
     context="records",
     needs=("appointments", "charts", "linking", "monitoring", "summaries", "timelines", "visits"),
-    on_demand=True,
     pages=("p2pmed.medical.care.takehome.pages:add_takehome",),
 )

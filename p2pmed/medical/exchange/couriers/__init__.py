@@ -19,6 +19,5 @@ FUNCTION: Final = Function(
     local=("p2pmed.medical.exchange.couriers.labels",),
     context="machine",
     needs=("attachments",),
-    on_demand=True,
     pages=("p2pmed.medical.pages.couriers:add_couriers",),
 )

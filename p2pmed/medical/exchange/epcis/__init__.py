@@ -24,5 +24,4 @@ FUNCTION: Final = Function(
     places=GOODS,
     context="records",
     kinds=("p2pmed.medical.exchange.epcis.rules",),
-    on_demand=True,
 )

@@ -19,7 +19,6 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.insurance.cashier.service:Cashier",
     attribute="cashier",
     places=(*CLINICS, Role.PHARMACY, Role.INSURER, Role.COUNTY, Role.AUTHORITY, Role.REGULATOR),
-    on_demand=True,
     needs=("scheme",),
     kinds=("p2pmed.medical.insurance.cashier.rules",),
     views=("p2pmed.medical.insurance.cashier.views:ISSUED",),

@@ -21,7 +21,6 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.insurance.payments.service:Payments",
     attribute="payments",
     places=(*CLINICS, Role.PHARMACY, Role.INSURER, Role.COUNTY, Role.AUTHORITY, Role.REGULATOR),
-    on_demand=True,
     needs=("scheme",),
     kinds=("p2pmed.medical.insurance.payments.rules",),
     pages=("p2pmed.medical.insurance.payments.pages:add_payments",),

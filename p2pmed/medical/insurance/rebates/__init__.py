@@ -20,7 +20,6 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.insurance.rebates.service:Rebates",
     attribute="rebates",
     places=(Role.MANUFACTURER, Role.PHARMACY, Role.HOSPITAL, Role.CLINIC, Role.COUNTY),
-    on_demand=True,
     kinds=("p2pmed.medical.insurance.rebates.rules",),
     pages=("p2pmed.medical.insurance.rebates.pages:add_rebates",),
     menu=(Link("/rebates", "Rebates"),),

@@ -19,6 +19,5 @@ FUNCTION: Final = Function(
     attribute="closure",
     context="records",
     needs=("disputes", "equipment", "functions", "medicines", "mesh", "vaccines"),
-    on_demand=True,
     local=("p2pmed.medical.oversight.closure.patients",),
 )

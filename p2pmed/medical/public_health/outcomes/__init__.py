@@ -21,7 +21,6 @@ FUNCTION: Final = Function(
     places=CLINICS,
     context="records",
     needs=("charts", "surgery", "visits"),
-    on_demand=True,
     views=("p2pmed.medical.public_health.outcomes.records:OUTCOMES",),
     pages=("p2pmed.medical.public_health.outcomes.pages:add_outcomes",),
     menu=(Link("/outcomes", "Outcomes"),),

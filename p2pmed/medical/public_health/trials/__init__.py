@@ -22,7 +22,6 @@ FUNCTION: Final = Function(
     places=GOODS,
     context="records",
     needs=("charts", "forms", "reactions", "visits"),
-    on_demand=True,
     kinds=("p2pmed.medical.public_health.trials.rules",),
     timeline="p2pmed.medical.public_health.trials.in_records:TIMELINE",
     pages=("p2pmed.medical.public_health.trials.pages:add_trials",),
