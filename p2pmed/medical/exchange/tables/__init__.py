@@ -15,6 +15,6 @@ FUNCTION: Final = Function(
     on_demand=True,
     needs=("offered", "service"),
     kinds=("p2pmed.medical.exchange.tables.rules",),
-    local=("p2pmed.functions.importing.loads:LOADS", "p2pmed.functions.importing.loads:LAYOUTS"),
+    local=("p2pmed.functions.importing.loads",),
     pages=("p2pmed.medical.exchange.tables.pages:add_tables",),
 )

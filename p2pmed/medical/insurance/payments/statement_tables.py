@@ -146,7 +146,8 @@ def _signs(table: Mapped, currency: str) -> dict[str, int]:
             is_plus = sign > 0 and not re.search("[-\u2212\u2013]", digits)
             written.setdefault(table.cell(row, "direction"), Counter())[is_plus] += 1
     every, meaning = sum(written.values(), Counter[bool]()), STATEMENT.fields["direction"].meaning
-    is_signed = every[False] and all(
+    was_signed = any(table.choices.known(f"{table.keys[e]}/sign") for e in table.places["amount"])
+    is_signed = (every[False] or was_signed) and all(
         e[False] for word, e in written.items() if meaning(word) == "out"
     )
     has_balances = sum(bool(table.cell(row, "balance")) for row in table.rows) > 1
@@ -190,7 +191,9 @@ def _out_sign(table: Mapped) -> int:
 def _ask_sign(table: Mapped, field: str, proposed: str, usual: str) -> str:
     key = table.keys[table.places[field][0]]
     question = say("what is an amount without a minus in the column {0}?", repr(key))
-    return table.choices.ask(f"{key}/sign", question, ("in", "out"), proposed, usual=usual)
+    answer = table.choices.ask(f"{key}/sign", question, ("in", "out"), proposed, usual=usual)
+    table.choices.learn(f"{key}/sign", answer)  # next month may have no minus to show it
+    return answer
 
 
 def _is_sided(table: Mapped, row: Row) -> bool:

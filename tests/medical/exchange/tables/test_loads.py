@@ -68,7 +68,7 @@ async def test_a_reworded_or_corrected_statement_doubles_nothing(opened):
     """It has no balance that would show it."""
     node = await opened("Fund", "insurer", "shan")
     first = "Date,Text,Amount\n2020-03-01,Gift,5.00\n2020-03-02,Rent,-2.00\n"
-    await node.payments.reconcile(first, currency="KES")
+    await node.tables.load("statement", first, choose=("Amount/sign=in",), given=KES)
     reworded = first.upper() + "2020-03-03,Tea,-1.00\n"
     for text in (first.replace("2.00", "2.50"), reworded):
         assert asked(await node.tables.preview("statement", text)) == ["/overlap"]
