@@ -28,7 +28,7 @@ from p2pmed.county.store_backups import SCRATCH, SeatBackups, backups_of, probe
 from p2pmed.county.store_shelf import StoreShelf
 from p2pmed.errors import P2pmedError
 from p2pmed.mesh.files import FILES
-from p2pmed.node.core.damage import damaged_places
+from p2pmed.node.core.damage import wanted_rows
 from p2pmed.node.core.findings import failure
 from p2pmed.node.core.record_rules import erasure_mark
 from p2pmed.node.home.backup import backed_up
@@ -37,6 +37,7 @@ from p2pmed.node.home.salvage import salvage
 from p2pmed.sentences import say
 from p2pmed.sync.attachments import events
 from p2pmed.system.files import FILE_MODE
+from p2pmed.world import Space
 
 if TYPE_CHECKING:
     from p2pmed.node.node import Node
@@ -93,7 +94,7 @@ class Keeper:
         assert isinstance(node.desk.shelf, StoreShelf)
         self.shelf, self._desk, self._home = node.desk.shelf, node.desk, home
         self._node, self._backups = node, SeatBackups(self.shelf.store, home)
-        self._damaged: list[bytes] = []
+        self._damaged: list[tuple[Space, bytes]] = []
         """Damaged entries that no backup had."""
         self._compare_at = self._read_at = 0.0
         self._newest: Backup | None = None
@@ -144,7 +145,7 @@ class Keeper:
         """Back up each day, after each erasure, and if the newest backup no longer opens."""
         disk, began = self._desk.disk, time.monotonic()
         is_known = self._newest is not None and is_fresh(self._newest, erasure_mark(disk))
-        if is_known and began < self._read_at and damaged_places(disk) == self._damaged:
+        if is_known and began < self._read_at and wanted_rows(disk) == self._damaged:
             return LOOK_S
         await in_thread(probe, self.shelf.store, self._home)
         await self._salvage()
@@ -163,10 +164,7 @@ class Keeper:
 
     async def _salvage(self) -> None:
         """Download backups only for a reason: new damage, or a restore from an older one."""
-        damaged, is_restored = damaged_places(self._desk.disk), not backed_up(self._home)
+        damaged, is_restored = wanted_rows(self._desk.disk), not backed_up(self._home)
         if is_restored or not {*self._damaged}.issuperset(damaged):
-            for each in reversed(await in_thread(self._backups.backups)):
-                await salvage(self._node, self._backups, [each])
-                if not (is_restored or damaged_places(self._desk.disk)):
-                    break
-        self._damaged = [each for each in damaged_places(self._desk.disk) if each in damaged]
+            await salvage(self._node, self._backups, await in_thread(self._backups.backups))
+        self._damaged = [each for each in wanted_rows(self._desk.disk) if each in damaged]

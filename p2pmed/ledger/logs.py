@@ -61,6 +61,7 @@ class Logs:
         self._order: list[Lane] = []
         """In the order of the keys; logs come seldom and are looked through all the time."""
         self._numbers: dict[int, Lane] = {}
+        self._next_number = 0
         self._cache: OrderedDict[bytes, Entry] = OrderedDict()
         self._cached_at: dict[bytes, bytes] = {}
         """Place to id, of the entries in the cache."""
@@ -94,6 +95,7 @@ class Logs:
 
     def _add(self, lane: Lane) -> None:
         self._lanes[lane.key] = self._numbers[lane.number] = lane
+        self._next_number = max(self._next_number, lane.number + 1)  # damage can leave gaps
         insort(self._order, lane, key=lambda each: each.key)
         self._logs_of[lane.key.author] = self._logs_of.get(lane.key.author, 0) + 1
 
@@ -381,7 +383,7 @@ class Logs:
         if lane is None:
             if len(self._lanes) >= LANES_MAX:
                 raise LocalProtocolError(f"more than {LANES_MAX} author logs")
-            lane = Lane(entry.lane, len(self._lanes))
+            lane = Lane(entry.lane, self._next_number)
             self._add(lane)
         envelope, stage = entry.envelope, self._disk.stage
         if lane.frozen or envelope.seq != lane.next_seq or envelope.prev != lane.head:

@@ -6,7 +6,6 @@ A home in which rows have rotted is repaired first: what rotted is made again fr
 from __future__ import annotations
 
 import asyncio
-import itertools
 from collections.abc import Callable, Iterable
 from functools import partial
 from pathlib import Path
@@ -24,19 +23,20 @@ from p2pmed.node.admin.restored import RESTORED
 from p2pmed.node.application import Application, first
 from p2pmed.node.bundled import bundled, is_medicine_installed
 from p2pmed.node.core.attaching import is_told
+from p2pmed.node.core.damage import damage_on
 from p2pmed.node.core.own_log import shows
 from p2pmed.node.core.record_rules import RecordRules
 from p2pmed.node.core.replica import MUTED, Identity, Replica
 from p2pmed.node.core.vote_keys import forget_votes
 from p2pmed.node.home.config import Config, read_config
 from p2pmed.node.home.kinds import built_in_kinds, discovered_kinds, each_once, has_medicine
-from p2pmed.node.home.repair import repair
-from p2pmed.node.home.repair_logs import repair_logs
+from p2pmed.node.home.repair_logs import repair_all
 from p2pmed.node.home.setup import read_chain, retired_in
 from p2pmed.node.shell import Shell
 from p2pmed.storage.files import NO_MEDICINE, replace_file
 from p2pmed.storage.home import Home, HomeFile
 from p2pmed.storage.mending import MARK
+from p2pmed.storage.schema import DamagedPages
 from p2pmed.storage.shelf import FOLDER, Shelf
 from p2pmed.values import Value, replace
 from p2pmed.world import Space, World
@@ -85,15 +85,15 @@ async def assembled(
     given: tuple[Application, ...],
 ) -> T:
     """What ``make`` makes of the home ``opened``, in which rows may have rotted."""
-    if opened.disk.damaged or (folder / MARK).exists():
+    if opened.disk.damaged or (folder / MARK).exists() or damage_on(opened.disk, 0).rows:
         await _repair(opened)
     try:
         return make(await _parts(opened, folder, keys, kinds, functions, config, given))
-    except RottenRow:
+    except (RottenRow, DamagedPages):
         await _repair(opened)
     try:
         return make(await _parts(opened, folder, keys, kinds, functions, config, given))
-    except RottenRow:
+    except (RottenRow, DamagedPages):
         replace_file(folder / MARK, b"")  # the next start reads all of a large database too
         raise
 
@@ -102,7 +102,7 @@ async def _repair(opened: Home) -> None:
     """Forget what rotted; the node makes it again when it runs."""
     replace_file(opened.path / MARK, b"")  # half a state must be suspected after a power cut
     _, network = open_manifest(opened.read(HomeFile.MANIFEST))
-    for _ in itertools.chain(repair_logs(opened.disk, network), repair(opened.disk)):
+    for _ in repair_all(opened.disk, network, SystemClock().wall_ms()):
         await opened.disk.commit()
     (opened.path / MARK).unlink(missing_ok=True)
 

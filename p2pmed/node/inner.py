@@ -17,6 +17,7 @@ from p2pmed.node.core.replica import Replica
 from p2pmed.node.news import News
 from p2pmed.node.shell import Shell
 from p2pmed.sentences import say
+from p2pmed.storage.schema import DamagedPages
 from p2pmed.world import World
 
 if TYPE_CHECKING:
@@ -96,7 +97,9 @@ class Inner:
         stopped = self.shell.stopped
         failed = stopped.done() and not stopped.cancelled() and stopped.exception()
         alarms = self.news.alarms
-        return isinstance(failed, RottenRow) or any(each.kind == "rotten_row" for each in alarms)
+        return isinstance(failed, RottenRow | DamagedPages) or any(
+            each.kind == "rotten_row" for each in alarms
+        )
 
     def on_reply(self, reply: node_events.Reply) -> None:
         """Deliver the core's reply to the caller that waits for it."""

@@ -30,12 +30,28 @@ from __future__ import annotations
 import asyncio
 import sqlite3
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping
-from contextlib import ExitStack, asynccontextmanager, closing, contextmanager, suppress
+from contextlib import (
+    AsyncExitStack,
+    ExitStack,
+    asynccontextmanager,
+    closing,
+    contextmanager,
+    suppress,
+)
 from enum import IntEnum, StrEnum
 from pathlib import Path
 from typing import Final, TypeVar
 
-from p2pmed.errors import ConfigError, DecodeError, DiskFull, InUse, P2pmedError, StorageError
+from p2pmed.errors import (
+    ConfigError,
+    DecodeError,
+    DiskFull,
+    InUse,
+    P2pmedError,
+    RottenRow,
+    StorageError,
+)
+from p2pmed.sentences import say
 from p2pmed.storage.connections import open_reader
 from p2pmed.storage.files import (
     GATEWAY,
@@ -49,7 +65,8 @@ from p2pmed.storage.mark import Mark, Traces, drop_other_marks, look_at, make_ma
 from p2pmed.storage.memory import MemoryDisk
 from p2pmed.storage.mending import ALWAYS_BYTES_MAX, MARK, Row, damaged_rows
 from p2pmed.storage.reader import Reader
-from p2pmed.storage.schema import SCHEMA_VERSION, storage_error
+from p2pmed.storage.rescue import rescue, take_place
+from p2pmed.storage.schema import SCHEMA_VERSION, DamagedPages, storage_error
 from p2pmed.storage.sqlite import SqliteDisk, open_disk
 from p2pmed.system.drives import must_keep_a_home
 from p2pmed.wire import codec
@@ -274,10 +291,11 @@ async def open_home(path: Path, *, patience_s: float = 0) -> AsyncIterator[Home]
         must_keep_a_home(path)
         if (path / GATEWAY).exists():
             raise ConfigError("this is a gateway's home", hint="run it: `p2pmed county gateway`")
-        before = _load_boot(path)
+        _load_boot(path)  # a newer program's home is left untouched
         database = path / DATABASE
         was_there, traces = _inode(database), _look_at(path)
-        async with open_disk(database, create=True, mending=_is_checked(path)) as disk:
+        async with _open_database(path) as disk:
+            before = _load_boot(path)
             row = _load_row(disk, BOOT_KEY, _Row)
             mark = _load_row(disk, MARK_KEY, Mark)
             home = Home(path, disk, before or _Boot(BOOT_VERSION, 0, bytes(16), _Phase.STEADY, 0))
@@ -295,6 +313,25 @@ async def open_home(path: Path, *, patience_s: float = 0) -> AsyncIterator[Home]
                 if disk.broken is None and not home.restored:
                     with suppress(P2pmedError):  # half a step is as good as none
                         await home._step(home.incarnation, _Phase.STEPPING, running=False)
+
+
+@asynccontextmanager
+async def _open_database(home: Path) -> AsyncIterator[SqliteDisk]:
+    """One with damaged pages is made again. It may lose its newest rows, so it is restored."""
+    database = home / DATABASE
+    async with AsyncExitStack() as stack:
+        try:
+            opening = open_disk(database, create=True, mending=_is_checked(home))
+            disk = await stack.enter_async_context(opening)
+        except DamagedPages as error:
+            if (new := rescue(database)) is None:
+                error.hint = say("rename this home's folder, start again, and restore a backup")
+                raise
+            for name in (MARK, _BOOT_FILE):
+                replace_file(home / name, b"")
+            take_place(new, database)
+            disk = await stack.enter_async_context(open_disk(database, create=False))
+        yield disk
 
 
 def _is_checked(home: Path) -> bool:
@@ -356,11 +393,11 @@ def _store_boot(path: Path, boot: _Boot) -> None:
 
 
 def _load_row(disk: Disk, key: bytes, kind: type[T]) -> T | None:
-    raw = disk.get(Space.META, key)
-    if raw is None:
-        return None
     try:
-        return codec.decode(raw, kind)
+        raw = disk.get(Space.META, key)
+        return None if raw is None else codec.decode(raw, kind)
+    except RottenRow:  # the newest is not known
+        return None
     except DecodeError as error:
         raise StorageError(f"the database's row {key.decode()} is not one") from error
 

@@ -62,7 +62,7 @@ def damaged_rows(connection: sqlite3.Connection) -> list[Row]:
         Row(table, *row)
         for table, at in _TABLES.items()
         for row in connection.execute(f"SELECT {at}, {_COLUMNS} FROM {table} NOT INDEXED")  # noqa: S608
-        if not _fits(row[1], row[2], row[3], row[4]) and (table, *row[1:3]) != ("fresh", 0, b"")
+        if not fits(row[1], row[2], row[3], row[4]) and (table, *row[1:3]) != ("fresh", 0, b"")
     )
     return list(islice(found, ROWS_MAX))
 
@@ -70,7 +70,7 @@ def damaged_rows(connection: sqlite3.Connection) -> list[Row]:
 def mend(connection: sqlite3.Connection) -> int:
     """Correct what can be corrected, in one transaction; how many rows stay damaged.
 
-    Raises ``StorageError`` if pages are damaged: rows may then be gone without a trace.
+    Raises ``DamagedPages``, which ``rescue.py`` sees to.
     """
     damaged = damaged_rows(connection)
     is_sorted = connection.execute("PRAGMA integrity_check(1)").fetchall() == [("ok",)]
@@ -83,7 +83,8 @@ def mend(connection: sqlite3.Connection) -> int:
     return len(damaged) - len(right)
 
 
-def _fits(space: Any, key: Any, value: Any, expected: Any) -> bool:
+def fits(space: Any, key: Any, value: Any, expected: Any) -> bool:
+    """Whether these columns, of any types, are a row with its checksum."""
     try:
         if value is None:
             return bool(checksum(space, key, b"") ^ 0xFFFF_FFFF == expected)
@@ -161,7 +162,7 @@ def _next_keys(connection: sqlite3.Connection, row: Row) -> Iterator[Row]:
     for size, number in {(size, n + step) for size, n in keys for step in (-1, 1)} - keys:
         if 0 <= number < 256**size:
             key = number.to_bytes(size, "big")
-            if _fits(row.space, key, row.value, row.sum):
+            if fits(row.space, key, row.value, row.sum):
                 yield row._replace(key=key)
 
 
@@ -173,7 +174,7 @@ def _likeness(connection: sqlite3.Connection, row: Row) -> int:
             2 * (len(other[1]) == len(row.key)) + _alike(other[1], row.key)
             for table in _TABLES
             for other in connection.execute(statement.format(table), (row.space,))
-            if _fits(*other)
+            if fits(*other)
         ),
         default=0,
     )
@@ -194,7 +195,7 @@ def _rewrite(right: dict[Row, Row], connection: sqlite3.Connection, *, everythin
             statement = "UPDATE fresh SET space = ?, key = ?, value = ?, sum = ? WHERE rowid = ?"
             connection.execute(statement, (*row[2:], row.at))
     gone = {row[2:] for row in right}
-    connection.create_function("fits", 4, _fits)
+    connection.create_function("fits", 4, fits)
     connection.create_function("is_gone", 4, lambda *row: row in gone)
     for table in ("settled", "runs", "bulk"):
         if everything or any(row.table == table for row in right):

@@ -23,6 +23,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from p2pmed.errors import DiskFull, StorageError
+from p2pmed.sentences import say
 from p2pmed.storage.files import write_refused
 from p2pmed.world import BULKY_SPACES, Space
 
@@ -104,6 +105,13 @@ _SENTENCES: Final = (
 )
 
 
+class DamagedPages(StorageError):
+    """SQLite cannot read parts of the file."""
+
+    def __init__(self, sentence: str, *, hint: str = "") -> None:
+        super().__init__(sentence, hint=hint or say("start the node: it repairs what it can"))
+
+
 def storage_error(error: sqlite3.Error, doing: str, *, written: Path | None = None) -> StorageError:
     """What SQLite said while ``doing``, in one sentence without any content.
 
@@ -121,6 +129,8 @@ def storage_error(error: sqlite3.Error, doing: str, *, written: Path | None = No
     sentence = f"{meaning} ({name}) while {doing}"
     if name in NO_ROOM:
         return DiskFull(sentence, hint="free some space, then start again")
+    if name.startswith(("SQLITE_CORRUPT", "SQLITE_NOTADB")):
+        return DamagedPages(sentence)
     return StorageError(sentence, hint="stop, check the disk, then start again")
 
 
@@ -211,7 +221,7 @@ def is_older(path: Path) -> bool:
 def refuse_damage(rows: Iterable[Any]) -> None:
     """Raise ``StorageError`` unless ``rows``, what a check returned, say ok."""
     if [row[0] for row in rows] != ["ok"]:
-        raise StorageError("the database file is damaged", hint="restore a backup")
+        raise DamagedPages("the database file is damaged")
 
 
 def migrate(

@@ -20,6 +20,7 @@ from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.lane import place_of
 from p2pmed.mesh.time_reset import TimeSet
 from p2pmed.node.core import events
+from p2pmed.node.core.damage import DROPPED_MS, give_up, wanted_rows
 from p2pmed.node.core.findings import Facts, facts_of, judge
 from p2pmed.testing.clock import seeded
 from p2pmed.testing.planting import Patch, Plant, sown
@@ -38,6 +39,7 @@ from p2pmed.testing.years_world import (
 )
 from p2pmed.values import replace
 from p2pmed.wire.codec import Wire
+from p2pmed.world import Space
 
 DAYS: Final = 5 * 365
 WORKING_DAYS: Final = 20
@@ -46,7 +48,7 @@ CLOSING_MS: Final = 4_000
 """How long a device stays on after the day's work."""
 ROUNDS_MAX: Final = 5
 """Of bundles there and back, after the last fault."""
-FAULTS: Final = ("lost disk",) * 4 + ("wrong clock",) * 2 + ("rotten row", "power cut") + ("",) * 9
+FAULTS: Final = ("lost disk",) * 4 + ("wrong clock", "rotten row") * 2 + ("power cut",) + ("",) * 8
 FATES: Final = ("soon", "soon", "soon", "late", "twice", "never")
 RELEASED_SHARE: Final = 0.2
 """Of the seeds: their first restore is made as by 0.3.0, and forks the ledger."""
@@ -147,7 +149,11 @@ class Years:
                 if seq < log.durable_next
             ]
             sim.switch_off(node)
-            sim.rot(node, dice.choice(held))
+            spaces = {space: node.disk.durable_scan(space, b"") for space in Space}
+            rows = {space: [key for key, _ in each] for space, each in spaces.items()}
+            rows[Space.ENTRY] = held  # nothing brings back one of which there is no copy
+            space = dice.choice([each for each in (*Space, Space.ENTRY, Space.BLOCK) if rows[each]])
+            sim.rot(node, space, dice.choice(rows[space]))
 
     def _give_care(self, node: SimNode) -> None:
         assert node.replica is not None
@@ -235,6 +241,11 @@ class Years:
             case "damaged_entries":
                 for backup in self.backups[node]:
                     sim.take_in(node, backup.entries, whole=True)
+                give_up(node.disk, wanted_rows(node.disk))
+                sim.flush(node)
+            case "damaged_rows":
+                sim.switch_off(node)
+                sim.switch_on(node)
             case "not_voting" | "halted":
                 sim.run_for(CLOSING_MS)
 
@@ -252,7 +263,7 @@ class Years:
 
     def _calm(self) -> None:
         sim, self._is_calm = self.sim, True
-        sim.run_for(max(0, DAYS * DAY_MS - sim.now))
+        sim.run_for(max(0, DAYS * DAY_MS - sim.now) + DROPPED_MS)
         began = sim.now
         self.post = [(0, *each[1:]) for each in self.post]
         for node in self.devices:

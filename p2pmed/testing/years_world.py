@@ -20,8 +20,10 @@ from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.ledger.state import Readable, View
 from p2pmed.ledger.transaction import LaneKey
 from p2pmed.node.core import events
+from p2pmed.node.core.damage import damage_on
 from p2pmed.node.core.replica import MUTED, Replica
 from p2pmed.node.core.vote_keys import forget_votes
+from p2pmed.node.home.repair_logs import repair_all
 from p2pmed.sync.founding import MeshPolicy
 from p2pmed.testing.clock import EPOCH_MS
 from p2pmed.testing.disk import SimDisk
@@ -93,7 +95,7 @@ class Bundle(Value):
 
 
 class Backup(Value):
-    """A device's rows and credentials at one moment, and its entries for repairs."""
+    """A device's rows and credentials at one moment, and its entries and blocks for repairs."""
 
     rows: list[tuple[Space, bytes, bytes]]
     chain: tuple[bytes, ...]
@@ -110,7 +112,7 @@ class LoneDevices(Simulation):
     """
 
     def __init__(self, seed: int) -> None:
-        super().__init__(seed, extra_kinds=CARE, medicine=False, make_replica=self._replica)
+        super().__init__(seed, extra_kinds=CARE, medicine=False)
         self._rotten: list[SimDisk] = []
         self.unsafe: set[bytes] = set()
         self._signed: dict[tuple[bytes, int], bytes] = {}
@@ -120,17 +122,10 @@ class LoneDevices(Simulation):
         """How many blocks have become final, in all ledgers."""
         return len(self._signed)
 
-    def _replica(self, *, world: World, **parts: Any) -> Replica:
-        """A real node checks its rows after each start; to save time, only a damaged one does."""
-        replica = Replica(world=world, **parts)
-        if world.disk in self._rotten:
-            replica.scrubbing.deadline = world.clock.now()
-        return replica
-
-    def rot(self, node: SimNode, place: bytes) -> None:
-        """Damage the row of an entry on a stopped device."""
+    def rot(self, node: SimNode, space: Space, key: bytes) -> None:
+        """Damage a row on a stopped device."""
         self.struck("rotten row")
-        node.disk.rot(Space.ENTRY, place)
+        node.disk.rot(space, key)
         self._rotten.append(node.disk)
 
     def _honest(self, node: SimNode) -> bool:
@@ -166,9 +161,12 @@ class LoneDevices(Simulation):
 
     def switch_on(self, node: SimNode) -> Replica | None:
         """Start a device as the real shell does, and let it settle; ``None`` if it failed."""
-        with suppress(RottenRow):
-            muted = node.disk.get(Space.META, MUTED) is not None
-            node.identity = replace(node.identity, muted=muted)
+        if not node.up and (node.disk in self._rotten or damage_on(node.disk, 0).rows):
+            self._rotten = [each for each in self._rotten if each is not node.disk]
+            for _ in repair_all(node.disk, node.identity.network, node.clock.wall_ms()):
+                node.disk.commit()
+        muted = node.disk.get(Space.META, MUTED) is not None
+        node.identity = replace(node.identity, muted=muted)
         self.start(node)
         self.run_for(FLUSHED_MS)
         return node.replica
@@ -177,6 +175,11 @@ class LoneDevices(Simulation):
         """Cut the power; what is not flushed may be lost."""
         if node.up:
             self._power_off(node)
+
+    def flush(self, node: SimNode) -> None:
+        """Commit what was staged beside the core."""
+        self.run_until(lambda: not node.flushing, FLUSHED_MS)
+        node.disk.commit()
 
     def world_of(self, node: SimNode) -> World:
         """The clock and disk that a device's findings are made from."""
@@ -202,7 +205,7 @@ class LoneDevices(Simulation):
         """What is durable on a running device."""
         with node.disk.sound():
             rows = [(space, *row) for space in Space for row in node.disk.durable_scan(space, b"")]
-            entries = Bundle(self.export(node).logs, {})
+            entries = self.export(node)
         return Backup(rows, node.identity.chain, entries, node.clock.wall_ms())
 
     def restore(self, node: SimNode, backup: Backup, *, as_released: bool = False) -> None:
@@ -245,7 +248,7 @@ class LoneDevices(Simulation):
             self.command(node, lambda request: events.ImportEntries(request, raws))
             self.run_for(FLUSHED_MS)
         for ledger, (founding, blocks) in bundle.ledgers.items():
-            known = min(replica.chains.height(ledger), len(blocks))
+            known = 0 if whole else min(replica.chains.height(ledger), len(blocks))
             is_new = replica.chains.founding(ledger) is None
             if is_new or known < len(blocks) or self.unsafe:
                 given = ledger, founding if is_new else b"", tuple(blocks[max(0, known - 1) :])

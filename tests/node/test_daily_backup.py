@@ -15,7 +15,7 @@ from p2pmed.errors import ConfigError, DiskFull
 from p2pmed.ledger.stubs import Why, make_stub
 from p2pmed.medical import Demographics, PatientName
 from p2pmed.node.home import backup, daily_backup, rotation
-from p2pmed.node.home.backup import SUFFIX, backed_up, restore_home
+from p2pmed.node.home.backup import SUFFIX, backed_up, copy_home, restore_home
 from p2pmed.node.home.config import Config
 from p2pmed.node.home.daily_backup import Drive, begin_daily
 from p2pmed.node.home.practice import enrol_to_practise
@@ -25,6 +25,7 @@ from p2pmed.node.node import open_node
 from p2pmed.storage.schema import checksum
 from p2pmed.testing.homes import until
 from p2pmed.world import Space
+from tests.node.test_province import patient_at
 
 CONFIG = Config(host="127.0.0.1", port=0, discovery=False)
 PASSPHRASE = "for these tests only"
@@ -213,3 +214,30 @@ def test_no_renewal_is_promised_for_a_stick_that_is_not_looked_for(
     monkeypatch.setattr(daily_backup, "sticks", list)
     assert main(command) == 0
     assert "is not renewed" in capsys.readouterr().out
+
+
+async def test_a_restored_laptop_reads_its_old_bundle_before_it_replaces_it(
+    home, stick, tmp_path, monkeypatch
+) -> None:
+    monkeypatch.setattr("p2pmed.node.stick.exchanging.QUIET_S", 0.01)
+    copy_home(home, tmp_path / "backup")
+    async with open_node(home, passphrase=PASSPHRASE, network=False) as node:
+        patient = await patient_at(node)
+        await node.service("drives").exchange()
+    restore_home(tmp_path / "backup", tmp_path / "new")
+    async with open_node(tmp_path / "new", passphrase=PASSPHRASE, network=False) as node:
+        assert node.findings.facts().restored
+        assert (await node.service("drives").exchange())["imported"]
+        assert b"Wang" in await node.people.details(patient)
+        assert not (await node.service("drives").exchange())["imported"]
+
+
+async def test_a_full_or_locked_drive_is_named(home, stick, monkeypatch) -> None:
+    monkeypatch.setattr("p2pmed.node.home.backup.ROOM_SPARE_BYTES", 2**60)
+    async with open_node(home, passphrase=PASSPHRASE, network=False) as node:
+        with pytest.raises(DiskFull):
+            await node.service("drives").add()
+        assert "backup_failed" in [each.code for each in node.findings.now()]
+        monkeypatch.setattr(os, "access", lambda path, mode: path != stick)
+        with pytest.raises(ConfigError, match="STICK cannot be written"):
+            await node.service("drives").add("STICK")

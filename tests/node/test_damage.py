@@ -151,11 +151,43 @@ async def test_damaged_entries_come_back_from_a_backup(home: Path, tmp_path: Pat
     assert rows(home, Space.ENTRY)[: len(whole)] == whole
 
 
-async def test_what_cannot_be_repaired_is_told(home: Path) -> None:
-    spoil(home, Space.BLOCK, "value", 0)
+async def test_blocks_the_founding_and_settings_come_back_from_a_backup(home, tmp_path) -> None:
     async with open_node(home, passphrase=PASSPHRASE, network=False) as node:
-        assert damage(node.status()["findings"]) == ["damage_lasting"]
-    assert damage(status_at_rest(home)["findings"]) == ["damage_lasting"]
+        node.desk.disk.stage(Space.LOCAL, b"~setting", b"only here")
+        await node.desk.flush()
+    whole = rows(home, Space.BLOCK, Space.LEDGER)
+    rotation.add(drive := Drive(home, tmp_path))
+    for space, at in ((Space.BLOCK, 0), (Space.LOCAL, -1), (Space.LEDGER, 0)):
+        spoil(home, space, "value", at)
+        async with open_node(home, passphrase=PASSPHRASE, config=CONFIG) as node:
+            code = "rows_dropped" if space is Space.LOCAL else "damaged_entries"
+            assert damage(node.status()["findings"]) == [code]
+            made = await asyncio.to_thread(rotation.add, drive)
+            assert made.damaged == (space is not Space.LOCAL)
+            await salvage(node, drive, drive.backups())
+            await register(node)
+            assert not damage(node.status()["findings"])
+            assert node.desk.disk.get(Space.LOCAL, b"~setting") == b"only here"
+            await asyncio.to_thread(rotation.add, drive)
+    assert set(whole) <= set(rows(home, Space.BLOCK, Space.LEDGER))
+
+
+async def test_a_ledger_goes_on_below_a_block_that_no_backup_has(home, tmp_path) -> None:
+    """Else a county could never execute what came after it."""
+    rotation.add(drive := Drive(home, tmp_path))
+    async with open_node(home, passphrase=PASSPHRASE, config=CONFIG) as node:
+        ledger, height = node.ledger, node.status()["height"]
+        for _ in range(3):
+            await register(node)
+    spoil(home, Space.BLOCK, "value", height)
+    async with open_node(home, passphrase=PASSPHRASE, config=CONFIG) as node:
+        await salvage(node, drive, drive.backups())
+        assert damage(node.status()["findings"]) == ["damaged_rows"]
+    async with open_node(home, passphrase=PASSPHRASE, config=CONFIG) as node:
+        await register(node)
+        assert node.mesh.status()["restarted_from"] == {ledger.hex(): height}
+        assert len(node.patients.known()) == 9
+        assert not damage(node.status()["findings"])
 
 
 async def test_a_running_node_finds_what_its_opening_did_not_check(home, monkeypatch) -> None:

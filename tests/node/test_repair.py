@@ -75,8 +75,9 @@ async def test_a_seat_makes_its_ledger_again_from_any_rotten_row() -> None:
                 await receipt.final(timeout=30)
             assert not (home / MARK).exists()
         flip(home, Space.BLOCK, last=False)
+        async with open_node(home, passphrase=PASSPHRASE, network=False) as node:
+            assert "damaged_entries" in [each.code for each in node.findings.now()]
         async with open_node(home, passphrase=PASSPHRASE, config=config) as node:
-            await until(lambda: bool(node.inner.news.alarms), "the old block was found", seconds=60)
             await until(lambda: _reads(node), "it was fetched again", seconds=60)
         findings = audit_home(home)
     assert [f"{found.where}: {found.what}" for found in findings.found] == []

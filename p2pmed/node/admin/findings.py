@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from p2pmed.node.admin.mesh_status import mesh_status
 from p2pmed.node.admin.mesh_words import waits_told
 from p2pmed.node.core.county import COUNTY_ROLES
+from p2pmed.node.core.damage import wanted_rows
 from p2pmed.node.core.findings import Facts, Finding, facts_of, judge, village_limit
 from p2pmed.node.home.at_rest import with_machine
 from p2pmed.node.joining.settling import own_village
@@ -69,7 +70,7 @@ class Findings:
         if node.ledger is not None:
             for says, do in waits_told(mesh_status(node)):
                 yield Finding("mesh", "mesh_waits", "warn", says, do)
-        elif heads := dict(chains.heads()):
+        elif (heads := dict(chains.heads())) and not wanted_rows(node.desk.disk):
             says = say("this node lives in no ledger: nothing that it writes becomes final here")
             longest = max(heads, key=heads.__getitem__).hex()[:12]
             do = say("follow the ledger of its neighbours: `p2pmed mesh follow {0}`", longest)

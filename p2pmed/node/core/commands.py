@@ -45,6 +45,7 @@ def carry_out(replica: Replica, turn: Turn, command: events.NodeEvent) -> None:
                 replica.admission.offer(turn, None, entries, request)
             case events.ImportChain():
                 replica.snapshots.from_file.touch(turn)
+                replica.scrubbing.take_blocks(turn, command.ledger, command.blocks)
                 replica.ledgers.import_chain(turn, command)
             case events.ImportState():
                 replica.snapshots.from_file.take(turn, command)

@@ -22,10 +22,11 @@ from p2pmed.ledger.stored import DurableState, newest_time_ms
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.renewals import has_renewer, valid_until
 from p2pmed.node.core.county import COUNTY_ROLES, county_heard_ms
-from p2pmed.node.core.damage import Damage, damage_on
+from p2pmed.node.core.damage import Damage, damage_on, sound_row
+from p2pmed.node.core.vote_keys import WENT_BACK
 from p2pmed.sentences import say
 from p2pmed.values import Value, replace
-from p2pmed.world import Disk, World
+from p2pmed.world import Disk, Space, World
 
 if TYPE_CHECKING:
     from p2pmed.node.core.replica import Replica
@@ -83,6 +84,7 @@ class Facts(Value, kw_only=True):
     revoked: bool = False
     halted: str = ""
     muted: bool = False
+    restored: bool = False
     discrepancies: int = 0
     county_heard_ms: int | None = None
     """``None`` where no county is expected."""
@@ -157,7 +159,8 @@ def facts_on_disk(
         credential_ms=(own.not_before, end),
         renews_by_itself=by_itself,
         county_heard_ms=heard_ms,
-        damage=damage_on(disk),
+        restored=sound_row(disk, Space.LOCAL, WENT_BACK) is not None,
+        damage=damage_on(disk, now_ms),
     )
 
 
@@ -267,9 +270,13 @@ def _damage(facts: Facts) -> Iterator[Finding]:
     if damage.rows:
         says = say("damaged rows in the database that a restart repairs: {0}", damage.rows)
         yield Finding("damage", "damaged_rows", "fail", says, say("restart this computer"))
+    if damage.dropped:
+        says = say("damage has destroyed settings or drafts that only this computer had")
+        do = say("plug in the backup drive; then check the stock, unfinished visits and the modem")
+        yield Finding("damage", "rows_dropped", "warn", says, do)
     if damage.lasting:
         says = say("damaged rows that this computer could not repair: {0}", damage.lasting)
-        do = say("connect to a neighbour; if this message stays, restore the last whole backup")
+        do = say("rename this home's folder, start again, and restore a backup")
         yield Finding("damage", "damage_lasting", "fail", says, do)
 
 
@@ -277,6 +284,8 @@ def _backup(facts: Facts) -> Iterator[Finding]:
     made = facts.backed_up_ms
     if facts.needs_backup and made is None:
         says = say("this computer was never backed up")
+        if facts.restored:
+            says = say("this computer was not backed up since it was restored")
         do = say("plug in a USB drive, then: `p2pmed drives add`")
         yield Finding("backup", "backup_none", "warn", says, do)
     # In either direction: a backup that a wrong clock dated ahead may be of any age.

@@ -98,7 +98,7 @@ def _dispatch(node: Replica, turn: Turn, peer: bytes, message: NodeMessage) -> N
     if _about_own_part(node, turn, peer, message):
         return
     if isinstance(message, chains.ChainBlocks):
-        node.scrubbing.take_blocks(turn, message)
+        node.scrubbing.take_blocks(turn, message.ledger, message.blocks)
     if isinstance(message, chains.ChainMessage):
         node.ledgers.hear(turn, chains.FromPeer(peer, message))
     elif isinstance(message, FormationMessage):

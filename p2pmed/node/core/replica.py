@@ -361,7 +361,7 @@ class Replica:
             self.admission.write(turn, (opening,))
         self.shredding.resume(turn)
         self.attaching.start(turn)
-        if self.home is not None and self.home.proven.is_over:
+        if self.home.proven.is_over if self.home else self.identity.muted:
             self.ledgers.succeed(turn)
         if self.home is not None:
             self.ledgers.seating.speak(turn)

@@ -40,6 +40,7 @@ from p2pmed.mesh.merging import admissions
 from p2pmed.mesh.outcomes import outcome_of
 from p2pmed.mesh.reclaiming import EntryReclaim, is_reclaimable, reclaims
 from p2pmed.mesh.seats import nodes_of
+from p2pmed.node.core.damage import SIGNED, open_notes
 from p2pmed.node.core.home_ledger import LEDGER_FORKED, OTHER_RULES, PLACING, HomeLedger
 from p2pmed.node.core.step import Turn
 from p2pmed.node.core.succession import CHOSEN
@@ -144,7 +145,9 @@ class Restoring:
         if self._waiting is None or self._waiting[:2] != (home.ledger, height):
             self._waiting = home.ledger, height, turn.now
         is_behind = self._chains.claimed(home.ledger) > height or home.proven.following()
-        if home.halted or turn.now - self._waiting[2] >= (CATCH_UP_MS if is_behind else LISTEN_MS):
+        is_due = turn.now - self._waiting[2] >= (CATCH_UP_MS if is_behind else LISTEN_MS)
+        awaited = (space in SIGNED and not note for space, _, note in open_notes(self._disk))
+        if home.halted or (is_due and not (is_behind and any(awaited))):
             self.restart(turn, home)
         else:
             self.soon(turn)

@@ -23,6 +23,7 @@ another row                                 it is told of, and repaired when the
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.engine import Instant
@@ -31,9 +32,9 @@ from p2pmed.ledger.lane import Lane, place_of
 from p2pmed.ledger.stored import STORED_BYTES_MAX, StoredBlock
 from p2pmed.ledger.stubs import Why, make_stub, stub_id, stub_why
 from p2pmed.node.core import events
-from p2pmed.node.core.damage import forget_repaired, note_damage
+from p2pmed.node.core.damage import forget_repaired, note_damage, sound_row, wanted_rows
 from p2pmed.node.core.step import Turn
-from p2pmed.sync.chains import ChainAsk, ChainBlocks
+from p2pmed.sync.chains import ChainAsk
 from p2pmed.wire import codec
 from p2pmed.world import BULKY_SPACES, Disk, Space
 
@@ -69,8 +70,8 @@ class Scrubbing:
         self._parts: list[Space] = []
         """The spaces that this round has not read yet; the first from ``_key`` on."""
         self._key = b""
-        self._awaited: dict[bytes, None] = {}
-        """Rotten blocks that were asked for."""
+        self._awaited = self._wanted_blocks()
+        """Damaged blocks that wait for a copy."""
         self._pace_ms = FIRST_MS
         self._left = False
         """Whether something rotten waits for the next round."""
@@ -86,7 +87,10 @@ class Scrubbing:
         if not self._lanes and not self._parts:
             self._lanes, self._seq = list(self._replica.logs), 0
             self._parts, self._key = list(SWEPT), b""
-            turn.staged |= forget_repaired(self._disk)
+            turn.staged |= forget_repaired(self._disk, self._replica.ledgers.time.wall_ms())
+            self._awaited = self._wanted_blocks()
+            for key in list(self._awaited)[-BLOCKS:]:
+                self._set_aside(turn, RottenRow(Space.BLOCK.name, key))
         while not self._lanes and self._parts:
             self._sweep(turn)
             if self._key:  # a whole page; the ends of spaces are short
@@ -108,6 +112,9 @@ class Scrubbing:
             self._pace_ms = FIRST_MS if self._left else LATER_MS
             self._left = False
         self.deadline = Instant(turn.now + pause_ms)
+
+    def _wanted_blocks(self) -> dict[bytes, None]:
+        return {key: None for space, key in wanted_rows(self._disk) if space is Space.BLOCK}
 
     def _sweep(self, turn: Turn) -> None:
         """Read a page of a space."""
@@ -172,7 +179,7 @@ class Scrubbing:
             self._awaited[rotten.key] = None
             for peer in self._replica.links:
                 self._ask(turn, peer, rotten.key)
-        turn.staged |= note_damage(self._disk, Space[rotten.space], rotten.key, tried=is_block)
+        turn.staged |= note_damage(self._disk, Space[rotten.space], rotten.key)
         turn.notify(events.Alarm("rotten_row", (), f"{rotten.space}: {then}"))
         return is_block  # whoever needs an old block has other peers
 
@@ -185,31 +192,27 @@ class Scrubbing:
         ledger, height = key[:32], int.from_bytes(key[32:], "big")
         turn.send(peer, ChainAsk(ledger=ledger, height=height - 1), control=False)
 
-    def take_blocks(self, turn: Turn, answer: ChainBlocks) -> None:
+    def take_blocks(self, turn: Turn, ledger: bytes, blocks: Sequence[bytes]) -> None:
         """Put blocks back that rotted; what does not hold is for ``Chains`` to blame.
 
         The highest first, which vouches for the one below it; also those that nobody has read yet.
         """
         if not self._awaited:
             return
-        for raw in reversed(answer.blocks):
+        for raw in reversed(blocks):
             try:
                 stored = codec.decode(raw, StoredBlock, limit=STORED_BYTES_MAX)
-                key = answer.ledger + stored.block.header.height.to_bytes(8, "big")
-                if self._is_rotten(key) and self._replica.chains.put_back(answer.ledger, stored):
+                key = ledger + stored.block.header.height.to_bytes(8, "big")
+                is_lost = sound_row(self._disk, Space.BLOCK, key) is None
+                if is_lost and self._replica.chains.put_back(ledger, stored):
                     self._awaited.pop(key, None)
-                    turn.staged = True
+                    self._replica.anchoring.villages.index(ledger, stored.block.header.height)
+                    self._replica.anchoring.moved(ledger, turn.now)
+                    turn.staged = turn.work = True
             except RottenRow:
                 continue
             except (DecodeError, CredentialError):
                 return
-
-    def _is_rotten(self, key: bytes) -> bool:
-        try:
-            self._disk.get(Space.BLOCK, key)
-        except RottenRow:
-            return True
-        return False
 
     def _name(self, lane: Lane, seq: int) -> bytes | None:
         """The id of the entry at ``seq``, by who follows it."""

@@ -23,6 +23,7 @@ from p2pmed.node.core.customers import Customers
 from p2pmed.node.core.home_ledger import PLACING, HomeLedger
 from p2pmed.node.core.identity import Identity
 from p2pmed.node.core.trust import Linked, Trust
+from p2pmed.node.core.vote_keys import WENT_BACK
 from p2pmed.quorum.certificate import Epoch
 from p2pmed.sentences import say
 from p2pmed.sync.chains import Chains
@@ -105,6 +106,15 @@ class Succession:
         peers = (self._opener(chain, peer) for peer, chain in self._links.items())
         return any(each and not COUNTY_ROLES.isdisjoint(each.roles) for each in peers)
 
+    def _lost_home(self) -> Founding | None:
+        """Where a node whose home was damaged sets out again: it chose or founded that line."""
+        chosen = self._disk.get(Space.LOCAL, CHOSEN) or b""
+        for ledger in (chosen, *dict(self._chosen()), *self._chains.founded_by(self._me)):
+            founding = self._chains.founding(ledger)
+            if founding and not founding.genesis.predecessor:
+                return founding if self._disk.get(Space.LOCAL, WENT_BACK) else None
+        return None
+
     def _met(self, counties: Container[bytes]) -> Founding | None:
         """For an insurer: a ledger that it heard of before it met a founder, or got a claim."""
         if not self._is_insurer:
@@ -145,7 +155,7 @@ class Succession:
         A successor of ``home``; without a home a smaller one than this node waited for.
         """
         if home is None:
-            return self._met(counties) or self._late(counties, now)
+            return self._lost_home() or self._met(counties) or self._late(counties, now)
         if home.halted == PLACING:
             return None  # its state is half one and half another
         followed = self._followed(home.ledger)

@@ -56,6 +56,7 @@ from p2pmed.node.access.staff_roles import roles_at
 from p2pmed.node.access.tokens import FILE as TOKENS
 from p2pmed.node.access.tokens import drop_tokens, valid_tokens
 from p2pmed.node.bundled import LOADED_WORKS
+from p2pmed.node.core.damage import open_notes
 from p2pmed.node.home.backup_files import TABLE, Choice, add_files, choose_files, put_files
 from p2pmed.node.home.kinds import has_medicine
 from p2pmed.node.home.setup import RETIRED_FILE
@@ -72,10 +73,11 @@ from p2pmed.storage.files import (
     temporary_name,
     write_refused,
 )
-from p2pmed.storage.home import DATABASE, HomeFile, lock_home
+from p2pmed.storage.home import DATABASE, HomeFile, ReadOnlyDisk, lock_home
 from p2pmed.storage.journal import as_first_schema
 from p2pmed.storage.mending import MARK
 from p2pmed.storage.new_file import keep_file, refuse_existing
+from p2pmed.storage.reader import Reader
 from p2pmed.storage.schema import (
     APPLICATION_ID,
     SCHEMA_VERSION,
@@ -297,7 +299,7 @@ def _copy(
 
 
 def _awaited(backup: sqlite3.Connection) -> int:
-    """How many entries its logs should have, and have not: awaited, or without any row."""
+    """How many entries, blocks and foundings it should have and has not."""
     stub, entry = make_stub(b"", Why.AWAITED), int(Space.ENTRY)
     rows, awaited = backup.execute(
         "SELECT count(*), total(substr(value, 1, ?) = ?) FROM bulk WHERE space = ?",
@@ -307,7 +309,9 @@ def _awaited(backup: sqlite3.Connection) -> int:
     for (raw,) in backup.execute("SELECT value FROM kv WHERE space = ?", (int(Space.LANE),)):
         with suppress(DecodeError, TypeError):  # it counts as a damaged row
             expected += codec.decode(raw, LaneRow).next_seq
-    return int(awaited) + max(0, expected - int(rows))
+    noted = open_notes(ReadOnlyDisk(Reader(backup)))
+    others = sum(space in (Space.BLOCK, Space.LEDGER) for space, _, _ in noted)
+    return int(awaited) + max(0, expected - int(rows)) + others
 
 
 @contextmanager

@@ -14,8 +14,8 @@ import asyncio
 import os
 import re
 import time
-from collections.abc import Callable, Mapping
-from contextlib import AbstractContextManager, nullcontext, suppress
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
@@ -29,7 +29,7 @@ from p2pmed.identity.credentials import open_credential
 from p2pmed.identity.keys import short_id
 from p2pmed.identity.manifest import open_manifest
 from p2pmed.node.admin import words
-from p2pmed.node.core.damage import damaged_places
+from p2pmed.node.core.damage import wanted_rows
 from p2pmed.node.core.findings import failure
 from p2pmed.node.home import rotation
 from p2pmed.node.home.backup import SUFFIX, copy_home, is_whole, lacks_nothing
@@ -41,6 +41,7 @@ from p2pmed.sentences import joined, say
 from p2pmed.storage.files import open_passphrase
 from p2pmed.storage.home import HomeFile, read_home
 from p2pmed.system.drives import mount_of, share_a_disk, sticks
+from p2pmed.world import Space
 
 if TYPE_CHECKING:
     from p2pmed.node.ports import Operator
@@ -164,7 +165,7 @@ class Drives:
     def __init__(self, node: Operator) -> None:
         self._node = node
         self._turn = asyncio.Lock()
-        self._seen: dict[Path, tuple[list[Backup], list[bytes]]] = {}
+        self._seen: dict[Path, tuple[list[Backup], list[tuple[Space, bytes]]]] = {}
         """By drive: its backups and this node's damaged entries, when it was last attended to."""
         self._retry_at: dict[Path, float] = {}
 
@@ -177,9 +178,9 @@ class Drives:
         home = self._node.sessions.folder
         async with self._turn:
             mount = await in_thread(_choose, home, drive)
-            answer = await in_thread(begin_daily, home, mount)
-            self._retry_at.pop(mount, None)
-            self._node.findings.report(f"drive {mount}", None)
+            await in_thread(refuse_as_drive, home, mount)
+            with self._reporting(mount):
+                answer = await in_thread(begin_daily, home, mount)
         return answer
 
     @act(ADMINISTRATOR, example="", words=exchanged, does="Save")
@@ -208,33 +209,47 @@ class Drives:
                 self._node.findings.report(f"drive {gone}", None)
             for mount in mounts:
                 if time.monotonic() >= self._retry_at.get(mount, 0):
-                    found = None
-                    try:
+                    with suppress(P2pmedError, OSError), self._reporting(mount):
                         await self._attend(mount)
-                    except (P2pmedError, OSError) as error:
-                        self._retry_at[mount] = time.monotonic() + RETRY_S
-                        what = say("the backup to the drive {0} failed", mount.name)
-                        found = failure("backup", "backup_failed", what, error)
-                    self._node.findings.report(f"drive {mount}", found)
+
+    @contextmanager
+    def _reporting(self, mount: Path) -> Iterator[None]:
+        """A failure in the block is a finding until a later try succeeds, or the drive is gone."""
+        try:
+            yield
+        except (P2pmedError, OSError) as error:
+            self._retry_at[mount] = time.monotonic() + RETRY_S
+            what = say("the backup to the drive {0} failed", mount.name)
+            found = failure("backup", "backup_failed", what, error)
+            self._node.findings.report(f"drive {mount}", found)
+            raise
+        self._retry_at.pop(mount, None)
+        self._node.findings.report(f"drive {mount}", None)
 
     async def _attend(self, mount: Path) -> None:
         drive = await in_thread(Drive, self._node.sessions.folder, mount)
         if not (backups := await in_thread(drive.backups)):
             return
         disk = self._node.inner.world.disk
-        if self._seen.get(mount) != (backups, damaged_places(disk)):
+        if self._seen.get(mount) != (backups, wanted_rows(disk)):
             await salvage(self._node, drive, backups)
         elif rotation.is_fresh(backups[-1]):
             return
-        damaged = damaged_places(disk)
+        damaged = wanted_rows(disk)
         await in_thread(rotation.renew, drive)
         self._seen[mount] = await in_thread(drive.backups), damaged
 
 
 def _choose(home: Path, name: str) -> Path:
     """The plugged-in drive of this name or path, or the only one. Raises ``ConfigError``."""
-    mounts = [each for each in dict.fromkeys(sticks()) if os.access(each, os.W_OK)]
-    mounts = [each for each in mounts if each.is_dir() and not share_a_disk(each, home)]
+    every = [e for e in dict.fromkeys(sticks()) if e.is_dir() and not share_a_disk(e, home)]
+    mounts = [each for each in every if os.access(each, os.W_OK)]
+    for each in every:
+        if each not in mounts and (name in (each.name, str(each)) or not mounts):
+            raise ConfigError(
+                say("the drive {0} cannot be written", each.name),
+                hint="unlock its switch and plug it in again, or take another",
+            )
     if not mounts:
         raise ConfigError(
             "no USB drive is plugged in", hint="plug one in, open it once, and try again"

@@ -9,8 +9,9 @@ what rotted             what is forgotten, and comes again
 state, verdict, tip     all that follows from the blocks: they are executed again, or a snapshot
                         is fetched where their entries are not here any more
 the last block          the same, and the block itself is asked for like any new one
-an older block          it stays until the state is made again; then it and what is above it are
-                        asked for
+an older block          it waits for a copy. If the backups have none, or the state is made again,
+                        it and what is above it are forgotten
+the founding            the state; the node lives in the ledger again when a copy has come
 a vote                  all rows of the engine
 ======================  =====================================================================
 
@@ -27,8 +28,8 @@ executes the old blocks up to there, or fetches the successor's state. On the wa
 A damaged row whose key names no ledger is taken for one of the home ledger.
 
 The only seat of a ledger executes its own blocks again, and then restarts the ledger as after a
-restore. If it lacks entries it cannot: the row stays, the node stops where it reads it, and a
-backup is restored. So does any other row that stays damaged; each is noted for the findings.
+restore. If entries are gone for good it cannot: the row stays, the node stops where it reads it,
+and a backup is restored.
 
 Of a ledger that is only carried nothing is executed and nobody votes here, so it costs less:
 
@@ -45,16 +46,23 @@ ledger last, when nothing is left of the states that are to be made again.
 
 from __future__ import annotations
 
-from collections.abc import Generator, Iterator
+from collections.abc import Generator, Iterable, Iterator
 from typing import Final
 
-from p2pmed.errors import InvariantError, RottenRow
+from p2pmed.errors import RottenRow
 from p2pmed.ledger.epochs import EPOCH_ROW, Epochs
 from p2pmed.ledger.genesis import Founding, Genesis
-from p2pmed.ledger.stored import STATE_SUM, STORED_BYTES_MAX, StoredBlock, next_epoch
-from p2pmed.ledger.stubs import stub_id
+from p2pmed.ledger.stored import (
+    STATE_SUM,
+    STORED_BYTES_MAX,
+    StoredBlock,
+    carried_height,
+    newest_time_ms,
+    next_epoch,
+)
+from p2pmed.ledger.stubs import Why, stub_id, stub_why
 from p2pmed.node.core.county import index_tips
-from p2pmed.node.core.damage import NOTE, note_damage
+from p2pmed.node.core.damage import NOTE, SIGNED, TRIED, note_damage, open_notes, sound_row
 from p2pmed.node.core.ledgers import HOME
 from p2pmed.node.core.succession import CHOSEN
 from p2pmed.node.core.vote_keys import forget_votes
@@ -71,68 +79,122 @@ BLOCKS: Final = 16
 END: Final = b"\xff" * 257
 
 
-def repair(disk: Disk) -> Iterator[None]:
-    """Forget what rotted of any ledger; the caller commits at each step.
+def drop_own_rows(disk: Disk, now_ms: int) -> None:
+    """Delete damaged rows that nothing makes again. The node goes on as after a restore."""
+    for space in (Space.LOCAL, Space.PEER, Space.FORK, Space.PART, Space.ORDER):
+        damaged = [key for key, rotten in keys_in(disk, space) if rotten]
+        for key in damaged:
+            disk.stage(space, key, None)
+        for key in damaged:
+            if space is Space.LOCAL and not key.startswith(NOTE):
+                note_damage(disk, space, key, max(0, now_ms).to_bytes(8))
+                forget_votes(disk)
 
-    Raises ``RottenRow`` if the row that names the home ledger is rotten itself, or the founding of
-    one that it follows, and ``InvariantError`` if such a founding is missing.
-    """
+
+def repair(disk: Disk) -> Iterator[None]:
+    """Forget what rotted of any ledger; the caller commits at each step."""
     disk.stage(Space.META, KEY, None)  # what is kept without a ledger is worked out again
     yield
-    home = disk.get(Space.META, HOME)
     ledgers = dict(keys_in(disk, Space.LEDGER))
     strays = [
         (space, key)
-        for space in (*DERIVED, Space.CONSENSUS)
+        for space in (*DERIVED, Space.CONSENSUS, Space.META, Space.LEDGER, Space.BLOCK)
         for key, rotten in keys_in(disk, space)
-        if rotten and key[:32] not in ledgers
+        if rotten and ledgers.get(key[:32], True)
     ]
     suspect = {space for space, key in strays if not key.startswith(NAME)}
-    if home is None or (yield from _repair_home(disk, home, suspect)):
-        for space, key in strays:
+    home = sound_row(disk, Space.META, HOME) or _last_lived_in(disk, ledgers)
+    is_repaired = home is None or (yield from _repair_home(disk, home, suspect))
+    for space, key in strays:
+        if space is Space.META and key.startswith(EPOCH_ROW):
+            continue
+        if (is_repaired or space not in DERIVED) and sound_row(disk, space, key) is None:
             disk.stage(space, key, None)
-    for ledger, rotten in ledgers.items():
-        if ledger != home and rotten:
-            disk.stage(Space.LEDGER, ledger, None)
-            yield
-        elif ledger != home:
-            yield from _repair_carried(disk, ledger)
-    _note_what_is_left(disk)
-    yield
-
-
-def _note_what_is_left(disk: Disk) -> None:
+    home = disk.get(Space.META, HOME)
+    for ledger in (each for each, rotten in ledgers.items() if not rotten):
+        yield from _repair_blocks(disk, ledger, home)
+        yield from _index_blocks(
+            disk, ledger, always=not suspect.isdisjoint((Space.TIP, Space.META))
+        )
     for space in Space:
         for key in [key for key, rotten in keys_in(disk, space) if rotten]:
-            if space is Space.PEER or (space is Space.LOCAL and key.startswith(NOTE)):
-                disk.stage(space, key, None)  # an address is learnt again
-            else:
-                note_damage(disk, space, key, tried=True)
+            note_damage(disk, space, key, b"" if space in SIGNED else TRIED)
+    yield
 
 
-def _repair_carried(disk: Disk, ledger: bytes) -> Iterator[None]:
-    blocks = list(keys_in(disk, Space.BLOCK, ledger))
-    while blocks and blocks[-1][1]:
-        disk.stage(Space.BLOCK, blocks.pop()[0], None)
+def _last_lived_in(disk: Disk, ledgers: Iterable[bytes]) -> bytes | None:
+    """The home, if the row that names it is gone: the latest ledger that has a state here."""
+    lived = {
+        e: found
+        for e in ledgers
+        if any(keys_in(disk, Space.STATE, e)) and (found := _genesis(disk, e))
+    }
+    left = {genesis.predecessor for genesis in lived.values()}
+    return max(
+        (each for each in lived if each not in left),
+        key=lambda each: max(newest_time_ms(disk, each), lived[each].created),
+        default=None,
+    )
+
+
+def _holes(disk: Disk, ledger: bytes) -> list[bytes]:
+    """The keys of a ledger's blocks that are damaged, or missing below a sound one."""
+    blocks = dict(keys_in(disk, Space.BLOCK, ledger))
+    top = max((int.from_bytes(key[32:]) for key, bad in blocks.items() if not bad), default=0)
+    keys = (ledger + height.to_bytes(8) for height in range(1, max(top, len(blocks)) + 1))
+    return [key for key in keys if blocks.get(key, True)]
+
+
+def _given_up(disk: Disk, space: Space, prefix: bytes = b"") -> list[bytes]:
+    notes = open_notes(disk)
+    return [key for at, key, note in notes if at is space and note and key.startswith(prefix)]
+
+
+def _cut_blocks(disk: Disk, first: bytes) -> None:
+    """Forget a ledger's blocks from the key ``first`` on, and the notes about them."""
+    for space, prefix in ((Space.BLOCK, b""), (Space.LOCAL, NOTE + bytes([Space.BLOCK]))):
+        for key, _ in list(keys_in(disk, space, prefix + first[:32])):
+            if key >= prefix + first:
+                disk.stage(space, key, None)
+
+
+def _repair_blocks(disk: Disk, ledger: bytes, home: bytes | None) -> Iterator[None]:
+    """Note the blocks that wait for a copy, and drop a former home's damaged state."""
+    if ledger != home and (lost := _given_up(disk, Space.BLOCK, ledger)):
+        _cut_blocks(disk, lost[0])
+    for key in _holes(disk, ledger):
+        note_damage(disk, Space.BLOCK, key)
+    for key in [key for key, rotten in keys_in(disk, Space.BLOCK, ledger) if rotten]:
+        disk.stage(Space.BLOCK, key, None)
+    for space in (Space.STATE, Space.VERDICT, Space.CONSENSUS) if ledger != home else ():
+        for key in [key for key, rotten in keys_in(disk, space, ledger) if rotten]:
+            inherited = sound_row(disk, space, home + key[32:]) if home else None
+            disk.stage(space, key, inherited if space is Space.VERDICT else None)
+            disk.stage(Space.META, STATE_SUM + ledger, None)
+    yield
+
+
+def _index_blocks(disk: Disk, ledger: bytes, *, always: bool) -> Iterator[None]:
+    """Work a ledger's tips and epochs out again, if one is damaged."""
     rows = [(Space.META, key, bad) for key, bad in keys_in(disk, Space.META, EPOCH_ROW + ledger)]
     rows += [(Space.TIP, key, bad) for key, bad in keys_in(disk, Space.TIP, ledger)]
-    yield
-    if not any(bad for *_, bad in rows):
+    if not (always or any(bad for *_, bad in rows)):
         return
     for space, key, bad in rows:
         if bad:
             disk.stage(space, key, None)
+            if space is Space.TIP and ledger != disk.get(Space.META, HOME):
+                disk.stage(Space.META, STATE_SUM + ledger, None)  # it may have been inherited
     raw = disk.get(Space.LEDGER, ledger)
     assert raw is not None  # it was read, and is not rotten
     epochs = Epochs(disk, codec.decode(raw, Founding).genesis.epoch())
-    for number, (key, rotten) in enumerate(blocks, start=1):
-        if not rotten:
-            stored = codec.decode(
-                disk.get(Space.BLOCK, key) or b"", StoredBlock, limit=STORED_BYTES_MAX
-            )
-            index_tips(disk, stored)
-            if (following := next_epoch(stored)) is not None:
-                epochs.stage(following, stored.block.header.height + 1)
+    for number, (key, _) in enumerate(keys_in(disk, Space.BLOCK, ledger), start=1):
+        stored = codec.decode(
+            disk.get(Space.BLOCK, key) or b"", StoredBlock, limit=STORED_BYTES_MAX
+        )
+        index_tips(disk, stored)
+        if (following := next_epoch(stored)) is not None:
+            epochs.stage(following, stored.block.header.height + 1)
         if number % PAGE == 0:
             yield
     yield
@@ -140,66 +202,82 @@ def _repair_carried(disk: Disk, ledger: bytes) -> Iterator[None]:
 
 def _repair_home(disk: Disk, home: bytes, suspect: set[Space]) -> Generator[None, None, bool]:
     """Whether all was repaired; a row is missing from each of the ``suspect`` spaces."""
-    torn, whole = _torn_line(disk, home, is_torn=not suspect.isdisjoint(DERIVED))
+    line = _line(disk, home)
+    torn = _torn(disk, line, is_suspect=not suspect.isdisjoint(DERIVED))
     is_repaired = not torn or _comes_again(disk, home)
-    if not is_repaired:
-        torn, whole = [], home
+    torn = torn if is_repaired else []
+    if _genesis(disk, oldest := [*line][-1]) is None:
+        note_damage(disk, Space.LEDGER, oldest)
+        if oldest in torn:  # which ledgers came before it is not known
+            others = (each for each, _ in keys_in(disk, Space.LEDGER) if each not in torn)
+            torn += [each for each in others if any(keys_in(disk, Space.STATE, each))]
     votes = list(keys_in(disk, Space.CONSENSUS, home))
-    if not (torn or Space.CONSENSUS in suspect or any(rotten for _, rotten in votes)):
+    if not (torn or suspect & {Space.CONSENSUS, Space.META} or any(bad for _, bad in votes)):
         return is_repaired
     for key, _ in votes:
         disk.stage(Space.CONSENSUS, key, None)
     forget_votes(disk)
+    disk.stage(Space.META, HOME, home)
     if torn:
         forget_placing(disk)
     for ledger in torn:
         disk.stage(Space.META, STATE_SUM + ledger, None)
         forget_orderings(disk, ledger)  # the verdicts that came with them go as well
-        blocks = list(keys_in(disk, Space.BLOCK, ledger))
-        hole = next((place for place, (_, rotten) in enumerate(blocks) if rotten), len(blocks))
-        for key, _ in blocks[hole:]:
-            disk.stage(Space.BLOCK, key, None)
     yield
     for ledger in torn:
         for space in DERIVED:
             yield from _forget(disk, space, ledger)
-    if whole != home:
-        disk.stage(Space.META, HOME, whole)
-        disk.stage(Space.LOCAL, CHOSEN, home)
-        yield
+    goal = home
+    for ledger in torn:
+        rotten = (key for key, bad in keys_in(disk, Space.BLOCK, ledger) if bad)
+        if holes := [*rotten, *_holes(disk, ledger), *_given_up(disk, Space.BLOCK, ledger)]:
+            _cut_blocks(disk, min(holes))
+        if _is_lone(disk, home) and carried_height(disk, ledger) < line.get(ledger, 0):
+            goal = ledger  # nobody may have the blocks that lead further
+    start = next((each for each in line if each not in torn), oldest)
+    disk.stage(Space.META, HOME, start if _genesis(disk, start) else None)
+    if torn:
+        disk.stage(Space.LOCAL, CHOSEN, goal)
+    yield
     return is_repaired
 
 
-def _torn_line(disk: Disk, home: bytes, *, is_torn: bool) -> tuple[list[bytes], bytes]:
-    """The ledgers whose state is to be made again, from ``home`` back, and the one to begin in."""
-    torn, ledger = list[bytes](), home
-    while (is_torn and ledger == home) or _is_torn(disk, ledger):
-        torn.append(ledger)
-        elder = _genesis(disk, ledger).predecessor
-        if not elder:
-            break
-        ledger = elder
-    return torn, ledger
+def _line(disk: Disk, home: bytes) -> dict[bytes, int]:
+    """The home and the ledgers before it, each with the height at which it was left."""
+    line, ledger = {home: 0}, home
+    while (genesis := _genesis(disk, ledger)) and (ledger := genesis.predecessor):
+        line[ledger] = genesis.predecessor_height
+    return line
 
 
-def _genesis(disk: Disk, ledger: bytes) -> Genesis:
-    raw = disk.get(Space.LEDGER, ledger)
-    if raw is None:
-        raise InvariantError("the founding of a ledger is missing from the disk")
-    return codec.decode(raw, Founding).genesis
+def _torn(disk: Disk, line: dict[bytes, int], *, is_suspect: bool) -> list[bytes]:
+    """The ledgers of ``line`` whose state is to be made again, from the home back."""
+    ledgers = list(line)
+    lost = [at for at, each in enumerate(ledgers, 1) if _given_up(disk, Space.BLOCK, each)]
+    count = len(ledgers) if is_suspect else max(lost, default=0)
+    while count < len(ledgers) and _is_torn(disk, ledgers[count]):
+        count += 1
+    return ledgers[:count]
+
+
+def _genesis(disk: Disk, ledger: bytes) -> Genesis | None:
+    raw = sound_row(disk, Space.LEDGER, ledger)
+    return codec.decode(raw, Founding).genesis if raw else None
+
+
+def _is_lone(disk: Disk, ledger: bytes) -> bool:
+    return (genesis := _genesis(disk, ledger)) is not None and len(genesis.validators) == 1
 
 
 def _is_torn(disk: Disk, ledger: bytes) -> bool:
     """Whether the state cannot be read as a whole, or a power cut ended an earlier repair of it."""
-    sums = list(keys_in(disk, Space.META, STATE_SUM + ledger))
+    genesis, total = _genesis(disk, ledger), sound_row(disk, Space.META, STATE_SUM + ledger)
     rows = [rotten for space in DERIVED for _, rotten in keys_in(disk, space, ledger)]
-    blocks = [rotten for _, rotten in keys_in(disk, Space.BLOCK, ledger)]
-    return (
-        any(rows)
-        or any(rotten for _, rotten in sums)
-        or blocks[-1:] == [True]
-        or ((bool(rows) or _genesis(disk, ledger).predecessor_height > 0) and not sums)
-    )
+    if genesis is None or any(rows):
+        return True
+    if total is None:
+        return bool(rows or genesis.predecessor)
+    return any(total[-8:]) and sound_row(disk, Space.BLOCK, ledger + total[-8:]) is None
 
 
 def keys_in(disk: Disk, space: Space, prefix: bytes = b"") -> Iterator[tuple[bytes, bool]]:
@@ -224,13 +302,10 @@ def keys_in(disk: Disk, space: Space, prefix: bytes = b"") -> Iterator[tuple[byt
 
 
 def _comes_again(disk: Disk, ledger: bytes) -> bool:
-    """Whether other seats, or else this disk, have what the state is made of."""
-    if len(_genesis(disk, ledger).validators) > 1:
-        return True
-    return not any(
-        rotten or stub_id(disk.get(Space.ENTRY, key) or b"")
-        for key, rotten in keys_in(disk, Space.ENTRY)
-    )
+    """Whether other seats have what the state is made of, or this disk has or still awaits it."""
+    raws = (sound_row(disk, Space.ENTRY, key) or b"" for key, _ in keys_in(disk, Space.ENTRY))
+    pruned = (stub_id(raw) and stub_why(raw) is Why.PRUNED for raw in raws)
+    return not (_is_lone(disk, ledger) and (_given_up(disk, Space.ENTRY) or any(pruned)))
 
 
 def _forget(disk: Disk, space: Space, ledger: bytes) -> Iterator[None]:

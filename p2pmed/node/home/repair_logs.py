@@ -15,24 +15,28 @@ Damaged rows are deleted last, so that a power cut in between leaves the reason 
 from __future__ import annotations
 
 from collections.abc import Iterator
-from contextlib import suppress
 
-from p2pmed.errors import RottenRow
 from p2pmed.ledger.gaps import Gaps
 from p2pmed.ledger.lane import Lane, LaneRow, place_of
 from p2pmed.ledger.logs import Logs
 from p2pmed.ledger.stubs import Why, make_stub, stub_id
 from p2pmed.ledger.transaction import open_entry
-from p2pmed.node.core.damage import note_damage
-from p2pmed.node.home.repair import PAGE, keys_in
+from p2pmed.node.core.damage import note_damage, sound_row
+from p2pmed.node.home.repair import PAGE, drop_own_rows, keys_in, repair
 from p2pmed.wire import codec
 from p2pmed.world import Disk, Space
 
 INDEXES = (Space.ENTRY_ID, Space.SUBJECT)
 
 
-def repair_logs(disk: Disk, network: bytes) -> Iterator[None]:
-    """Stage the repairs; the caller commits at each step."""
+def repair_all(disk: Disk, network: bytes, now_ms: int) -> Iterator[None]:
+    """Stage every repair of a database; the caller commits at each step."""
+    drop_own_rows(disk, now_ms)
+    yield from _repair_logs(disk, network)
+    yield from repair(disk)
+
+
+def _repair_logs(disk: Disk, network: bytes) -> Iterator[None]:
     _repair_lanes(disk, network)
     yield
     logs = Logs(disk, network)
@@ -40,7 +44,7 @@ def repair_logs(disk: Disk, network: bytes) -> Iterator[None]:
     for lane in logs:
         for seq in range(lane.next_seq):
             place = place_of(lane.number, seq)
-            if (raw := _sound(disk, Space.ENTRY, place)) is None:
+            if (raw := sound_row(disk, Space.ENTRY, place)) is None:
                 lost[place] = lane, seq
             else:
                 _index(disk, network, place, raw)
@@ -55,17 +59,14 @@ def repair_logs(disk: Disk, network: bytes) -> Iterator[None]:
             gaps.open_hole(lane.key, seq, seq + 1)
             note_damage(disk, Space.ENTRY, found)
     yield
+    ends = {lane.number: lane.next_seq for lane in logs}
     for space in (Space.ENTRY, *INDEXES):
-        for key in [key for key, is_damaged in keys_in(disk, space) if is_damaged]:
-            if space is not Space.ENTRY or key not in lost:  # else the scrub looks for its id
+        for key, is_damaged in keys_in(disk, space):
+            place = (sound_row(disk, space, key) or b"") if space is Space.ENTRY_ID else key[-12:]
+            is_in_log = int.from_bytes(place[4:]) < ends.get(int.from_bytes(place[:4]), 0)
+            if (is_damaged or not is_in_log) and key not in lost:  # else the scrub finds its id
                 disk.stage(space, key, None)
     yield
-
-
-def _sound(disk: Disk, space: Space, key: bytes) -> bytes | None:
-    with suppress(RottenRow):
-        return disk.get(space, key)
-    return None
 
 
 def _index(disk: Disk, network: bytes, place: bytes, raw: bytes) -> None:
@@ -73,32 +74,30 @@ def _index(disk: Disk, network: bytes, place: bytes, raw: bytes) -> None:
     if name is None:
         entry = open_entry(raw, network=network)
         name, subject = entry.id, entry.envelope.subject
-    if _sound(disk, Space.ENTRY_ID, name) is None:
+    if sound_row(disk, Space.ENTRY_ID, name) is None:
         disk.stage(Space.ENTRY_ID, name, place)
-    if subject and _sound(disk, Space.SUBJECT, subject + place) is None:
+    if subject and sound_row(disk, Space.SUBJECT, subject + place) is None:
         disk.stage(Space.SUBJECT, subject + place, b"")
 
 
 def _repair_lanes(disk: Disk, network: bytes) -> None:
-    """Give a row to each log that has entries and no sound row, then delete the damaged rows."""
-    rows = dict(keys_in(disk, Space.LANE))
-    if not any(rows.values()):
-        return
-    known = {
-        codec.decode(disk.get(Space.LANE, key) or b"", LaneRow).number
-        for key, is_damaged in rows.items()
-        if not is_damaged
-    }
-    for key in (key for key, is_damaged in rows.items() if is_damaged):
+    """If any row of a log is damaged, let each log reach to the last entry whose id is known."""
+    damaged = [key for key, is_damaged in keys_in(disk, Space.LANE) if is_damaged]
+    for key in damaged:
         disk.stage(Space.LANE, key, None)
-    for number in sorted(set(range(len(rows))) - known):
-        first, end = place_of(number, 0), place_of(number + 1, 0)
-        [(last, raw)] = disk.scan(Space.ENTRY, first, end, limit=1, reverse=True)
-        lane = open_entry(disk.get(Space.ENTRY, first) or b"", network=network).lane.to_bytes()
-        row = LaneRow(
-            number=number,
-            next_seq=int.from_bytes(last[4:], "big") + 1,
-            head=stub_id(raw) or open_entry(raw, network=network).id,
-            frozen=any(keys_in(disk, Space.FORK, lane)),
-        )
-        disk.stage(Space.LANE, lane, codec.encode(row))
+    lanes, last = dict[bytes, bytes](), dict[bytes, tuple[int, bytes]]()
+    for place, _ in keys_in(disk, Space.ENTRY) if damaged else ():
+        if raw := sound_row(disk, Space.ENTRY, place):
+            last[place[:4]] = int.from_bytes(place[4:]), raw
+            if place[:4] not in lanes and not stub_id(raw):
+                lanes[place[:4]] = open_entry(raw, network=network).lane.to_bytes()
+    for number, lane in lanes.items():
+        (seq, raw), known = last[number], disk.get(Space.LANE, lane)
+        if known is None or codec.decode(known, LaneRow).next_seq <= seq:
+            row = LaneRow(
+                number=int.from_bytes(number),
+                next_seq=seq + 1,
+                head=stub_id(raw) or open_entry(raw, network=network).id,
+                frozen=any(keys_in(disk, Space.FORK, lane)),
+            )
+            disk.stage(Space.LANE, lane, codec.encode(row))

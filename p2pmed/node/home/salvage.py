@@ -1,26 +1,29 @@
-"""Taking entries that a running node lacks out of its own backups.
+"""Taking what a running node lacks out of its own backups.
 
-To a lone computer its backups are what a peer is to others. They give back entries that were
+To a lone computer its backups are what a peer is to others. They give back rows that were
 damaged on its disk, and after a restore from an older backup, those that only a newer one has.
-The entries are imported like a bundle's: checked, and without the keys that were erased since.
+Entries and blocks are imported like a bundle's: checked, and without keys that were erased since.
 """
 
 from __future__ import annotations
 
 import logging
 import sqlite3
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, closing
+from itertools import takewhile
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.aio.threads import in_thread
-from p2pmed.errors import DecodeError, RottenRow, StorageError
+from p2pmed.errors import CredentialError, DecodeError, StorageError
 from p2pmed.ledger.lane import LaneRow, place_of
 from p2pmed.ledger.stubs import stub_id
-from p2pmed.node.core.damage import damaged_places
-from p2pmed.node.home.backup import open_backup
+from p2pmed.ledger.transaction import LaneKey
+from p2pmed.node.core.damage import give_up, sound_row, wanted_rows
+from p2pmed.node.home.backup import backed_up, open_backup
 from p2pmed.node.home.rotation import Backup, Target
+from p2pmed.storage.home import ReadOnlyDisk
 from p2pmed.storage.reader import Reader
 from p2pmed.storage.schema import checksum
 from p2pmed.wire import codec
@@ -39,44 +42,85 @@ async def salvage(node: Operator, target: Target, backups: Sequence[Backup]) -> 
     """Import what the node lacks from ``backups``, the newest first; damaged ones give what they
     can. Raises as the target's methods.
     """
+    disk, is_whole = node.inner.world.disk, False
+    wanted = wanted_rows(disk)
     for backup in reversed(backups):
         with ExitStack() as stack:
             file = await in_thread(stack.enter_context, target.as_file(backup))
-            if file is not None:
-                await _take_from(node, file)
+            is_whole |= file is not None and await _take_from(node, file)
+        if wanted and backed_up(target.home) and not wanted_rows(disk):
+            break  # a download is dear, and only a restored home lacks what an older backup has
+    if is_whole and not node.inner.replica.links:
+        give_up(disk, wanted)
+    await node.desk.flush()
 
 
-async def _take_from(node: Operator, file: Path) -> None:
-    lanes = list(node.inner.replica.logs)
-    held = {lane.key.to_bytes(): lane.next_seq for lane in lanes}
-    keys = {lane.number: lane.key.to_bytes() for lane in lanes}
-    damaged: dict[bytes, list[int]] = {}
-    for place in damaged_places(node.inner.world.disk):
-        if key := keys.get(int.from_bytes(place[:4], "big")):
-            damaged.setdefault(key, []).append(int.from_bytes(place[4:], "big"))
-    batches = _lacking(file, held, damaged)
-    while batch := await in_thread(lambda: next(batches, None)):
-        try:
-            await node.import_entries(batch)
-        except DecodeError as error:
-            log.warning("entries of a backup were refused: %s", error)
-
-
-def _lacking(
-    file: Path, held: Mapping[bytes, int], damaged: Mapping[bytes, list[int]]
-) -> Iterator[list[bytes]]:
-    """Batches of a backup's entries: by log, the ``damaged`` ones and those above ``held``."""
+async def _take_from(node: Operator, file: Path) -> bool:
+    """Whether the backup could be read."""
     try:
         with closing(open_backup(file)) as connection:
-            rows = Reader(connection)
-            for key, raw, expected in rows.scan_unchecked(Space.LANE, b"", b"\xff" * 49, limit=-1):
-                if checksum(Space.LANE, key, raw) == expected:
-                    lane = codec.decode(raw, LaneRow)
-                    for seq in damaged.get(key, ()):
-                        yield from _batches(rows, lane.number, range(seq, seq + 1))
-                    yield from _batches(rows, lane.number, range(held.get(key, 0), lane.next_seq))
+            rows = await in_thread(Reader, connection)
+            await _take_entries(node, rows)
+            await _take_ledgers(node, rows)
+            for space, key in wanted_rows(node.desk.disk):
+                raw = await in_thread(_sound, rows, space, key)
+                if (
+                    raw is not None
+                    and space is Space.LOCAL
+                    and node.desk.disk.get(space, key) is None
+                ):
+                    node.desk.disk.stage(space, key, raw)
     except (sqlite3.Error, StorageError, TypeError) as error:
         log.warning("a backup cannot be read to its end: %s", type(error).__name__)
+        return False
+    return True
+
+
+async def _take_entries(node: Operator, rows: Reader) -> None:
+    wanted = [key for space, key in wanted_rows(node.desk.disk) if space is Space.ENTRY]
+    for key, raw in await in_thread(_all_sound, rows, Space.LANE):
+        there, here = codec.decode(raw, LaneRow), node.desk.logs.lane(LaneKey.from_bytes(key))
+        own = (each for each in wanted if here and each[:4] == here.number.to_bytes(4))
+        spans = [range(seq, seq + 1) for seq in (int.from_bytes(each[4:]) for each in own)]
+        for seqs in (*spans, range(here.next_seq if here else 0, there.next_seq)):
+            batches = _batches(rows, there.number, seqs)
+            while seqs and (batch := await in_thread(next, batches, None)):
+                try:
+                    await node.import_entries(batch)
+                except DecodeError as error:
+                    log.warning("entries of a backup were refused: %s", error)
+
+
+async def _take_ledgers(node: Operator, rows: Reader) -> None:
+    """Foundings, damaged blocks from the highest down, and blocks above those that are here."""
+    chains = node.desk.chains
+    wanted = [key for space, key in wanted_rows(node.desk.disk) if space is Space.BLOCK]
+    for ledger, founding in await in_thread(_all_sound, rows, Space.LEDGER):
+        try:
+            if chains.founding(ledger) is None:
+                await node.import_chain(ledger, founding, ())
+            for key in (each for each in reversed(wanted) if each.startswith(ledger)):
+                if raw := await in_thread(_sound, rows, Space.BLOCK, key):
+                    await node.import_chain(ledger, b"", [raw])
+            while blocks := await in_thread(_blocks_above, rows, ledger, chains.height(ledger)):
+                if not await node.import_chain(ledger, b"", blocks):
+                    break
+        except (DecodeError, CredentialError) as error:
+            log.warning("blocks of a backup were refused: %s", error)
+
+
+def _blocks_above(rows: Reader, ledger: bytes, height: int) -> list[bytes]:
+    keys = (ledger + (height + step).to_bytes(8) for step in range(1, BATCH_ENTRIES))
+    return list(takewhile(bool, (_sound(rows, Space.BLOCK, key) or b"" for key in keys)))
+
+
+def _sound(rows: Reader, space: Space, key: bytes) -> bytes | None:
+    return sound_row(ReadOnlyDisk(rows), space, key)
+
+
+def _all_sound(rows: Reader, space: Space) -> list[tuple[bytes, bytes]]:
+    found = rows.scan_unchecked(space, b"", b"\xff" * 49, limit=-1)
+    return [(key, raw) for key, raw, expected in found if checksum(space, key, raw) == expected]
 
 
 def _batches(rows: Reader, lane: int, seqs: range) -> Iterator[list[bytes]]:
@@ -84,10 +128,7 @@ def _batches(rows: Reader, lane: int, seqs: range) -> Iterator[list[bytes]]:
     batch: list[bytes] = []
     size = 0
     for seq in seqs:
-        try:
-            raw = rows.get(Space.ENTRY, place_of(lane, seq))
-        except RottenRow:
-            break
+        raw = _sound(rows, Space.ENTRY, place_of(lane, seq))
         if raw is None or stub_id(raw) is not None:
             break
         batch.append(raw)

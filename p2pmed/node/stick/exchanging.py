@@ -26,21 +26,23 @@ ANSWER_S: Final = 60.0
 
 
 async def exchange(node: Operator, folder: Path) -> dict[str, Any]:
-    """Import the other devices' bundles in ``folder``, then replace this device's.
+    """Import the bundles in ``folder``, then replace this device's.
 
+    Its own is read too: after a restore it may be the only copy of what the lost disk held.
     A bundle that is refused is named in the answer, and holds up no other. Raises as
     ``export_bundle``.
     """
     own = folder / f"p2pmed-{short_id(node.key)[:9]}{SUFFIX}"
     files = await in_thread(lambda: sorted(folder.glob(f"[!.]*{SUFFIX}")))
     taken = []
-    for file in (each for each in files if each != own):
+    for file in files:
         row = {"file": file.name, "entries_new": 0, "whole": False}
         with suppress(ConfigError, DecodeError):
             told = await import_bundle(node, file)
             left_out = told["refusals"] or told["waiting"] or told["halted"]
             row |= {"entries_new": told["entries_new"], "whole": told["complete"] and not left_out}
-        taken.append(row)
+        if file != own or row["entries_new"]:
+            taken.append(row)
     if taken:
         await _answered(node)
     await export_bundle(node, own, known=NOTHING, force=True)
