@@ -37,8 +37,6 @@ MOVED: Final = {
     "medical.equipment": "medical.supply.equipment",
     "medical.waste": "medical.supply.waste",
     "medical.terminology": "medical.care.terminology",
-    "medical.terminology.spelling": "medical.catalogue.spelling",
-    "medical.care.terminology.spelling": "medical.catalogue.spelling",
     "medical.forms": "medical.care.forms",
     "medical.visits": "medical.care.visits",
     "medical.prescriptions": "medical.care.prescriptions",
@@ -158,6 +156,7 @@ MERGED: Final = {
         f"care.prescriptions.{name}": f"supply.medicines.{name}"
         for name in ("alike", "checks", "known", "quantities", "tables", "table_file")
     },
+    "care.terminology.spelling": "catalogue.spelling",
     "record.access.referred": "care.referrals.service",
     "care.surgery.operations": "care.surgery.service",
     "patient.attachments.attachments": "patient.attachments.service",

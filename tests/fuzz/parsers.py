@@ -53,7 +53,8 @@ from p2pmed.medical.care.terminology import packages, spelling
 from p2pmed.medical.care.terminology import resources as terminology
 from p2pmed.medical.care.traditional.typed import read_diagnosis, read_ingredients
 from p2pmed.medical.care.visits import growth, numbers, privacy, typed_words
-from p2pmed.medical.care.visits.resources import problem
+from p2pmed.medical.catalogue import starter as starter_catalogue
+from p2pmed.medical.catalogue.choices import meaning_of
 from p2pmed.medical.exchange.couriers.labels import Label, Reach
 from p2pmed.medical.exchange.epcis import asking, documents, rules
 from p2pmed.medical.exchange.epcis import subscribing as epcis_subscribing
@@ -336,9 +337,9 @@ def _subscription(n: int) -> bytes:
 
 
 def _visit_words(text: str) -> object:
-    tested = typed_words.test_and_result(text), typed_words.is_suspected(text)
+    tested = meaning_of(starter_catalogue(), "test", text), typed_words.is_suspected(text)
     shown = privacy.is_private(text), privacy.shown_danger(text)
-    return tested, shown, problem(text)
+    return tested, shown, meaning_of(starter_catalogue(), "diagnosis", text)
 
 
 def _measured(text: str) -> object:

@@ -6,12 +6,18 @@ rows with those of the county and the clinic, and ``starter()`` the starter rows
 
 ``rows.py`` has the row and its spreadsheet, ``lookup.py`` finds one by name or code, and
 ``suggestions.py`` several by loose words. ``diagnoses.py`` and ``results.py`` say what a typed or
-stored diagnosis or test means.
+stored diagnosis or test means. ``choices.py`` and ``waiting.py`` are for words that wait.
 """
 
 from __future__ import annotations
 
-from p2pmed.medical.catalogue.diagnoses import Certainty, Diagnosis, diagnosis_in, typed_diagnosis
+from p2pmed.medical.catalogue.diagnoses import (
+    Certainty,
+    Diagnosis,
+    diagnosis_in,
+    reasons_in,
+    typed_diagnosis,
+)
 from p2pmed.medical.catalogue.lookup import Catalogue, starter
 from p2pmed.medical.catalogue.results import Result, is_test, result_in, typed_result
 from p2pmed.medical.catalogue.rows import PROBLEMS, Row
@@ -25,6 +31,7 @@ __all__ = [
     "Row",
     "diagnosis_in",
     "is_test",
+    "reasons_in",
     "result_in",
     "starter",
     "typed_diagnosis",

@@ -12,6 +12,7 @@ from p2pmed.medical.catalogue.lookup import Catalogue, spelled, standard_codes, 
 from p2pmed.medical.catalogue.rows import ICD_CODE, PROBLEMS, Row, system_of
 from p2pmed.medical.fhir.display.codes import codings_of
 from p2pmed.medical.fhir.display.parts import objects, plain
+from p2pmed.medical.fhir.reading import own_codes
 from p2pmed.medical.record.typed_fields import ICD_10, TERMINOLOGY
 from p2pmed.values import Discreet, replace
 
@@ -35,6 +36,9 @@ _CHOICE: Final = re.compile(
     rf"(?:(.*?) ?\()?(?:#([a-z0-9._-]*)|((?i:{ICD_CODE})))(?:, ({'|'.join(Certainty)}))?(?(1)\))"
 )
 """A code or a row's id, alone or behind words: ``Gout (M10)``, ``AWD (#cholera, suspected)``."""
+REASON: Final = "29299-5"
+CAUSE_OF_DEATH: Final = "79378-6"
+"""LOINC: the code of an Observation, and the category of a Condition."""
 _OF_A_VISIT: Final = re.compile("Encounter/[0-9a-f]{32}")
 
 
@@ -60,7 +64,7 @@ class Diagnosis(Discreet, kw_only=True):
 
     @property
     def _own_code(self) -> str:
-        code = next(iter(self.codes), "")
+        code = next((each for each in self.codes if system_of(each) == ICD_10), "")
         return "" if self.row and self.row.code == code else code
 
     def counts_as(self, language: str = "en") -> str:
@@ -73,8 +77,17 @@ class Diagnosis(Discreet, kw_only=True):
         """The words and the code, as FHIR."""
         if not self.codes or (self.words and not self._own_code):
             return catalogue.concept(self.row, self.words)
-        coding = {"coding": [{"system": ICD_10, "code": self.codes[0]}]}
+        coding = {"coding": [{"system": ICD_10, "code": self._own_code or self.codes[0]}]}
         return coding | {"text": self.words} if self.words else coding
+
+    def as_reason(self, catalogue: Catalogue) -> dict[str, Any]:
+        """The same for a visit's reason, which has no field for a certainty."""
+        is_denied = self.certainty is Certainty.RULED_OUT
+        return (
+            catalogue.concept(catalogue.rows["other"], self.words)
+            if is_denied
+            else self.concept(catalogue)
+        )
 
     @property
     def status(self) -> dict[str, Any] | None:
@@ -111,8 +124,10 @@ def diagnosis_in(catalogue: Catalogue, members: Mapping[str, Any]) -> Diagnosis:
     concept = members.get("code")
     row, codes = catalogue.row_in(concept, PROBLEMS), tuple(standard_codes(concept))
     found = Diagnosis(words=words_of(concept), row=row, codes=codes)
-    if found.waits:
-        found = _named(catalogue, found.words)
+    if (named := _named(catalogue, found.words)).row and named.row is row:
+        found = replace(found, certainty=named.certainty)
+    elif found.waits:
+        found = named
     if ICD_10 not in map(system_of, codes):
         found = replace(found, codes=tuple(dict.fromkeys((*_codes(found.row), *codes))))
     visits = (plain(each.get("reference")) for each in objects([members.get("encounter")]))
@@ -123,6 +138,15 @@ def diagnosis_in(catalogue: Catalogue, members: Mapping[str, Any]) -> Diagnosis:
         if said and (said != "confirmed" or coding.get("userSelected") or not is_default):
             return replace(found, certainty=said)
     return found
+
+
+def reasons_in(catalogue: Catalogue, members: Mapping[str, Any]) -> list[Diagnosis]:
+    """Why somebody came, by an Encounter or by the Observation that holds a restricted reason."""
+    concepts = objects(members.get("reasonCode"))
+    if REASON in own_codes(members):
+        concepts = [members.get("valueCodeableConcept") or {"text": members.get("valueString")}]
+    found = (diagnosis_in(catalogue, {"code": each}) for each in concepts)
+    return [each for each in found if each.waits or each.certainty is not Certainty.RULED_OUT]
 
 
 def _codes(row: Row | None) -> tuple[str, ...]:

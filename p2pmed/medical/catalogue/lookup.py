@@ -11,7 +11,7 @@ from typing import Any, Final
 
 import msgspec
 
-from p2pmed.medical.catalogue.rows import OWN, Row, row_of, system_of
+from p2pmed.medical.catalogue.rows import LANGUAGES, OWN, Row, row_of, system_of
 from p2pmed.medical.catalogue.suggestions import Index
 from p2pmed.medical.fhir.display.codes import codings_of, concept_text
 from p2pmed.medical.fhir.display.parts import plain
@@ -56,22 +56,22 @@ def words_of(concept: Any) -> str:
 class Catalogue:
     """Rows by id, name and code. A later row extends an earlier one of its id."""
 
-    def __init__(self, rows: Iterable[Row]) -> None:
-        self.rows: dict[str, Row] = {}
-        for row in rows:
+    def __init__(self, rows: Iterable[Row], base: Catalogue | None = None) -> None:
+        self.rows: dict[str, Row] = dict(base.rows) if base else {}
+        self._names: dict[str, tuple[str, ...]] = dict(base._names) if base else {}
+        self._codes: dict[str, str] = dict(base._codes) if base else {}
+        self._also: dict[str, str] = dict(base._also) if base else {}
+        for row in (each for each in rows if each.every_name or each.id in self.rows):
             self.rows[row.id] = _extended(self.rows[row.id], row) if row.id in self.rows else row
-        self._names: dict[str, list[Row]] = {}
-        self._codes: dict[str, Row] = {}
-        self._also: dict[str, Row] = {}
-        for row in self.rows.values():
-            for key in set(map(_key, row.every_name)) - {""}:
-                self._names.setdefault(key, []).append(row)
-            self._codes.setdefault(row.code.replace(".", ""), row)
-            self._also |= {code.replace(".", ""): row for code in row.also}
+            for key in filter(None, map(_key, row.every_name)):
+                if row.id not in (held := self._names.get(key, ())):
+                    self._names[key] = (*held, row.id)
+            self._codes.setdefault(row.code.replace(".", ""), row.id)
+            self._also |= {code.replace(".", ""): row.id for code in row.also}
 
     def extended(self, rows: Iterable[Row]) -> Catalogue:
         """A catalogue with further rows."""
-        return Catalogue((*self.rows.values(), *rows))
+        return Catalogue(rows, self)
 
     def of(self, *kinds: str) -> list[Row]:
         """The rows of some kinds."""
@@ -80,8 +80,8 @@ class Catalogue:
     def called(self, text: str, kinds: Collection[str]) -> list[Row]:
         """All rows of which ``text`` is exactly a name."""
         key = _key(text)
-        rows = self._names.get(key) or self._names.get(re.sub(r"[1-9]\d?", "#", key), ())
-        return [row for row in rows if row.kind in kinds]
+        ids = self._names.get(key) or self._names.get(re.sub(r"[1-9]\d?", "#", key), ())
+        return [self.rows[each] for each in ids if self.rows[each].kind in kinds]
 
     def named(self, text: str, kinds: Collection[str]) -> Row | None:
         """The row of which ``text`` is exactly a name, if there is only one."""
@@ -91,10 +91,12 @@ class Catalogue:
     def by_code(self, code: str) -> Row | None:
         """The first row with a standard code, or else the narrowest that includes it."""
         bare = code.replace(".", "")
-        if bare and (row := self._codes.get(bare) or self._also.get(bare)):
-            return row
+        if bare and (found := self._codes.get(bare) or self._also.get(bare)):
+            return self.rows[found]
         wider = range(len(bare) - 1, 2, -1) if system_of(code) == ICD_10 else ()
-        return next(filter(None, (self._also.get(bare[:length]) for length in wider)), None)
+        return next(
+            (self.rows[self._also[bare[:n]]] for n in wider if bare[:n] in self._also), None
+        )
 
     def row_in(self, concept: Any, kinds: Collection[str]) -> Row | None:
         """The row of a FHIR concept: by its codes, or by a name that they do not contradict."""
@@ -110,7 +112,9 @@ class Catalogue:
         """A FHIR concept with the writer's words, and the row's codes if there is a row."""
         if row is None:
             return {"text": words}
-        display = {} if words == row.name() else {"display": row.name()}
+        is_plain = row in self.called(words, [row.kind]) or spelled(row.name()) in spelled(words)
+        # Timelines show such a name beside the words.
+        display = {} if is_plain else {"display": row.name(), "userSelected": True}
         system, first = system_of(row.code), starter().by_code(row.code)
         codings = [{"system": system, "code": row.code, **display}] if system else []
         if first is None or first.id != row.id:  # the standard code alone does not tell the row
@@ -130,8 +134,10 @@ class Catalogue:
 
 def _extended(row: Row, by: Row) -> Row:
     said = {name: value for name, value in msgspec.structs.asdict(by).items() if value}
-    names = tuple(dict.fromkeys((*row.every_name, *by.names)))  # older records have the old names
-    return msgspec.structs.replace(row, **said | {"names": names, "kind": row.kind})
+    renamed = (getattr(row, each) for each in LANGUAGES if each in said)
+    names = tuple(filter(None, dict.fromkeys((*row.names, *renamed, *by.names))))
+    kept = {"names": names, "also": (*row.also, *by.also), "code": row.code or by.code}
+    return msgspec.structs.replace(row, **said | kept | {"kind": row.kind})
 
 
 @cache

@@ -47,7 +47,7 @@ class Result(Discreet, kw_only=True):
     def waits(self) -> bool:
         """Whether nobody has said which test it is, or what its result counts as."""
         if self.row is None:
-            return not self.codes
+            return not self.codes or self.answer is not None  # it may be one that is counted
         is_asked = bool(self.said and (self.row.results or self.row.units))
         return is_asked and self.answer is None and self.value is None
 
@@ -91,14 +91,18 @@ def typed_result(catalogue: Catalogue, text: str) -> Result:
     words, row = _chosen(catalogue, name or text, TESTS)
     if (row := row or catalogue.named(words, TESTS)) or said:
         return _result(catalogue, Result(words=words, said=said if name else "", row=row))
+    unknown = Result(words=words)
     for cut in range(min(len(text), NAME_CHARS_MAX), 0, -1):
         if re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9]|-.", text[cut - 1 : cut + 1]):
             continue
-        if row := catalogue.named(text[:cut], TESTS):
-            parts = Result(words=text[:cut].strip(), said=text[cut:].strip(" :："), row=row)
-            if (found := _result(catalogue, parts)).answer or found.value is not None:
+        name, said = text[:cut].strip(), text[cut:].strip(" :：")
+        if row := catalogue.named(name, TESTS):
+            found = _result(catalogue, Result(words=name, said=said, row=row))
+            if found.answer or found.value is not None or said[:1].isdecimal():
                 return found
-    return Result(words=words)
+        elif text[cut - 1] in " :：" and catalogue.called(said, ("result",)):
+            unknown = Result(words=name.rstrip(":："), said=said)
+    return unknown
 
 
 def result_in(catalogue: Catalogue, members: Mapping[str, Any]) -> Result:

@@ -23,8 +23,9 @@ _SHAPES: Final = {ICD_10: ICD_CODE, LOINC: "(?:LA)?[0-9]{1,7}-[0-9]", SNOMED_CT:
 _NUMBER: Final = r"[0-9]{1,9}(\.[0-9]{1,9})?"
 
 RowKind: TypeAlias = Literal[
-    "illness", "complaint", "outcome", "test", "result", "certainty", "allergen", "service"
+    "illness", "complaint", "outcome", "test", "result", "certainty", "allergen", "service", "item"
 ]
+"""An ``item`` ties an insurer's item to the row or medicine that it is ``about``."""
 Id = Annotated[str, Meta(pattern=r"^[a-z0-9][a-z0-9._-]{0,63}\Z")]
 Name = Annotated[str, Meta(max_length=160)]
 Names = Annotated[tuple[Name, ...], Meta(max_length=64)]

@@ -130,7 +130,8 @@ def choose(*, close: Iterable[str] = (), leave_open: Iterable[str] = ()) -> None
 def secret_of(text: str, codes: Iterable[str] = ()) -> Category | None:
     """The closed category in which ``text`` belongs; ``None`` if it names no secret.
 
-    ``codes`` are of ICD-10, LOINC or SNOMED CT; the first two are also found in the text.
+    ``codes`` are of ICD-10, LOINC or SNOMED CT; the first two are also found in the text. A
+    category among them, as a row of the catalogue names it, counts as a code of it.
     """
     return _judged([text], codes, medicines=False)
 
@@ -294,7 +295,7 @@ def _coded(codes: set[str]) -> Category | None:
     for category, beginnings in lists.CODES.items() if codes else ():
         if any(code.startswith(_split(beginnings)) for code in codes):
             return category
-        if not codes.isdisjoint(_split(lists.SNOMED[category])):
+        if category.name in codes or not codes.isdisjoint(_split(lists.SNOMED[category])):
             return category
     return None
 

@@ -181,7 +181,7 @@ class ClinicLanguage(Language):
     @cached_property
     def _english(self) -> dict[str, str]:
         """Usual complaints by their translation, unless two have the same."""
-        every = {words for several in usual().complaints.values() for words, _, _ in several}
+        every = usual().complaints
         said = [self._complaint(words) for words in every]
         pairs = zip(said, every, strict=True)
         return {own: words for own, words in pairs if said.count(own) == 1 and own not in every}

@@ -138,6 +138,7 @@ def add_today(site: Site, saved: Saved) -> None:
             brought=site.node.phones.count(),
             recalled=[each for each in recalled_here(site.node) if each.reached < each.given],
             signals=await _signals(site),
+            uncoded=await _uncoded(site),
             wrong_answers=await _wrong_answers(site),
             **await _of_trials(site),
             handle=site.handles.handle,
@@ -336,6 +337,12 @@ async def _of_trials(site: Site) -> dict[str, Any]:
         "unreported": [each for each in found if each.must_report],
         "closed_links": list({e.patient: e for e in found if e.has_closed_link}.values()),
     }
+
+
+async def _uncoded(site: Site) -> int:
+    if all(each.name != "reports" for each in site.functions) or not site.node.desk.reads_records():
+        return 0
+    return await site.node.reports.count_uncoded(patience_s=0.1)
 
 
 async def _signals(site: Site) -> object:

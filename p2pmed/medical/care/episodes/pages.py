@@ -12,6 +12,7 @@ from p2pmed.errors import Invalid, P2pmedError
 from p2pmed.medical.care.episodes.answers import EpisodeEnded
 from p2pmed.medical.care.episodes.resources import Loss
 from p2pmed.medical.clinic_time import today
+from p2pmed.medical.pages.counts_as import with_choice
 from p2pmed.medical.pages.today import choice, picked_day
 from p2pmed.medical.patient.chart import Ended, could_bear
 from p2pmed.web.pages.site import Site
@@ -48,6 +49,15 @@ async def _end(site: Site, patient: bytes, typed: Mapping[str, str]) -> EpisodeE
     episodes = site.node.episodes
     if "cure" in typed:
         return await episodes.cure(patient, get("cure"))
+    if "diagnosis" in typed:
+        form, catalogue = (
+            {name: [value] for name, value in typed.items()},
+            site.node.codes.catalogue(),
+        )
+        await episodes.death(
+            patient, with_choice(catalogue, form, "diagnosis", get("diagnosis"))[0]
+        )
+        return None
     if "stop" in typed:
         return await episodes.stop(patient, get("stop"), why=get("why"))
     if "change" in typed:

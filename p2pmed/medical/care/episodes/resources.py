@@ -6,13 +6,18 @@ from collections.abc import Sequence
 from enum import StrEnum
 from typing import Any, Final
 
+from p2pmed.medical.catalogue import Catalogue, Diagnosis
+from p2pmed.medical.catalogue.diagnoses import CAUSE_OF_DEATH
+from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.display.parts import objects
+from p2pmed.medical.fhir.labels import meta_of
 from p2pmed.medical.patient.chart import Item
 from p2pmed.medical.patient.chart.family import RELATIVE, ROLES
 from p2pmed.medical.patient.chart.medicines import dosages_of
 from p2pmed.medical.patient.chart.sources import ENDS
 from p2pmed.medical.record.typed_fields import (
     ICD_10,
+    LOINC,
     TERMINOLOGY,
     Coding,
     concept,
@@ -105,6 +110,20 @@ def outcome(mother: bytes, day: str, today: str, loss: Loss | None = None) -> by
         subject=reference(mother),
         onsetDateTime=day,
         recordedDate=today,
+    )
+
+
+def cause_of_death(patient: bytes, day: str, cause: Diagnosis, catalogue: Catalogue) -> bytes:
+    """A diagnosis on the day of death: it is a case too, if nobody had recorded the illness."""
+    return fhir_json(
+        resourceType="Condition",
+        meta=meta_of(Category(cause.row.secret)) if cause.row and cause.row.secret else None,
+        clinicalStatus=concept(Coding("active", TERMINOLOGY + "condition-clinical")),
+        verificationStatus=cause.status,
+        category=[concept(Coding(CAUSE_OF_DEATH, LOINC, "Cause of death"))],
+        code=cause.concept(catalogue),
+        subject=reference(patient),
+        recordedDate=day,
     )
 
 

@@ -9,6 +9,7 @@ from collections.abc import Callable, Sequence
 from datetime import date
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
+from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import Conflict, Denied, Invalid, NotFound, P2pmedError
 from p2pmed.functions.asked import Day, Patient, When
 from p2pmed.functions.finding import day_text
@@ -24,6 +25,7 @@ from p2pmed.medical.care.prescriptions.fhir import REQUEST, SYSTEM
 from p2pmed.medical.care.visits.danger import find_danger
 from p2pmed.medical.care.visits.numbers import read_numbers
 from p2pmed.medical.care.visits.resources import About, numbers
+from p2pmed.medical.catalogue import diagnosis_in, typed_diagnosis
 from p2pmed.medical.clinic_time import local_time, today
 from p2pmed.medical.fhir.display.parts import objects
 from p2pmed.medical.fhir.display.stored import describe_person
@@ -179,6 +181,30 @@ class Episodes:
         receipt = (await written.write())[0]
         stay = await self._node.closing.close_pregnancies(mother, written.filed)
         return EpisodeEnded(receipt=receipt, ended=("Pregnancy",), still_read=stay)
+
+    @act(CARE, example="3f2a Cholera")
+    async def death(
+        self,
+        patient: Patient,
+        cause: Annotated[str, Says(help="as a diagnosis is written", limit=200)],
+    ) -> Receipt:
+        """Record what a patient died of. Outbreaks count a death only by this."""
+        charts, written = self._node.charts, Together(self._node, patient)
+        chart = await charts.read(patient)
+        if not chart.died or not cause.strip():
+            raise Invalid(
+                say("record the death first, and then name its cause"),
+                hint="`p2pmed patient correct --died`",
+            )
+        known = (
+            diagnosis_in(chart.catalogue, e.resource)
+            for e in chart.problems.items
+            if e.name == cause
+        )
+        meant = next(known, typed_diagnosis(chart.catalogue, cause))
+        day = day_text(await charts.lived_day(patient, None, or_last=True))
+        written.add(fhir.cause_of_death(patient, day, meant, chart.catalogue))
+        return (await written.write())[0]
 
     def _moment(self, at_ms: int | None) -> str:
         """As FHIR writes it; a day that was typed without an hour stays a day."""

@@ -32,6 +32,9 @@ SURVEY: Final = {
         {"system": "http://terminology.hl7.org/CodeSystem/observation-category", "code": "survey"}
     ]
 }
+DATES: Final = ("recordedDate", "authoredOn", "dateAsserted", "recorded")
+EVENTS: Final = ("effective", "performed", "occurrence")
+"""Elements that get the time of the form, unless an answer fills them."""
 SUBJECTS: Final = ("subject", "patient", "for")
 """By which element a resource names its patient."""
 
@@ -211,6 +214,12 @@ def _defined(asked: Asked, extension: Extension, response: Mapping[str, Any]) ->
         own = each.item.definition.partition("#")[2]
         if each.answers and own in _paths(each.item, kind):
             _place(made, kind, own, [_measured(each.item, answer) for answer in each.answers])
+    if dated := next((name for name in DATES if spellings(kind, name)), ""):
+        made.setdefault(dated, response["authored"])
+    elif event := next((name for name in EVENTS if spellings(kind, name)), ""):
+        has_time = any(spelling == f"{event}DateTime" for spelling, *_ in spellings(kind, event))
+        if has_time and not any(name.startswith(event) for name in made):
+            made[f"{event}DateTime"] = response["authored"]
     return made
 
 

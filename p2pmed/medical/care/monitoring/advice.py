@@ -6,7 +6,6 @@ advice unsafe, the line says whom to ask instead.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator, Sequence
 from datetime import date, timedelta
 from typing import Final
@@ -14,6 +13,7 @@ from typing import Final
 from p2pmed.medical.care.monitoring.answers import AdviceLine
 from p2pmed.medical.care.monitoring.thresholds import HEART_FAILURE, Illness
 from p2pmed.medical.care.monitoring.unwell import is_unwell
+from p2pmed.medical.catalogue import diagnosis_in
 from p2pmed.medical.fhir.reading import status_of
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.fhir.secrecy import names_any
@@ -41,67 +41,30 @@ FILTRATION: Final = 60
 
 OWN_DIET: Final = Illness(
     (
-        "N17",
-        "N18",
-        "N19",
-        "I12",
-        "I13",
-        "Z99.2",
-        "E87.5",
-        "E87.1",
-        "E4",
-        "K74",
-        "K90",
-        "R64",
+        *("N0", "N1", "N2", "I12", "I13", "Z99.2", "E87.5", "E87.1", "E4", "K74", "K90", "R64"),
         *(f"E1{e}.2" for e in range(5)),
-    ),
-    ("709044004", "431855005", "431856006", "433144002", "431857002", "46177005"),
-    "kidney,renal,nephro*,ckd,dialysis,malnutrition,wasting,kwashiorkor,marasmus,cirrhosis,coeliac,celiac,"
-    "肾,营养不良,肝硬化,الكلى,كلوي,سوء التغذية,renale",
+    )
 )
 """More fruit, less salt or less energy can harm these."""
 HEART: Final = Illness(
-    ("I2", "I35", "I42", "I48", "I27", "I6", "I71", "O1", "O2", "O4", "O6"),
-    ("53741008", "22298006", "414545008", "49436004", "230690007"),
-    "angina,heart attack,infarct*,coronary,heart disease,stroke,chest pain,fracture,broken,"
-    "pulmonary hypertension,aneurysm,aortic stenosis,cardiomyopath*,placenta pr*,"
-    "preeclampsia,pre eclampsia,eclampsia,冠心病,胸痛,心梗,中风,骨折,ذبحة,جلطة",
+    (
+        *("I2", "I35", "I42", "I48", "I51", "I6", "I71", "O1", "O2", "O4", "O6", "R07.4", "T14.2"),
+        *(f"S{e}2" for e in range(10)),
+    )
 )
-"""Effort is agreed with a clinician first."""
+"""With fractures: effort is agreed with a clinician first."""
 FRAIL: Final = Illness(
-    ("G81", "G82", "R26", "R29.6", "Z99.3", "Z74.0", "L97", "E10.5", "E11.5", "E14.5"),
-    (),
-    "paraplegi*,tetraplegi*,quadriplegi*,hemiplegi*,wheelchair,bedridden,falls,foot ulcer,"
-    "diabetic foot,截瘫,偏瘫,卧床,跌倒,糖尿病足,شلل",
+    ("G81", "G82", "R26", "R29.6", "Z99.3", "Z74.0", "L97", "E10.5", "E11.5", "E14.5")
 )
 """Brisk movement is not possible, or risks a fall or a wound."""
-GUT: Final = Illness(
-    ("R13", "Z93.1", "Z93.2", "Z93.3", "K56"),
-    (),
-    "dysphagi*,colostom*,ileostom*,gastrostom*,feeding tube,bowel obstruction,吞咽困难,造口,肠梗阻",
-)
+GUT: Final = Illness(("R13", "Z93.1", "Z93.2", "Z93.3", "K56"))
 """Ordinary fruit and vegetables may choke or block."""
-EATING: Final = Illness(
-    ("F50",), (), "anorexia,anorexie,bulimi*,boulimi*,eating disorder,厌食,贪食,进食障碍"
-)
+EATING: Final = Illness(("F50",))
 """Advice to eat less of something, or to move more, feeds the illness."""
-DIABETES: Final = Illness(
-    ("E10", "E11", "E12", "E13", "E14", "O24"),
-    ("44054006", "46635009", "73211009"),
-    "diabet*,糖尿病,السكري",
-)
-HYPERTENSION: Final = Illness(
-    ("I10", "I11", "I15"),
-    ("38341003", "59621000"),
-    "hypertensi*,hipertension,high blood pressure,高血压,ضغط الدم",
-)
-_PLAIN: Final = re.compile(
-    r"(?:(?:essential|primary|type [12]) )?"
-    r"(?:hypertension|high blood pressure|diabetes(?: mellitus)?)"
-    r"(?:,? type [12])?|(?:原发性)?高血压病?|(?:[12]型)?糖尿病|hipertensi[oó]n|diabète|السكري",
-    re.IGNORECASE,
-)
-"""The whole name counts: the advice knows neither pulmonary hypertension nor a diabetic's eyes."""
+DIABETES: Final = Illness(("E10", "E11", "E12", "E13", "E14", "O24"))
+HYPERTENSION: Final = Illness(("I10", "I11", "I15"))
+PLAIN: Final = Illness(("I10", "E10.9", "E11.9", "E14.9"))
+"""The advice knows these without their complications."""
 DIET_MEDICINES: Final = (
     "warfarin*,coumadin*,marevan,jantoven,acenocoumarol,acenocumarol,sintrom,phenprocoumon,"
     "fluindione,spironolacton*,espironolactona,aldactone,eplerenone,amilorid*,triamterene,lithium,"
@@ -183,14 +146,20 @@ def needs_asking(chart: Chart, records: Sequence[Source], today: date) -> bool:
     done = (e for _, e in records if e.get("resourceType") == "Procedure")
     is_operated = any(status_of(e) == "completed" and occurred_day(e) >= since for e in done)
     has_weak_kidneys = kidneys is not None and kidneys.value < FILTRATION
-    return is_operated or has_weak_kidneys or is_unwell(records, chart.age, today, HEART)
+    return (
+        is_operated
+        or has_weak_kidneys
+        or is_unwell(records, chart.age, today, HEART, chart.catalogue)
+    )
 
 
 def advice_for(chart: Chart, *, alarmed: bool = False) -> Iterator[AdviceLine]:
     """By topic. ``alarmed``: a reading waits for somebody today, or ``needs_asking``."""
     if chart.died:
         return
-    age = chart.age
+    # An illness without a code may be any of those that make the general advice unsafe.
+    meant = (diagnosis_in(chart.catalogue, each.resource) for each in chart.problems.items)
+    age, alarmed = chart.age, alarmed or any(each.waits or not each.codes for each in meant)
     for topic in (FOOD, MOVEMENT, SLEEP):
         fitting = [
             (each.text, each.source)
@@ -226,16 +195,20 @@ def unchecked(chart: Chart) -> tuple[str, ...]:
     """The illnesses and medicines of which the advice knows nothing: it may not fit them."""
     if chart.died:
         return ()
-    known = (OWN_DIET, HEART, HEART_FAILURE, FRAIL, GUT, EATING)
-    others = (e.name for e in chart.problems.items if not any(i.is_in(e.resource) for i in known))
-    illnesses = (each for each in others if not _PLAIN.fullmatch(each))
+    known = (OWN_DIET, HEART, HEART_FAILURE, FRAIL, GUT, EATING, PLAIN)
+    items, catalogue = chart.problems.items, chart.catalogue
+    illnesses = (e.name for e in items if not any(i.is_in(e.resource, catalogue) for i in known))
     heeded = f"{DIET_MEDICINES},{LOWER_SUGAR}"
     medicines = (each.name for each in chart.medicines.items if not names_any(each.name, heeded))
     return tuple(dict.fromkeys((*illnesses, *medicines)))
 
 
 def _has(chart: Chart, *illnesses: Illness) -> bool:
-    return any(each.is_in(item.resource) for item in chart.problems.items for each in illnesses)
+    return any(
+        each.is_in(item.resource, chart.catalogue)
+        for item in chart.problems.items
+        for each in illnesses
+    )
 
 
 def _takes(chart: Chart, medicines: str) -> bool:

@@ -469,7 +469,7 @@ def _summary(rows: Mapping[str, Sequence[Any]]) -> Iterator[tuple[Any, ...]]:
 
 HOME: Final = View(
     name="home",
-    version=8,
+    version=9,
     tables={"home_fact": "fact BLOB", "home_listed": "day INT"},
     record=_facts,
     summary=_summary,

@@ -10,8 +10,7 @@ from decimal import Decimal
 from enum import StrEnum
 from typing import Any, Final, Literal
 
-from p2pmed.medical.fhir.display.codes import codes_in, concept_text
-from p2pmed.medical.fhir.secrecy import names_any
+from p2pmed.medical.catalogue import Catalogue, Certainty, diagnosis_in, starter
 from p2pmed.sentences import say
 from p2pmed.values import Value, field
 
@@ -32,26 +31,22 @@ class Urgency(StrEnum):
 
 
 class Illness(Value):
-    """An illness, by the beginnings of its ICD-10 codes, its SNOMED CT codes, and its names."""
+    """Illnesses, by the beginnings of their ICD-10 codes and by their SNOMED CT codes."""
 
     icd: tuple[str, ...]
-    snomed: tuple[str, ...]
-    names: str
+    snomed: tuple[str, ...] = ()
 
-    def is_in(self, condition: Mapping[str, Any]) -> bool:
-        """Whether a FHIR Condition names it."""
-        code = condition.get("code")
-        coded = any(each.startswith(self.icd) or each in self.snomed for each in codes_in(code))
-        return coded or names_any(concept_text(code), self.names)
+    def has(self, codes: tuple[str, ...]) -> bool:
+        """Whether one of some codes is among them."""
+        return any(each.startswith(self.icd) or each in self.snomed for each in codes)
+
+    def is_in(self, condition: Mapping[str, Any], catalogue: Catalogue | None = None) -> bool:
+        """Whether a FHIR Condition is one of them."""
+        meant = diagnosis_in(catalogue or starter(), condition)
+        return meant.certainty is not Certainty.RULED_OUT and self.has(meant.codes)
 
 
-HEART_FAILURE: Final = Illness(
-    ("I50", "I11.0", "I13.0", "I13.2"),
-    ("84114007", "42343007", "88805009"),
-    "heart failure,cardiac failure,chf,ccf,hfref,hfpef,心力衰竭,心衰,心功能不全,"
-    "قصور القلب,فشل القلب,"
-    "insuffisance cardiaque,insuficiencia cardiaca",
-)
+HEART_FAILURE: Final = Illness(("I50", "I11.0", "I13.0", "I13.2"))
 
 
 class Threshold(Value, kw_only=True):

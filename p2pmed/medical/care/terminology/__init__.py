@@ -3,7 +3,8 @@
 ``packages.py`` reads FHIR packages and single resources, ``loading.py`` puts them into the device's
 library (``rows.py``), which is public data and no part of the ledger. ``finding.py`` finds codes by
 words, by the spelling that ``spelling.py`` gives both; ``sets.py`` works out value sets, and
-``asking.py`` what a code means. ``service.py`` is ``node.codes``.
+``asking.py`` what a code means. ``service.py`` is ``node.codes``; ``extending.py`` and ``rules.py``
+add a county's rows and a clinic's names to ``medical/catalogue``.
 
 Another function finds codes by ``await node.codes.find("fever", within="icd-10")``; a form or a
 record keeps the words that a person typed beside the code that they chose.
@@ -42,9 +43,10 @@ __all__ = [
 
 FUNCTION: Final = Function(
     name="codes",
-    help="code systems: find, look up, translate",
+    help="the catalogue; code systems: find, look up, translate",
     service="p2pmed.medical.care.terminology.service:Terminology",
     attribute="terminology",
     aliases=("codes",),
+    kinds=("p2pmed.medical.care.terminology.rules",),
     pages=("p2pmed.medical.care.terminology.pages:add_codes",),
 )

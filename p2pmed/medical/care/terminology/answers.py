@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 from p2pmed.errors import Invalid, NotFound
+from p2pmed.functions.answers import Written
+from p2pmed.functions.table_files import LeftOut
+from p2pmed.medical.catalogue import Row
 from p2pmed.values import Moment, Value
 
 __all__ = [
@@ -170,3 +173,16 @@ class Translated(Value, kw_only=True):
 
     result: bool
     matches: tuple[Translation, ...]
+
+
+class CatalogueRows(Value, kw_only=True):
+    """Rows of the catalogue."""
+
+    rows: tuple[Row, ...]
+
+
+class PublishedRows(Written, kw_only=True):
+    """Rows that were added to the catalogue."""
+
+    rows: int
+    left_out: LeftOut

@@ -11,6 +11,7 @@ from typing import Final
 from aiohttp import web
 
 from p2pmed.errors import ConfigError
+from p2pmed.medical.pages.counts_as import box
 from p2pmed.medical.record.typed_fields import ICD_10
 from p2pmed.web.pages.site import Site
 
@@ -30,7 +31,15 @@ def add_codes(site: Site) -> None:
             codes = ()
         return web.json_response([f"{each.name or each.display} ({each.code})" for each in codes])
 
+    async def counts_as(request: web.Request) -> web.StreamResponse:
+        posted = await request.post()
+        form = {name: [str(each) for each in posted.getall(name)] for name in posted}
+        kind, words = (str(posted.get(name, ""))[:2_000] for name in ("kind", "words"))
+        shown = await box(site, site.language(request), form, kind, words.strip())
+        return site.show(request, "counts-as.html", box=shown)
+
     async def acts(request: web.Request) -> web.StreamResponse:
         raise web.HTTPSeeOther("/acts#f-codes")
 
     site.add("/codes", acts, changes=found, does="")
+    site.add("/codes/counts-as", acts, changes=counts_as, does="")

@@ -26,6 +26,7 @@ from p2pmed.medical.care.terminology.answers import (
     Validated,
 )
 from p2pmed.medical.care.terminology.asking import PAGE_MAX, expand, look_up, translate, validate
+from p2pmed.medical.care.terminology.extending import LocalCatalogue
 from p2pmed.medical.care.terminology.finding import find_codes
 from p2pmed.medical.care.terminology.loading import put, remove, works
 from p2pmed.medical.care.terminology.packages import (
@@ -46,9 +47,9 @@ from p2pmed.medical.care.terminology.resources import (
 )
 from p2pmed.medical.care.terminology.rows import Work
 from p2pmed.medical.care.terminology.sets import find_work, given_set, system_of
-from p2pmed.medical.catalogue import Catalogue, starter
 from p2pmed.medical.fhir.display.codes import codings_of, concept_text
 from p2pmed.medical.fhir.display.parts import plain
+from p2pmed.medical.parts import delegate
 from p2pmed.sentences import sentence_of
 from p2pmed.values import Moment
 
@@ -67,10 +68,14 @@ class Terminology:
 
     def __init__(self, desk: Desk) -> None:
         self._desk = desk
+        self._local = LocalCatalogue(desk)
 
-    def catalogue(self) -> Catalogue:
-        """The catalogue that holds at this place."""
-        return starter()
+    catalogue = delegate("_local", LocalCatalogue.catalogue)
+    searchable = delegate("_local", LocalCatalogue.searchable)
+    rows = delegate("_local", LocalCatalogue.rows)
+    publish = delegate("_local", LocalCatalogue.publish)
+    wording = delegate("_local", LocalCatalogue.wording)
+    define = delegate("_local", LocalCatalogue.define)
 
     @act(ADMINISTRATOR, example="/media/stick/icd-10.tgz", words=words.loaded, does="Save")
     async def load(

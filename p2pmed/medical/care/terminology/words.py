@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from p2pmed.functions.columns import columns
+from p2pmed.functions.columns import columns, verdict_lines
+from p2pmed.functions.table_files import left_out_lines
 from p2pmed.sentences import say
 
 
@@ -98,3 +99,21 @@ def translated(answer: Mapping[str, Any]) -> list[str]:
         for row in answer["matches"]
     ]
     return columns(rows, empty=say("no map has it"))
+
+
+def rows(answer: Mapping[str, Any]) -> list[str]:
+    """A line for each row, and then where they are from."""
+    found, facts = answer["rows"], ("days", "notify", "secret", "confirmed_by")
+    lines = [
+        (e["id"], e["kind"], e["code"], e["en"], " ".join(f"{n}={e[n]}" for n in facts if e[n]))
+        for e in found
+    ]
+    credits = dict.fromkeys(f"{each['source']}; {each['licence']}".strip("; ") for each in found)
+    if not all(each["confirmed_by"] for each in found):
+        credits[say("A row that names no clinician is unconfirmed.")] = None
+    return [*columns(lines, empty=say("the catalogue has no such row")), *credits]
+
+
+def published(answer: Mapping[str, Any]) -> list[str]:
+    """The verdict, and what of the spreadsheet was not read."""
+    return [*verdict_lines(answer), *left_out_lines(answer["left_out"])]

@@ -8,16 +8,14 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from datetime import date, timedelta
-from typing import Final
 
 from p2pmed.medical.care.traditional.rules import Ingredient
 from p2pmed.medical.care.traditional.typed import Diagnosis, line_of
 from p2pmed.medical.care.visits import About, is_suspected
+from p2pmed.medical.catalogue.waiting import TRADITIONAL
 from p2pmed.medical.fhir.labels import meta_of
 from p2pmed.medical.fhir.secrecy import secret_of
 from p2pmed.medical.record.typed_fields import TERMINOLOGY, Coding, concept, fhir_json, reference
-
-TRADITIONAL: Final = "urn:p2pmed:traditional"
 
 
 def condition(about: About, diagnosis: Diagnosis) -> bytes:

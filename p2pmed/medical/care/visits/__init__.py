@@ -43,6 +43,7 @@ FUNCTION: Final = Function(
     needs=(
         "charts",
         "closing",
+        "codes",
         "drugs",
         "erasure",
         "linking",

@@ -9,6 +9,7 @@ from p2pmed.functions.answers import Written
 from p2pmed.medical.care.visits.danger import Danger
 from p2pmed.medical.care.visits.numbers import Question
 from p2pmed.medical.care.visits.usual import Level
+from p2pmed.medical.catalogue.choices import Meaning
 from p2pmed.medical.patient.closing.answers import StillRead
 from p2pmed.medical.supply.medicines.wishes import Wish
 from p2pmed.values import Discreet, Moment
@@ -106,6 +107,8 @@ class Recorded(Written, Discreet, kw_only=True):
     """The id of the visit's FHIR Encounter."""
     still_read: tuple[StillRead, ...] = ()
     """Entries that stay open, and speak for a pregnancy whose end was just closed."""
+    counts_as: tuple[Meaning, ...] = ()
+    """Each reason, diagnosis and test with what it counts as; or what it may, while it waits."""
 
 
 class VisitEntry(Discreet, kw_only=True):

@@ -18,6 +18,7 @@ from p2pmed.errors import InvalidTransaction
 from p2pmed.functions.finding import day_of
 from p2pmed.medical.care.visits.privacy import is_private
 from p2pmed.medical.care.visits.usual import usual
+from p2pmed.medical.catalogue import result_in, starter
 from p2pmed.medical.fhir.display import describe
 from p2pmed.medical.fhir.display.codes import codes_in, concept_text
 from p2pmed.medical.fhir.display.parts import objects, plain
@@ -241,12 +242,9 @@ def _observation(members: Members) -> Read:
         yield What.PERIOD, {"until": _day(plain(members.get("valueDateTime")))}
     if SIGN in own_codes(members):
         yield What.SIGN, {"text": plain(members.get("valueString"))}
-    if PROTEIN in own_codes(members):  # as the antenatal form writes it
-        result = plain(members.get("valueString")) or concept_text(
-            members.get("valueCodeableConcept")
-        )
-        if sign := usual().results.get(f"Urine strip, protein: {result[:2]}"):
-            yield What.SIGN, {"text": sign}
+    protein = result_in(starter(), members).counts_as() if PROTEIN in own_codes(members) else ""
+    if sign := usual().results.get(protein):
+        yield What.SIGN, {"text": sign}
     if is_from_home(members):  # it takes the place of no visit, and is no laboratory's result
         return
     for part in (members, *objects(members.get("component"))):

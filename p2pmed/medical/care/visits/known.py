@@ -13,6 +13,7 @@ from typing import Any, Final
 from p2pmed.medical.care.visits.asked import Ended
 from p2pmed.medical.care.visits.follow_up import needs_of
 from p2pmed.medical.care.visits.resources import DANGER
+from p2pmed.medical.catalogue import diagnosis_in
 from p2pmed.medical.fhir.display import describe
 from p2pmed.medical.fhir.display.codes import codes_in, codings_of, concept_text
 from p2pmed.medical.fhir.display.parts import objects, plain
@@ -20,7 +21,7 @@ from p2pmed.medical.fhir.display.standing import is_only_planned
 from p2pmed.medical.fhir.reading import status_of
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart import Chart, State
-from p2pmed.values import Discreet
+from p2pmed.values import Discreet, replace
 
 STANDING: Final = ("active", "completed", "")
 GIVEN_DAYS: Final = 120
@@ -49,6 +50,9 @@ def known_of(chart: Chart, today: date) -> Known:
     codes, planned, problems = dict[str, None](), dict[str, None](), dict[str, None]()
     for item in chart.problems.items:
         own, words = list(_illness_codes(item.resource.get("code"))), _problem(item.resource)
+        own = own or [
+            e for e in diagnosis_in(chart.catalogue, item.resource).codes if _ICD_10.match(e)
+        ]
         codes |= dict.fromkeys(own)
         problems[words] = None
         if needs_of(own):
@@ -70,6 +74,17 @@ def known_of(chart: Chart, today: date) -> Known:
         lasts={name: day for name, day in medicines.items() if day},
         allergies=tuple(filter(None, dict.fromkeys(barred))),  # never cut
     )
+
+
+def coded_problems(chart: Chart) -> dict[str, str]:
+    """By the words under which a form offers a problem as a reason, the same with its code."""
+    problems = ((e, diagnosis_in(chart.catalogue, e.resource)) for e in chart.problems.items)
+    return {
+        words: replace(meant, words=words).choice
+        for item, meant in problems
+        for words in (_problem(item.resource), item.name)
+        if not meant.waits
+    }
 
 
 def danger_signs(resources: Iterable[Mapping[str, Any]], today: date) -> tuple[str, ...]:

@@ -22,12 +22,14 @@ from p2pmed.medical.care.visits.follow_up import next_contact
 from p2pmed.medical.care.visits.form_pages import OpenForms
 from p2pmed.medical.care.visits.medicine_fields import picked, repeated
 from p2pmed.medical.care.visits.service import Numbers
+from p2pmed.medical.care.visits.typed_words import TEXTS_MAX
 from p2pmed.medical.care.visits.usual import usual
+from p2pmed.medical.catalogue import starter
+from p2pmed.medical.pages.counts_as import box, with_choice
 from p2pmed.medical.pages.person import Person
 from p2pmed.medical.pages.record_words import ClinicLanguage
 from p2pmed.medical.pages.today import Saved, choice, picked_day, picked_moment
 from p2pmed.medical.patient.chart import could_bear
-from p2pmed.medical.supply.medicines.starter import illnesses
 from p2pmed.medical.supply.medicines.wishes import Wish
 from p2pmed.web.pages.site import Site
 
@@ -148,7 +150,12 @@ async def _form(
         person=person,
         before=before,
         usual=usual(),
-        illnesses=illnesses(),
+        catalogue=starter(),
+        boxes={
+            (kind, words): await box(site, site.language(request), typed, kind, words)
+            for kind in ("reason", "diagnosis", "test")
+            for words in texts_of(typed, kind)[:TEXTS_MAX]
+        },
         is_child=age.is_known and age.may_be(0, CHILD_MONTHS),
         bears=before.pregnant or (could_bear(person.gender, age) and age.may_be(*BEARING_MONTHS)),
         signs_for=signs_for,
@@ -187,9 +194,13 @@ def _said(site: Site, typed: Typed) -> dict[str, Any]:
     def one(name: str) -> str:
         return next(iter(typed.get(name, ())), "").strip()
 
+    def coded(kind: str) -> tuple[str, ...]:
+        catalogue, texts = site.node.codes.catalogue(), texts_of(typed, kind)
+        return tuple(each for text in texts for each in with_choice(catalogue, typed, kind, text))
+
     results = [f"{test}: {one(f'test {test}')}" for test in usual().tests if one(f"test {test}")]
     numbers: Numbers = {name: one(name) for name in NUMBERS}  # type: ignore[assignment]
-    others = texts_of(typed, "test")
+    others = coded("test")
     period = picked_day(one("last_period"))
     if (coming := one("next_day") or one("next")) != "contact":
         next_visit = picked_day(coming)
@@ -198,8 +209,8 @@ def _said(site: Site, typed: Typed) -> dict[str, Any]:
     else:
         raise Invalid("next: the contacts follow from the last period", hint="type its first day")
     return {
-        "reasons": texts_of(typed, "reason"),
-        "diagnoses": texts_of(typed, "diagnosis"),
+        "reasons": coded("reason"),
+        "diagnoses": coded("diagnosis"),
         "signs": texts_of(typed, "sign"),
         "pregnant": "pregnant" in typed,
         "tests": (*results, *(() if "closed" in typed else others)),

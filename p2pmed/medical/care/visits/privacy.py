@@ -13,6 +13,8 @@ from typing import Final
 
 from p2pmed.medical.care.visits.danger import THIN, Danger
 from p2pmed.medical.care.visits.usual import usual
+from p2pmed.medical.catalogue import Catalogue
+from p2pmed.medical.catalogue.choices import without_choice
 from p2pmed.medical.fhir.secrecy import hints_at, is_of_pregnancy, names_any, secret_of
 
 IN_THE_RECORD: Final = "Read it in the record"
@@ -31,12 +33,16 @@ def flag_text(danger: Danger) -> str:
 
 
 def closed_and_open(
-    texts: Sequence[str], signs: Sequence[str], medicines: Sequence[str], by_hand: Sequence[str]
+    texts: Sequence[str],
+    signs: Sequence[str],
+    medicines: Sequence[str],
+    by_hand: Sequence[str],
+    catalogue: Catalogue | None = None,
 ) -> tuple[tuple[str, ...], tuple[str, ...]]:
     """The texts of a visit that are closed, and those that are delicate and stay open."""
     closed = _each_once(
         (
-            *filter(usual().secret_of, texts),
+            *(each for each in texts if usual().secret_of(each, catalogue)),
             *by_hand,
             *filter(is_secret_sign, signs),
             *filter(secret_of, medicines),
@@ -80,4 +86,4 @@ def _usual_danger() -> re.Pattern[str]:
 
 
 def _each_once(texts: Iterable[str]) -> tuple[str, ...]:
-    return tuple(dict.fromkeys(filter(None, map(str.strip, texts))))
+    return tuple(dict.fromkeys(filter(None, (without_choice(each).strip() for each in texts))))

@@ -7,7 +7,6 @@ cannot be is kept as it was typed, and not as a value.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
 
@@ -15,40 +14,36 @@ from p2pmed.medical.care.visits.danger import Danger
 from p2pmed.medical.care.visits.facts import LAST_PERIOD, SIGN
 from p2pmed.medical.care.visits.numbers import Reading, doubt_of_period
 from p2pmed.medical.care.visits.privacy import flag_text, is_secret_sign
-from p2pmed.medical.care.visits.typed_words import is_suspected, test_and_result
+from p2pmed.medical.care.visits.typed_words import each_reason
 from p2pmed.medical.care.visits.usual import usual
-from p2pmed.medical.fhir.display.codes import codes_in, concept_text
+from p2pmed.medical.catalogue import Catalogue, starter, typed_diagnosis, typed_result
+from p2pmed.medical.catalogue.diagnoses import REASON
+from p2pmed.medical.fhir.display.codes import concept_text
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.json import Number, decimal_of
 from p2pmed.medical.fhir.reading import own_codes, quantity_of, time_of
 from p2pmed.medical.fhir.secrecy import secret_of
 from p2pmed.medical.patient.chart import PERIOD_WORDS
 from p2pmed.medical.record.typed_fields import (
-    ICD_10,
     LOINC,
     TERMINOLOGY,
     Coding,
     Quantity,
-    coded,
     concept,
     fhir_json,
     measured,
     reference,
 )
-from p2pmed.medical.supply.medicines.starter import illnesses
-from p2pmed.values import Discreet, Value
+from p2pmed.medical.stored_english import typed_text
+from p2pmed.values import Discreet, Value, field
 
 PRESSURE: Final = "85354-9"
 """LOINC: blood pressure with all children optional."""
-REASON: Final = "29299-5"
-"""LOINC: reason for visit, in words."""
 PRESSURES: Final = frozenset({"upper", "lower"})
 RESTRICTED: Final = Coding("R", f"{TERMINOLOGY}v3-Confidentiality")
 LABORATORY: Final = ("sugar", "hba1c")
 DANGER: Final = "urn:p2pmed:danger"
 SIGNS: Final = "urn:p2pmed:sign"
-_WITH_CODE: Final = re.compile(r"(.*\S)\s*\(([A-Za-z]\d[0-9A-Za-z](?:\.[0-9A-Za-z]{1,4})?)\)")
-"""Words and, in brackets, a code of ICD-10."""
 
 
 class About(Discreet, kw_only=True):
@@ -58,11 +53,17 @@ class About(Discreet, kw_only=True):
     visit: str
     """The id of its Encounter."""
     at: str
+    catalogue: Catalogue = field(default_factory=starter)
+    """By which its words are coded."""
 
     @property
     def encounter(self) -> dict[str, str]:
         """A reference to it."""
         return {"reference": f"Encounter/{self.visit}"}
+
+    def secret_of(self, text: str) -> str:
+        """HL7's code for the kind of secret that a text is, by its words or its row; or empty."""
+        return usual().secret_of(text, self.catalogue)
 
 
 class Next(Value, kw_only=True):
@@ -76,44 +77,32 @@ class Next(Value, kw_only=True):
     urgent: bool = False
 
 
-def problem(text: str) -> dict[str, Any]:
-    """A complaint or diagnosis in words; with the code that the words have in ``usual.toml`` or
-    among the common illnesses, or that stands behind them in brackets.
-    """
-    text = " ".join(text.split())
-    if match := _WITH_CODE.fullmatch(text):
-        return {**concept(Coding(match[2].upper(), ICD_10)), "text": match[1]}
-    for several in usual().complaints.values():
-        for words, _, code in several:
-            if words.casefold() == text.casefold():
-                return {**concept(Coding(code, ICD_10)), "text": words}
-    for illness in illnesses():
-        if text.casefold() in (each.casefold() for each in (illness.name, *illness.names.values())):
-            return {**concept(Coding(illness.code, ICD_10)), "text": text}
-    return coded(text, ICD_10, "reason")
+def codes_of(text: str, catalogue: Catalogue | None = None) -> list[str]:
+    """The codes of a reason or diagnosis that is an exact name, or carries a choice."""
+    meant = typed_diagnosis(catalogue or starter(), text)
+    return [] if meant.certainty == "ruled-out" else list(meant.codes)
 
 
-def codes_of(text: str) -> list[str]:
-    """The codes that ``problem`` knows for words."""
-    return list(codes_in(problem(text)))
-
-
-def _public_reasons(reasons: Sequence[str]) -> list[dict[str, Any]]:
+def _public_reasons(about: About, reasons: Sequence[str]) -> list[dict[str, Any]]:
     """The reasons that every reader may see; each of the others is a ``secret_reason``."""
-    return [problem(each) for each in reasons if not usual().secret_of(each)]
+    catalogue = about.catalogue
+    public = each_reason(catalogue, (e for e in reasons if e.strip() and not about.secret_of(e)))
+    return [typed_diagnosis(catalogue, each).as_reason(catalogue) for each in public]
 
 
 def secret_reason(about: About, text: str) -> bytes:
     """Why somebody came, where that is closed to other places."""
+    meant = typed_diagnosis(about.catalogue, text)
     return fhir_json(
         resourceType="Observation",
-        meta=_labelled(text, None),
+        meta=_labelled(about, text, None),
         status="final",
         code=concept(Coding(REASON, LOINC, "Reason for the visit")),
         subject=reference(about.patient),
         encounter=about.encounter,
         effectiveDateTime=about.at,
-        valueString=text,
+        valueString=text if meant.waits else None,
+        valueCodeableConcept=None if meant.waits else meant.as_reason(about.catalogue),
     )
 
 
@@ -134,7 +123,7 @@ def encounter(
         **{"class": {"system": TERMINOLOGY + "v3-ActCode", "code": "AMB", "display": "Visit"}},
         subject=reference(about.patient),
         period={"start": start, **({"end": end} if end else {})},
-        reasonCode=_public_reasons(reasons),
+        reasonCode=_public_reasons(about, reasons),
         hospitalization={"dischargeDisposition": {"text": reason}} if reason else None,
     )
 
@@ -201,7 +190,7 @@ def readings_of(members: Mapping[str, Any]) -> list[Reading]:
             if code in by_code and (value is None or unit == by_code[code].unit):
                 number = decimal_of(value) if isinstance(value, Number) else None
                 word = plain(part.get("valueString"))
-                typed = concept_text(part.get("dataAbsentReason")).partition("typed: ")[2]
+                typed = typed_text(concept_text(part.get("dataAbsentReason")))
                 name = by_code[code].name
                 found.append(Reading(name=name, typed=typed, value=number, word=word))
     return found
@@ -216,13 +205,13 @@ def about_of(members: Mapping[str, Any], patient: bytes) -> About:
 
 def condition(about: About, text: str) -> bytes:
     """A diagnosis, or what is suspected."""
-    sure = "provisional" if is_suspected(text) else "confirmed"
+    meant = typed_diagnosis(about.catalogue, text)
     return fhir_json(
         resourceType="Condition",
-        meta=_labelled(text, None),
+        meta=_labelled(about, text, None),
         clinicalStatus=concept(Coding("active", TERMINOLOGY + "condition-clinical")),
-        verificationStatus=concept(Coding(sure, TERMINOLOGY + "condition-ver-status")),
-        code=problem(text),
+        verificationStatus=meant.status,
+        code=meant.concept(about.catalogue),
         subject=reference(about.patient),
         encounter=about.encounter,
         recordedDate=about.at,
@@ -239,30 +228,30 @@ def closed_test(about: About, text: str) -> bytes:
     return _tested(about, text, RESTRICTED)
 
 
-def _labelled(name: str, label: Coding | None) -> dict[str, Any] | None:
+def _labelled(about: About, name: str, label: Coding | None) -> dict[str, Any] | None:
     """What closes a resource to others: its own label if its words name a secret."""
-    if secret := usual().secret_of(name):
+    if secret := about.secret_of(name):
         label = Coding(secret, f"{TERMINOLOGY}v3-ActCode")
     return {"security": concept(label)["coding"]} if label else None
 
 
-def _of_medicine(text: str) -> dict[str, Any] | None:
+def _of_medicine(about: About, text: str) -> dict[str, Any] | None:
     """A medicine's name closes nothing, since prescribers elsewhere need it; an illness's does."""
-    return _labelled(text, None) if secret_of(text) else None
+    return _labelled(about, text, None) if secret_of(text) else None
 
 
 def _tested(about: About, text: str, label: Coding | None) -> bytes:
-    name, result = test_and_result(text)
+    meant = typed_result(about.catalogue, text)
+    is_done = meant.said or (meant.row and meant.row.kind == "service")
     return fhir_json(
         resourceType="Observation",
-        meta=_labelled(text, label),
-        status="final" if result else "registered",
+        meta=_labelled(about, text, label),
+        status="final" if is_done else "registered",
         category=[concept(Coding("laboratory", TERMINOLOGY + "observation-category"))],
-        code={"text": name},
         subject=reference(about.patient),
         encounter=about.encounter,
         effectiveDateTime=about.at,
-        valueString=result,
+        **meant.members(about.catalogue),
     )
 
 
@@ -270,7 +259,7 @@ def sign(about: About, words: str) -> bytes:
     """What somebody saw or was told, where it is no reason to be seen first."""
     return fhir_json(
         resourceType="Observation",
-        meta=_labelled(words, None) if is_secret_sign(words) else None,
+        meta=_labelled(about, words, None) if is_secret_sign(words) else None,
         status="final",
         code=concept(Coding(SIGN, SIGNS, "Seen or told")),
         subject=reference(about.patient),
@@ -302,7 +291,7 @@ def note(about: About, text: str) -> bytes:
     """What the nurse wrote."""
     return fhir_json(
         resourceType="ClinicalImpression",
-        meta=_labelled(text, None),
+        meta=_labelled(about, text, None),
         status="completed",
         subject=reference(about.patient),
         encounter=about.encounter,
@@ -315,7 +304,7 @@ def taken(about: About, text: str) -> bytes:
     """A medicine that the patient says to take."""
     return fhir_json(
         resourceType="MedicationStatement",
-        meta=_of_medicine(text),
+        meta=_of_medicine(about, text),
         status="active",
         medicationCodeableConcept={"text": text},
         subject=reference(about.patient),
@@ -350,7 +339,7 @@ def appointment(about: About, planned: Next) -> bytes:
             {"text": "Next visit"},
             *(concept(Coding(each.code, LOINC, each.label)) for each in due),
         ],
-        reasonCode=_public_reasons(planned.reasons),
+        reasonCode=_public_reasons(about, planned.reasons),
         priority=1 if planned.urgent else None,
         start=planned.start,
         end=planned.end,

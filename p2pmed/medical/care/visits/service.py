@@ -65,7 +65,7 @@ from p2pmed.medical.care.visits.follow_up import (
 )
 from p2pmed.medical.care.visits.growth import GrowthTables, read_table
 from p2pmed.medical.care.visits.handing import Wanted, hand_out
-from p2pmed.medical.care.visits.known import danger_signs, known_of
+from p2pmed.medical.care.visits.known import coded_problems, danger_signs, known_of
 from p2pmed.medical.care.visits.lists import EARLY_DAYS
 from p2pmed.medical.care.visits.numbers import (
     Before,
@@ -76,10 +76,12 @@ from p2pmed.medical.care.visits.numbers import (
 )
 from p2pmed.medical.care.visits.privacy import closed_and_open, flag_text, is_secret_sign
 from p2pmed.medical.care.visits.resources import About
-from p2pmed.medical.care.visits.typed_words import must_be_few
+from p2pmed.medical.care.visits.typed_words import each_reason, must_be_few, with_certainty
 from p2pmed.medical.care.visits.usual import Level, usual
 from p2pmed.medical.care.visits.whole import WholeVisits
 from p2pmed.medical.care.visits.withheld import VisitRecords, WithheldEntries
+from p2pmed.medical.catalogue import Certainty, typed_diagnosis, typed_result
+from p2pmed.medical.catalogue.choices import Meaning, meaning_of, typed
 from p2pmed.medical.clinic_time import doubts_of_today, local_time
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.reading import own_codes
@@ -161,6 +163,9 @@ Closed: TypeAlias = Annotated[
 GROWTH: Final = LocalTable(b"growth-tables", erased="never")
 """The row of ``Space.LOCAL`` that holds them."""
 TABLE_CHARS_MAX: Final = 200_000
+IS_SHE_PREGNANT: Final = say(
+    "Is she pregnant? Then these values are dangerous. Words in her record wait to be coded"
+)
 LEAVES: Final = "left without being seen"
 
 
@@ -345,7 +350,7 @@ class Visits:
             person=person,
             age=age,
             growth=self._growth() if age.may_be(0, CHILD_MONTHS) else None,
-            about=About(patient=patient, visit=visit, at=text),
+            about=About(patient=patient, visit=visit, at=text, catalogue=node.codes.catalogue()),
             day=day,
             facts=facts,
             arrived=came.record if came else b"",
@@ -466,7 +471,7 @@ class Visits:
         self._mark(written, now, danger)
         written.offer_words(now.about, fhir.sign, _unsaid(now, signs, danger, pregnant=pregnant))
         with await self.as_closed(patient):
-            written.offer_words(now.about, fhir.secret_reason, filter(usual().secret_of, reasons))
+            written.offer_words(now.about, fhir.secret_reason, filter(now.about.secret_of, reasons))
             start = now.start or now.about.at
             raw = fhir.encounter(now.about, status="arrived", start=start, reasons=reasons)
         written.add(raw, instead=now.arrived, reason="came-again")
@@ -531,6 +536,11 @@ class Visits:
         *,
         reasons: Reasons = (),
         diagnoses: Annotated[Texts, Says(option="diagnosis", help="as a reason is written")] = (),
+        suspected: Annotated[
+            Texts, Says(option="suspected", help="a diagnosis that is in doubt")
+        ] = (),
+        confirmed: Annotated[Texts, Says(option="confirmed", help="one that is proven")] = (),
+        ruled_out: Annotated[Texts, Says(option="ruled-out", help="one that is disproven")] = (),
         signs: Signs = (),
         pregnant: Pregnant = False,
         tests: Annotated[Texts, Says(option="test", help='"Malaria test: negative"')] = (),
@@ -562,12 +572,24 @@ class Visits:
         impossible checks that the user has already seen; if it is given, any other such notice
         holds the medicine back too. ``more`` makes further FHIR resources of this visit.
         """
-        must_be_few(reasons, diagnoses, signs, tests, closed, takes, gives=gives)
+        stated = {
+            Certainty.SUSPECTED: suspected,
+            Certainty.CONFIRMED: confirmed,
+            Certainty.RULED_OUT: ruled_out,
+        }
+        must_be_few(reasons, diagnoses, *stated.values(), signs, tests, closed, takes, gives=gives)
+        for certainty, texts in stated.items():
+            diagnoses = (
+                *diagnoses,
+                *with_certainty(self._node.codes.catalogue(), texts, certainty),
+            )
         with self._node.reader.once(), await self.as_closed(patient):
             now = await self._standing(patient, self._undoubted(at))
             if isinstance(next_visit, After):
                 next_visit += now.day - self._node.desk.days.this_day()
             begun = self._date(last_period) if last_period is not None else ""
+            reasons = await self._as_coded(now, reasons)
+            now = replace(now, came_for=() if reasons else await self._as_coded(now, now.came_for))
             said = _Said(reasons, diagnoses, signs, tests, closed, note, takes, begun, pregnant)
             happened = happened or now.day < self._node.desk.days.this_day()
             wishes = [*(Wish(medicine=text) for text in gives), *wishes]
@@ -575,6 +597,28 @@ class Visits:
             readings = self._read(numbers, now, sure=sure)
             further = more(now.about) if more else ()
             return await self._save(now, said, readings, wanted, next_visit, done, further)
+
+    async def _as_coded(self, now: Standing, reasons: Texts) -> Texts:
+        """A reason that repeats one of the patient's problems has its code."""
+        if not any(typed_diagnosis(now.about.catalogue, each).waits for each in reasons):
+            return reasons
+        with self._node.reader.deciding():
+            known = coded_problems(await self._node.charts.read(now.about.patient))
+        return tuple(known.get(each, each) for each in reasons)
+
+    async def _meanings(self, now: Standing, said: _Said) -> tuple[Meaning, ...]:
+        catalogue, found = now.about.catalogue, []
+        for kind, texts in (
+            ("reason", each_reason(catalogue, said.reasons)),
+            ("diagnosis", said.diagnoses),
+            ("test", (*said.tests, *said.closed)),
+        ):
+            for text in filter(str.strip, texts):
+                if typed(catalogue, kind, text).waits:
+                    await self._node.codes.searchable()
+                    await give_way()
+                found.append(meaning_of(catalogue, kind, text))
+        return tuple(found)
 
     async def _save(
         self,
@@ -603,7 +647,9 @@ class Visits:
         handed = await hand_out(self._node, written, now.about, wanted, _findings(now, said))
         receipts, giving = await self._finish(written, now, reasons), handed.giving
         medicines = (*handed.given, *said.takes)
-        secret, left_open = closed_and_open(said.texts, said.signs, medicines, said.closed)
+        secret, left_open = closed_and_open(
+            said.texts, said.signs, medicines, said.closed, now.about.catalogue
+        )
         return Recorded(
             receipt=receipts[-1],
             measured=_told(saved, measured, receipts, self._date(now.day)),
@@ -623,6 +669,7 @@ class Visits:
             closed=secret,
             left_open=left_open,
             still_read=written.still_read,
+            counts_as=await self._meanings(now, said),
             died=now.person.died,
             note=usual().note,
         )
@@ -660,7 +707,8 @@ class Visits:
         """
         pregnancy = await self._pregnancy(now, _findings(now, said))
         expects = said.pregnant or pregnancy.alarms or PREGNANT in now.told
-        signs = (*said.signs, *signs_in(said.tests, now.age, pregnant=expects))
+        results = (typed_result(now.about.catalogue, each).counts_as() for each in said.tests)
+        signs = (*said.signs, *signs_in(results, now.age, pregnant=expects))
         danger = _danger(now, pregnancy, signs, readings, pregnant=said.pregnant)
         return replace(said, signs=signs), danger, expects
 
@@ -673,7 +721,7 @@ class Visits:
 
     async def _finish(self, written: VisitRecords, now: Standing, reasons: Texts) -> list[Receipt]:
         """Write the visit, with its Encounter at the end."""
-        written.offer_words(now.about, fhir.secret_reason, filter(usual().secret_of, reasons))
+        written.offer_words(now.about, fhir.secret_reason, filter(now.about.secret_of, reasons))
         times = {"start": now.start or now.about.at, "end": now.about.at if now.start else ""}
         why = reasons or now.came_for
         raw = fhir.encounter(now.about, status="finished", reasons=why, **times)
@@ -685,7 +733,7 @@ class Visits:
     ) -> bytes:
         if day <= now.day:
             raise Invalid("next: that is no later day", hint="such as 4w, or 2027-03-31")
-        codes = [code for each in problems for code in fhir.codes_of(each)]
+        codes = [code for each in problems for code in fhir.codes_of(each, now.about.catalogue)]
         start, end = self._span(day)
         planned = fhir.Next(
             start=start,
@@ -871,6 +919,10 @@ def _danger(
         growth=now.growth,
         gender=now.person.gender,
     )
+    if pregnancy.unread and not ticked:
+        if_pregnant = _danger(now, pregnancy, signs, readings, pregnant=True)
+        if (if_pregnant.level, if_pregnant.again) != (danger.level, danger.again):
+            danger = replace(danger, again=(*danger.again, IS_SHE_PREGNANT))
     asks = pregnancy.ask_outcome and not ticked
     return replace(danger, again=(*danger.again, OUTCOME)) if asks else danger
 

@@ -14,6 +14,8 @@ from typing import Literal, TypeAlias
 
 import msgspec
 
+from p2pmed.medical.catalogue import Catalogue, starter, typed_diagnosis, typed_result
+from p2pmed.medical.catalogue.choices import without_choice
 from p2pmed.medical.fhir.labels import KEPT
 from p2pmed.medical.fhir.secrecy import hints_at
 from p2pmed.medical.patient.chart import Age
@@ -115,7 +117,7 @@ class Flow(Value, kw_only=True):
     """Those that nobody else is asked for."""
     tests: tuple[str, ...] = ()
     illnesses: tuple[str, ...] = ()
-    """By ICD-10."""
+    """By their ids in the catalogue."""
 
 
 class Usual(Value, kw_only=True):
@@ -144,7 +146,7 @@ class Usual(Value, kw_only=True):
     """By name, the results that they have."""
     results: dict[str, str]
     """By test and result, the danger sign that it is."""
-    complaints: dict[str, tuple[tuple[str, str, str], ...]]
+    complaints: tuple[str, ...]
 
     @property
     def note(self) -> str:
@@ -157,16 +159,23 @@ class Usual(Value, kw_only=True):
         """The one of that name."""
         return next(each for each in self.measurements if each.name == name)
 
-    def secret_of(self, test: str) -> str:
+    def secret_of(self, test: str, catalogue: Catalogue | None = None) -> str:
         """HL7's code for the kind of secret that a text of a visit is; empty for all others."""
-        category = hints_at(test, self.codes_of(test))
+        meant = [read(catalogue or starter(), test) for read in (typed_diagnosis, typed_result)]
+        codes = [code for e in meant for code in (*e.codes, e.row.secret if e.row else "")]
+        category = hints_at(without_choice(test), filter(None, codes))
         return KEPT[category] if category else ""
 
     def codes_of(self, text: str) -> list[str]:
         """ICD-10's code of one of the usual complaints."""
-        said = " ".join(text.split()).casefold()
-        every = (each for several in self.complaints.values() for each in several)
-        return [code for words, _, code in every if words.casefold() == said]
+        meant = typed_diagnosis(starter(), text)
+        return (
+            list(meant.codes)
+            if meant.row
+            and meant.row.en in self.complaints
+            and starter().called(text, [meant.row.kind])
+            else []
+        )
 
     def limits(self, name: str, months: Age | int | None) -> Limits:
         """Of a measurement at an age; where several ages are possible, the widest."""

@@ -65,6 +65,14 @@ def recorded(answer: Mapping[str, Any]) -> list[str]:
         lines.append(say("if it is right, say why: `p2pmed medicines give --because`"))
     lines.append(say("saved: visit {0}", answer["visit"][:16]))
     lines += [say("  {0} {1}", say(each["label"]), each["text"]) for each in answer["measured"]]
+    for each in answer["counts_as"]:
+        if not each["counts_as"]:
+            near = ", ".join(option["pick"] for option in each["options"])
+            lines.append(
+                say("waits to be coded: {0} (`p2pmed reports code`: {1})", each["words"], near)
+            )
+        elif each["counts_as"] != each["words"]:
+            lines.append(say("{0} counts as: {1}", each["words"], each["counts_as"]))
     if answer["planned"]:
         lines.append(say("next visit: {0}", day(answer["planned"])))
     lines += [

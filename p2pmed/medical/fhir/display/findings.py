@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, Final
 
-from p2pmed.medical.fhir.display.codes import codes_in, concept_text
+from p2pmed.medical.fhir.display.codes import codes_in, codings_of, concept_text
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.standing import standing_marks
 from p2pmed.medical.fhir.display.values import (
@@ -99,6 +99,11 @@ def _risk(members: Members) -> Iterator[str]:
 
 
 def _condition(members: Members) -> Iterator[str]:
+    chosen = (e for e in codings_of(members.get("code")) if e.get("userSelected") is True)
+    name = plain(next(chosen, {}).get("display"))
+    yield "" if name in concept_text(members.get("code")) else name
+    kinds = objects(members.get("category"))
+    yield from (concept_text(e) for e in kinds if "79378-6" in codes_in(e))  # LOINC: cause of death
     yield concept_text(members.get("severity"))
     for stage in objects(members.get("stage")):
         yield concept_text(stage.get("summary"))

@@ -133,6 +133,15 @@ class Quote(Discreet, kw_only=True):
     certain: bool
     """False if a place that is cut off may have used the same limit."""
     unclaimed: tuple[Unclaimed, ...] = ()
+    uncoded: int = 0
+    """Entries of the visit that wait to be coded; a line or an exclusion may depend on them."""
+
+
+class SignedProduct(Written, kw_only=True):
+    """A product that was signed, or one of whose items was tied."""
+
+    untied: tuple[tuple[str, str], ...]
+    """Code and name of each item that is tied to no row of the catalogue and to no medicine."""
 
 
 class Sent(Written, kw_only=True):

@@ -9,11 +9,13 @@ from collections.abc import Callable, Container, Iterator, Mapping, Sequence
 from typing import Any, Final
 
 from p2pmed.functions.finding import day_of
+from p2pmed.medical.catalogue import Catalogue, Certainty, diagnosis_in, is_test, result_in, starter
 from p2pmed.medical.fhir.display.codes import codes_in, codings_of, concept_text
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.reading import own_codes, status_of
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.insurance.scheme.terms import Item, Product
+from p2pmed.medical.insurance.scheme.ties import items_by_key, medicine_key
 from p2pmed.medical.patient.chart import Source
 from p2pmed.medical.supply.drugs.dispensed import GTIN_SYSTEM
 from p2pmed.medical.supply.medicines.fhir import SUBSTANCE
@@ -46,6 +48,8 @@ class Found(Discreet, kw_only=True):
     closed: bool = False
     alike: tuple[str, ...] = ()
     """The codes of the items that share its name, if there are several."""
+    waits: bool = False
+    """A test that is not coded yet, or has no result."""
 
 
 class Visit(Discreet, kw_only=True):
@@ -118,46 +122,68 @@ def visits_in(
     return sorted(found, key=lambda each: each.first_day)[::-1]
 
 
-def is_excluded(product: Product, visit: Visit) -> bool:
+def is_excluded(product: Product, visit: Visit, catalogue: Catalogue | None = None) -> bool:
     """Whether the product excludes one of the visit's diagnoses."""
     codes = (
         code.upper().replace(".", "")
         for _, members in visit.parts
         if members.get("resourceType") == "Condition"
-        for code in own_codes(members)
+        if (meant := diagnosis_in(catalogue or starter(), members)).certainty != Certainty.RULED_OUT
+        for code in (*own_codes(members), *meant.codes)
     )
     return any(code.startswith(product.terms.excluded) for code in codes)
 
 
 def found_in(
-    product: Product, visit: Visit, closed: Container[bytes], in_pack: Callable[[str], int]
+    product: Product,
+    visit: Visit,
+    closed: Container[bytes],
+    in_pack: Callable[[str], int],
+    catalogue: Catalogue | None = None,
 ) -> Iterator[Found]:
     """What can be claimed for a visit; ``closed`` are the records that tell a secret.
 
     The visit itself is the product's first consultation, and each night its first admission.
     ``in_pack`` gives the pieces in a pack of a GTIN, or 0 if nobody has said.
     """
-    nights = visit.last_day - visit.first_day
+    nights, catalogue = visit.last_day - visit.first_day, catalogue or starter()
     kind = "admission" if nights else "consultation"
     own = next((each for each in product.terms.items if each.kind == kind), None)
     if own and not visit.at_counter:
         yield Found(name=own.name, item=own.code, units=max(1, nights))
     for record, members in visit.parts:
         resource = plain(members.get("resourceType"))
-        if resource not in _DONE or status_of(members) not in _STATUSES:
+        is_ordered = status_of(members) == "registered" and is_test(members)
+        if resource not in _DONE or not (is_ordered or status_of(members) in _STATUSES):
             continue
         concept = members.get(_DONE[resource])
         text, is_medicine = concept_text(concept), resource == "MedicationDispense"
         typed = read_line(Wish(medicine=text[:200])) if is_medicine else Wish(medicine=text)
-        meant = _items(product, concept, typed.medicine)
+        test = result_in(catalogue, members)
+        keys = (
+            [test.row.id]
+            if test.row
+            else map(medicine_key, (typed.medicine, text.partition(",")[0]))
+        )
+        tied = (items_by_key(product, catalogue).get(each, {}).values() for each in keys)
+        meant = _items(product, concept, typed.medicine) or next(map(list, filter(None, tied)), [])
         item = meant[0] if len(meant) == 1 else None
-        if meant or resource != "Observation":  # most are signs and measurements
+        if is_ordered and not test.said:
+            yield Found(
+                name=text,
+                item=item.code if item else "",
+                units=None,
+                waits=True,
+                closed=record in closed,
+            )
+        elif meant or resource != "Observation" or is_test(members):  # not signs and measurements
             yield Found(
                 name=item.name if item else text,
                 item=item.code if item else "",
                 units=_given(members, item, typed.quantity, in_pack) if is_medicine else 1,
                 closed=record in closed or is_delicate(text, members),
                 alike=() if item else tuple(each.code for each in meant),
+                waits=is_test(members) and not (meant or test.row or test.codes),
             )
 
 

@@ -11,6 +11,7 @@ from typing import Any
 
 from p2pmed.errors import ConfigError, Conflict, Denied, Invalid, NotFound
 from p2pmed.functions.finding import day_text, own_place
+from p2pmed.medical.catalogue.waiting import waiting_in
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.secrecy import hints_at, secret_of
@@ -172,7 +173,9 @@ class Claiming:
             known = product_of(self._desk.state(), gtin) if gtin.isascii() else None
             return known.units if known else 0
 
-        return list(found_in(product, visit, self._closed(visit), in_pack))
+        return list(
+            found_in(product, visit, self._closed(visit), in_pack, self._node.codes.catalogue())
+        )
 
     def _has_lines(self, patient: bytes, visit: Visit) -> bool:
         """Whether a product of the patient lists something open of it."""
@@ -274,7 +277,7 @@ class Claiming:
             seen = self._with_later_days(patient, opened, seen)
         _must_have_lived(patient, opened.died, seen.first_day)
         family, keys, terms = self._insured_on(patient, seen.first_day, product)
-        found = self._found(terms, seen)
+        found, catalogue = self._found(terms, seen), self._node.codes.catalogue()
         lines, unclaimed, closed = self._lines(terms, seen.first_day, found, items)
         named = [terms.items[each.item] for each in lines]
         person = parse(opened.registration, "Patient")
@@ -293,7 +296,7 @@ class Claiming:
             visit_kind=visit_kind if has_kinds or kind == "referral" else "ordinary",
             child=is_child(age, terms.terms) if any(map(asks_age, named)) else None,
             woman=is_woman if any(map(asks_sex, named)) else None,
-            excluded=is_excluded(terms, seen),
+            excluded=is_excluded(terms, seen, catalogue),
         )
         case = family.case(terms, place, bill, keys.tag_key)
         verdict, is_sure = promise(case, family.known())
@@ -306,6 +309,7 @@ class Claiming:
             patient_pays=sum(each.patient for each in verdict.lines),
             certain=is_sure,
             unclaimed=tuple(unclaimed),
+            uncoded=sum(any(waiting_in(catalogue, members)) for _, members in seen.parts),
         )
         return Draft(
             family=family, keys=keys, case=case, verdict=verdict, quote=quote, closed=closed
@@ -322,7 +326,7 @@ class Claiming:
         recorded, units, unclaimed = dict[str, int](), dict[str, int](), []
         typed = Counter[str]()
         for name, count in map(counted, items):
-            typed[_code(product, name)] += count
+            typed[item_code(product, name)] += count
         for code, count in typed.items():
             counted(f"{code}={count}")  # the sum has the same limit
         for each in found:
@@ -391,7 +395,8 @@ def _must_have_lived(patient: bytes, died: str, day: int) -> None:
         raise Invalid(told, hint="correct the day of the visit, or of the death")
 
 
-def _code(product: Product, name: str) -> str:
+def item_code(product: Product, name: str) -> str:
+    """The code of the item that a clerk names. Raises ``NotFound``."""
     item = product.items.get(name) or product.by_word.get(name.casefold())
     if item is None:
         near = get_close_matches(name.casefold(), product.by_word, n=3)
@@ -406,6 +411,8 @@ def _asked(product: Product, code: str, place: Place, day: int) -> int:
 
 
 def _left_out(found: Found) -> str:
+    if found.waits and not found.closed:
+        return say("It has no result yet, or waits to be coded.")
     if found.alike and not found.closed:
         return say("did you mean {0}?", ", ".join(found.alike))
     if not found.item and not found.alike:

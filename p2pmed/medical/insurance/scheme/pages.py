@@ -40,7 +40,7 @@ Press = Callable[[Site, web.Request, Form], Awaitable[Told]]
 Shows = Callable[[Site, web.Request, Form], Awaitable[dict[str, Any]]]
 BUTTONS: Final = (
     "claim enrol pay join renew leave settle sign report waive accept receive withdraw cut reverse "
-    "reopen"
+    "reopen tie"
 )
 """Each is named after the operation that it does."""
 
@@ -221,6 +221,9 @@ async def _at_desk(site: Site, request: web.Request, typed: Form) -> Told:
             return Told(done=bool(claims), lines=tuple(decided))
         case "sign":
             done.append(await scheme.sign(site.handles.patient(typed["offer"]).hex()))
+        case "tie":
+            product = site.handles.patient(typed["offer"]).hex()
+            done.append(await scheme.tie(product, typed["item"], typed["to"]))
         case "report":
             done.append(await scheme.report())
         case "waive":
@@ -285,6 +288,8 @@ async def _product(site: Site, request: web.Request, typed: Form) -> dict[str, A
     return {
         "product": product,
         "who_text": who_text,
+        "tied": node.scheme.tied(product) if here else {},
+        "claimable": node.scheme.claimable(),
         "prices": {
             e.code: product.price(e, here, day) if here else e.price for e in product.terms.items
         },

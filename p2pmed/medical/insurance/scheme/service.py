@@ -19,7 +19,8 @@ from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, BILLING
 from p2pmed.functions.typed_numbers import minor_units
 from p2pmed.identity.roles import Role
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.insurance.scheme import rules, views, words, writing
+from p2pmed.medical.catalogue.results import TESTS
+from p2pmed.medical.insurance.scheme import rules, ties, views, words, writing
 from p2pmed.medical.insurance.scheme.answers import (
     Changed,
     Covered,
@@ -35,6 +36,7 @@ from p2pmed.medical.insurance.scheme.answers import (
     Quote,
     Sent,
     Shares,
+    SignedProduct,
     Tried,
 )
 from p2pmed.medical.insurance.scheme.asked import (
@@ -59,7 +61,7 @@ from p2pmed.medical.insurance.scheme.bodies import (
     SchemeWithdraw,
 )
 from p2pmed.medical.insurance.scheme.book import KEY, Book, by_family
-from p2pmed.medical.insurance.scheme.claiming import Claiming
+from p2pmed.medical.insurance.scheme.claiming import Claiming, item_code
 from p2pmed.medical.insurance.scheme.cover import insurance, present
 from p2pmed.medical.insurance.scheme.family import Family, Opened, has_signed, told_lines
 from p2pmed.medical.insurance.scheme.insuring import Insuring
@@ -142,13 +144,61 @@ class Scheme:
         raw = await self._desk.by_size(size, lambda: packed(built(lambda: terms)))
         return await self._insuring.write(SchemeProduct(terms=raw))
 
-    @act(ADMINISTRATOR, example="basic")
-    async def sign(self, product: ProductName) -> Written:
-        """Sign a product for this facility."""
+    @act(ADMINISTRATOR, example="basic", words=words.signed)
+    async def sign(self, product: ProductName) -> SignedProduct:
+        """Sign a product for this facility, and name the items that match nothing here."""
         found, place = self._insuring.product(product), own_place(self._desk)
         if place not in found.places:
             raise Invalid(say("this product does not name {0}", place), hint="ask the insurer")
-        return Written(receipt=await self._insuring.write(SchemeAgree(product=found.id), found.id))
+        receipt = await self._insuring.write(SchemeAgree(product=found.id), found.id)
+        return SignedProduct(receipt=receipt, untied=self._untied(found))
+
+    @act(ADMINISTRATOR, example="basic t1 'Malaria test'", words=words.signed, does="Save")
+    async def tie(
+        self,
+        product: ProductName,
+        item: Annotated[str, Says(help="its code or name", limit=256, seen_by="members")],
+        to: Annotated[
+            str,
+            Says(
+                help="a test or service of the catalogue, or a listed medicine",
+                limit=160,
+                seen_by="members",
+            ),
+        ],
+    ) -> SignedProduct:
+        """Say for which test, service or medicine this facility claims an item."""
+        found, catalogue = self._insuring.product(product), self._node.codes.catalogue()
+        row = catalogue.rows.get(to) or catalogue.named(to, TESTS)
+        key = row.id if row else ties.medicine_key(to)
+        if key not in self.claimable():
+            raise NotFound(
+                say("the catalogue has no such row"),
+                hint="`p2pmed codes rows`, `p2pmed medicines list`",
+            )
+        tied = ties.tie(found, found.items[item_code(found, item)], key)
+        return SignedProduct(
+            receipt=await self._node.codes.define([tied]), untied=self._untied(found)
+        )
+
+    def claimable(self) -> dict[str, str]:
+        """The names of this place's tests, services and medicines, by the keys of ``ties``."""
+        rows = {row.id: row.name() for row in self._node.codes.catalogue().of(*TESTS)}
+        return rows | {
+            ties.medicine_key(e.name): e.name for e in self._node.medicines.rows().values()
+        }
+
+    def tied(self, product: Product) -> dict[str, str]:
+        """By item, the name of what it is claimed for; empty if it is tied to nothing."""
+        names, by_key = self.claimable(), ties.items_by_key(product, self._node.codes.catalogue())
+        found = {code: names[key] for key in by_key if key in names for code in by_key[key]}
+        items = (e for e in product.terms.items if e.kind not in ("consultation", "admission"))
+        return {each.code: found.get(each.code, "") for each in items}
+
+    def _untied(self, product: Product) -> tuple[tuple[str, str], ...]:
+        return tuple(
+            (e, product.items[e].name) for e, name in self.tied(product).items() if not name
+        )
 
     @act(ANYBODY, words=words.offers)
     def products(self) -> Offers:

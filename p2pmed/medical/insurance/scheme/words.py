@@ -9,7 +9,7 @@ from p2pmed.functions.columns import columns, money, verdict_lines
 from p2pmed.functions.finding import day_text
 from p2pmed.functions.table_files import left_out_lines
 from p2pmed.medical.insurance.scheme.terms import Terms
-from p2pmed.sentences import joined, say, say_code
+from p2pmed.sentences import joined, say, say_check, say_code
 from p2pmed.values import asdict
 
 Answer: TypeAlias = Mapping[str, Any]
@@ -107,7 +107,15 @@ def quote(answer: Answer) -> list[str]:
     if not answer["certain"]:
         lines.append(say("Not certain yet: another place may have used the same limit."))
     left = (say("Not claimed: {0}. {1}", e["name"], e["why"]) for e in answer["unclaimed"])
+    if answer["uncoded"]:
+        lines.append(say_check("CAREFUL: entries that wait to be coded: {0}", answer["uncoded"]))
     return [*lines, *left]
+
+
+def signed(answer: Answer) -> list[str]:
+    """The items that somebody has yet to tie."""
+    untied = (say("not tied yet (`p2pmed scheme tie`): {0} {1}", *e) for e in answer["untied"])
+    return [*verdict_lines(answer), *untied]
 
 
 def sent(answer: Answer) -> list[str]:

@@ -2,7 +2,8 @@
 
 ``facts.py`` is the view, ``events.py`` the counting rules, ``definitions.py`` what a report asks
 for, ``tally.py`` and ``stock.py`` its numbers. ``rules.py`` and ``sealing.py`` carry the sums to
-the county; ``dhis2.py`` takes them on to a ministry. ``service.py`` is ``node.reports``.
+the county; ``dhis2.py`` takes them on to a ministry. ``service.py`` is ``node.reports``, and
+``coding.py`` its list *To be coded*.
 """
 
 from __future__ import annotations
@@ -28,9 +29,12 @@ FUNCTION: Final = Function(
     attribute="reports",
     places=(*CLINICS, Role.COUNTY),
     context="records",
-    needs=("medicines", "phones", "vaccines"),
+    needs=("closing", "codes", "medicines", "phones", "vaccines"),
     kinds=("p2pmed.medical.oversight.reports.rules",),
     views=("p2pmed.medical.oversight.reports.facts:FACTS",),
-    pages=("p2pmed.medical.oversight.reports.pages:add_reports",),
+    pages=(
+        "p2pmed.medical.oversight.reports.pages:add_reports",
+        "p2pmed.medical.oversight.reports.coding_pages:add_coding",
+    ),
     menu=(Link("/reports", "Reports"),),
 )

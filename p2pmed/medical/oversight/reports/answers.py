@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from p2pmed.functions.answers import Written
 from p2pmed.functions.table_files import LeftOut
+from p2pmed.medical.catalogue.choices import Meaning
 from p2pmed.values import Discreet, Moment, Value
 
 __all__ = [
     "Changed",
+    "Coded",
     "Defined",
     "Delivered",
     "Delivery",
@@ -21,7 +23,9 @@ __all__ = [
     "Signature",
     "Signed",
     "StockRow",
+    "ToBeCoded",
     "Totals",
+    "Uncoded",
 ]
 
 
@@ -66,6 +70,40 @@ class NotCounted(Value, kw_only=True):
     """Patients whose records are still being read."""
     phones: int = 0
     """Lists on phones that have not come back, and their visits that are in no record yet."""
+    uncoded: int = 0
+    """Reasons, diagnoses and tests of the period that wait under *To be coded*."""
+    no_outcome: int = 0
+    """Pregnancies that ended, and nobody recorded how."""
+    no_cause: int = 0
+    """Of outbreaks: cases that died, and nobody recorded of what."""
+
+    @property
+    def is_whole(self) -> bool:
+        """Whether every record of the period was read."""
+        return not (self.closed or self.undated or self.unread or self.phones)
+
+
+class Uncoded(Meaning, kw_only=True):
+    """One wording that waits."""
+
+    entries: int
+    patients: tuple[bytes, ...]
+    """Those of its newest entries."""
+
+
+class ToBeCoded(Discreet, kw_only=True):
+    """A facility's words that wait to be coded."""
+
+    entries: int
+    lines: tuple[Uncoded, ...]
+    more: int
+    """Wordings after these."""
+
+
+class Coded(Written, kw_only=True):
+    """Words that were given a code."""
+
+    entries: int
 
 
 class Signature(Value, kw_only=True):

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from datetime import date
 from functools import lru_cache
-from typing import Any, Final
+from typing import Final
 
 import msgspec
 
@@ -17,7 +17,8 @@ from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.care.vaccines.doses import TD
 from p2pmed.medical.care.vaccines.engine import Shot, Verdict, accepts, standings
 from p2pmed.medical.care.vaccines.schedule import Vaccine
-from p2pmed.medical.care.visits import without_doubt
+from p2pmed.medical.catalogue import Catalogue, Row, starter
+from p2pmed.medical.catalogue.lookup import spelled
 from p2pmed.medical.oversight.reports.definitions import WAITS, has_illness
 from p2pmed.medical.oversight.reports.facts import Fact, Person, born_on
 from p2pmed.medical.oversight.reports.periods import Period
@@ -35,6 +36,8 @@ EARLY_WEEKS: Final = 12
 BIRTH_WEEKS: Final = 22
 """A pregnancy that is known to have ended earlier is no delivery."""
 PREGNANCY_DAYS: Final = 300
+CONFIRMS_DAYS: Final = range(-7, 15)
+"""From a diagnosis to the positive test that confirms it."""
 YEAR_DAYS: Final = 365
 CONTROLLED: Final = (140, 90)
 """Both numbers of a pressure are under these."""
@@ -57,12 +60,31 @@ class Event(Discreet, kw_only=True):
 class History:
     """One person's facts under all registrations, each once, the oldest first."""
 
-    def __init__(self, person: Person, facts: Iterable[Fact], lines: Sequence[Line]) -> None:
-        self.person, self._lines = person, lines
+    def __init__(
+        self,
+        person: Person,
+        facts: Iterable[Fact],
+        lines: Sequence[Line],
+        catalogue: Catalogue | None = None,
+    ) -> None:
+        self.person, self._lines, self.catalogue = person, lines, catalogue or starter()
         every = sorted(facts, key=lambda each: (each.written_ms, each.record))
         newest = {each.first: each.record for each in every}  # of amendments that were made apart
         self.facts = [each for each in every if newest[each.first] == each.record]
         self.facts.sort(key=lambda each: (each.day, each.at))
+        for test in (each for each in self.of("test") if each.mark == "positive"):
+            if (row := self.row(test)) and row.about:
+                self.facts = [_confirmed(each, test, row) for each in self.facts]
+
+    def row(self, fact: Fact) -> Row | None:
+        """The row of an illness or a test in the catalogue."""
+        rows = (self.catalogue.rows.get(fact.row), *map(self.catalogue.by_code, fact.codes))
+        return next(filter(None, rows), None)
+
+    def is_called(self, fact: Fact, wanted: Iterable[str]) -> bool:
+        """Whether a definition means a fact: by a code, or by its row's id or part of a name."""
+        row, codes = self.row(fact), [each.casefold() for each in (*fact.codes, fact.row)]
+        return any(each in codes or (row and _has_name(row, each)) for each in wanted)
 
     def of(self, *whats: str) -> list[Fact]:
         """Its facts of some kinds."""
@@ -81,7 +103,7 @@ class History:
         yield from self.cases(period)
         yield from self._contacts(done)
         yield from self._doses(done, vaccines)
-        yield from self._deliveries(done)
+        yield from self._deliveries(period)
         yield from self._infants(period, vaccines)
         for fact in done:
             if fact.what == "test":
@@ -158,12 +180,13 @@ class History:
             earlier = [each for each in earlier if each.mark == "confirmed" or each.what == "cure"]
         if not earlier or (days and fact.day - earlier[-1].day > days):
             return True
-        code: dict[str, Any] = {"text": _name(fact)}
-        if icd := [{"code": each} for each in fact.codes if each[0].isalpha()]:
-            code["coding"] = icd
+        code = self.catalogue.concept(self.catalogue.rows.get(fact.row), illness_of(fact))
+        code["coding"] = [*code.get("coding", ()), *({"code": each} for each in fact.codes)]
         shared = {"resourceType": "Condition", "code": code}
         told = [(each.record, shared | msgspec.json.decode(each.dates)) for each in earlier]
-        return not problems_of(told, date.fromordinal(fact.day), closed=False).items
+        return not problems_of(
+            told, date.fromordinal(fact.day), closed=False, catalogue=self.catalogue
+        ).items
 
     def _pregnancy(self, day: int) -> Pregnancy:
         clues = [
@@ -190,15 +213,29 @@ class History:
                 marks.append("undated" if pregnancy.weeks is None else "early")
             yield Event(count="contacts", day=day, fact=fact, marks=tuple(marks))
 
-    def _deliveries(self, done: Sequence[Fact]) -> Iterator[Event]:
-        """Once a pregnancy, with its antenatal contacts at any place."""
-        ends = [each for each in self.of("clue") if each.day and each.numbers[0] == Says.ENDED]
-        for day, fact in {each.day: each for each in ends if each in done}.items():
-            since = max([day - PREGNANCY_DAYS, *(each.day for each in ends if each.day < day)])
-            pregnancy = self._pregnancy(day - 1)
-            if since > day - PREGNANCY_DAYS and not pregnancy.is_likely:
-                continue  # care after an end that was recorded before
-            if pregnancy.weeks is not None and pregnancy.weeks < BIRTH_WEEKS:
+    def ends(self, period: Period) -> Iterator[tuple[Fact, int]]:
+        """Once a pregnancy, the record here of its end, and the day after which it began.
+
+        That is the first record whose ``mark`` says how it ended, if any does.
+        """
+        ended: list[list[Fact]] = []
+        for fact in (e for e in self.of("clue") if e.day and e.numbers[0] == Says.ENDED):
+            gap = fact.day - ended[-1][-1].day if ended else PREGNANCY_DAYS
+            if gap >= PREGNANCY_DAYS or (gap and self._pregnancy(fact.day - 1).is_likely):
+                ended.append([])
+            ended[-1].append(fact)
+        since = 0
+        for same in ended:
+            fact = min(same, key=lambda each: (not each.mark, each.day, not each.here))
+            if fact.here and period.has(fact.day):
+                yield fact, max(since, fact.day - PREGNANCY_DAYS)
+            since = same[-1].day
+
+    def _deliveries(self, period: Period) -> Iterator[Event]:
+        """Recorded births, with their antenatal contacts at any place."""
+        for fact, since in self.ends(period):
+            day, weeks = fact.day, self._pregnancy(fact.day - 1).weeks
+            if fact.mark != "birth" or (weeks is not None and weeks < BIRTH_WEEKS):
                 continue
             count = len(list(self._contacts([e for e in self.of("clue") if since < e.day < day])))
             marks = tuple(f"contacts{least}" for least in (4, 8) if count >= least)
@@ -245,7 +282,7 @@ class History:
 
     def cohort(self, period: Period, codes: Sequence[str], count: str) -> Iterator[Event]:
         """Who was registered here with an illness in an earlier period, by the last pressure."""
-        ill = (each for each in self.of("illness") if each.here and each.mark == "confirmed")
+        ill = (each for each in self.of("illness") if each.here and each.mark != "suspected")
         first = next((each for each in ill if has_illness(codes, each.codes)), None)
         if first is None:
             return
@@ -282,13 +319,22 @@ def _process(visit: Fact, told: Sequence[Fact]) -> Iterator[str]:
         yield from (f"within{most}" for most in WAITS if minutes <= most)
 
 
-def _name(fact: Fact) -> str:
-    """An illness's name, whether or not it was only suspected."""
-    return without_doubt(fact.text).casefold()
+def _confirmed(fact: Fact, test: Fact, row: Row) -> Fact:
+    """A closed test confirms no open illness: that would tell its result."""
+    fits = fact.what == "illness" and test.day - fact.day in CONFIRMS_DAYS
+    fits = fits and has_illness(row.about, fact.codes) and test.is_closed <= fact.is_closed
+    return replace(fact, mark="confirmed") if fits else fact
+
+
+@lru_cache(maxsize=1_024)
+def _has_name(row: Row, part: str) -> bool:
+    return any(f" {spelled(part)}" in f" {spelled(name)}" for name in row.every_name)
 
 
 def illness_of(fact: Fact) -> str:
     """What two records of one illness share: the category of ICD-10, or its range in ``_ONE``."""
     icd = next((code[:3] for code in fact.codes if code[0].isalpha()), "")
     icd = next((last for first, last in _ONE if first <= icd <= last), icd)
-    return icd or next(iter(fact.codes), _name(fact))
+    return icd or next(
+        iter(fact.codes), fact.row.removeprefix("other") or spelled(fact.text).strip("? ")
+    )

@@ -11,20 +11,31 @@ import msgspec
 
 from p2pmed.functions.views import OpenedRecord, Row, View
 from p2pmed.medical.care.vaccines.doses import dose_of
-from p2pmed.medical.care.visits import LABORATORY, What, facts_of, is_ours
-from p2pmed.medical.fhir.display.codes import codes_in, codings_of, concept_text
+from p2pmed.medical.care.visits import What, facts_of, is_ours
+from p2pmed.medical.catalogue import (
+    Catalogue,
+    Certainty,
+    Diagnosis,
+    diagnosis_in,
+    is_test,
+    reasons_in,
+    result_in,
+    starter,
+)
+from p2pmed.medical.catalogue.diagnoses import CAUSE_OF_DEATH, REASON
+from p2pmed.medical.catalogue.rows import OWN
+from p2pmed.medical.catalogue.waiting import waiting_in
+from p2pmed.medical.fhir.display.codes import codes_in, concept_text
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.sections import is_from_home
-from p2pmed.medical.fhir.display.standing import is_of_another, stands_in_summary
+from p2pmed.medical.fhir.display.standing import is_of_another, is_over, stands_in_summary
 from p2pmed.medical.fhir.display.stored import describe_person
-from p2pmed.medical.fhir.display.values import quantity_text
 from p2pmed.medical.fhir.json import parse
-from p2pmed.medical.fhir.reading import own_codes, quantity_of, status_of
+from p2pmed.medical.fhir.reading import own_codes, status_of
 from p2pmed.medical.fhir.resources import occurred_day
-from p2pmed.medical.oversight.reports.diagnoses import codes_named, is_clinical, is_denied
-from p2pmed.medical.patient.chart.pregnancy_clues import REASON, TOLD_IN, Says, clues_in
+from p2pmed.medical.patient.chart.pregnancy_clues import TOLD_IN, Says, clues_in
 from p2pmed.medical.patient.chart.problems import is_cure
-from p2pmed.medical.patient.chart.sources import UNSURE, days_of, moment_of
+from p2pmed.medical.patient.chart.sources import days_of, moment_of
 from p2pmed.medical.record.keyring import Category
 from p2pmed.values import Discreet
 
@@ -34,12 +45,8 @@ CLOSED: Final = (
 _GIVEN: Final = ("MedicationDispense", "MedicationAdministration")
 _TYPES: Final = frozenset({*TOLD_IN, *_GIVEN, "Immunization"})
 _OF_EPISODES: Final = ("clinicalStatus", "recordedDate", "onsetDateTime", "abatementDateTime")
-_RESULTS: Final = {
-    "positive": r"(?:weak(?:ly)? |弱)?"
-    r"(?:pos|positi[fv][eo]?|reactive|detected|\++|\+ve|阳性|إيجابي)"
-    r"(?: ?\((?:o ?1|o ?139|p\.? ?[fv]|(?:p\.? )?(?:falciparum|vivax)|\++)\))?",
-    "negative": r"neg|n[eé]gati[fv][eo]?|non?[- ]?reactive|not detected|-|-ve|阴性|سلبي",
-}
+_MARKS: Final = {"positive": "positive", "negative": "negative", "none": "negative"}
+"""By the id of a result."""
 _PRESSURES: Final = frozenset({"8480-6", "8462-4", "85354-9", "55284-4"})
 
 
@@ -48,7 +55,7 @@ class Fact(Discreet, kw_only=True):
 
     what: str
     """``visit``, ``reason``, ``illness``, ``denial``, ``cure``, ``test``, ``upper``, ``lower``,
-    ``dose``, ``given``, ``clue`` (of a pregnancy), or ``referral``."""
+    ``dose``, ``given``, ``clue`` (of a pregnancy), ``uncoded``, or ``referral``."""
     day: int
     """The day of care, as an ordinal; 0 if the record does not say which."""
     record: bytes
@@ -67,6 +74,10 @@ class Fact(Discreet, kw_only=True):
     numbers: tuple[float, ...] = ()
     dates: bytes = b""
     """Of an illness: the JSON of those members by which the chart tells whether it goes on."""
+    row: str = ""
+    """The id of its row in the catalogue."""
+    is_fatal: bool = False
+    """Whether the illness was recorded as the cause of death."""
 
 
 class Person(Discreet, kw_only=True):
@@ -105,14 +116,20 @@ def person_in(record: OpenedRecord) -> Person:
     )
 
 
-def facts_in(record: OpenedRecord) -> Iterator[Fact]:
-    """What a record says; nothing of one that was entered in error or refuted."""
+def facts_in(record: OpenedRecord, catalogue: Catalogue | None = None) -> Iterator[Fact]:
+    """What a record says; nothing of one that was entered in error."""
     if record.type not in _TYPES:
         return
-    members = parse(record.raw, "record")
-    if not stands_in_summary(members) or is_of_another(members):
+    members, catalogue = parse(record.raw, "record"), catalogue or starter()
+    is_refuted = "refuted" in codes_in(members.get("verificationStatus"))
+    if not (stands_in_summary(members) or is_refuted) or is_of_another(members):
         return
-    said = [*_said(record, members), *_clues(record, members)]
+    said = [*_said(catalogue, record, members), *_clues(catalogue, record, members)]
+    said += [
+        {"what": "uncoded", "mark": kind, "text": words}
+        for kind, words in waiting_in(catalogue, members)
+        if is_ours(members) or not (kind == "reason" or is_over(members))  # an import's past
+    ]
     if not said:
         return
     named = members.get("encounter") or members.get("context")
@@ -134,36 +151,44 @@ def facts_in(record: OpenedRecord) -> Iterator[Fact]:
         yield Fact(**(shared | each))
 
 
-def _clues(record: OpenedRecord, members: Mapping[str, Any]) -> Iterator[dict[str, Any]]:
-    is_care = record.type != "Procedure" and not _is_test(members)
+def _clues(
+    catalogue: Catalogue, record: OpenedRecord, members: Mapping[str, Any]
+) -> Iterator[dict[str, Any]]:
+    is_care = record.type != "Procedure" and not is_test(members)
     is_care &= record.type != "Encounter" or status_of(members) == "finished"
-    for clue in clues_in(record.id, members):
-        mark = "contact" if is_care and clue.says is Says.PREGNANT else ""
+    for clue in clues_in(record.id, members, catalogue):
+        mark = "contact" if is_care and clue.says is Says.PREGNANT else clue.outcome
         numbers = int(clue.says), clue.moment, clue.begun
         yield {"what": "clue", "day": clue.day, "mark": mark, "numbers": numbers}
 
 
-def _said(record: OpenedRecord, members: Mapping[str, Any]) -> Iterator[dict[str, Any]]:
+def _said(
+    catalogue: Catalogue, record: OpenedRecord, members: Mapping[str, Any]
+) -> Iterator[dict[str, Any]]:
     if record.type == "Encounter" and status_of(members) == "finished":
-        codes = [code for each in objects(members.get("reasonCode")) for code in _codes(each)]
+        codes = _codes(*reasons_in(catalogue, members))
         visit, start = plain(members.get("id")), (members.get("period") or {}).get("start")
         at = moment_of({"effectiveDateTime": start})
         end = moment_of({"effectiveDateTime": (members.get("period") or {}).get("end")})
         waited = ((end - at) / 60_000,) if 0 < at <= end else ()
-        yield {"what": "visit", "visit": visit, "codes": tuple(codes), "at": at, "numbers": waited}
+        yield {"what": "visit", "visit": visit, "codes": codes, "at": at, "numbers": waited}
     elif record.type == "Condition":
-        text = concept_text(members.get("code"))
-        is_sure = UNSURE.isdisjoint(codes_in(members.get("verificationStatus")))
+        meant = diagnosis_in(catalogue, members)
+        is_denied = meant.certainty is Certainty.RULED_OUT
         dates = {name: members[name] for name in _OF_EPISODES if name in members}
         yield {
-            "what": "cure" if is_cure(members) else "denial" if is_denied(text) else "illness",
-            "codes": _codes(members.get("code")),
-            "text": text,
-            "mark": "confirmed" if is_sure and not is_clinical(text) else "suspected",
+            "what": "cure" if is_cure(members) else "denial" if is_denied else "illness",
+            "codes": _codes(meant),
+            "row": meant.row.id if meant.row else "",
+            "text": concept_text(members.get("code")),
+            "mark": meant.certainty.value,
+            "is_fatal": any(
+                CAUSE_OF_DEATH in codes_in(e) for e in objects(members.get("category"))
+            ),
             "dates": msgspec.json.encode(dates, enc_hook=str),
         }
     elif record.type == "Observation" and not is_from_home(members):
-        yield from _observed(record, members)
+        yield from _observed(catalogue, record, members)
     elif record.type in _GIVEN and status_of(members) == "completed":
         concept = members.get("medicationCodeableConcept")
         yield {"what": "given", "codes": tuple(codes_in(concept)), "text": concept_text(concept)}
@@ -174,35 +199,31 @@ def _said(record: OpenedRecord, members: Mapping[str, Any]) -> Iterator[dict[str
             yield {"what": "dose", "codes": tuple(codes), "text": dose.name, "mark": mark}
 
 
-def _is_test(members: Mapping[str, Any]) -> bool:
-    return any(LABORATORY in codes_in(each) for each in objects(members.get("category")))
-
-
-def _observed(record: OpenedRecord, members: Mapping[str, Any]) -> Iterator[dict[str, Any]]:
+def _observed(
+    catalogue: Catalogue, record: OpenedRecord, members: Mapping[str, Any]
+) -> Iterator[dict[str, Any]]:
     codes = tuple(own_codes(members))
-    words = plain(members.get("valueString")) or concept_text(members.get("valueCodeableConcept"))
     if REASON in codes:
-        yield {"what": "reason", "codes": _codes({"text": words})}
-    elif _is_test(members) and any(name.startswith("value") for name in members):
-        marks = (mark for mark, form in _RESULTS.items() if re.fullmatch(form, words.lower()))
-        text, mark = concept_text(members.get("code")), next(marks, "unclear")
-        result = words or quantity_text(quantity_of(members))
-        yield {"what": "test", "codes": codes, "text": text, "mark": mark, "result": result}
+        yield {"what": "reason", "codes": _codes(*reasons_in(catalogue, members))}
+    elif is_test(members) and (test := result_in(catalogue, members)).said:
+        mark = test.answer.id if test.answer else ""
+        yield {
+            "what": "test",
+            "codes": (*codes, *test.codes),
+            "row": test.row.id if test.row else "",
+            "text": test.words,
+            "mark": "positive" if mark.endswith("-plus") else _MARKS.get(mark, "unclear"),
+            "result": test.said,
+        }
     elif not _PRESSURES.isdisjoint(codes) and status_of(members) != "preliminary":
         for each in facts_of(record.raw, record=record.id, told=0, mine=True):
             if each.what is What.MEASURED and each.code in ("upper", "lower") and each.value:
                 yield {"what": each.code, "numbers": (float(each.value),)}
 
 
-def _codes(concept: Any) -> tuple[str, ...]:
-    """Codes of ICD-10, without their dot, and of SNOMED CT; else the one that its words have."""
-    codes = [
-        plain(each.get("code"))
-        for each in codings_of(concept)
-        if re.search("^$|icd-10|snomed", plain(each.get("system")).lower()) and each.get("code")
-    ]
-    codes = codes or codes_named(concept_text(concept))
-    return tuple(code.upper().replace(".", "") for code in codes)
+def _codes(*meant: Diagnosis) -> tuple[str, ...]:
+    """Codes of ICD-10, without their dot, and of SNOMED CT."""
+    return tuple(code.replace(".", "") for each in meant for code in each.codes)
 
 
 def _rows(record: OpenedRecord) -> Iterator[Row]:
@@ -212,22 +233,34 @@ def _rows(record: OpenedRecord) -> Iterator[Row]:
         undated_ms = record.corrected_ms if person.died and not days_of(person.died) else None
         born = born_on(person)
         yield "report_person", first, last, undated_ms, born, msgspec.msgpack.encode(person)
-    for fact in facts_in(record):
-        yield "report_fact", fact.day, fact.here, fact.written_ms, msgspec.msgpack.encode(fact)
+    facts = list(facts_in(record))
+    for fact in facts:
+        if fact.what != "uncoded":
+            yield "report_fact", fact.day, fact.here, fact.written_ms, msgspec.msgpack.encode(fact)
+        elif record.ours:
+            yield "report_uncoded", fact.day, fact.here, fact.is_closed, fact.mark, fact.text
+    # Facts are by the starter rows. These are read again where a place has rows of its own.
+    if any(each.what == "uncoded" or OWN.encode() in record.raw for each in facts):
+        yield "report_source", facts[0].day, msgspec.msgpack.encode(record)
 
 
 FACTS: Final = View(
     name="reports",
-    version=6,
+    version=7,
     tables={
         "report_person": "died INT, died_by INT, undated_ms INT, born INT, who BLOB",
         "report_fact": "day INT, here INT, written_ms INT, fact BLOB",
+        "report_uncoded": "day INT, here INT, closed INT, kind TEXT, words TEXT",
+        "report_source": "day INT, source BLOB",
     },
     indexes=(
         "report_person (died_by)",
         "report_person (born)",
         "report_person (undated_ms) WHERE undated_ms IS NOT NULL",
         "report_fact (here, day, patient)",
+        "report_uncoded (kind, words)",
+        "report_uncoded (here, day)",
+        "report_source (day)",
     ),
     record=_rows,
     ours_only=True,

@@ -10,12 +10,15 @@ import msgspec
 
 from p2pmed.aio.turns import give_way
 from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.views import OpenedRecord
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.care.referrals import SENT
+from p2pmed.medical.catalogue import starter, typed_diagnosis
+from p2pmed.medical.catalogue.choices import typed
 from p2pmed.medical.oversight.reports.answers import NotCounted, RegisterLine
 from p2pmed.medical.oversight.reports.definitions import has_illness
 from p2pmed.medical.oversight.reports.events import YEAR_DAYS, Event, History, cohort_days
-from p2pmed.medical.oversight.reports.facts import FACTS, Fact, Person
+from p2pmed.medical.oversight.reports.facts import FACTS, Fact, Person, facts_in
 from p2pmed.medical.oversight.reports.periods import Period
 from p2pmed.medical.oversight.reports.rules import Line
 from p2pmed.medical.supply.stockbook import own_place
@@ -30,6 +33,10 @@ HIDDEN: Final = "***"
 """Stands in a register for a closed entry: a register is printed, and lies about."""
 _FACT: Final = msgspec.msgpack.Decoder(Fact)
 _PERSON: Final = msgspec.msgpack.Decoder(Person)
+_SOURCE: Final = msgspec.msgpack.Decoder(OpenedRecord)
+_IN_DAYS: Final = (
+    "FROM report_source CROSS JOIN registration USING (patient) WHERE day BETWEEN ? AND ?"
+)
 _OF_PERSON: Final = "FROM registration CROSS JOIN {} USING (patient) WHERE person = ?"
 
 
@@ -46,7 +53,43 @@ async def not_counted(node: Records, period: Period, patience_s: float | None) -
     out = sum(each.made < until and each.until >= since for each in lists)
     waiting = sum(since <= each.at < until for each in (await node.phones.waiting()).waiting)
     closed = node.views.closed(FACTS, since_ms=since, ours=True)
-    return NotCounted(closed=closed, undated=undated, unread=unread, phones=out + waiting)
+    return NotCounted(
+        closed=closed,
+        undated=undated,
+        unread=unread,
+        phones=out + waiting,
+        uncoded=sum(uncoded(node, period).values()),
+    )
+
+
+def uncoded(node: Records, period: Period | None = None) -> dict[tuple[str, str], int]:
+    """How many entries wait, by kind and words: reasons last, and else the newest first.
+
+    Words that have become the name of a restricted row wait until their record is restricted too.
+    """
+    days = (period.first.toordinal(), period.last.toordinal()) if period else ()
+    within = "WHERE here = 1 AND day BETWEEN ? AND ?" if period else ""
+    sql = f"""SELECT kind, words, count(*), min(closed) FROM report_uncoded {within}
+        GROUP BY words, kind ORDER BY kind = 'reason', max(day) DESC, words"""
+    catalogue, found = node.codes.catalogue(), {}
+    for kind, words, count, is_closed in node.views.query(FACTS, sql, days):
+        meant = None if catalogue is starter() else typed(catalogue, kind, words)
+        if not meant or meant.waits or (meant.row and meant.row.secret and not is_closed):
+            found[kind, words] = count
+    return found
+
+
+def source_of(node: Records, record: bytes) -> bytes | None:
+    """The FHIR resource of a record that waits to be coded."""
+    rows = node.views.query(FACTS, "SELECT source FROM report_source WHERE record = ?", (record,))
+    return _SOURCE.decode(rows[0][0]).raw if rows else None
+
+
+def _reread(node: Records, where: str, values: Sequence[object]) -> Iterator[tuple[bytes, Fact]]:
+    """Facts that this place's own rows and names may change, each with its person."""
+    if (catalogue := node.codes.catalogue()) is not starter():
+        for person, raw in node.views.query(FACTS, f"SELECT person, source {where}", values):
+            yield from ((person, each) for each in facts_in(_SOURCE.decode(raw), catalogue))
 
 
 def _vague_deaths(node: Records, period: Period) -> int:
@@ -95,8 +138,10 @@ def histories_with(
     """Only of those with a fact that ``fits``, done here in the period."""
     sql = """SELECT person, fact FROM report_fact CROSS JOIN registration USING (patient)
         WHERE here = 1 AND day BETWEEN ? AND ?"""
-    rows = node.views.query(FACTS, sql, (period.first.toordinal(), period.last.toordinal()))
-    return _histories(node, {person: [] for person, raw in rows if fits(_FACT.decode(raw))}, lines)
+    days = period.first.toordinal(), period.last.toordinal()
+    people = [who for who, raw in node.views.query(FACTS, sql, days) if fits(_FACT.decode(raw))]
+    people += (who for who, fact in _reread(node, _IN_DAYS, days) if fits(fact))
+    return _histories(node, {person: [] for person in people}, lines)
 
 
 async def _histories(
@@ -105,7 +150,10 @@ async def _histories(
     sql = f"SELECT fact {_OF_PERSON.format('report_fact')}"
     for number, (person, facts) in enumerate(people.items(), 1):
         facts += [_FACT.decode(raw) for (raw,) in node.views.query(FACTS, sql, (person,))]
-        yield History(person_of(node, person), facts, lines)
+        again = [fact for _, fact in _reread(node, _OF_PERSON.format("report_source"), (person,))]
+        records = {each.record for each in again}
+        facts = [*(each for each in facts if each.record not in records), *again]
+        yield History(person_of(node, person), facts, lines, node.codes.catalogue())
         if number % AT_ONCE == 0:
             await give_way()
 
@@ -121,7 +169,9 @@ def _followed(node: Records, period: Period, lines: Sequence[Line]) -> Iterator[
         sql = """SELECT person, fact FROM report_fact CROSS JOIN registration USING (patient)
             WHERE here = 1 AND day BETWEEN ? AND ?"""
         then, _ = cohort_days(period, "cohort6")
-        rows = node.views.query(FACTS, sql, (then.first.toordinal(), then.last.toordinal()))
+        days = then.first.toordinal(), then.last.toordinal()
+        rows = node.views.query(FACTS, sql, days)
+        yield from (who for who, e in _reread(node, _IN_DAYS, days) if has_illness(codes, e.codes))
         yield from (who for who, raw in rows if has_illness(codes, _FACT.decode(raw).codes))
 
 
@@ -200,4 +250,6 @@ def _shown(fact: Fact) -> str:
         return HIDDEN
     if fact.mark == "suspected" and "?" not in fact.text:
         return f"{fact.text}?"
+    if fact.what == "denial" and typed_diagnosis(starter(), fact.text).certainty != fact.mark:
+        return f"{fact.text}, ruled out"
     return f"{fact.text}: {fact.result}" if fact.result else fact.text

@@ -27,6 +27,7 @@ from p2pmed.wire.codec import Bytes32, Count, TimeMs, Wire
 DOMAIN: Final = "report"
 PAD_BYTES: Final = 4_096
 """So that a length says little about how many cells are not zero."""
+_NOTED: Final = ("uncoded", "no_outcome", "no_cause")
 _SUMS: Final = Envelope(padding=PAD_BYTES)
 
 Text = Annotated[str, msgspec.Meta(max_length=256)]
@@ -54,6 +55,17 @@ class Sums(Wire, kw_only=True):
     at: TimeMs
     read: Annotated[tuple[tuple[Bytes32, Count], ...], msgspec.Meta(max_length=READERS_MAX)]
     """How many transactions of each of the facility's devices had come."""
+
+    @property
+    def noted(self) -> dict[str, int]:
+        """The counts that ``noted`` has put among the names."""
+        said = {name: dict(self.names).get(f"?{name}", "") for name in _NOTED}
+        return {name: int(count) for name, count in said.items() if count.isdecimal()}
+
+
+def noted(**counts: int) -> list[tuple[str, str]]:
+    """Further gaps as ``Sums.names``, where a county with an earlier version ignores them."""
+    return [(f"?{name}", str(count)) for name, count in counts.items() if count]
 
 
 def seal_sums(

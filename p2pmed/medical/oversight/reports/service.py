@@ -40,6 +40,7 @@ from p2pmed.medical.oversight.reports.answers import (
     Signed,
     Totals,
 )
+from p2pmed.medical.oversight.reports.coding import Coding
 from p2pmed.medical.oversight.reports.definitions import (
     SHEET,
     must_be_understood,
@@ -49,8 +50,9 @@ from p2pmed.medical.oversight.reports.definitions import (
 )
 from p2pmed.medical.oversight.reports.periods import Period, period_named, period_on
 from p2pmed.medical.oversight.reports.rules import READERS_MAX, ReportDefine
-from p2pmed.medical.oversight.reports.sealing import Cell, Sums, open_sums, seal_sums
+from p2pmed.medical.oversight.reports.sealing import Cell, Sums, noted, open_sums, seal_sums
 from p2pmed.medical.oversight.reports.stock import stock_cells
+from p2pmed.medical.parts import delegate
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.supply.stockbook import items, own_place
 from p2pmed.medical.supply.stockbook.views import BOOK
@@ -86,6 +88,11 @@ class Reports:
     def __init__(self, node: Records) -> None:
         self._node = node
         self._signing = asyncio.Lock()
+        self._coding = Coding(node)
+
+    uncoded = delegate("_coding", Coding.uncoded)
+    count_uncoded = delegate("_coding", Coding.count_uncoded)
+    code = delegate("_coding", Coding.code)
 
     # --- what is counted, and when ------------------------------------------------------------
 
@@ -180,6 +187,8 @@ class Reports:
         async for history in reading.histories(node, period, definition.lines):
             for cell, _ in tally.counted(definition, period, history, vaccines):
                 cells[cell] = (cells[cell] or 0) + 1
+            if unknown := sum(not fact.mark for fact, _ in history.ends(period)):
+                gaps = replace(gaps, no_outcome=gaps.no_outcome + unknown)
         stock, names = stock_cells(node.desk, definition, period, node.medicines.loose.pending())
         row = rules.signed(node.state(), period.name, own_place(node.desk))
         before = self._open(row, own_place(node.desk)) if row else None
@@ -189,7 +198,7 @@ class Reports:
         sums = Sums(
             definition=definition,
             cells=tuple(Cell(name, value or 0, value is not None) for name, value in kept.items()),
-            names=tuple(names.items()),
+            names=(*names.items(), *noted(uncoded=gaps.uncoded, no_outcome=gaps.no_outcome)),
             not_counted=(gaps.closed, gaps.undated, gaps.phones),
             by=node.desk.staff().get(node.sessions.person, ""),
             at=node.desk.now_ms(),
@@ -380,7 +389,7 @@ class Reports:
                 place=place,
                 state="signed" if is_same else "other_definition",
                 signed=_signature(rows[place], sums),
-                not_counted=NotCounted(closed=closed, undated=undated, phones=phones),
+                not_counted=NotCounted(closed=closed, undated=undated, phones=phones, **sums.noted),
                 cells=_cells_of(sums) if is_same else None,
             )
             places.append(found)
@@ -452,7 +461,7 @@ class Reports:
             for each, values, notes in found:
                 done = Delivery(place=each.place, state="not_sent")
                 if values:
-                    whole = each.not_counted == NotCounted()
+                    whole = each.not_counted is not None and each.not_counted.is_whole
                     done = await there.deliver(each.place, values, dry_run=dry_run, whole=whole)
                 places.append(replace(done, notes=(*done.notes, *notes)))
         good = all(each.state in ("complete", "ready") for each in places)

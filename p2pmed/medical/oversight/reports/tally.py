@@ -56,6 +56,8 @@ def counted(
         else:
             some = events.get("visits" if line.count == "people" else line.count, ())
             found = [each for each in some if _fits(line, each, line.only)]
+            if line.count == "tests":
+                found = [e for e in found if e.fact and history.is_called(e.fact, line.codes)]
             if line.count in ("tests", "given", "doses"):  # typed twice, or by two devices
                 found = list({(each.day, each.codes): each for each in found}.values())
         for event in found[:1] if line.count == "people" else found:
@@ -74,12 +76,12 @@ def _is_placed(case: Event, placed: Sequence[Event]) -> bool:
 def _fits(line: Line, event: Event, wanted: Sequence[str]) -> bool:
     if not all(word in event.marks for word in wanted):
         return False
-    if line.count in ("tests", "given") and event.fact:
+    if line.count == "given" and event.fact:
         text, codes = event.fact.text.casefold(), [each.casefold() for each in event.fact.codes]
         return any(each in codes or f" {each}" in f" {text}" for each in line.codes)
     if line.count in ("doses", "infants"):
         return event.codes[0] in line.codes
-    return has_illness(line.codes, event.codes)
+    return line.count == "tests" or has_illness(line.codes, event.codes)
 
 
 def _part(line: Line, history: History, day: int) -> str:

@@ -25,8 +25,35 @@ def lacks(gaps: Told) -> list[str]:
         "phones": say_check(
             "CAREFUL: not counted, lists and visits on phones: {0}", gaps["phones"]
         ),
+        "uncoded": say_check("CAREFUL: entries that wait to be coded: {0}", gaps["uncoded"]),
+        "no_outcome": say_check(
+            "CAREFUL: pregnancies that ended, nobody recorded how: {0}", gaps["no_outcome"]
+        ),
+        "no_cause": say_check(
+            "CAREFUL: cases that died, nobody recorded of what: {0}", gaps["no_cause"]
+        ),
     }
     return [sentence for name, sentence in sentences.items() if gaps[name]]
+
+
+def to_be_coded(answer: Told) -> list[str]:
+    """A line for each wording, with what it may count as."""
+    rows = [
+        (
+            str(e["entries"]),
+            e["kind"],
+            e["words"],
+            e["counts_as"] or ", ".join(o["pick"] for o in e["options"]),
+        )
+        for e in answer["lines"]
+    ]
+    more = [say("and {0} more", answer["more"])] if answer["more"] else []
+    return [*columns(rows, empty=say("Nothing waits to be coded.")), *more]
+
+
+def coded(answer: Told) -> list[str]:
+    """How many entries count now."""
+    return [say("entries coded: {0}", answer["entries"]), *verdict_lines(answer)]
 
 
 def cautions(answer: Told) -> list[str]:

@@ -15,6 +15,7 @@ from typing import Any, Final
 
 from p2pmed.functions.function import Function
 from p2pmed.medical.catalogue import Catalogue, starter
+from p2pmed.medical.fhir.display.codes import codes_in
 from p2pmed.medical.fhir.display.parts import plain
 from p2pmed.medical.fhir.display.standing import is_of_another, is_over, stands_in_summary
 from p2pmed.medical.fhir.display.stored import death_of
@@ -118,6 +119,7 @@ def chart_of(
     closed: bool = False,
     died: str = "",
     bars: Bars = bars_by_name,
+    catalogue: Catalogue | None = None,
 ) -> Chart:
     """What ``records`` say of ``person``, a FHIR Patient, on the day ``today``.
 
@@ -126,13 +128,16 @@ def chart_of(
     """
     every = sorted(records, key=lambda each: each[0])  # ties never follow the order of arrival
     own = [each for each in every if stands_in_summary(each[1]) and not is_of_another(each[1])]
+    refuted = [e for e in every if "refuted" in codes_in(e[1].get("verificationStatus"))]
     age = age_of(plain(person.get("birthDate")), today)
     weight, unsaid = weight_of(own, age, today), State.CLOSED if closed else State.UNKNOWN
     died = death_of(person) or died
     if (days := days_of(died)) and days[0] > today:
         died = ""
     last = min(today, days[1]) if days else today  # an illness of the last days never passes
-    pregnancy = pregnancy_of(own, plain(person.get("gender")), age if not died else Age(), last)
+    pregnancy = pregnancy_of(
+        own, plain(person.get("gender")), age if not died else Age(), last, catalogue
+    )
     pregnant = pregnancy.is_likely or pregnancy.ask_outcome
     if died:
         pregnancy = Pregnancy(state=State.NONE)
@@ -144,11 +149,14 @@ def chart_of(
         else pregnancy,
         weight=replace(weight, state=unsaid) if weight.state is State.UNKNOWN else weight,
         must_not_have=barred,
-        problems=problems_of(own, last, closed=closed, pregnant=pregnant),
+        problems=problems_of(
+            [*own, *refuted], last, closed=closed, pregnant=pregnant, catalogue=catalogue
+        ),
         medicines=medicines_of(
             own, today, closed=closed, stops=stops, barred=barred.items, bars=bars
         ),
         death=State.KNOWN if died else State.NONE if person else unsaid,
         died=died,
         relatives=relatives_of(own),
+        catalogue=catalogue or starter(),
     )

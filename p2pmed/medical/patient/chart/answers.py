@@ -61,6 +61,8 @@ class PatientChart(Discreet, kw_only=True):
     """As people say it: so many ``years``, ``months`` or ``days``, or ``about`` so many years."""
     weeks_after: int | None = None
     """Completed weeks since a birth or a loss, while the danger signs of a pregnancy still hold."""
+    outcome: str = ""
+    """Of a pregnancy that has just ended: ``birth``, ``loss`` or ``unknown``."""
     ask_outcome: bool = False
     """Whether a pregnancy must be over, and nothing says how it ended."""
     relatives: tuple[Relative, ...] = ()

@@ -4,13 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from dataclasses import dataclass, field
-from datetime import date
+from datetime import date, timedelta
 from typing import Final
 
+from p2pmed.medical.catalogue import Catalogue, starter
+from p2pmed.medical.catalogue.waiting import waiting_in
+from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart.age import Age
 from p2pmed.medical.patient.chart.pregnancy_clues import Clue, Says, clues_in
 from p2pmed.medical.patient.chart.sources import Source, State
-from p2pmed.values import Discreet
+from p2pmed.values import Discreet, replace
 
 LONGEST_DAYS: Final = 44 * 7 + 6
 """From the last period: no pregnancy goes beyond week 44."""
@@ -45,6 +48,10 @@ class Pregnancy(Discreet, kw_only=True):
     ask_outcome: bool = False
     """One was recorded some time ago, and nothing says how it went on."""
     records: tuple[bytes, ...] = ()
+    outcome: str = ""
+    """Beside ``ended``: ``birth`` or ``loss``; empty where nobody recorded how."""
+    unread: bool = False
+    """It is unknown, and recent words that wait to be coded may speak of one."""
 
     @property
     def is_likely(self) -> bool:
@@ -69,6 +76,7 @@ class _Course:
     stated: int = 0
     """The last of these that is more than a maybe."""
     ended: int = 0
+    outcome: str = ""
     denied: int = 0
     doubted: bool = False
     records: list[bytes] = field(default_factory=list)
@@ -115,7 +123,8 @@ class _Course:
         if clue.says is Says.NOT:
             self.denied = clue.day
         if is_open or (clue.says is Says.ENDED and clue.day - self.ended > SAME_END_DAYS):
-            self.ended, self.records = clue.day, []
+            self.ended, self.records, self.outcome = clue.day, [], ""
+        self.outcome = clue.outcome or self.outcome
         self.first = self.begun = self.said = 0
 
     def on(self, day: int, unsaid: State) -> Pregnancy:
@@ -134,7 +143,13 @@ class _Course:
         if day - self.said <= AFTER_DAYS:
             return Pregnancy(state=State.MAYBE, after=after, ask_outcome=overdue, records=records)
         if after or day - self.denied <= NOT_DAYS:
-            return Pregnancy(state=State.NONE, after=after, ended=ended, records=records)
+            return Pregnancy(
+                state=State.NONE,
+                after=after,
+                ended=ended,
+                records=records,
+                outcome=self.outcome if after else "",
+            )
         if overdue or (
             (not self.first or self.said > self.last) and day - self.said <= UNDATED_DAYS
         ):
@@ -148,10 +163,20 @@ def could_bear(gender: str, age: Age) -> bool:
     return gender != "male" and age.may_be(*POSSIBLE_MONTHS)
 
 
-def pregnancy_of(records: Iterable[Source], gender: str, age: Age, today: date) -> Pregnancy:
+def pregnancy_of(
+    records: Iterable[Source],
+    gender: str,
+    age: Age,
+    today: date,
+    catalogue: Catalogue | None = None,
+) -> Pregnancy:
     """By all that ``records`` say up to ``today``."""
-    clues = (clue for record, members in records for clue in clues_in(record, members))
-    return pregnancy_by(clues, gender, age, today)
+    records, since = list(records), str(today - timedelta(UNDATED_DAYS))
+    clues = (clue for record, members in records for clue in clues_in(record, members, catalogue))
+    found = pregnancy_by(clues, gender, age, today)
+    recent = (members for _, members in records if occurred_day(members) >= since)
+    waiting = (words for each in recent for words in waiting_in(catalogue or starter(), each))
+    return replace(found, unread=True) if found.state is State.UNKNOWN and any(waiting) else found
 
 
 def pregnancy_by(told: Iterable[Clue], gender: str, age: Age, today: date) -> Pregnancy:

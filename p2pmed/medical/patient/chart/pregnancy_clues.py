@@ -1,4 +1,4 @@
-"""What one record says about a pregnancy: by its codes, and without a code by a few usual words."""
+"""What one record says about a pregnancy, by its codes."""
 
 from __future__ import annotations
 
@@ -8,13 +8,15 @@ from enum import IntEnum
 from functools import cache
 from typing import Any, Final, NamedTuple, TypeAlias
 
+from p2pmed.medical.catalogue import Catalogue, Certainty, diagnosis_in, result_in, starter
+from p2pmed.medical.catalogue.diagnoses import REASON
 from p2pmed.medical.fhir.display.codes import codes_in, codings_of, concept_text
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.sections import is_certificate
 from p2pmed.medical.fhir.display.standing import is_over
 from p2pmed.medical.fhir.reading import own_codes, status_of
 from p2pmed.medical.fhir.resources import occurred_day
-from p2pmed.medical.patient.chart.sources import UNSURE, first_day, moment_of
+from p2pmed.medical.patient.chart.sources import first_day, moment_of
 
 
 class Says(IntEnum):
@@ -40,6 +42,8 @@ class Clue(NamedTuple):
     begun: int
     """The first day of the last period."""
     record: bytes
+    outcome: str = ""
+    """Of an end: one of ``OUTCOMES``, if the record says which."""
 
 
 TERM_DAYS: Final = 280
@@ -61,15 +65,8 @@ _BORN: Final = re.compile(r"Born on (\d{4}-\d\d-\d\d)")
 
 LAST_PERIOD: Final = "8665-2"
 STATUS: Final = "82810-3"
-REASON: Final = "29299-5"
 DUE: Final = frozenset({"11778-8", "11779-6", "11780-4"})
-TESTS: Final = frozenset({"2106-3", "2110-5", "2112-1", "2118-8", "80384-1"})
-"""LOINC: last period; pregnancy status; reason for a visit; due dates; hCG, found or not."""
-ANSWERS: Final = {
-    **dict.fromkeys(("77386006", "LA15173-0", "10828004", "LA6576-8"), True),
-    **dict.fromkeys(("60001007", "LA26683-5", "260385009", "LA6577-6"), False),
-}
-"""Pregnant or positive, and the opposite, by SNOMED CT and LOINC."""
+"""LOINC: last period; pregnancy status; due dates."""
 
 Table: TypeAlias = tuple[tuple[str, Says], ...]
 ICD_10: Final = (
@@ -84,85 +81,61 @@ ICPC_2: Final = (
 SNOMED: Final = (
     (r"(17369002|19169002|66348005|11466000|169762003|714812005)$", Says.ENDED),
     (r"(77386006|72892002|47200007|424441002|424619006)$", Says.PREGNANT),
+    (r"60001007$", Says.NOT),
 )
 """How codes begin. Miscarriage, birth, caesarean, postnatal visit, termination; pregnancies and
 antenatal visits."""
 _ITSELF: Final = re.compile(r"Z3[3-5]|W7[89]|W84|77386006|72892002|47200007")
 """Codes of the pregnancy itself: it does not end when one of its complaints does."""
-_VISIT: Final = r"(?: (?:care|check|check-?up|contact|control|visit))?"
-_WEEKS: Final = r"(?:[ ,:]*(?:week \d+|\d+ ?(?:w|wks?|weeks?|months?|周|个月)))?"
-WORDS: Final = (
-    (r"(?:not pregnant|未怀孕|未孕|pas enceinte|no embarazada|غير حامل)$", Says.NOT),
-    (
-        rf"(?:miscarriage|stillbirth|childbirth|gave birth|(?:normal )?delivery|post-?natal{_VISIT}"
-        r"|流产|分娩|fausse couche|accouchement|aborto|parto|إجهاض|ولادة)$",
-        Says.ENDED,
-    ),
-    (  # a threatened or planned one is no end
-        r"(?:(?:spontaneous|induced|medical|surgical|complete|incomplete|missed|septic|early) )?"
-        r"(?:abortion|miscarriage)$|termination of pregnancy$|pregnancy termination$"
-        r"|(?:自然|人工|药物|完全|不全|稽留)流产$|(?:堕胎|小产|ivg)$"
-        r"|avortement(?: (?:spontané|provoqué|complet|incomplet))?$"
-        r"|aborto (?:espontáneo|inducido|provocado|completo|incompleto|retenido)$",
-        Says.ENDED,
-    ),
-    (
-        rf"{_WEEKS} ?(?:pregnan(?:t|cy)|antenatal|prenatal|anc|怀孕|妊娠|产检|孕检|grossesse"
-        rf"|enceinte|embarazo|embarazada|حامل|حمل){_VISIT}{_WEEKS}$",
-        Says.PREGNANT,
-    ),
-    (
-        r"(?:\? ?|(?:suspected|possible|probable|maybe) )pregnan(?:t|cy)$|pregnan(?:t|cy) ?\?$",
-        Says.MAYBE,
-    ),
-    (  # its complaints, also by their traditional names
-        r"(?:(?:妊娠)?恶阻|妊娠(?:呕吐|剧吐|腹痛|水肿)|胎动不安|胎漏|子肿|子晕|子痫"
-        r"|morning sickness|hyperemesis gravidarum)(?: \(tm\))?$"
-        r"|(?:妊娠|怀孕|pregnan(?:t|cy)) \(tm\)$",
-        Says.MAYBE,
-    ),
-)
-"""The whole text must be these: "wants a pregnancy" is none."""
-_TEST: Final = re.compile(
-    r"pregnancy test|^upt$|^urine hcg$|妊娠试验|验孕|test de grossesse|prueba de embarazo"
-    r"|اختبار الحمل"
-)
-_POSITIVE: Final = re.compile(r"pos|positi[fv][eo]?|\++|阳性|إيجابي")
-_NEGATIVE: Final = re.compile(r"neg|n[eé]gati[fv][eo]?|-|阴性|سلبي")
+OUTCOMES: Final = {
+    "loss": re.compile(r"O0[0-8]|Z33\.?2|W8[023]|17369002|19169002|714812005"),
+    "birth": re.compile(r"O8[0-4]|Z37|W9[0-3]|66348005|11466000"),
+}
+"""How it ended, a stillbirth being a birth. Care after the end does not say how."""
 
 
-def clues_in(record: bytes, members: Mapping[str, Any]) -> Iterator[Clue]:
+def clues_in(
+    record: bytes, members: Mapping[str, Any], catalogue: Catalogue | None = None
+) -> Iterator[Clue]:
     """What the resource says, each with the day on which it was so."""
-    kind = plain(members.get("resourceType"))
+    kind, catalogue = plain(members.get("resourceType")), catalogue or starter()
     if kind not in TOLD_IN or status_of(members) in ("planned", "preparation"):
         return
-    says, begun, day = None, 0, ""
-    if kind == "Observation":
-        says, begun = _observed(members)
+    says, how, begun, day = None, "", 0, ""
+    if kind == "Observation" and REASON in own_codes(members):
+        says, how = _said(catalogue, _value(members))
+    elif kind == "Observation":
+        says, begun = _observed(catalogue, members)
     elif kind == "Condition":
-        says, ended = _diagnosed(members)
-        if ended:
-            yield Clue(ended, Says.ENDED, 0, 0, record)
+        says, how = _said(catalogue, members)
+        if says is Says.PREGNANT and is_pregnancy(members, catalogue):
+            if ended := _ordinal(plain(members.get("abatementDateTime"))):
+                yield Clue(ended, Says.ENDED, 0, 0, record)
+            elif is_over(members):
+                return
         if says is Says.ENDED and (told := _told_later(members)):
-            yield Clue(told, says, 0, 0, record)
+            yield Clue(told, says, 0, 0, record, how)
     elif kind == "Encounter":
-        says = _said(*objects(members.get("reasonCode")), *objects(members.get("type")))
+        concepts = (*objects(members.get("reasonCode")), *objects(members.get("type")))
+        says, how = _said(catalogue, *({"code": each} for each in concepts))
     elif kind == "Procedure":
-        says = _said(members.get("code"))
+        says, how = _said(catalogue, members)
     elif plain(members.get("questionnaire")).partition("|")[0] == ANTENATAL_FORM:
         says = Says.PREGNANT
     elif is_certificate(dict(members)) and concept_text(members.get("type")) == BIRTH_NOTICE:
         born = _BORN.search(plain(members.get("description")))
-        says, day = (Says.ENDED, born[1]) if born else (None, "")
+        says, how, day = (Says.ENDED, "birth", born[1]) if born else (None, "", "")
     if says is not None:
-        yield Clue(_ordinal(day or occurred_day(members)), says, moment_of(members), begun, record)
+        on = _ordinal(day or occurred_day(members))
+        yield Clue(on, says, moment_of(members), begun, record, how)
 
 
-def is_pregnancy(members: Mapping[str, Any]) -> bool:
+def is_pregnancy(members: Mapping[str, Any], catalogue: Catalogue | None = None) -> bool:
     """Whether a Condition is a pregnancy itself, and not one of its complaints."""
-    codes = list(own_codes(members))
-    is_itself = not codes or any(map(_ITSELF.match, codes))
-    return is_itself and _said(members.get("code")) is Says.PREGNANT
+    catalogue = catalogue or starter()
+    if not any(map(_ITSELF.match, (*own_codes(members), *diagnosis_in(catalogue, members).codes))):
+        return False
+    return _said(catalogue, members)[0] in (Says.PREGNANT, Says.MAYBE)
 
 
 def _told_later(members: Mapping[str, Any]) -> int:
@@ -178,7 +151,7 @@ def _ordinal(text: str) -> int:
     return day.toordinal() if day else 0
 
 
-def _observed(members: Mapping[str, Any]) -> tuple[Says | None, int]:
+def _observed(catalogue: Catalogue, members: Mapping[str, Any]) -> tuple[Says | None, int]:
     """What it says, and the last period if it tells that."""
     code, text = members.get("code"), plain(members.get("valueString"))
     codes, value = frozenset(codes_in(code)), plain(members.get("valueDateTime"))
@@ -191,45 +164,38 @@ def _observed(members: Mapping[str, Any]) -> tuple[Says | None, int]:
         return Says.PREGNANT, day - TERM_DAYS if day else 0
     if text == TICK_WORDS:
         return Says.MAYBE, 0
-    if REASON in codes:
-        return _said({"text": text}), 0
-    if STATUS not in codes and not codes & TESTS and not _TEST.search(concept_text(code).lower()):
+    row = catalogue.row_in(code, ("test",))
+    if STATUS not in codes and (row is None or row.id != "pregnancy-test"):
         return None, 0
-    answer = members.get("valueCodeableConcept")
-    said = [ANSWERS[each] for each in codes_in(answer) if each in ANSWERS]
-    words = (text or concept_text(answer)).strip().lower()
-    if True in said or _POSITIVE.fullmatch(words):
+    test = result_in(catalogue, members)
+    if test.answer and test.answer.id == "positive":
         return Says.PREGNANT, 0
-    if said or _NEGATIVE.fullmatch(words):
+    if test.answer and test.answer.id == "negative":
         return Says.NOT if STATUS in codes else Says.NEGATIVE, 0
-    return _said({"text": words}), 0
+    unread = Says.MAYBE if row and test.waits else None  # until somebody codes the result
+    return _said(catalogue, _value(members))[0] or unread, 0
 
 
-def _diagnosed(members: Mapping[str, Any]) -> tuple[Says | None, int]:
-    """What it says of its first day, and the day on which the pregnancy ended by it."""
-    says = _said(members.get("code"))
-    if says is None:
-        return None, 0
-    if not UNSURE.isdisjoint(codes_in(members.get("verificationStatus"))):
-        return Says.MAYBE, 0  # a suspected miscarriage ends nothing
-    if not is_pregnancy(members):
-        return says, 0
-    ended = _ordinal(plain(members.get("abatementDateTime")))
-    return (None, 0) if is_over(members) and not ended else (says, ended)
+def _value(members: Mapping[str, Any]) -> dict[str, Any]:
+    return {"code": members.get("valueCodeableConcept") or {"text": members.get("valueString")}}
 
 
-def _said(*concepts: Any) -> Says | None:
-    """Of several, the last in a pregnancy's course: a birth's reason is the pregnancy."""
-    found = []
-    for concept in concepts:
-        texts: list[tuple[Table, str]] = [(WORDS, " ".join(concept_text(concept).lower().split()))]
-        for coding in codings_of(concept):
+def _said(catalogue: Catalogue, *diagnoses: Mapping[str, Any]) -> tuple[Says | None, str]:
+    """With the outcome. Of several, the last in its course: a birth's reason is the pregnancy."""
+    found: list[tuple[Says, str]] = []
+    for members in diagnoses:
+        meant = diagnosis_in(catalogue, members)
+        if meant.certainty is Certainty.RULED_OUT:
+            continue
+        for coding in (*codings_of(members.get("code")), *({"code": e} for e in meant.codes)):
             code, system = plain(coding.get("code")).upper(), plain(coding.get("system")).lower()
-            texts += [(table, code) for table in _tables(system)]
-        for rows, text in texts:
-            if _any_of(rows).match(text):
-                found += [says for form, says in rows if re.match(form, text)]
-    return max(found, default=None)
+            for rows in (each for each in _tables(system) if _any_of(each).match(code)):
+                how = next((name for name, form in OUTCOMES.items() if form.match(code)), "")
+                if meant.certainty is Certainty.SUSPECTED:
+                    found.append((Says.MAYBE, ""))  # a suspected miscarriage ends nothing
+                else:
+                    found += [(says, how) for form, says in rows if re.match(form, code)]
+    return max(found) if found else (None, "")
 
 
 @cache

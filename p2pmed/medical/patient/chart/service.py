@@ -13,6 +13,7 @@ from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.finding import day_text
 from p2pmed.functions.function import act
 from p2pmed.functions.roles import CARE
+from p2pmed.medical.catalogue import Catalogue
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display import describe
 from p2pmed.medical.fhir.display.stored import describe_person
@@ -100,6 +101,7 @@ class Charts:
             weeks=pregnancy.weeks,
             weeks_after=(day - pregnancy.ended).days // 7 if pregnancy.ended else None,
             ask_outcome=pregnancy.ask_outcome,
+            outcome=pregnancy.outcome or ("unknown" if pregnancy.ended else ""),
             weight=ChartFact(state=weight.state, records=weight.records),
             grams=round(weight.grams) if weight.grams else None,
             weighed=weight.day,
@@ -142,7 +144,9 @@ class Charts:
         """Build a patient's chart from a decrypted record, plus FHIR resources that are not saved
         yet.
         """
-        return _chart(opened, day or today(self._node), unwritten, self.bars)
+        return _chart(
+            opened, day or today(self._node), unwritten, self.bars, self._node.codes.catalogue()
+        )
 
     async def build(
         self, opened: Opened, *, day: date | None = None, unwritten: Iterable[bytes] = ()
@@ -150,7 +154,9 @@ class Charts:
         """Build a chart as ``of`` does, without blocking other tasks if the record is long."""
         count, day = len(opened.items), day or today(self._node)
         bars = self.bars if count < MANY else OnLoop(self).bars
-        return await by_count(count, _chart, opened, day, tuple(unwritten), bars)
+        return await by_count(
+            count, _chart, opened, day, tuple(unwritten), bars, self._node.codes.catalogue()
+        )
 
     async def missing_from(self, opened: Opened, shown: Iterable[TimelineItem]) -> tuple[str, ...]:
         """The names of current medicines and allergies that are not among the ``shown`` items."""
@@ -200,7 +206,9 @@ class Charts:
         return day
 
 
-def _chart(opened: Opened, day: date, unwritten: Iterable[bytes], bars: Bars) -> Chart:
+def _chart(
+    opened: Opened, day: date, unwritten: Iterable[bytes], bars: Bars, catalogue: Catalogue
+) -> Chart:
     return chart_of(
         parse(opened.registration, "Patient"),
         [*opened.records, *((b"", parse(raw, "record")) for raw in unwritten)],
@@ -208,6 +216,7 @@ def _chart(opened: Opened, day: date, unwritten: Iterable[bytes], bars: Bars) ->
         closed=opened.closed,
         died=opened.died,
         bars=bars,
+        catalogue=catalogue,
     )
 
 

@@ -99,6 +99,8 @@ class CaseLine(Discreet, kw_only=True):
     sex: str
     onset: str
     is_confirmed: bool
+    no_cause: bool = False
+    """The patient has died, and nobody recorded of what."""
     died: bool
     was_contact: bool
     contacts: int

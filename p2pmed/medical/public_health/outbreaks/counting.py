@@ -17,7 +17,6 @@ import msgspec
 from p2pmed.functions.calendars import EPOCH, Calendar
 from p2pmed.medical.oversight.reports import reading, tally
 from p2pmed.medical.oversight.reports.definitions import has_illness, months_of
-from p2pmed.medical.oversight.reports.diagnoses import codes_denied
 from p2pmed.medical.oversight.reports.events import History, illness_of
 from p2pmed.medical.oversight.reports.facts import FACTS, Fact, Person, ordinal
 from p2pmed.medical.oversight.reports.periods import Period
@@ -39,8 +38,6 @@ if TYPE_CHECKING:
 _DAY_ZERO: Final = EPOCH.toordinal()
 AGAIN_DAYS: Final = 14
 """Another code of the same row, or another positive test, so soon after is no second case."""
-_CHRONIC: Final = re.compile("^(?!.*acute).*(?:chroni|crónic|慢性|مزمن)")
-_WITHOUT: Final = r"(?:\b(?:no|not|without|sans|pas de|sin)(?: signs of)? |无|بدون )"
 
 
 class Case(Discreet, kw_only=True):
@@ -54,7 +51,9 @@ class Case(Discreet, kw_only=True):
     months: int | None
     is_confirmed: bool
     died: bool
-    """Within ``EPISODE_DAYS``, or on a day that nobody knows."""
+    """Of this illness, as somebody has recorded."""
+    no_cause: bool = False
+    """Died uncured within ``EPISODE_DAYS``, or on an unknown day; nobody recorded of what."""
 
     @property
     def name(self) -> bytes:
@@ -76,11 +75,10 @@ async def cases_in(node: Records, rows: Sequence[Threshold], weeks: Collection[i
 async def _cases(node: Records, rows: Sequence[Threshold], period: Period) -> AsyncIterator[Case]:
     definition, illnesses = definition_of(rows), illnesses_of(rows)
     codes = [code for row in illnesses.values() if row.count == "cases" for code in row.codes]
-    tests = [code for row in illnesses.values() if row.count == "tests" for code in row.codes]
 
     def may_count(fact: Fact) -> bool:
         is_ill = fact.what == "illness" and bool(codes) and has_illness(codes, fact.codes)
-        return is_ill or _is_positive(tests, fact)
+        return is_ill or (fact.what, fact.mark) == ("test", "positive")
 
     async for history in reading.histories_with(node, period, definition.lines, may_count):
         for cell, event in tally.counted(definition, period, history, ()):
@@ -96,34 +94,20 @@ def _is_again(row: Threshold, history: History, fact: Fact) -> bool:
     earlier = history.facts[: history.facts.index(fact)]
     recent = (e for e in earlier if e.here and not e.is_closed and fact.day - e.day <= AGAIN_DAYS)
     if row.count == "tests":
-        return any(each.day < fact.day and _is_positive(row.codes, each) for each in recent)
+        positive = (each for each in recent if each.mark == "positive" and each.day < fact.day)
+        return any(history.is_called(each, row.codes) for each in positive)
     ill = (each for each in recent if each.what == "illness" and has_illness(row.codes, each.codes))
     return any(illness_of(e) != illness_of(fact) and not _is_none(row, history, e) for e in ill)
 
 
 def _is_none(row: Threshold, history: History, fact: Fact) -> bool:
-    """Whether a diagnosis is chronic diarrhoea, or a suspicion that was ruled out afterwards."""
+    """Whether a diagnosis is unconfirmed, and was ruled out afterwards."""
     illness = illness_of(fact)
-    if illness == "A09" and _CHRONIC.search(fact.text.casefold()):
-        return True
     if fact.mark == "confirmed" or (illness == "A00" and has_illness(row.codes, ["A09"])):
         return False  # what was no cholera was diarrhoea all the same
     later = history.facts[history.facts.index(fact) + 1 :]
     denials = (e for e in later if e.what == "denial" and e.day - fact.day <= EPISODE_DAYS)
-    return any(
-        e[:3] == illness for each in denials for e in (*each.codes, *codes_denied(each.text))
-    )
-
-
-def _is_positive(tests: Iterable[str], fact: Fact) -> bool:
-    if fact.what != "test" or fact.mark != "positive":
-        return False
-    return any(each in " ".join((fact.text, *fact.codes)).casefold() for each in tests)
-
-
-def _says(fact: Fact, words: str) -> bool:
-    text = " ".join(fact.text.casefold().split())
-    return words in text and not (words and re.search(_WITHOUT + re.escape(words), text))
+    return any(illness_of(each) == illness for each in denials)
 
 
 def _case(row: Threshold, history: History, fact: Fact) -> Case | None:
@@ -141,10 +125,16 @@ def _case(row: Threshold, history: History, fact: Fact) -> Case | None:
         return None
     days = {each.day for each in told}
     beside = (each for each in history.of("illness") if each.day in days and not each.is_closed)
-    if not any(_says(each, row.words) for each in (fact, *beside)):
+    if row.words and not any(history.is_called(each, [row.words]) for each in (fact, *beside)):
         return None
     onset = ordinal(str(msgspec.json.decode(fact.dates or b"{}").get("onsetDateTime", "")))
     died = days_of(history.person.died)
+    is_soon = died[0].toordinal() - fact.day <= EPISODE_DAYS if died else bool(history.person.died)
+    causes = [e for e in history.of("illness") if e.is_fatal and (e.codes or e.row)]
+    test = history.row(fact) if row.count == "tests" else None
+    codes = test.about if test and test.about else row.codes
+    later = [e for e in history.of("illness", "cure") if has_illness(codes, e.codes)]
+    is_cured = bool(later) and later[-1].what == "cure" and later[-1].day >= fact.day
     return Case(
         illness=row.illness,
         onset=min(onset or fact.day, fact.day) - _DAY_ZERO,
@@ -152,7 +142,8 @@ def _case(row: Threshold, history: History, fact: Fact) -> Case | None:
         fact=fact,
         months=months,
         is_confirmed=row.count == "tests" or any(each.mark == "confirmed" for each in told),
-        died=died[0].toordinal() - fact.day <= EPISODE_DAYS if died else bool(history.person.died),
+        died=is_soon and any(has_illness(codes, e.codes) and not e.is_closed for e in causes),
+        no_cause=is_soon and not (causes or is_cured),
     )
 
 

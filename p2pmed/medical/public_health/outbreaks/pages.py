@@ -29,7 +29,7 @@ def add_outbreaks(site: Site) -> None:
     async def overview(request: web.Request) -> dict[str, Any]:
         outbreaks, place = site.node.outbreaks, own_place(site.node.desk)
         found = await outbreaks.show(closed=True, patience_s=PATIENCE_S)
-        table = outbreaks.table().thresholds
+        table = outbreaks.watched()
         rows = illnesses_of(table)
         news = [each.illness for each in found.signals] + [each.illness for each in found.alerts]
         row = _chosen(site, request, next(iter(news), ""))
@@ -72,7 +72,7 @@ def add_outbreaks(site: Site) -> None:
 
 
 def _chosen(site: Site, request: web.Request, usual: str) -> Threshold:
-    rows = illnesses_of(site.node.outbreaks.table().thresholds)
+    rows = illnesses_of(site.node.outbreaks.watched())
     by_number = {str(number): row for number, row in enumerate(rows.values())}
     if "row" not in request.query:
         return rows.get(usual, by_number["0"])

@@ -18,9 +18,10 @@ from p2pmed.functions.finding import find_one, own_place
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, CARE
 from p2pmed.identity.credentials import covers
+from p2pmed.medical.catalogue import PROBLEMS
 from p2pmed.medical.oversight.reports import reading
 from p2pmed.medical.oversight.reports.answers import NotCounted
-from p2pmed.medical.oversight.reports.sealing import Sums
+from p2pmed.medical.oversight.reports.sealing import Sums, noted
 from p2pmed.medical.public_health.outbreaks import contacts, counting, rules, thresholds, words
 from p2pmed.medical.public_health.outbreaks.alerts import AlertStage, alerts_of, is_raised
 from p2pmed.medical.public_health.outbreaks.answers import (
@@ -50,7 +51,7 @@ from p2pmed.medical.public_health.outbreaks.signals import (
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.keyring import Category
 from p2pmed.sentences import say
-from p2pmed.values import replace
+from p2pmed.values import asdict, replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
@@ -61,7 +62,9 @@ CURVE_DAYS: Final = 28
 FIRST_SEND_S: Final = 600
 SEND_S: Final = 3_600
 
-Illness: TypeAlias = Annotated[str, Says(help="as the table of thresholds names it", limit=64)]
+Illness: TypeAlias = Annotated[
+    str, Says(help="as the thresholds or the catalogue name it", limit=64)
+]
 AlertId: TypeAlias = Annotated[
     str, Says(help="first digits of the alert", limit=32, seen_by="members")
 ]
@@ -85,16 +88,20 @@ class Outbreaks:
         """The thresholds and villages that hold here: the county's, or else the shipped ones."""
         return rules.table_for(self._node.state(), self._place) or thresholds.shipped()
 
-    def _rows(self) -> Sequence[Threshold]:
+    def watched(self) -> Sequence[Threshold]:
+        """The table's thresholds, and one for each further notifiable illness."""
         rows = self.table().thresholds
         thresholds.must_fit(("outbreak.define", row) for row in rows)
-        return rows
+        return thresholds.with_notified(rows, self._node.codes.catalogue())
 
     def _row(self, illness: str) -> Threshold:
-        known = thresholds.illnesses_of(self._rows())
-        if illness not in known:
+        known = thresholds.illnesses_of(self.watched())
+        catalogue = self._node.codes.catalogue()
+        row = catalogue.rows.get(illness) or catalogue.named(illness, PROBLEMS)
+        found = known.get(illness) or (row and (known.get(row.id) or thresholds.one_case_of(row)))
+        if not found:
             raise _wrong("illness", illness, known)
-        return known[illness]
+        return found
 
     @act(
         ADMINISTRATOR, example="thresholds.csv --village Mu --village Nawng", words=words.published
@@ -143,7 +150,9 @@ class Outbreaks:
             raise Denied(say("this needs one of these roles: {0}", "nurse, prescriber"))
         recent = counting.span(max(min(weeks), self._weeks()[0]), max(weeks) + 6)
         gaps = await reading.not_counted(self._node, recent, patience_s)
-        return await counting.cases_in(self._node, rows, weeks), gaps
+        cases = await counting.cases_in(self._node, rows, weeks)
+        dead = {e.person.patient for e in cases if e.no_cause and recent.has(e.fact.day)}
+        return cases, replace(gaps, no_cause=len(dead))
 
     async def _own(
         self, rows: Sequence[Threshold], weeks: Collection[int], patience_s: float | None = None
@@ -162,22 +171,19 @@ class Outbreaks:
         is_own = reports.treats and self._node.desk.reads_records()
         own = self._own(rows, weeks, patience_s) if is_own else None
         counts, gaps = await own if own else (Counts(), NotCounted())
-        places, mark, lacking = (
-            reports.places(),
-            self._mark(),
-            [gaps.closed, gaps.undated, gaps.phones],
-        )
-        for each in (each for each in sorted(places) if not (is_own and each == place)):
+        mark, lacking = self._mark(), Counter(asdict(gaps))
+        for each in (each for each in sorted(reports.places()) if not (is_own and each == place)):
             counts.places.setdefault(each, set()).add(each)
-            newest = (0, 0, 0)
+            newest: dict[str, int] = {}
             for week in sorted(weeks):
                 sums = reports.sums(_period(week), each)
                 if sums and dict(sums.names).get("table") == mark:
                     counting.add_cells(counts, each, week, sums.cells)
-                    newest = sums.not_counted
-            lacking = [one + more for one, more in zip(lacking, newest, strict=True)]
+                    gap = zip(("closed", "undated", "phones"), sums.not_counted, strict=True)
+                    newest = dict(gap) | sums.noted
+            lacking.update(newest)
             await give_way()
-        return counts, replace(gaps, closed=lacking[0], undated=lacking[1], phones=lacking[2])
+        return counts, NotCounted(**lacking)
 
     def _mark(self) -> str:
         return thresholds.mark_of(self.table().thresholds)
@@ -185,15 +191,16 @@ class Outbreaks:
     @act(CARE, does="Send")
     async def send(self) -> Sent:
         """Seal this facility's weekly counts for the county, where they have changed."""
-        node, place, rows, sent = self._node, self._place, self._rows(), []
+        node, place, rows, sent = self._node, self._place, self.watched(), []
         async with self._writing:
             counts, gaps = await self._own(rows, self._weeks())
             told = {monday(day) for _, _, day in counts.cases} | {week for _, week in counts.until}
+            unknown = {self._weeks()[-1]: noted(uncoded=gaps.uncoded, no_cause=gaps.no_cause)}
             for week in self._weeks():
                 sums = Sums(
-                    definition=thresholds.definition_of(rows),
+                    definition=thresholds.definition_of(self.table().thresholds),
                     cells=counting.cells_of(counts, place, week),
-                    names=(("table", self._mark()),),
+                    names=(("table", self._mark()), *unknown.get(week, ())),
                     not_counted=(gaps.closed, gaps.undated, gaps.phones),
                     by="",
                     at=node.desk.now_ms(),
@@ -229,7 +236,7 @@ class Outbreaks:
         counts, gaps = await self._counts([row], weeks, patience_s)
 
         def tally(villages: Collection[str], first: int, last: int) -> Tally:
-            cases = sum(counts.days(illness, villages, range(first, last + 1)))
+            cases = sum(counts.days(row.illness, villages, range(first, last + 1)))
             is_whole = bool(villages) and counts.is_known(villages, last)
             is_heard = any(counts.is_known([each], first) for each in villages)
             day = date_of(first).isoformat()
@@ -287,7 +294,7 @@ class Outbreaks:
         patience_s: Patience = None,
     ) -> Alerts:
         """Open alerts, and signals that nobody has raised."""
-        rows = [row for row in self._rows() if row.level == "warn" or not only_warnings]
+        rows = [row for row in self.watched() if row.level == "warn" or not only_warnings]
         (found, fewer, gaps), alerts = await self._signals(rows, patience_s), self.alerts()
         own = [each for each in alerts if covers(self._place, each.place)]
         return Alerts(
@@ -300,7 +307,7 @@ class Outbreaks:
 
     async def _signal(self, illness: str, village: str) -> Signal | None:
         """Without a village: the gravest that is not raised, or else this place's."""
-        found, _, _ = await self._signals([e for e in self._rows() if e.illness == illness])
+        found, _, _ = await self._signals([e for e in self.watched() if e.illness == illness])
         found = [each for each in found if each.level]
         own = [each for each in self.alerts() if covers(self._place, each.place)]
         new = [] if village else [each for each in found if not is_raised(each, own)]
@@ -310,7 +317,8 @@ class Outbreaks:
     async def alert(
         self,
         illness: Annotated[
-            str, Says(help="as the table of thresholds names it", limit=64, seen_by="members")
+            str,
+            Says(help="as the thresholds or the catalogue name it", limit=64, seen_by="members"),
         ],
         *,
         village: Annotated[
@@ -320,6 +328,7 @@ class Outbreaks:
     ) -> Receipt:
         """Raise an alert: for a signal, or on a suspicion. Every member can read it."""
         row, place, desk = self._row(illness), self._place, self._node.desk
+        illness = row.illness
         known = [place, *self.table().villages]
         if village not in known:
             village = next((e for e in known if e.casefold() == village.casefold()), village)
@@ -428,6 +437,7 @@ class Outbreaks:
                 onset=date_of(each.onset).isoformat(),
                 is_confirmed=each.is_confirmed,
                 died=each.died,
+                no_cause=each.no_cause,
                 was_contact=any(
                     who == person and day <= each.onset for _, who, _, _, day, _ in listed
                 ),

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Mapping
-from functools import cache
+from functools import cache, lru_cache
 from importlib.resources import files
 from typing import Any, Final
 
@@ -14,7 +14,8 @@ from p2pmed.errors import ConfigError, Invalid
 from p2pmed.functions.sheet_tables import Sheet
 from p2pmed.functions.table_files import LeftOut
 from p2pmed.functions.typed_numbers import whole_number
-from p2pmed.medical.oversight.reports.definitions import months_of, must_be_understood
+from p2pmed.medical.catalogue import Catalogue, Row
+from p2pmed.medical.oversight.reports.definitions import has_illness, months_of, must_be_understood
 from p2pmed.medical.oversight.reports.rules import Line, ReportDefine
 from p2pmed.medical.public_health.outbreaks.rules import THRESHOLDS_MAX, OutbreakDefine, Threshold
 from p2pmed.medical.public_health.outbreaks.signals import BASELINES
@@ -39,6 +40,38 @@ SHEET: Final = Sheet(
 def shipped() -> OutbreakDefine:
     """What counts where no county has published a table. No clinician has confirmed it."""
     return OutbreakDefine(thresholds=read_thresholds(SHEET.example)[0])
+
+
+@lru_cache(maxsize=4)
+def with_notified(table: tuple[Threshold, ...], catalogue: Catalogue) -> tuple[Threshold, ...]:
+    """A table, and a row for each notifiable illness of the catalogue that it does not count."""
+    rows = list(table)
+    for illness in (each for each in catalogue.rows.values() if each.notify):
+        code, row = illness.code.replace(".", ""), one_case_of(illness)
+        counted = (each for each in rows if each.count == "cases")
+        if (
+            row
+            and row.illness not in illnesses_of(rows)
+            and not any(has_illness(each.codes, [code]) for each in counted)
+        ):
+            rows.append(row)
+    return tuple(rows)
+
+
+def one_case_of(illness: Row) -> Threshold | None:
+    """The threshold that a single case reaches; ``None`` without a code of ICD-10."""
+    codes = (re.match(r"[A-Z]\d\d(\.\d\d?)?", each) for each in (illness.code, *illness.also))
+    row = Threshold(
+        illness=illness.id.replace(".", "_")[:24],
+        label=illness.name()[:80],
+        count="cases",
+        codes=tuple(each[0] for each in codes if each)[:24],
+        rule="cases",
+        number=1,
+        level="warn",
+        source=illness.source,
+    )
+    return row if row.codes else None
 
 
 def read_thresholds(text: str) -> tuple[tuple[Threshold, ...], LeftOut]:

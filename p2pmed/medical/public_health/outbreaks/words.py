@@ -84,7 +84,8 @@ def published(answer: Told) -> list[str]:
 def line_list(answer: Told) -> list[str]:
     """A line for each case."""
     head = ["case", "onset", "name", "village", "months", "sex", "died", "contacts"]
-    rows = [[_cell(each[name]) for name in head] for each in answer["lines"]]
+    lines = (each | {"died": "†?"} if each["no_cause"] else each for each in answer["lines"])
+    rows = [[_cell(each[name]) for name in head] for each in lines]
     return [*columns([head, *rows], empty=""), *gaps(answer)]
 
 

@@ -23,7 +23,6 @@ from p2pmed.functions.upkeep import PAUSE_S, Upkeep
 from p2pmed.identity import sealing
 from p2pmed.identity.credentials import covers
 from p2pmed.ledger.drafts import Draft
-from p2pmed.medical.oversight.reports.answers import NotCounted
 from p2pmed.medical.oversight.reports.definitions import SHEET
 from p2pmed.medical.oversight.reports.rules import ReportDefine
 from p2pmed.medical.public_health.shares import COUNTERS
@@ -229,7 +228,7 @@ class Sums:
             body = await asyncio.to_thread(
                 steps.give,
                 *(board, board.numbers[desk.key], figures, desk.entropy),
-                is_whole=gaps == NotCounted(),
+                is_whole=gaps.is_whole,
             )
             receipt = await self._write_once(body, codec.encode(spent))
             return SumGiven(receipt=receipt, not_counted=gaps)

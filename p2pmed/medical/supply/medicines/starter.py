@@ -18,6 +18,7 @@ from typing import Any, Final
 import msgspec
 
 from p2pmed.ledger.state import Readable
+from p2pmed.medical.catalogue.lookup import SOURCE, starter
 from p2pmed.medical.supply.medicines.quantities import Unit
 from p2pmed.medical.supply.medicines.rules import Medicine, Translation, adopted
 from p2pmed.medical.supply.medicines.table_file import read_table
@@ -45,7 +46,6 @@ class StarterPart(StrEnum):
 
 _FILES: Final = {
     StarterPart.MEDICINES: "supply/medicines/starter.toml",
-    StarterPart.ILLNESSES: "supply/medicines/starter.toml",
     StarterPart.VACCINES: "care/vaccines/who.json",
     StarterPart.COLD: "supply/coldchain/who.json",
 }
@@ -91,15 +91,13 @@ def _several(cell: str) -> list[str]:
 
 def source_of(part: StarterPart) -> str:
     """Where a part is from."""
-    name = "illnesses_source" if part is StarterPart.ILLNESSES else "source"
-    return str(_table(_FILES[part])[name])
+    return SOURCE if part is StarterPart.ILLNESSES else str(_table(_FILES[part])["source"])
 
 
 @cache
 def content_of(part: StarterPart) -> bytes:
     """The digest of a part as it ships."""
-    is_illness = part is StarterPart.ILLNESSES
-    own = {k: v for k, v in _table(_FILES[part]).items() if k.startswith("illness") is is_illness}
+    own = starter().rows if part is StarterPart.ILLNESSES else _table(_FILES[part])
     return digest("starter", msgspec.json.encode(own))
 
 
@@ -189,6 +187,7 @@ def code_for(name: str) -> str:
 def illnesses() -> tuple[Illness, ...]:
     """Common illnesses of a village clinic."""
     return tuple(
-        Illness(code=code, name=name, names=dict(zip(LANGUAGES, names, strict=True)))
-        for code, name, *names in _lines("illnesses")
+        Illness(code=row.code, name=row.en, names={each: row.name(each) for each in LANGUAGES})
+        for row in starter().of("illness")
+        if row.code
     )

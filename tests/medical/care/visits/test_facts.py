@@ -126,8 +126,8 @@ def test_every_text_of_a_visit_is_closed_by_what_it_says():
     [
         ("HIV test: positive", "HIV test: positive"),
         ("疟疾：阳性", "疟疾: 阳性"),
-        ("Hb=11.2 g/dl", "Hb: 11.2 g/dl"),
-        ("Hb 11.2", "Hb: 11.2"),
+        ("Hb=11.2 g/dl", "Hb: 11.2 g/dL"),
+        ("Hb 11.2", "Hb: 11.2 g/dL"),
         ("TB not detected", "TB: not detected"),
         ("Widal 1:160", "Widal: 1:160"),
         ("Covid 19", "Covid 19 [no result yet]"),

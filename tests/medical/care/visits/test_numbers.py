@@ -128,7 +128,7 @@ def test_limits_grow_from_the_inside_out():
 def test_nobody_is_told_that_the_values_are_confirmed():
     """Until a county says so."""
     assert usual().note == "Usual values. Your county has not confirmed them."
-    assert sum(map(len, usual().complaints.values())) == 60
+    assert len(usual().complaints) == 60
 
 
 @pytest.mark.parametrize(

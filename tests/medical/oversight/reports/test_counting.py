@@ -18,7 +18,6 @@ from p2pmed.functions.sheet_files import file_of
 from p2pmed.medical import Demographics, Immunization, PatientName
 from p2pmed.medical.oversight.reports import sheets
 from p2pmed.medical.oversight.reports.definitions import read_lines, starter
-from p2pmed.medical.oversight.reports.diagnoses import codes_named, is_denied
 from p2pmed.medical.oversight.reports.periods import period_named, period_on
 from p2pmed.medical.oversight.reports.sealing import Cell, Sums
 from p2pmed.medical.oversight.reports.service import _changes
@@ -64,11 +63,11 @@ async def test_visits_cases_and_people_differ(node):
     mei = await person(node)
     await visit(node, mei, "2025-03-03", "Malaria", "Anaemia")
     await visit(node, mei, "2025-03-06", "Malaria")
-    names = "new", "repeat", "malaria", "anaemia", "other", "people"
+    names = "new", "repeat", "malaria_s", "anaemia", "other", "people"
     assert await totals(node, *names) == (1, 1, 1, 1, 0, 1)
     await visit(node, mei, "2025-04-10", "High blood pressure", "Wound", "Gastritis")
     await visit(node, mei, "2025-06-10", "High blood pressure", "Malaria", "Wound")
-    names = "pressure", "malaria", "injury", "other"
+    names = "pressure", "malaria_s", "injury", "other"
     assert await totals(node, *names, period="2025-04") == (1, 0, 1, 1)
     assert await totals(node, *names, period="2025-06") == (0, 1, 1, 0)
     behind = await node.reports.register(MONTH, cell="repeat:20y+:f")
@@ -81,7 +80,7 @@ async def test_age_is_that_at_the_visit(node):
     """An uncertain age counts by its middle, and unknown ages and sexes have columns."""
     for born, gender in (("2020-03-20", "female"), ("2019", "male"), ("", "")):
         await visit(node, await person(node, born, gender), "2025-03-10", "Malaria")
-    malaria = (await rows(node))["malaria"]
+    malaria = (await rows(node))["malaria_s"]
     assert {k: v for k, v in malaria.parts.items() if v} == {"0-<5y:f": 1, "5-<20y:m": 1, "?:?": 1}
     assert malaria.total == 3
 
@@ -89,8 +88,10 @@ async def test_age_is_that_at_the_visit(node):
 async def test_the_day_of_care_counts(node):
     """A visit that is typed later stays in its month, also in its last hour; weeks are ISO's."""
     await visit(node, await person(node), "2025-03-31", "Malaria", minute=23 * 60 + 30)
-    assert await totals(node, "malaria") == await totals(node, "malaria", period="2025W14") == (1,)
-    assert await totals(node, "malaria", period="2025-04") == (0,)
+    assert (
+        await totals(node, "malaria_s") == await totals(node, "malaria_s", period="2025W14") == (1,)
+    )
+    assert await totals(node, "malaria_s", period="2025-04") == (0,)
     assert period_on(date(2027, 1, 1), Calendar.GREGORIAN, weekly=True).name == "2026W53"
     last = period_named("201712", Calendar.ETHIOPIAN)
     assert (last.first, last.last) == (date(2025, 8, 7), date(2025, 9, 10))
@@ -121,7 +122,7 @@ async def test_only_what_stands_counts_once_and_if_done_here(node):
     await node.linking.link(mei, twin, reason="same-card")
     theirs = right | {"subject": {"reference": "Patient/7"}, "code": {"text": "Measles"}}
     await node.patients.add(json.dumps(theirs).encode(), patient=mei)
-    assert await totals(node, "pneumonia", "malaria", "people", "measles") == (0, 1, 1, 0)
+    assert await totals(node, "pneumonia", "malaria_s", "people", "measles") == (0, 1, 1, 0)
     baby = await person(node, "2024-12-15")
     for day, source in (("2025-03-01", "card"), ("2025-03-30", "")):
         dose = {"vaccine": "penta", "occurred": day, "source": source}
@@ -139,7 +140,7 @@ async def test_suspected_is_not_confirmed(node):
     found = await rows(node)
     assert (found["fever"].total, found["positive"].total, found["positive"].of) == (10, 3, 8)
     assert await totals(node, "malaria", "malaria_s", "other") == (3, 2, 0)
-    await visit(node, patient, "2025-03-12", "Malaria")
+    await visit(node, patient, "2025-03-12", confirmed=("Malaria",))
     assert await totals(node, "malaria", "malaria_s", "other", "repeat") == (4, 1, 0, 1)
 
 
@@ -257,38 +258,13 @@ async def test_referrals_deaths_medicines_and_packs_are_counted(opened_at, meet)
     assert "Iron" in line.treatment
 
 
-@pytest.mark.parametrize(
-    ("text", "code"),
-    [
-        ("Severe malaria", "B5"),
-        ("Malaria, uncomplicated.", "B5"),
-        ("P. falciparum malaria", "B5"),
-        ("suspicion de paludisme", "B5"),
-        ("Paludisme simple", "B5"),
-        ("重症疟疾", "B5"),
-        ("Very severe pneumonia", "J18"),
-        ("Acute watery diarrhea", "A09"),
-        ("Bloody diarrhoea", "A03"),
-        ("Pulmonary TB", "A1"),
-        ("Type 2 diabetes", "E11"),
-        ("Severe acute malnutrition", "E4"),
-        *((text, "") for text in ("Pulmonary hypertension", "Diabetes insipidus", "Severe", "")),
-        *((text, "") for text in ("Malaria contact", "History of malaria", "No malaria")),
-    ],
-)
-def test_a_diagnosis_in_words_names_its_illness(text, code):
-    """A degree or a short name leaves the illness the same; other words name nothing."""
-    assert [each[: len(code) or None] for each in codes_named(text)] == ([code] if code else [])
-
-
 async def test_typed_diagnoses_reach_their_rows(node):
-    """Severe malaria is malaria, clinical malaria is suspected, and a denied illness is no case."""
+    """Severe malaria is malaria, a positive test confirms it, and a denied illness is no case."""
     for text in ("Severe malaria", "Clinical malaria", "No malaria", "Measles ruled out"):
         await visit(node, await person(node), "2025-03-10", text, tests=("Malaria test: +ve",))
     names = "malaria", "malaria_s", "measles", "other", "positive"
-    assert await totals(node, *names) == (1, 1, 0, 0, 4)
+    assert await totals(node, *names) == (2, 0, 0, 0, 4)
     assert "No malaria" in [each.diagnoses for each in (await node.reports.register(MONTH)).lines]
-    assert not any(map(is_denied, ("Malaria not ruled out", "TB to be excluded", "No urine")))
 
 
 async def test_a_more_exact_name_is_no_second_case(node):
@@ -325,9 +301,9 @@ async def test_a_cure_is_dated_back_though_the_illness_has_lapsed_since(node):
     mei = await person(node)
     for day in ("2025-03-03", "2025-03-12"):
         await visit(node, mei, day, "Malaria")
-    assert await totals(node, "malaria") == (1,)
-    await node.episodes.cure(mei, "malaria", at=days("2025-03-08") * 86_400_000 + 43_200_000)
-    assert await totals(node, "malaria") == (2,)
+    assert await totals(node, "malaria_s") == (1,)
+    await node.episodes.cure(mei, "malaria_s", at=days("2025-03-08") * 86_400_000 + 43_200_000)
+    assert await totals(node, "malaria_s") == (2,)
 
 
 async def test_a_number_does_not_name_who_has_a_closed_illness(node, monkeypatch):
@@ -346,7 +322,7 @@ async def test_a_visit_before_the_birth_has_no_age(node):
     patient = await person(node)
     await visit(node, patient, "2025-03-10", "Malaria")
     await node.patients.correct(patient, Correction(birth_date="2025-04-01"))
-    assert (await rows(node))["malaria"].parts["?:f"] == 1
+    assert (await rows(node))["malaria_s"].parts["?:f"] == 1
 
 
 def test_another_definition_lists_only_numbers_that_both_have():

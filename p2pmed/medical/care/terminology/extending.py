@@ -1,0 +1,175 @@
+"""The part of ``node.codes`` that holds a place's catalogue, and adds rows and names to it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import Annotated, Final, get_args
+
+from p2pmed.errors import Invalid, NotFound
+from p2pmed.functions.desk import Desk, Receipt
+from p2pmed.functions.finding import own_place
+from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, CARE
+from p2pmed.functions.sheet_tables import Sheet
+from p2pmed.functions.table_files import LeftOut
+from p2pmed.medical.care.terminology import rules, words
+from p2pmed.medical.care.terminology.answers import CatalogueRows, PublishedRows
+from p2pmed.medical.catalogue import PROBLEMS, Catalogue, Row, starter, typed_diagnosis
+from p2pmed.medical.catalogue.lookup import spelled
+from p2pmed.medical.catalogue.results import TESTS
+from p2pmed.medical.catalogue.rows import RowKind, row_of, system_of
+from p2pmed.medical.record.typed_fields import ICD_10
+from p2pmed.sentences import say
+from p2pmed.wire import codec
+
+KINDS: Final = tuple(kind for kind in get_args(RowKind) if kind not in ("certainty", "item"))
+"""Those that a place may extend."""
+PART_BYTES: Final = 32_000
+"""Of the rows of one transaction."""
+SHEET: Final = Sheet(
+    columns=Row.__struct_fields__,
+    needed=("id", "kind", "source"),
+    example="id,kind,code,en,zh,names,days,notify,source\n"
+    "scrub-typhus,illness,A75.3,Scrub typhus,恙虫病,tsutsugamushi,28,yes,County health office\n"
+    "malaria,illness,,,,打摆子,,,County health office\n",
+    check=lambda desk, text: read_rows(LocalCatalogue(desk).catalogue(), text),
+)
+
+
+class LocalCatalogue:
+    """The starter rows, extended by the county and then by this place."""
+
+    def __init__(self, desk: Desk) -> None:
+        self._desk = desk
+        self._layers: dict[tuple[bytes, ...], Catalogue] = {}
+
+    def catalogue(self) -> Catalogue:
+        """The catalogue that holds at this place."""
+        state, found, layers = self._desk.state(), starter(), {}
+        key: tuple[bytes, ...] = ()
+        for office, version in rules.versions_for(state, own_place(self._desk)).items():
+            key = (*key, version)
+            found = self._layers.get(key) or found.extended(rules.rows_by(state, office))
+            layers[key] = found
+        self._layers = layers
+        return found
+
+    async def searchable(self) -> Catalogue:
+        """The same, with its index for suggestions built off the event loop."""
+        found = self.catalogue()
+        if "index" not in vars(found):
+            await self._desk.by_size(1_000 * len(found.rows), lambda: found.index)
+        return found
+
+    @act(ANYBODY, example="cholera", words=words.rows)
+    async def rows(
+        self,
+        text: Annotated[str, Says(help="loose words, in any language", limit=256)] = "",
+        *,
+        kind: Annotated[str, Says(choices={each: each for each in KINDS})] = "",
+    ) -> CatalogueRows:
+        """List the catalogue's rows, or find those that some words may mean."""
+        found, kinds = await self.searchable(), (kind,) if kind else KINDS
+        return CatalogueRows(rows=tuple(found.suggest(text, kinds) if text else found.of(*kinds)))
+
+    @act(ADMINISTRATOR, example="catalogue.csv", words=words.published)
+    async def publish(
+        self,
+        table: Annotated[
+            str, Says(help="a line for each row", form="table", sheet=SHEET, limit=4_000_000)
+        ],
+    ) -> PublishedRows:
+        """Add rows to the catalogue of this place and of those under it, or extend its rows."""
+        desk = self._desk
+        rows, left_out = await desk.by_size(10 * len(table), read_rows, self.catalogue(), table)
+        receipts = [await self.define(part) for part in _parts(rows)]
+        return PublishedRows(receipt=receipts[-1], rows=len(rows), left_out=left_out)
+
+    @act(CARE | ADMINISTRATOR, example="'sugar sickness' diabetes", does="Save")
+    async def wording(
+        self,
+        text: Annotated[str, Says(help="as staff write it", limit=80, seen_by="members")],
+        row: Annotated[str, Says(help="its id or name", limit=160, seen_by="members")],
+        *,
+        forget: Annotated[bool, Says(help="it is no longer a name of that row")] = False,
+    ) -> Receipt:
+        """Keep this clinic's own wording as a name of a row; older records then count too."""
+        found, text = self.catalogue(), " ".join(text.split())
+        meant = found.rows.get(row) or found.named(row, PROBLEMS) or found.named(row, KINDS)
+        if meant is None or meant.kind not in KINDS:
+            raise NotFound(say("the catalogue has no such row"), hint="`p2pmed codes rows`")
+        named = Row(id=meant.id, kind=meant.kind, names=(text,))
+        if forget:
+            own = rules.rows_by(self._desk.state(), own_place(self._desk))
+            if (meant.id, [spelled(text)]) not in ((e.id, [*map(spelled, e.names)]) for e in own):
+                raise NotFound(say("this place has not given that row this name"))
+            named = Row(id=meant.id, kind=meant.kind)
+        elif not spelled(text) or _is_taken(found, named, text):
+            raise Invalid(say("these words are empty, or already mean something else"))
+        elif meant.kind in PROBLEMS and typed_diagnosis(found, text).certainty != "diagnosed":
+            raise Invalid(say("a name cannot say how certain a diagnosis is"))
+        return await self.define([named], spelled(text)[:160])
+
+    async def define(self, rows: Sequence[Row], wording: str = "") -> Receipt:
+        """Publish up to 100 rows as they are."""
+        body = rules.CatalogueDefine(rows=tuple(rows), wording=wording)
+        self._desk.must_know([body])
+        return await self._desk.submit(body)
+
+
+def read_rows(held: Catalogue, text: str) -> tuple[list[Row], LeftOut]:
+    """The rows of a spreadsheet that extends ``held``. Raises ``ConfigError`` with the line."""
+    table, rows = SHEET.find(text), dict[str, tuple[str, Row]]()
+    for where, cells in table.rows:
+        try:
+            row = row_of(cells | {"code": cells["code"].upper(), "kind": cells["kind"].lower()})
+        except ValueError as column:
+            raise _wrong(where, str(column), cells[str(column)]) from None
+        if rows.setdefault(row.id, (where, row))[1] != row:
+            raise _wrong(where, "id", row.id)
+    if not rows:
+        raise Invalid(say("the table has no rows"))
+    whole = held.extended(row for _, row in rows.values())
+    for where, row in rows.values():
+        for fault in _faults(held, whole, row):
+            raise _wrong(where, *fault)
+        for name in (each for each in row.every_name if _is_taken(whole, row, each)):
+            raise Invalid(say("{0}: {1} is a name of another row", where, repr(name)))
+    return [row for _, row in rows.values()], table.left_out
+
+
+def _faults(held: Catalogue, whole: Catalogue, row: Row) -> Iterator[tuple[str, str]]:
+    """Wrong columns with their cells. A starter row keeps its code: records count by it."""
+    shipped, code = starter().rows.get(row.id, row), whole.rows.get(row.id, row).code
+    is_icd = system_of(code) == ICD_10
+    if row.kind not in KINDS or row.kind != held.rows.get(row.id, row).kind:
+        yield "kind", row.kind
+    if row.code and (row.code != shipped.code or not system_of(code)):
+        yield "code", row.code
+    if (row.notify or (row.code and row.kind == "illness")) and not is_icd:
+        yield "code", code
+    if row.id not in whole.rows:
+        yield "en", ""
+    if not row.source:
+        yield "source", ""
+    yield from (("also", each) for each in row.also if not system_of(each))
+    yield from (("results", e) for e in row.results if whole.rows.get(e, row).kind != "result")
+    yield from (("units", each) for each in row.units[:1] if "=" in each)
+
+
+def _is_taken(catalogue: Catalogue, row: Row, name: str) -> bool:
+    kinds = next((each for each in (PROBLEMS, TESTS) if row.kind in each), (row.kind,))
+    return any(each.id != row.id for each in catalogue.called(name, kinds))
+
+
+def _wrong(where: str, column: str, cell: str) -> Invalid:
+    return Invalid(say("{0}: {1} cannot be {2}", where, column, repr(cell)))
+
+
+def _parts(rows: Sequence[Row]) -> Iterator[Sequence[Row]]:
+    first = size = 0
+    for end, row in enumerate(rows, 1):
+        size += len(codec.encode(row))
+        if size > PART_BYTES or end in (first + rules.ROWS_MAX, len(rows)):
+            yield rows[first:end]
+            first, size = end, 0

@@ -1,0 +1,89 @@
+"""``catalogue.define``: the rows and names that a county or a clinic adds to the catalogue."""
+
+from __future__ import annotations
+
+from typing import Annotated, Any, Final
+
+import msgspec
+
+from p2pmed.identity.credentials import covers
+from p2pmed.kinds.reasons import Rejection
+from p2pmed.kinds.registry import Act, Checked, Kind
+from p2pmed.kinds.roles import Role, roles
+from p2pmed.kinds.tables import Newest, Table, put_newest
+from p2pmed.ledger.state import Readable, View
+from p2pmed.medical.catalogue.rows import Name, Row
+from p2pmed.wire.codec import Bytes32, Wire
+from p2pmed.wire.hashing import digest
+
+ROWS_MAX: Final = 100
+
+
+class CatalogueDefine(Wire, kw_only=True):
+    """``catalogue.define``: rows that hold at the author's place and at those under it."""
+
+    rows: Annotated[tuple[Row, ...], msgspec.Meta(min_length=1, max_length=ROWS_MAX)]
+    wording: Name = ""
+    """If given, its one row replaces the place's earlier row for this wording, not for its id."""
+
+
+class _DefinedRow(Newest):
+    row: Row
+
+
+class _VersionRow(Wire):
+    """The exclusive or of the ids of a place's transactions: the same in any order."""
+
+    ids: Bytes32
+
+
+_ROWS: Final = Table("catalogue_row", _DefinedRow, b"Kr")
+"""Key: the digests of the place, and of the wording or the row's id."""
+_VERSIONS: Final = Table("catalogue_version", _VersionRow, b"Kv")
+"""Key: place."""
+
+
+def versions_for(state: Readable, place: str) -> dict[str, bytes]:
+    """The places whose rows hold at ``place``, the widest first; a value changes with the rows."""
+    found = {key.decode(): row.ids for key, row in _VERSIONS.scan(state)}
+    return {office: found[office] for office in sorted(found, key=len) if covers(office, place)}
+
+
+def rows_by(state: Readable, office: str) -> list[Row]:
+    """What one place has published, the oldest first."""
+    found = (each for _, each in _ROWS.scan(state, _key(office)))
+    return [each.row for each in sorted(found, key=lambda each: (each.hlc, each.row.id))]
+
+
+def _key(text: str) -> bytes:
+    return digest("catalogue", text.encode())[:16]
+
+
+def _check(act: Act[CatalogueDefine], view: View) -> Checked:
+    is_wrong = act.entry.envelope.subject or (act.body.wording and len(act.body.rows) > 1)
+    return Rejection.MALFORMED if is_wrong else None
+
+
+def _apply(act: Act[CatalogueDefine], view: View) -> None:
+    entry, place, wording = act.entry, act.member.place, act.body.wording
+    for row in act.body.rows:
+        defined = _DefinedRow(hlc=entry.envelope.hlc, id=entry.id, row=row)
+        put_newest(_ROWS, view, defined, _key(place), _key(f"={wording}" if wording else row.id))
+    held = _VERSIONS.get(view, place.encode())
+    ids = int.from_bytes(entry.id) ^ int.from_bytes(held.ids if held else b"")
+    _VERSIONS.put(view, _VersionRow(ids.to_bytes(32)), place.encode())
+
+
+KINDS: Final[tuple[Kind[Any], ...]] = (
+    Kind(
+        name="catalogue.define",
+        body=CatalogueDefine,
+        check=_check,
+        apply=_apply,
+        ordered=False,
+        roles=roles(Role.CLINIC, Role.HOSPITAL, Role.COUNTY, Role.PHARMACY),
+        since=7,
+        rules="It names no patient, and holds at the author's place and those under it. Of a "
+        "place's rows for one id, or for one wording, the newest counts.",
+    ),
+)

@@ -1,0 +1,103 @@
+"""The words of a record that wait to be coded, and the record with their codes. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any, Final
+
+from p2pmed.errors import Invalid
+from p2pmed.medical.catalogue import (
+    Catalogue,
+    Certainty,
+    Row,
+    diagnosis_in,
+    is_test,
+    reasons_in,
+    result_in,
+    typed_diagnosis,
+    typed_result,
+)
+from p2pmed.medical.catalogue.choices import chosen
+from p2pmed.medical.catalogue.lookup import words_of
+from p2pmed.medical.fhir.category import Category
+from p2pmed.medical.fhir.display.codes import codings_of
+from p2pmed.medical.fhir.display.parts import objects
+from p2pmed.medical.fhir.display.sections import is_from_home
+from p2pmed.medical.fhir.labels import meta_of
+from p2pmed.medical.fhir.reading import status_of
+from p2pmed.medical.record.typed_fields import ICD_10
+from p2pmed.sentences import say
+
+TRADITIONAL: Final = "urn:p2pmed:traditional"
+"""Diagnoses of this category have a classification of their own."""
+
+
+def waiting_in(catalogue: Catalogue, members: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
+    """The kind and the words of each reason, diagnosis or test that waits."""
+    kind = members.get("resourceType")
+    if kind == "Condition" and (found := diagnosis_in(catalogue, members)).waits:
+        if found.words and TRADITIONAL not in str(members.get("category")):
+            yield "diagnosis", found.words
+    elif kind == "Observation" and is_test(members):
+        if (test := result_in(catalogue, members)).waits and not is_from_home(members):
+            name = test.row.name() if test.row else test.words
+            yield "test", f"{name}: {test.said}" if test.said else name
+    elif kind == "Observation" or (kind == "Encounter" and status_of(members) == "finished"):
+        yield from (
+            ("reason", e.words) for e in reasons_in(catalogue, members) if e.waits and e.words
+        )
+
+
+def coded(
+    catalogue: Catalogue,
+    members: Mapping[str, Any],
+    kind: str,
+    words: str,
+    picks: Sequence[str],
+    certainty: str,
+) -> Iterator[dict[str, Any]]:
+    """The record's next version, and a further record for each further diagnosis in its words."""
+    texts = chosen(catalogue, kind, words, picks, certainty)
+    bare = {name: value for name, value in members.items() if not name.startswith("value")}
+    if kind == "test":
+        test, before = typed_result(catalogue, texts[0]), result_in(catalogue, members)
+        if test.waits:
+            raise Invalid(say("say also what the result counts as"), hint="haemoglobin: 9.5 g/dL")
+        said = test.members(catalogue)
+        new = bare | said if test.answer or test.value is not None else dict(members)
+        new["code"] = _joined(members.get("code"), said["code"] | {"text": before.words})
+        if test.value is not None:
+            new["note"] = [*objects(members.get("note")), {"text": words}]
+        if test.said and members.get("status") == "registered":
+            new["status"] = "final"
+        yield _restricted(new, test.row)
+        return
+    meant = [typed_diagnosis(catalogue, each) for each in texts]
+    meant.sort(key=lambda each: not (each.row and each.row.secret))  # it closes the old version
+    if members["resourceType"] == "Encounter":
+        others = [each for each in objects(members.get("reasonCode")) if words_of(each) != words]
+        reasons = [*others, *(each.as_reason(catalogue) for each in meant)]
+        yield _restricted(bare | {"reasonCode": reasons}, meant[0].row)
+        return
+    for each in meant:
+        if kind == "reason":
+            new = bare | {"valueCodeableConcept": each.as_reason(catalogue)}
+        else:
+            new = bare | {"code": _joined(bare.get("code"), each.concept(catalogue))}
+            if certainty or each.certainty is not Certainty.DIAGNOSED:
+                new["verificationStatus"] = each.status
+        yield _restricted(new, each.row)
+        bare |= {"id": None, "identifier": None, "code": bare["code"] if kind == "reason" else None}
+
+
+def _joined(old: Any, new: dict[str, Any]) -> dict[str, Any]:
+    """Another program's codes stay; words that were stored as a code of ICD-10 do not."""
+    kept = [e for e in codings_of(old) if e.get("system") != ICD_10 and e not in new["coding"]]
+    return new | {"coding": [*new["coding"], *kept]}
+
+
+def _restricted(members: dict[str, Any], row: Row | None) -> dict[str, Any]:
+    if row and row.secret and (label := meta_of(Category(row.secret))):
+        meta = members.get("meta") or {}
+        members["meta"] = meta | {"security": [*objects(meta.get("security")), *label["security"]]}
+    return {name: value for name, value in members.items() if value is not None}

@@ -1,0 +1,53 @@
+"""Ties a product's items to what records name: rows of the catalogue, and medicines. Pure.
+
+An item is tied by a code or an exact name, or else by whoever signs the product for a facility.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+from functools import lru_cache
+from typing import Final
+
+from p2pmed.medical.catalogue import Catalogue, Row
+from p2pmed.medical.catalogue.lookup import spelled
+from p2pmed.medical.catalogue.results import TESTS
+from p2pmed.medical.insurance.scheme.terms import Item, Product
+from p2pmed.wire.hashing import digest
+
+_FORM: Final = re.compile(r"(\d ?[a-z%]+ [a-z]{3})[a-z]*$")
+
+
+def medicine_key(name: str) -> str:
+    """``Paracetamol 500mg tab`` and ``Paracetamol 500 mg tablet`` have the same."""
+    return "medicine " + _FORM.sub(r"\1", spelled(name)).replace(" ", "")
+
+
+def tie(product: Product, item: Item, key: str = "") -> Row:
+    """The row that ties an item to a row's id or a ``medicine_key``, while it keeps its name."""
+    named = digest(
+        "catalogue", product.insurer + f"{product.code} {item.code} {item.name}".encode()
+    )
+    return Row(id=named.hex()[:32], kind="item", en=item.code, about=(key[:160],) if key else ())
+
+
+def keys_of(product: Product, item: Item, catalogue: Catalogue) -> Iterator[str]:
+    """What an item is claimed for."""
+    if (said := catalogue.rows.get(tie(product, item).id)) and said.about:
+        yield from said.about
+        return
+    for word in (item.name, item.code, *item.also):
+        row = catalogue.rows.get(word) or catalogue.by_code(word) or catalogue.named(word, TESTS)
+        is_row = row and row.kind in TESTS and item.kind != "medicine"
+        yield row.id if row and is_row else medicine_key(word)
+
+
+@lru_cache(maxsize=8)
+def items_by_key(product: Product, catalogue: Catalogue) -> Mapping[str, Mapping[str, Item]]:
+    """The inverse of ``keys_of``, with the items by their codes."""
+    found: dict[str, dict[str, Item]] = {}
+    for item in product.terms.items:
+        for key in keys_of(product, item, catalogue):
+            found.setdefault(key, {})[item.code] = item
+    return found

@@ -1,0 +1,138 @@
+"""*To be coded*: the part of ``node.reports`` that lists waiting words, and gives them a code."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Annotated, Final
+
+from p2pmed.aio.turns import give_way
+from p2pmed.errors import Denied, Invalid, NotFound
+from p2pmed.functions.asked import Patient
+from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import CARE
+from p2pmed.medical.catalogue import Certainty, Result
+from p2pmed.medical.catalogue.choices import meaning_of, picked, typed
+from p2pmed.medical.catalogue.lookup import spelled as folded
+from p2pmed.medical.catalogue.waiting import coded
+from p2pmed.medical.fhir.json import parse, spelled
+from p2pmed.medical.oversight.reports import reading, words
+from p2pmed.medical.oversight.reports.answers import Coded, ToBeCoded, Uncoded
+from p2pmed.medical.oversight.reports.facts import FACTS
+from p2pmed.medical.record.access.writing import Together
+from p2pmed.sentences import say
+from p2pmed.values import asdict
+
+if TYPE_CHECKING:
+    from p2pmed.functions.desk import Receipt
+    from p2pmed.medical.ports import Records
+
+SHOWN: Final = 30
+"""Wordings on the list, and patients beside each."""
+
+
+class Coding:
+    """This facility's reasons, diagnoses and tests that nobody has given a row of the catalogue."""
+
+    def __init__(self, node: Records) -> None:
+        self._node = node
+
+    async def _waiting(self, patience_s: float | None) -> dict[tuple[str, str], int]:
+        if not self._node.desk.reads_records():
+            raise Denied(say("this needs one of these roles: {0}", "nurse, prescriber"))
+        await self._node.catch_up()
+        await self._node.views.refresh(FACTS, patience_s=patience_s)
+        return reading.uncoded(self._node)
+
+    async def count_uncoded(self, *, patience_s: float | None = None) -> int:
+        """How many entries wait to be coded."""
+        return sum((await self._waiting(patience_s)).values())
+
+    def _entries(self, kind: str, text: str, patient: bytes | None) -> list[tuple[bytes, bytes]]:
+        sql = """SELECT DISTINCT record, patient FROM report_uncoded WHERE kind = ? AND words = ?
+            AND patient = coalesce(?, patient) ORDER BY day DESC"""
+        return self._node.views.query(FACTS, sql, (kind, text, patient))
+
+    @act(CARE, words=words.to_be_coded, reads=True)
+    async def uncoded(
+        self,
+        *,
+        skip: Annotated[int, Says(help="begin after so many wordings", limit=2**31)] = 0,
+        language: Annotated[str, Says(help="of the names: zh, ar, fr or es", limit=8)] = "",
+    ) -> ToBeCoded:
+        """To be coded: words of records that count as nothing yet, with the rows they may mean."""
+        node, waiting, lines, shown = self._node, await self._waiting(None), [], []
+        catalogue = await node.codes.searchable()
+        for (kind, text), count in list(waiting.items())[skip : skip + SHOWN]:
+            entries = self._entries(kind, text, None)[:SHOWN]
+            patients = tuple(dict.fromkeys(patient for _, patient in entries))
+            meaning = asdict(meaning_of(catalogue, kind, text, language))
+            lines.append(Uncoded(**meaning, entries=count, patients=patients))
+            shown += [node.find(record) for record, _ in entries]
+            await give_way()
+        async with node.reader.to_list(list(filter(None, shown))):
+            more = max(0, len(waiting) - skip - SHOWN)
+            return ToBeCoded(entries=sum(waiting.values()), lines=tuple(lines), more=more)
+
+    @act(CARE, example="'susp. measles' measles --certainty suspected", words=words.coded)
+    async def code(
+        self,
+        text: Annotated[str, Says(help="the words, as the list has them", limit=12_000)],
+        rows: Annotated[
+            tuple[str, ...],
+            Says(help="an id, name or code; of a test also 'malaria-test: positive'", items=8),
+        ],
+        *,
+        certainty: Annotated[Certainty | None, Says(help="else as it was recorded")] = None,
+        patient: Annotated[Patient | None, Says(help="only this patient's entries")] = None,
+        kind: Annotated[str, Says(choices={e: e for e in ("diagnosis", "reason", "test")})] = "",
+        keep: Annotated[bool, Says(help="as this clinic's name, which every member reads")] = False,
+    ) -> Coded:
+        """Say what waiting words count as. Each record gets a new version with words and code."""
+        node, receipts, count = self._node, [], 0
+        same = [e for e in await self._waiting(None) if folded(e[1]) == folded(text)]
+        same = [e for e in same if kind in ("", e[0]) and self._entries(*e, patient)]
+        if not same:
+            raise NotFound(say("no entry waits with these words"), hint="`p2pmed reports uncoded`")
+        if not rows:
+            raise Invalid(say("choose what the words count as"))
+        if keep:
+            receipts.append(await self._keep(*same[0], rows, is_plain=not (certainty or patient)))
+        # A record that is amended beside a public name would tell whose illness that is.
+        still = reading.uncoded(node)
+        for each in (e for e in same if (e[0] == "test") == (same[0][0] == "test")):
+            for record, owner in self._entries(*each, patient):
+                count += 1
+                if each in still:
+                    receipts += await self._amend(record, owner, *each, rows, certainty or "")
+        return Coded(receipt=receipts[-1], entries=count)
+
+    async def _keep(
+        self, kind: str, text: str, rows: tuple[str, ...], *, is_plain: bool
+    ) -> Receipt:
+        catalogue = self._node.codes.catalogue()
+        own, meant = typed(catalogue, kind, text), picked(catalogue, kind, rows[0])
+        name, row = own.words, meant.row
+        if isinstance(own, Result) and isinstance(meant, Result):
+            name, row = (own.said, meant.answer) if own.row else (name, None if meant.said else row)
+        elif row and meant.counts_as() != row.name():
+            row = None
+        if row is None or len(rows) > 1 or len(name) > 80 or not is_plain:
+            raise Invalid(say("a name is short, and means one row whoever has it, however certain"))
+        return await self._node.codes.wording(name, row.id)
+
+    async def _amend(
+        self, record: bytes, patient: bytes, kind: str, text: str, rows: tuple[str, ...], sure: str
+    ) -> list[Receipt]:
+        node, written = self._node, Together(self._node, patient)
+        await node.views.refresh(FACTS, patients=[patient])
+        source = reading.source_of(node, record)
+        if source is None:  # amended meanwhile
+            raise NotFound(say("no entry waits with these words"), hint="`p2pmed reports uncoded`")
+        first, *more = coded(
+            node.codes.catalogue(), parse(source, "record"), kind, text, rows, sure
+        )
+        written.add(spelled(first), instead=record, reason="coded")
+        for each in more:
+            written.add(spelled(each), about=record)
+        receipts = await written.write()
+        await node.closing.close_pregnancies(patient, written.filed)
+        return receipts

@@ -1,0 +1,49 @@
+"""The box under a reason, diagnosis or test: what it counts as, or the rows to choose from.
+
+A choice is a field named after the words, so it lapses when they change.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from typing import Any, TypeAlias
+
+from p2pmed.errors import ConfigError
+from p2pmed.medical.catalogue import Catalogue, Certainty, Diagnosis, starter
+from p2pmed.medical.catalogue.choices import OFFERED, Option, chosen, meaning_of, typed
+from p2pmed.medical.record.typed_fields import ICD_10
+from p2pmed.web.pages.site import Site
+
+Form: TypeAlias = Mapping[str, Sequence[str]]
+
+
+def with_choice(catalogue: Catalogue, form: Form, kind: str, words: str) -> list[str]:
+    """The words of a field with what was chosen for them. Raises ``ConfigError``."""
+    sure = next((e for e in form.get(f"sure {kind} {words}", ()) if e in tuple(Certainty)), "")
+    return chosen(catalogue, kind, words, form.get(f"as {kind} {words}", ()), sure)
+
+
+async def box(site: Site, language: str, form: Form, kind: str, words: str) -> dict[str, Any]:
+    """What ``counts-as.html`` shows. A loaded ICD-10 adds its codes to the catalogue's rows."""
+    catalogue, texts = await site.node.codes.searchable(), [words]
+    options = list(meaning_of(catalogue, kind, words, language).options)
+    if options and kind != "test":
+        with suppress(ConfigError):  # no ICD-10 is loaded
+            found = await site.node.codes.find(words[:256], within=ICD_10, count=OFFERED // 2)
+            codes = (each for each in found.codes if not typed(catalogue, kind, each.code).waits)
+            named = (f"{each.name or each.display} ({each.code})" for each in codes)
+            options[-1:-1] = (Option(each, each) for each in named)
+    with suppress(ConfigError):  # a draft's row has been withdrawn since
+        texts = with_choice(catalogue, form, kind, words)
+    meant = [typed(catalogue, kind, each) for each in texts]
+    return {
+        "kind": kind,
+        "words": words,
+        "counts_as": [each.counts_as(language) for each in meant if not each.waits],
+        "rows": [each.row for each in meant if each.row],
+        "options": options,
+        "picks": form.get(f"as {kind} {words}", ()),
+        "certainty": meant[0].certainty if isinstance(meant[0], Diagnosis) else "",
+        "certainties": {row.id: row.name(language) for row in starter().of("certainty")},
+    }
