@@ -108,7 +108,14 @@ from p2pmed.medical.supply.drugs import typed_code
 from p2pmed.medical.supply.medicines.booking import NUMBER_BYTES
 from p2pmed.medical.supply.medicines.checks import ASK, Finding, Order
 from p2pmed.medical.supply.medicines.gate import Against, quoted
-from p2pmed.medical.supply.medicines.quantities import Unit, exact, spelled, strength_of, unit_for
+from p2pmed.medical.supply.medicines.quantities import (
+    SWALLOWED,
+    Unit,
+    exact,
+    spelled,
+    strength_of,
+    unit_for,
+)
 from p2pmed.medical.supply.medicines.several import must_be_one
 from p2pmed.medical.supply.medicines.table_file import SHEET, example, read_table, undefined
 from p2pmed.medical.supply.medicines.tables import substances
@@ -851,7 +858,14 @@ def _order(said: Prescribed, *, is_new: bool) -> Order:
     one = strength.in_one(said.unit) if strength else None
     once = exact(said.dose, "dose") * one if said.dose and one else None
     daily = None if once is None else once * said.times
-    return Order(medicine=said.medicine, daily=daily, once=once, is_new=is_new)
+    return Order(
+        medicine=said.medicine,
+        daily=daily,
+        once=once,
+        is_new=is_new,
+        pieces=exact(said.dose, "dose") if said.dose and said.unit in SWALLOWED else None,
+        is_daily=bool(said.dose) and said.every < 7 and said.days > said.every,
+    )
 
 
 def _fitting(unchecked: Sequence[str]) -> tuple[str, ...]:

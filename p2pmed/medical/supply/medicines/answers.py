@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Literal
+
 from p2pmed.functions.answers import Written
 from p2pmed.functions.table_files import LeftOut
 from p2pmed.medical.supply.medicines.quantities import Unit
@@ -45,6 +47,17 @@ class MedicinesListed(Written, kw_only=True):
     left_out: LeftOut | None = None
 
 
+class CheckResult(Discreet, kw_only=True):
+    """What one safety check answers, such as that of allergies."""
+
+    name: str
+    outcome: Literal["found", "clear", "unknown"]
+    fact: str
+    """What was found, what was compared, or what is missing."""
+    rule: str = ""
+    """What a clear check compared it with."""
+
+
 class MedicineCheck(Discreet, kw_only=True):
     """What the gate says of one medicine for one patient."""
 
@@ -60,6 +73,9 @@ class MedicineCheck(Discreet, kw_only=True):
     notes: tuple[str, ...]
     checked: tuple[str, ...]
     unchecked: tuple[str, ...]
+    checks: tuple[CheckResult, ...] = ()
+    caveats: tuple[str, ...] = ()
+    """What holds for every patient, such as that nobody has confirmed the table."""
 
 
 class MedicineGiven(Written, kw_only=True):

@@ -1,16 +1,13 @@
 """What speaks against a medicine or a vaccine, by the tables and the patient's chart.
 
-Rule: few findings, each with something to do, the gravest first. What could not be looked for is
-said, with the question to ask the patient: silence would read as "none". Words are compared as
-whole words, in any letter case. Pure.
+Each check answers found, clear or unknown. It is clear only if it names a fact and a rule, and
+all that it compared is resolved (``names.py``): silence would read as "none". Pure.
 """
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from fractions import Fraction
-from functools import lru_cache
 from typing import Final
 
 from p2pmed.medical.supply.medicines import starter
@@ -20,7 +17,9 @@ from p2pmed.medical.supply.medicines.alike import (
     share_a_word,
     share_only_a_syllable,
 )
+from p2pmed.medical.supply.medicines.answers import CheckResult
 from p2pmed.medical.supply.medicines.known import CHILD_MONTHS, Allergy, Known, Taken
+from p2pmed.medical.supply.medicines.names import allergens_in, found_in, is_resolved
 from p2pmed.medical.supply.medicines.quantities import spelled
 from p2pmed.medical.supply.medicines.tables import Dose, Level, Substance
 from p2pmed.medical.supply.medicines.wishes import read_dose
@@ -36,15 +35,18 @@ MISSING: Final = f"Some records are damaged on this device. {ASK}"
 ON_THE_CARD: Final = "Record a vaccine on the vaccination card: only there it counts."
 HOW_OLD: Final = "How old is the patient? The most for a child is lower."
 COMPARE: Final = "ask, and compare"
-NO_TABLE: Final = "no table for this patient, or no strength"
+ASK_OTHERS: Final = "Ask about other medicines and illnesses."
+NO_RULE: Final = say("the tables have no rule for it")
+AN_ENTRY: Final = say("An entry in the record")
+UNCODED: Final = say("a test result is not coded")
+NO_LIMIT: Final = "the table has no limit for this patient"
+NO_AMOUNT: Final = "the amount, the times a day or the strength is missing"
 NO_WEIGHT: Final = "there is no recent weight"
-_IN_VACCINES: Final = re.compile(
-    r"\b(?:eggs?|oeufs?|œufs?|huevos?|gelatin|yeast|levure|levadura|latex|neom[iy]c|streptom|gentam"
-    r"|aminoglyc)|蛋|明胶|酵母|بيض"
-)
-_HAN: Final = re.compile(r"[\u3400-\u9fff]")
-_APART: Final = re.compile(r"(?<=[a-z]{4})(?=\d+ ?(?:mg|mcg|g)\b)|(?<=[a-z])(?=[\u3400-\u9fff])")
-"""Where people leave out a space: ``amoxicillin250mg``."""
+IN_VACCINES: Final = frozenset({"egg", "latex", "gentamicin", "aminoglycoside"})
+"""Some vaccines hold traces of these, which only their leaflet says."""
+PIECES_MAX: Final = 12
+"""More tablets at one time are probably milligrams."""
+WEAK_KIDNEYS: Final = 60
 
 
 class Order(Discreet, kw_only=True):
@@ -57,6 +59,14 @@ class Order(Discreet, kw_only=True):
     """Micrograms at one time."""
     ingredients: tuple[str, ...] = ()
     """Codes and further names by which the tables may know it."""
+    substances: tuple[str, ...] = ()
+    """Its ingredients, if it is a row of the list."""
+    pieces: Fraction | None = None
+    """Tablets or capsules at one time."""
+    is_daily: bool = False
+    """It is taken on several days of a week."""
+    is_unread: bool = False
+    """A dose was typed, and it is no number beside the medicine's unit."""
     is_new: bool = True
     """A new treatment; else more of what the patient takes is no surprise."""
     is_direct: bool = False
@@ -69,7 +79,7 @@ class Order(Discreet, kw_only=True):
     @property
     def words(self) -> tuple[str, ...]:
         """All that names it."""
-        return (self.medicine, *self.ingredients)
+        return (self.medicine, *self.ingredients, *self.substances)
 
 
 class Finding(Discreet, kw_only=True):
@@ -95,129 +105,217 @@ class Checked(Discreet, kw_only=True):
     """What was looked for."""
     unchecked: tuple[str, ...]
     """What could not be, and what to ask."""
+    checks: tuple[CheckResult, ...] = ()
+    caveats: tuple[str, ...] = ()
 
     def plus(self, found: Iterable[Finding], unchecked: Iterable[str]) -> Checked:
         """With what a door has found of the lot or the timing, and what it could not check."""
         every = _gravest_first((*self.found, *found))
-        return Checked(found=every, checked=self.checked, unchecked=(*self.unchecked, *unchecked))
+        return replace(self, found=every, unchecked=(*self.unchecked, *unchecked))
+
+
+class _Look(Discreet):
+    """One check's work. Without findings, gaps and a fact, it had no rule."""
+
+    found: Sequence[Finding] = ()
+    gaps: Sequence[str] = ()
+    fact: str = ""
+    rule: str = ""
+
+    def result(self, name: str, doubts: Sequence[str]) -> CheckResult:
+        if self.found:
+            return CheckResult(name=name, outcome="found", fact=_gravest_first(self.found)[0].text)
+        if self.gaps or doubts or not self.rule:
+            why = next(iter((*self.gaps, *doubts)), self.fact or NO_RULE)
+            return CheckResult(name=name, outcome="unknown", fact=why.removeprefix(f"{name}: "))
+        return CheckResult(name=name, outcome="clear", fact=self.fact, rule=self.rule)
 
 
 def check(order: Order, known: Known, tables: Mapping[str, Substance]) -> Checked:
     """Everything that ``tables`` and the record say of ``order``."""
     tables = {**starter.substances(), **tables} if order.is_vaccine else tables
-    own = tuple(_found_in(order.words, tables))
-    allergic, uncompared = _against_allergies(order, own, known, tables)
-    unchecked = list(map(str, uncompared))
-    found = [*_never(order, known, own, tables), *allergic, *_to_ask(uncompared)]
-    found += [Finding(level=Level.STOP, text=DIED)] if known.died else []
-    unchecked += [CLOSED] * known.closed + [MISSING] * known.missing
-    if order.is_vaccine:
-        return _of_vaccine(order, known, found, unchecked)
-    if not own:
-        why = "no table of medicines is published here" if not tables else "it is in no table here"
-        unchecked.append(f"{order.medicine}: {why}. {ASK}")
-        if order.is_direct and not known.asked:
-            unchecked.insert(0, f"allergies: nobody has asked. {ASK}")
-        same_name = (taken for taken in known.taken if not taken.never and _like(order, taken))
-        found += [_twice(e, asks=order.is_new or _is_doubled(order, e)) for e in same_name]
-        found += [again] if order.daily and (again := _weigh_first(known)) else []
-        return Checked(found=_gravest_first(found), checked=(), unchecked=tuple(unchecked))
-    if not starter.antigens().isdisjoint(each.code for each in own):
-        found.append(Finding(level=Level.NOTE, text=ON_THE_CARD))
-    others = [(taken, tuple(_found_in(taken.words, tables))) for taken in known.taken]
-    found += [*_beside(order, own, others), *_too_young(own, known)]
-    checks = ["the same medicine twice", "interactions"]
+    own = tuple(found_in(order.words, tables))
+    found = [
+        *_never(order, known, own, tables),
+        *[Finding(level=Level.STOP, text=DIED)] * known.died,
+    ]
+    hidden, unsure = [CLOSED, ASK_OTHERS] * known.closed + [MISSING] * known.missing, []
+    looks = {"allergies": _allergies(order, own, known, tables)}
+    if order.is_vaccine:  # its age and intervals are the schedule's business
+        looks |= {"pregnancy": _live(order, known)} if order.is_live else {}
+    else:
+        looks |= _of_medicine(order, own, known, tables)
+        if not starter.antigens().isdisjoint(each.code for each in own):
+            found.append(Finding(level=Level.NOTE, text=ON_THE_CARD))
+        if not own:
+            why = "it is in no table here" if tables else "no table of medicines is published here"
+            unsure = [f"{order.medicine}: {why}. {ASK}"]
+        elif not is_resolved(order.medicine, order.substances, tables):
+            unsure = [say("only {0} was recognised: pick the medicine from the list", _codes(own))]
+    checks = tuple(
+        look.result(name, unsure if name in ("dose", "age", "pregnancy") else unsure + hidden)
+        for name, look in looks.items()
+    )
+    gaps = [gap for name, e in looks.items() if name != "allergies" for gap in e.gaps]
+    gaps = [*looks["allergies"].gaps, *hidden, *unsure, *(gaps if own or order.is_vaccine else ())]
+    unconfirmed = _codes(each for each in own if not each.confirmed_by)
+    return Checked(
+        found=_gravest_first((*found, *(each for look in looks.values() for each in look.found))),
+        checked=tuple(
+            e.name for e in checks if e.outcome != "unknown" and not (looks[e.name].gaps or unsure)
+        ),
+        unchecked=tuple(dict.fromkeys(map(str, gaps))),
+        checks=checks,
+        caveats=(f"the table of {unconfirmed} is confirmed by nobody",) if unconfirmed else (),
+    )
+
+
+def _codes(substances: Iterable[Substance]) -> str:
+    return ", ".join(each.code for each in substances)
+
+
+def _of_medicine(
+    order: Order, own: Sequence[Substance], known: Known, tables: Mapping[str, Substance]
+) -> dict[str, _Look]:
+    others = [(e, tuple(found_in(e.words, tables))) for e in known.taken if not e.never]
+    strange = [e.words[0] for e, _ in others if not is_resolved(e.words[0], e.substances, tables)]
+    gaps = [f"interactions with {', '.join(strange)[:120]}: in no table here"] if strange else []
+    takes = _codes(e for _, same in others for e in same) or say("no other medicine is recorded")
+    clashes = [each for _, same in others for each in _together(own, same)]
+    # No table lists the harmless pairs, so one that it lacks is unknown.
+    unlisted = _codes(
+        e for _, same in others for e in same if e not in own and not any(_together(own, [e]))
+    )
+    no_rule = [say("interactions with {0}: the table has no rule", unlisted)] if unlisted else []
+    codes = _with_groups([*own, *found_in(order.words if own else (), starter.substances())])
+    rules = [each for each in starter.contraindications() if codes.intersection(each.of)]
     dose, lacking = _dose(order, own, known, [taken for taken, same in others if same == own])
-    if not known.asked:
-        unchecked.insert(0, f"allergies: nobody has asked. {ASK}")
-    elif not uncompared:
-        checks.insert(0, "allergies")
-    strange = [taken.words[0] for taken, same in others if not same and not taken.never]
-    if strange:
-        unchecked.append(f"interactions with {', '.join(strange)[:120]}: in no table here")
-    found += dose
-    checks += [] if lacking else ["dose"]
-    unchecked += [f"dose: {lacking}"] if lacking else []
-    for name, looked, why in (
-        ("pregnancy", _unborn(own, known), "its table says nothing. Ask"),
-        ("kidneys", _kidneys(own, known), ""),
-    ):
-        if looked is None:
-            unchecked.append(f"{name}: {why}")
-        else:
-            checks.append(name)
-            found += looked
-    unconfirmed = [each.code for each in own if not each.confirmed_by]
-    if unconfirmed:
-        unchecked.append(f"the table of {', '.join(unconfirmed)} is confirmed by nobody")
-    return Checked(found=_gravest_first(found), checked=tuple(checks), unchecked=tuple(unchecked))
+    most = _most([row for each in own for row in each.doses if _fits(row, known)], known)
+    return {
+        "the same medicine twice": _Look(
+            [*_doubled(order, own, others)], gaps, takes, say("one medicine of a class")
+        ),
+        "interactions": _Look(clashes, gaps + no_rule, takes, say("it is taken alone")),
+        "age": _too_young(own, known),
+        "dose": _Look(
+            [*dose, *_slips(order, own)],
+            [f"dose: {lacking}"] if lacking else [],
+            say("{0} mg a day", _round(Fraction(order.daily or 0, 1_000))),
+            say("at most {0} mg a day", _round(most / 1_000)) if most else "",
+        ),
+        "pregnancy": _unborn(own, known),
+        "kidneys": _kidneys(own, known),
+        "illnesses": _illnesses(codes, [each for each in rules if each.codes], known),
+        "test results": _tests([each for each in rules if each.test], known),
+    }
 
 
-def _beside(
+def _doubled(
     order: Order, own: Sequence[Substance], others: Iterable[tuple[Taken, Sequence[Substance]]]
 ) -> Iterator[Finding]:
-    """The same medicine twice, and interactions."""
+    """The same medicine twice, or two of one class."""
     for taken, same in others:
-        if taken.never:
-            continue
         theirs, ours = ({each.code for each in some} for some in (same, own))
-        if theirs & ours:
+        classes = [group for e in own for group in e.groups if any(group in o.groups for o in same)]
+        if not own and _like(order, taken):
+            yield _twice(taken, asks=order.is_new or _is_doubled(order, taken))
+        elif theirs & ours:
             yield _twice(taken, asks=order.is_new or theirs != ours or _overlaps(order, taken))
-        yield from _together(own, same)
+        elif classes and not any(_together(own, same)):
+            text = say("{0} is of the same class ({1}).", taken.words[0], classes[0])
+            yield Finding(level=Level.ASK, text=_then(text, "Instead of it, or on top?"))
 
 
-def _too_young(own: Sequence[Substance], known: Known) -> Iterator[Finding]:
-    for each in own:
-        months = starter.caution_of(each).months_from
-        if known.months is not None and known.months < months:
-            age = f"{months // 12} years" if months > 12 else f"{months} month{'s' * (months > 1)}"
-            text = say("{0} is not usually given under {1} of age.", each.code, age)
-            yield Finding(level=Level.ASK, text=text)
+def _too_young(own: Sequence[Substance], known: Known) -> _Look:
+    months, code = max(((starter.caution_of(e).months_from, e.code) for e in own), default=(0, ""))
+    if not months or known.months is None:
+        return _Look(fact="the age is not known" if months else "")
+    age = f"{months // 12} years" if months > 12 else f"{months} month{'s' * (months > 1)}"
+    rule = say("{0} is not usually given under {1} of age.", code, age)
+    found = [Finding(level=Level.ASK, text=rule)] if known.months < months else []
+    is_baby = known.months < 24
+    return _Look(
+        found, (), f"{known.months} months" if is_baby else f"{known.months // 12} years", rule
+    )
 
 
-def _of_vaccine(order: Order, known: Known, found: list[Finding], unchecked: list[str]) -> Checked:
-    """Its age and intervals are the schedule's business."""
-    checks = [] if unchecked or not known.asked else ["allergies"]
-    if not known.asked:
-        unchecked.insert(0, f"allergies: nobody has asked. {ASK}")
-    if order.is_live and known.likely_pregnant:
+def _live(order: Order, known: Known) -> _Look:
+    if known.likely_pregnant:
         text = say(
             "{0} is a live vaccine, and the record says that she may be pregnant.", order.medicine
         )
-        found.append(Finding(level=Level.ASK, text=text))
-    elif order.is_live and known.pregnant is None:
-        unchecked.append("pregnancy: nobody has asked. Could the patient be pregnant?")
-    elif order.is_live:
-        checks.append("pregnancy")
-    return Checked(found=_gravest_first(found), checked=tuple(checks), unchecked=tuple(unchecked))
+        return _Look([Finding(level=Level.ASK, text=text)])
+    if known.pregnant is None:
+        return _Look(gaps=["pregnancy: nobody has asked. Could the patient be pregnant?"])
+    return _unborn((), known)
+
+
+def _illnesses(codes: set[str], rules: Sequence[starter.Contraindication], known: Known) -> _Look:
+    """An uncoded diagnosis asks if the medicine has contraindications, or is named in it."""
+    found, uncoded = [], [each.words for each in known.illnesses if each.waits or not each.codes]
+    for rule in rules:
+        begins = tuple(code.replace(".", "") for code in rule.codes)
+        for each in known.illnesses:
+            if any(code.replace(".", "").startswith(begins) for code in each.codes):
+                found.append(_speaks_against(each.words, rule))
+    asked = [e for e in uncoded if rules or codes & _with_groups(named_in(e, starter.substances()))]
+    listed = ", ".join(sorted({code for rule in rules for code in rule.codes}))
+    return _Look(
+        [*found, *_uncoded(asked)],
+        [say("illnesses: a diagnosis is not coded. Read the record")] if uncoded else [],
+        say("coded illnesses in the record: {0}", len(known.illnesses)) if rules else "",
+        say("none of {0}", listed) if rules else "",
+    )
+
+
+def _tests(rules: Sequence[starter.Contraindication], known: Known) -> _Look:
+    found, facts, lacking = list[Finding](), [], []
+    for rule in rules:
+        name, result = known.catalogue.rows[rule.test].name(), known.results.get(rule.test)
+        facts += [f"{name} {float(result.value):.4g} ({result.day})"] if result else []
+        found += [_speaks_against(facts[-1], rule)] if result and result.value > rule.over else []
+        lacking += [] if result and result.clears else [name]
+    tests = {each for rule in rules for each in ("", rule.test)}
+    if asked := _uncoded([words for test, words in known.uncoded if test in tests]):
+        return _Look(found + asked, [UNCODED])
+    if lacking:
+        return _Look(found, fact=say("no recent {0}", ", ".join(lacking)))
+    return _Look(found, (), ", ".join(facts), ", ".join(f"≤ {rule.over:g}" for rule in rules))
+
+
+def _speaks_against(what: str, rule: starter.Contraindication) -> Finding:
+    """What is stored with the medicine does not name the illness: a pharmacy reads that."""
+    text, bare = (
+        say("{0}: this medicine is not safe with it.", each)
+        if rule.stop
+        else say("{0}: this medicine may do harm with it.", each)
+        for each in (what, AN_ENTRY)
+    )
+    return Finding(level=Level.STOP if rule.stop else Level.ASK, text=text, unquoted=bare)
+
+
+def _uncoded(words: Sequence[str]) -> list[Finding]:
+    text, bare = (
+        say("{0} is not coded: code it, or compare it yourself.", each)
+        for each in ("; ".join(dict.fromkeys(words))[:120], AN_ENTRY)
+    )
+    return [Finding(level=Level.ASK, text=text, unquoted=bare)] if words else []
+
+
+def _slips(order: Order, own: Sequence[Substance]) -> list[Finding]:
+    """What is wrong with a dose, whatever its limits are."""
+    weekly = _codes(e for e in own if order.is_daily and starter.caution_of(e).weekly)
+    texts = [say("{0} is taken once a week, not every day.", weekly)] if weekly else []
+    if order.is_unread:
+        texts.append(say("The dose was not understood. Write a number, such as 2, 1/2 or 500 mg."))
+    if order.pieces and order.pieces > PIECES_MAX:
+        texts.append(say("{0} tablets at one time: are milligrams meant?", spelled(order.pieces)))
+    return [Finding(level=Level.ASK, text=text) for text in texts]
 
 
 def _gravest_first(found: Iterable[Finding]) -> tuple[Finding, ...]:
     once = {(each.level, each.text): each for each in found}
     return tuple(sorted(once.values(), key=lambda each: -each.level))
-
-
-def _found_in(words: Iterable[str], tables: Mapping[str, Substance]) -> Iterator[Substance]:
-    """The substances that ``words`` name."""
-    text = "|".join(f" {_APART.sub(' ', plainly(each))} " for each in words)
-    found = {
-        each.code: (each, hits)
-        for each in tables.values()
-        if (hits := [name for name in _spellings(each.code, each.names) if name in text])
-    }
-    groups = {group for each, _ in found.values() for group in each.groups}
-    for code, (each, hits) in found.items():
-        # "Penicillin V" names one substance, and not its group beside it.
-        longer = [name for other, (_, more) in found.items() if other != code for name in more]
-        if code not in groups or not all(any(hit in name for name in longer) for hit in hits):
-            yield each
-
-
-@lru_cache(maxsize=4_096)
-def _spellings(code: str, names: tuple[str, ...]) -> tuple[str, ...]:
-    """As they stand in a text: as whole words, but for Chinese, which has no spaces."""
-    plain = (_APART.sub(" ", plainly(name)) for name in (code, *names))
-    return tuple(name if _HAN.search(name) else f" {name} " for name in plain if name)
 
 
 def _like(order: Order, taken: Taken) -> bool:
@@ -251,15 +349,15 @@ def _never(
     """Orders not to give it, by whatever name, or not to give anything of its group."""
     codes = _with_groups(own)
     for taken in known.taken:
-        same = any(each.code in codes for each in _found_in(taken.words, tables))
+        same = any(each.code in codes for each in found_in(taken.words, tables))
         if taken.never and (same or _like(order, taken)):
             text = say("The record says of {0}: not to be given.", taken.words[0])
             yield Finding(level=Level.STOP, text=text)
 
 
-def _against_allergies(
+def _allergies(
     order: Order, own: Sequence[Substance], known: Known, tables: Mapping[str, Substance]
-) -> tuple[tuple[Finding, ...], tuple[str, ...]]:
+) -> _Look:
     """What the patient's allergies have against ``order``, and those to medicines that could not
     be compared with it: by the tables, and where they know nothing, by words.
 
@@ -267,27 +365,34 @@ def _against_allergies(
     the ``tables``.
     """
     found, uncompared, shipped = [], [], starter.substances() if known.allergies else {}
-    own_shipped = tuple(_found_in(order.words, shipped))
+    own_shipped = tuple(found_in(order.words, shipped))
     for allergy in known.allergies:
-        to = tuple(_found_in(allergy.words, tables))
+        to = tuple(found_in(allergy.words, tables))
         finding = _against(allergy, to, order.medicine, own)
         if finding is None or finding.level < Level.STOP:
-            to_shipped = tuple(_found_in(allergy.words, shipped))
+            to_shipped = tuple(found_in(allergy.words, shipped))
             contains = {each.code for each in to_shipped} & _with_groups(own_shipped)
             if contains or not (finding or (own and to)):
                 finding = _against(allergy, to_shipped, order.medicine, own_shipped)
+        codes = allergens_in(allergy.concept, tables, known.catalogue)
+        if order.is_vaccine:  # a reaction names its product, of which the antigens count
+            is_compared = bool(codes or (allergy.is_event and to)) and not codes & IN_VACCINES
+        else:
+            drugs = {code for code in codes if code in tables or code in shipped}
+            is_known = bool(codes) and all(own and code in tables for code in drugs)
+            is_vaccine = allergy.is_event and to and all(e.code in starter.antigens() for e in to)
+            is_compared = is_known or not allergy.to_medicine or bool(own and is_vaccine)
         if finding is not None:
             found.append(replace(finding, is_allergy=True))
-        elif (order.is_vaccine and _is_in_vaccines(allergy)) or (
-            allergy.to_medicine and not ((own or order.is_vaccine) and to)
-        ):
+        elif not is_compared:
             uncompared.append(say("{0}: {1}", _allergic(allergy), COMPARE))
-    return tuple(found), tuple(uncompared)
-
-
-def _is_in_vaccines(allergy: Allergy) -> bool:
-    """Whether some vaccines hold traces of it, which only their leaflet says."""
-    return _IN_VACCINES.search(plainly(allergy.words[0])) is not None
+    is_unasked = not known.asked and bool(own or order.is_direct or order.is_vaccine)
+    return _Look(
+        [*found, *_to_ask(uncompared)],
+        [f"allergies: nobody has asked. {ASK}"] * is_unasked + uncompared,
+        ", ".join(each.words[0] for each in known.allergies) or say("No known allergy"),
+        say("none of {0}", ", ".join(sorted(_with_groups(own)))) if own else "",
+    )
 
 
 def _to_ask(uncompared: Iterable[str]) -> tuple[Finding, ...]:
@@ -306,7 +411,7 @@ def bars(allergy: str, medicine: str) -> bool:
 
 def named_in(text: str, tables: Mapping[str, Substance]) -> tuple[Substance, ...]:
     """The substances that the name of a medicine says; groups of them are none."""
-    return tuple(_found_in((text,), tables))
+    return tuple(found_in((text,), tables))
 
 
 def _against(
@@ -346,7 +451,7 @@ def _with_groups(substances: Sequence[Substance]) -> set[str]:
 
 
 def _is_named(allergy: Allergy, own: Sequence[Substance]) -> bool:
-    return any(_found_in(allergy.words, {each.code: each for each in own}))
+    return any(found_in(allergy.words, {each.code: each for each in own}))
 
 
 def _had(allergy: Allergy) -> str:
@@ -387,10 +492,11 @@ def _dose(
     """
     rows = [row for each in own for row in each.doses]
     if not rows or len(own) != 1:
-        return [], NO_TABLE
+        again = _weigh_first(known) if order.daily and not own else None
+        return [again] if again else [], NO_LIMIT
     at_once = _at_once(order.once, own[0], known)
     if order.daily is None:
-        return at_once, NO_TABLE
+        return at_once, NO_AMOUNT
     again, fitting = _weigh_first(known), [row for row in rows if _fits(row, known)]
     # A slip of the decimal point shows by an old weight too.
     found = [*_beyond(fitting, order.daily, known)]
@@ -407,7 +513,7 @@ def _dose(
     if known.weight is None and any(row.most_kg_day for row in fitting):
         return found, NO_WEIGHT
     if not any(row.most_day or row.most_kg_day for row in fitting):
-        return found, NO_TABLE
+        return found, NO_LIMIT
     unsaid = ", ".join(name for name, daily in more if daily is None)
     return found, f"together with {unsaid[:120]}" if unsaid else ""
 
@@ -509,10 +615,11 @@ def _beyond(rows: Sequence[Dose], daily: Fraction, known: Known) -> Iterator[Fin
         )
 
 
-def _unborn(own: Sequence[Substance], known: Known) -> list[Finding] | None:
-    """``None`` where the table says nothing of it."""
+def _unborn(own: Sequence[Substance], known: Known) -> _Look:
     if known.pregnant is False:
-        return []
+        return _Look(
+            fact=say("not pregnant, by sex, age or the record"), rule=say("only in a pregnancy")
+        )
     rows = [(each, row) for each in own for row in each.unborn]
     found = []
     for each, row in rows:
@@ -526,23 +633,27 @@ def _unborn(own: Sequence[Substance], known: Known) -> list[Finding] | None:
             near = known.weeks + NEAR_WEEKS >= row.weeks_from
             level = min(level, Level.ASK if near else Level.NOTE)
         found.append(Finding(level=level, text=text))
-    return found if rows else None
+    gaps = [] if rows else ["pregnancy: its table says nothing. Ask"]
+    return _Look(found, gaps, say("week {0}", known.weeks or 0), "Not in the first three months.")
 
 
-def _kidneys(own: Sequence[Substance], known: Known) -> list[Finding]:
-    """Silent without a value: most people have none."""
-    measured = known.filtration
-    rows = [(each, row) for each in own for row in each.kidneys]
-    return [
-        Finding(
-            level=row.level,
-            text=say(
-                "Kidney value {0} on {1}: {2}", _round(measured.value), measured.day, row.what
-            ),
+def _kidneys(own: Sequence[Substance], known: Known) -> _Look:
+    measured, rows = known.filtration, [row for each in own for row in each.kidneys]
+    if not rows:
+        is_weak = measured and measured.value < WEAK_KIDNEYS
+        return _Look(gaps=["kidneys: its table says nothing. Ask"] if is_weak else [])
+    found = _uncoded([words for test, words in known.uncoded if test in ("", "egfr")])
+    gaps = (
+        [UNCODED] if found else [] if measured and measured.clears else ["kidneys: no recent eGFR"]
+    )
+    if measured is None:
+        return _Look(found, gaps)
+    value, day = _round(measured.value), measured.day
+    for row in (row for row in rows if measured.value < row.under):
+        found.append(
+            Finding(level=row.level, text=say("Kidney value {0} on {1}: {2}", value, day, row.what))
         )
-        for _, row in rows
-        if measured is not None and measured.value < row.under
-    ]
+    return _Look(found, gaps, f"eGFR {value} ({day})", f"≥ {max(row.under for row in rows)}")
 
 
 def _round(number: Fraction) -> str:

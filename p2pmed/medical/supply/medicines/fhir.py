@@ -15,10 +15,10 @@ from p2pmed.medical.fhir.secrecy import secret_of
 from p2pmed.medical.record.access import recall_contacts
 from p2pmed.medical.record.typed_fields import fhir_json, reference
 from p2pmed.medical.supply.medicines.gate import REASON, Judged, sentences
+from p2pmed.medical.supply.medicines.names import SUBSTANCE
 from p2pmed.medical.supply.medicines.quantities import spelled
 
 LIST: Final = recall_contacts.MEDICINE
-SUBSTANCE: Final = "urn:p2pmed:substance"
 BOOKING: Final = "urn:p2pmed:booking"
 """Of the number under which the stock book has what was given."""
 LOT: Final = recall_contacts.LOT

@@ -13,7 +13,7 @@ from p2pmed.errors import Conflict
 from p2pmed.medical.fhir.display.parts import plain
 from p2pmed.medical.fhir.labels import labelled_category, labels_in
 from p2pmed.medical.fhir.secrecy import hints_at
-from p2pmed.medical.supply.medicines.checks import Checked, Finding
+from p2pmed.medical.supply.medicines.checks import ASK_OTHERS, Checked, Finding
 from p2pmed.medical.supply.medicines.quantities import Unit
 from p2pmed.medical.supply.medicines.rules import Medicine
 from p2pmed.medical.supply.medicines.tables import Level
@@ -22,7 +22,6 @@ from p2pmed.sentences import Sentence, error_text, joined, say_check, say_stop
 from p2pmed.values import Discreet
 
 CONSIDERED: Final = "Something else in the record was considered."
-ASK_OTHERS: Final = "Ask about other medicines and illnesses."
 REASON: Final = " Reason: "
 
 
@@ -140,5 +139,5 @@ def for_others(whole: Checked, of_open: Checked) -> Checked:
     return Checked(
         found=tuple({(each.level, each.text): each for each in found}.values()),
         checked=tuple(each for each in whole.checked if each in of_open.checked),
-        unchecked=(*more, *of_open.unchecked),
+        unchecked=tuple(dict.fromkeys((*more, *of_open.unchecked))),
     )

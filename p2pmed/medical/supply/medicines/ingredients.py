@@ -39,7 +39,8 @@ def planned_ingredient(wish: Wish, rows: Iterable[Medicine]) -> tuple[Judged, Or
     return judged, Order(
         medicine=wish.medicine,
         daily=daily,
-        ingredients=(row.name, *row.ingredients) if row else (),
+        ingredients=(row.name,) if row else (),
+        substances=row.ingredients if row else (),
         is_new=False,
         is_direct=True,
         is_ingredient=True,

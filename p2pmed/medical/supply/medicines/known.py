@@ -6,39 +6,37 @@ were written. Pure.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable, Mapping
-from datetime import date
+from datetime import date, timedelta
 from fractions import Fraction
 from typing import Any, Final
 
-from p2pmed.medical.fhir.display.codes import codes_in, concept_text
+from p2pmed.medical.catalogue import (
+    Catalogue,
+    Certainty,
+    Diagnosis,
+    diagnosis_in,
+    is_test,
+    result_in,
+    starter,
+    typed_diagnosis,
+)
+from p2pmed.medical.fhir.display.codes import codes_in, codings_of, concept_text
 from p2pmed.medical.fhir.display.no_allergy import ALL, TO_MEDICINES, none_of
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.standing import is_of_another, stands_in_summary
-from p2pmed.medical.fhir.json import decimal_of
-from p2pmed.medical.fhir.reading import own_codes, quantity_of
+from p2pmed.medical.fhir.reading import own_codes
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart import ALLERGY, Age, Chart, Ended, Item, Source, State
 from p2pmed.medical.patient.chart.allergies import REACTION, suspects_of
 from p2pmed.medical.patient.chart.medicines import dose_text
-from p2pmed.medical.supply.medicines.alike import plainly
-from p2pmed.values import Discreet
+from p2pmed.medical.supply.medicines.names import SUBSTANCE
+from p2pmed.values import Discreet, field
 
 GRAVE: Final = ("anaphyl", "angioedema", "swell", "swollen", "breath", "wheez", "collaps", "shock")
-FILTRATION: Final = frozenset(
-    {
-        *("33914-3", "48642-3", "48643-1", "50044-7", "62238-1"),
-        *("69405-9", "70969-1", "77147-7", "88293-6", "88294-4", "98979-8"),
-    }
-)
-"""LOINC: glomerular filtration rate."""
-_FOODS: Final = re.compile(
-    r"\b(?:(?:pea|ground)?nut|egg|milk|fish|shellfish|shrimp|prawn|seafood|wheat|soya?|mango|pollen"
-    r"|dust|mite|cat|dog|bee|sting|arachide|oeuf|lait|poisson|cacahuete|mani|huevo|leche|pescado"
-    r"|marisco|polen)s?\b|花生|鸡蛋|牛奶|海鲜|虾|花粉|尘螨"
-)
-_FILLERS: Final = re.compile(r"\b(?:allergy|allergic|to|and)\b|对|过敏")
+"""They can only raise a warning, in records whose writer was not asked how severe it was."""
+RECENT_DAYS: Final = 365
+"""An older result still warns, and clears nothing."""
 CHILD_MONTHS: Final = 144
 """Under twelve years a dose needs a weight."""
 BELOW: Final = Fraction(999, 1_000)
@@ -59,6 +57,8 @@ class Allergy(Discreet, kw_only=True):
     """Unless the record says that it is to food or surroundings only."""
     is_event: bool = False
     """It is a reported reaction, which unlike an allergy may be closed."""
+    concept: Any = None
+    """Its FHIR ``code``, which may be unresolved."""
 
 
 class Taken(Discreet, kw_only=True):
@@ -67,6 +67,8 @@ class Taken(Discreet, kw_only=True):
     words: tuple[str, ...]
     days: int | None
     """How long what is in the house still lasts; ``None`` if nobody knows."""
+    substances: tuple[str, ...] = ()
+    """Its ingredients, if it was a row of the list."""
     never: bool = False
     """It is an order *not* to give it."""
     line: str = ""
@@ -82,6 +84,8 @@ class Measured(Discreet, kw_only=True):
 
     value: Fraction
     day: str
+    clears: bool = True
+    """It is recent, and no mere bound such as "under 60"."""
 
 
 class Known(Discreet, kw_only=True):
@@ -97,9 +101,14 @@ class Known(Discreet, kw_only=True):
     weight: Measured | None = None
     """In grams; a doubted one only of a child who has no other, and is weighed again."""
     weigh_again: bool = False
-    filtration: Measured | None = None
-    filtration_from: tuple[bytes, ...] = ()
-    """Its record."""
+    illnesses: tuple[Diagnosis, ...] = ()
+    results: Mapping[str, Measured] = field(default_factory=dict)
+    """The newest of each test, by the id of its row."""
+    uncoded: tuple[tuple[str, str], ...] = ()
+    """Recent results that wait to be coded: the test's id if that is known, and the words."""
+    quoted: tuple[bytes, ...] = ()
+    """The results and diagnoses whose contents a stored finding may repeat."""
+    catalogue: Catalogue = field(default_factory=starter)
     pregnant: bool | None = None
     likely_pregnant: bool = False
     """Whether a record speaks for it."""
@@ -107,15 +116,20 @@ class Known(Discreet, kw_only=True):
     """Of the pregnancy."""
     died: bool = False
     closed: bool = False
+    """Whether some records do not open here."""
     missing: bool = False
     """Entries of the record are damaged on this device."""
-    """Whether some records do not open here."""
+
+    @property
+    def filtration(self) -> Measured | None:
+        """The newest eGFR."""
+        return self.results.get("egfr")
 
 
 def known_of(
     chart: Chart, records: Iterable[Source], today: date, *, closed: bool, missing: bool = False
 ) -> Known:
-    """What ``chart`` says for the gate; of its ``records`` only the kidneys' value is read here."""
+    """What ``chart`` says for the gate; of its ``records`` only test results are read here."""
     barred = chart.must_not_have
     allergies, taken = list[Allergy](), list[Taken]()
     # Nobody has recorded yet that these were stopped, so they may still be taken.
@@ -125,7 +139,7 @@ def known_of(
     ):
         kind = item.resource.get("resourceType")
         if kind == ALLERGY:
-            allergies.append(_allergy(item.name, item.resource))
+            allergies.append(_allergy(item.name, item.resource, chart.catalogue))
         elif kind == REACTION:
             allergies.append(_reaction(item))
         else:
@@ -137,17 +151,28 @@ def known_of(
     )
     age, weight, state = chart.age, chart.weight, chart.pregnancy.state
     usable = weight.state is State.KNOWN or (age.is_known and age.may_be(0, CHILD_MONTHS))
-    filtration, source = _newest_filtration(records)
+    results, uncoded, quoted = _results(chart.catalogue, records, today)
+    said = [(e.record, diagnosis_in(chart.catalogue, e.resource)) for e in chart.problems.items]
+    said = [each for each in said if each[1].certainty is not Certainty.RULED_OUT]
+    for record, each in said:
+        if any(code.startswith("Z88") for code in each.codes):  # ICD-10: allergy to a medicine
+            coding = [{"code": code} for code in (each.row.about if each.row else ())]
+            allergy = {"code": {"text": each.words, "coding": coding}}
+            allergies.append(_allergy(each.words, allergy, chart.catalogue))
+            quoted.append(record)
     return Known(
         allergies=tuple(allergies),
-        asked=asked,
+        asked=asked or any(not each.is_event for each in allergies),
         taken=_each_once(taken),
         months=age.youngest if age.is_known else None,
         age=age,
         weight=Measured(value=weight.grams, day=weight.day) if weight.grams and usable else None,
         weigh_again=weight.again,
-        filtration=filtration,
-        filtration_from=source,
+        illnesses=tuple(each for _, each in said),
+        results=results,
+        uncoded=tuple(uncoded),
+        quoted=tuple(quoted),
+        catalogue=chart.catalogue,
         pregnant={State.KNOWN: True, State.NONE: False}.get(state),
         likely_pregnant=chart.pregnancy.is_likely,
         weeks=chart.pregnancy.weeks,
@@ -157,18 +182,30 @@ def known_of(
     )
 
 
-def _newest_filtration(records: Iterable[Source]) -> tuple[Measured | None, tuple[bytes, ...]]:
-    """With its record; of two on one day, the lower."""
-    found = [
-        (occurred_day(members), -value, record)
-        for record, members in records
-        if (value := _filtration(members)) is not None
-        if stands_in_summary(members) and not is_of_another(members)
-    ]
-    if not found:
-        return None, ()
-    day, lower, record = max(found)
-    return Measured(value=-lower, day=day), (record,)
+def _results(
+    catalogue: Catalogue, records: Iterable[Source], today: date
+) -> tuple[dict[str, Measured], list[tuple[str, str]], list[bytes]]:
+    """The newest number of each test, the results that wait, and the record of the eGFR.
+
+    Of two on one day the worse counts: the lower eGFR, and the higher of any other.
+    """
+    since, found, uncoded = str(today - timedelta(RECENT_DAYS)), [], []
+    for record, members in records:
+        is_own = members.get("resourceType") == "Observation" and not is_of_another(members)
+        if not (is_own and stands_in_summary(members)):
+            continue
+        result, day = result_in(catalogue, members), occurred_day(members)
+        test = result.row.id if result.row else ""
+        if result.value is not None:
+            value = Fraction(result.value) * {"<": BELOW, ">": 1 / BELOW}.get(result.comparator, 1)
+            worse, sign = (-value, "<") if test == "egfr" else (value, ">")
+            clears = day >= since and sign not in result.comparator
+            found.append((day, worse, record, test, Measured(value=value, day=day, clears=clears)))
+        elif result.waits and (test or is_test(members)) and (day or since) >= since:
+            uncoded.append((test, f"{result.words} {result.said}".strip()))
+    found.sort(key=lambda each: each[:3])
+    quoted = [record for _, _, record, test, _ in found if test == "egfr"][-1:]
+    return {test: measured for *_, test, measured in found}, uncoded, quoted
 
 
 def _reaction(item: Item) -> Allergy:
@@ -178,6 +215,7 @@ def _reaction(item: Item) -> Allergy:
         words=(", ".join(suspects) or item.name,),
         reaction=concept_text(item.resource.get("event")).partition(" (after ")[0],
         is_event=True,
+        concept={"text": ", ".join(suspects)},
         grave=True,
         mild=False,
         year=item.day[:4],
@@ -185,7 +223,7 @@ def _reaction(item: Item) -> Allergy:
     )
 
 
-def _allergy(words: str, members: Mapping[str, Any]) -> Allergy:
+def _allergy(words: str, members: Mapping[str, Any], catalogue: Catalogue) -> Allergy:
     reactions = objects(members.get("reaction"))
     seen = ", ".join(filter(None, (concept_text(each.get("manifestation")) for each in reactions)))
     substances = [each.get("substance") for each in reactions]  # such as one of a group
@@ -199,6 +237,8 @@ def _allergy(words: str, members: Mapping[str, Any]) -> Allergy:
     times = (members.get("lastOccurrence"), *(each.get("onset") for each in reactions))
     times += (members.get("onsetDateTime"),)
     grave = "severe" in severities or any(word in seen.casefold() for word in GRAVE)
+    grave = grave or not {"T78.2", "T78.3"}.isdisjoint(typed_diagnosis(catalogue, seen).codes)
+    is_denied = typed_diagnosis(catalogue, words).certainty is Certainty.RULED_OUT
     return Allergy(
         words=(
             concept_text(members.get("code")) or words,
@@ -207,16 +247,11 @@ def _allergy(words: str, members: Mapping[str, Any]) -> Allergy:
         ),
         reaction=seen,
         grave=grave or plain(members.get("criticality")) == "high",
-        mild=severities == {"mild"} and not grave,
+        mild=(severities == {"mild"} or is_denied) and not grave,
         year=next(filter(None, map(plain, times)), "")[:4],
-        to_medicine=not kinds <= {"food", "environment"} if kinds else not _is_food(words),
+        to_medicine=not (kinds and kinds <= {"food", "environment"}),
+        concept=members.get("code") or next(iter(substances), None),
     )
-
-
-def _is_food(words: str) -> bool:
-    """Whether an allergy without a category names usual foods or surroundings, and nothing else."""
-    rest = _FOODS.sub("", plainly(words))
-    return rest != plainly(words) and not _FILLERS.sub("", rest).strip()
 
 
 def _taken(item: Item, today: date) -> Taken:
@@ -224,6 +259,9 @@ def _taken(item: Item, today: date) -> Taken:
     left = (date.fromisoformat(item.until) - today).days if item.until else 0
     return Taken(
         words=tuple(filter(None, (concept_text(concept) or item.name, *codes_in(concept)))),
+        substances=tuple(
+            plain(e.get("code")) for e in codings_of(concept) if e.get("system") == SUBSTANCE
+        ),
         days=left if left > 0 else None,
         line=", ".join(filter(None, (concept_text(concept), dose_text(item.resource)))),
         never=item.resource.get("doNotPerform") is True,
@@ -238,17 +276,3 @@ def _each_once(taken: Iterable[Taken]) -> tuple[Taken, ...]:
         if name not in found or (each.days or 0) > (found[name].days or 0):
             found[name] = each
     return tuple(found.values())
-
-
-def _quantity(value: Any) -> Fraction | None:
-    """The number of a FHIR Quantity, with all its digits."""
-    number = decimal_of(value.get("value")) if isinstance(value, dict) else None
-    return None if number is None else Fraction(number)
-
-
-def _filtration(members: Mapping[str, Any]) -> Fraction | None:
-    quantity = quantity_of(members)
-    if not isinstance(quantity, dict) or FILTRATION.isdisjoint(own_codes(members)):
-        return None
-    value = _quantity(quantity)
-    return value * BELOW if value is not None and quantity.get("comparator") == "<" else value

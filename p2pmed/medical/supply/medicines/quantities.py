@@ -24,6 +24,7 @@ _MICROGRAMS: Final = {"mg": 1_000, "g": 1_000_000, "mcg": 1, "μg": 1, "ug": 1}
 """By the unit in small letters: the sign for micro becomes the Greek letter then."""
 MASSES: Final = "mg|g|mcg|µg|μg|ug"
 NUMBER: Final = r"\d+(?:[.,]\d+)?"
+_SIGNS: Final = {"毫克": " mg ", "微克": " mcg ", "克": " g ", "毫升": " ml ", "ملغ": " mg "}
 _PART: Final = re.compile(r"(?:(\d{1,6}) )?(\d{1,6})/(0*[1-9]\d{0,5})", re.ASCII)
 _VULGAR: Final = re.compile("[¼-¾⅐-⅞]")
 _MASS: Final = re.compile(
@@ -56,9 +57,11 @@ class Unit(StrEnum):
         return self.value if count <= 1 or self is Unit.ML else f"{self.value}s"
 
 
-_FORMS: Final = {
-    Unit.TABLET: r"\b(?:tablets?|tabs?|comprim[eé]s?|comprimidos?|tabletas?)\b|片|أقراص",
-    Unit.CAPSULE: r"\b(?:c[aá]psul[ea]s?|caps|gélules?)\b|胶囊|كبسول",
+SWALLOWED: Final = (Unit.TABLET, Unit.CAPSULE)
+"""People say either for both."""
+FORMS: Final = {
+    Unit.TABLET: r"\b(?:tablets?|tabs?|comprim[eé]s?|comprimidos?|tabletas?)\b|片|أقراص|قرص",
+    Unit.CAPSULE: r"\b(?:c[aá]psul[ea]s?|caps|gélules?)\b|胶囊|粒|كبسول(?:ات|ة)?",
     Unit.SACHET: r"\b(?:sachets?|sobres?)\b",
     Unit.ML: r"(?<![a-z])ml\b|\b(?:syrup|suspensi[oó]n|solution|solución|elixir|liquid|sirop"
     r"|jarabe)\b|糖浆|口服液|混悬液|毫升|شراب",
@@ -72,11 +75,17 @@ _NO_TABLET: Final = re.compile(
 """Forms that are counted in more ways than one."""
 
 
+def in_symbols(text: str) -> str:
+    """With the units behind numbers as their symbols: ``500毫克`` is ``500 mg``."""
+    text = re.sub(rf"(?<=\d) ?({'|'.join(_SIGNS)})", lambda sign: _SIGNS[sign[1]], text)
+    return re.sub(r"(?<=[gl])(?=[\u3400-\u9fff])", " ", text).strip()
+
+
 def unit_in(medicine: str) -> Unit | None:
     """What a medicine's name says is counted, if it says that."""
     if _NO_TABLET.search(medicine):
         return None
-    found = (unit for unit, words in _FORMS.items() if re.search(words, medicine, re.IGNORECASE))
+    found = (unit for unit, words in FORMS.items() if re.search(words, medicine, re.IGNORECASE))
     return next(found, None)
 
 
@@ -163,6 +172,7 @@ def strength_of(medicine: str) -> Strength | None:
     ``None`` if there is none, or several: of what is mixed, no single one is the strength. ``None``
     also where a space could stand between thousands: is ``1 250 mg`` one tablet of 250 mg?
     """
+    medicine = in_symbols(medicine)
     found = _MASS.findall(medicine)
     if (
         _SPACED.search(medicine)
@@ -189,8 +199,12 @@ def amount(text: str) -> tuple[Fraction, str]:
 
 
 def _amount_of(dose: str, unit: Unit) -> tuple[Fraction, str]:
-    own = re.escape(unit.value) + r"s?"
-    return amount(re.sub(rf"(?<=[\d½¼¾ ]){own}\Z", "", dose.strip(), flags=re.IGNORECASE))
+    """A number, alone or beside a mass or a name of ``unit``."""
+    dose = re.sub("^半", "½", in_symbols(dose))
+    word = re.split(r"[\d¼-¾]", dose)[-1].strip()
+    names = (FORMS.get(each, f"{each}s?") for each in (SWALLOWED if unit in SWALLOWED else [unit]))
+    is_own = any(re.fullmatch(each, word, re.IGNORECASE) for each in names)
+    return amount(dose.removesuffix(word) if is_own else dose)
 
 
 def micrograms_in(dose: str, unit: Unit, strength: Strength | None) -> Fraction | None:

@@ -16,6 +16,7 @@ from fractions import Fraction
 from functools import partial
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
+from p2pmed.aio.threads import by_count
 from p2pmed.errors import Conflict, Denied, Invalid, NotFound, P2pmedError
 from p2pmed.functions.asked import Card, Patient, ReasonCode, Record, When
 from p2pmed.functions.calendars import EPOCH
@@ -51,12 +52,20 @@ from p2pmed.medical.supply.medicines.answers import (
 )
 from p2pmed.medical.supply.medicines.asked import Because, Happened, Second
 from p2pmed.medical.supply.medicines.booking import NUMBER_BYTES, LooseGoods, Lots
-from p2pmed.medical.supply.medicines.checks import Checked, Finding, Order, bars, check, named_in
+from p2pmed.medical.supply.medicines.checks import (
+    AN_ENTRY,
+    Checked,
+    Finding,
+    Order,
+    bars,
+    check,
+    named_in,
+)
 from p2pmed.medical.supply.medicines.gate import Giving, Judged, for_others, is_delicate
 from p2pmed.medical.supply.medicines.ingredients import planned_ingredient
 from p2pmed.medical.supply.medicines.known import Known, Taken, known_of
 from p2pmed.medical.supply.medicines.ordering import loose_orders
-from p2pmed.medical.supply.medicines.quantities import Unit, unit_for, unit_in
+from p2pmed.medical.supply.medicines.quantities import SWALLOWED, Unit, unit_for, unit_in
 from p2pmed.medical.supply.medicines.rules import (
     Adopted,
     Medicine,
@@ -82,8 +91,6 @@ if TYPE_CHECKING:
     from p2pmed.medical.patient.chart.service import Opened
     from p2pmed.medical.ports import Records
 
-SWALLOWED: Final = (Unit.TABLET, Unit.CAPSULE)
-"""People say either for both."""
 BOOK_S: Final = 3_600
 REGAIN_S: Final = 600
 """A restored home first hears from its neighbours what it booked after the backup."""
@@ -428,7 +435,13 @@ class Medicines:
             more = [*of_lots, *_of_parts(one), *self._of_clock(day)]
             whole, shared = self._checked(order, known, more, gaps)
             found.append(replace(one, asked=wish, whole=whole, shared=shared, lots=lots))
-            taken = Taken(words=order.words, days=None, is_beside=True, daily=order.daily)
+            taken = Taken(
+                words=order.words,
+                substances=order.substances,
+                days=None,
+                is_beside=True,
+                daily=order.daily,
+            )
             whole_known, open_known = (replace(e, taken=(*e.taken, taken)) for e in known)
             is_open = not is_delicate(one.text, {"resourceType": "MedicationDispense"})
             known = whole_known, open_known if is_open else known[1]
@@ -453,7 +466,7 @@ class Medicines:
         if isinstance(order, str):
             order = self._planned(Wish(medicine=order))[1]
         row = None if order.is_vaccine else self.row_of(order.medicine)
-        order = replace(order, ingredients=(*order.ingredients, *(row.ingredients if row else ())))
+        order = replace(order, substances=row.ingredients) if row else order
         day = day or today(self._node)
         known = await self._known(patient, day, extra, opened)
         whole, shared = self._checked(order, known, [*found, *self._of_clock(day)], ())
@@ -494,12 +507,15 @@ class Medicines:
             whole=nothing,
             shared=nothing,
         )
-        known_as = (row.name, *row.ingredients) if row else ()
         return judged, Order(
             medicine=judged.text,
             daily=amounts.daily,
             once=amounts.once,
-            ingredients=known_as,
+            ingredients=(row.name,) if row else (),
+            substances=row.ingredients if row else (),
+            pieces=amounts.dose if unit in SWALLOWED else None,
+            is_daily=bool(read.times) and amounts.days != 1,
+            is_unread=amounts.is_unread and bool(row or self.ingredients(typed)),
             is_new=False,
             is_direct=True,
         )
@@ -564,11 +580,17 @@ class Medicines:
             opened = opened or await node.charts.open(patient)
         closed, records = opened.has_closed or opened.registration == b"{}", opened.records
         chart = await node.charts.build(opened, day=day, unwritten=extra)
-        whole = known_of(chart, records, day, closed=closed, missing=bool(opened.missing))
+        read = partial(known_of, today=day, closed=closed, missing=bool(opened.missing))
+        new = {raw: (b"", parse(raw, "record")) for raw in extra}
+        whole = await by_count(len(records), read, chart, [*records, *new.values()])
+        if not node.desk.reads_records():  # a pharmacist learns that there is one, and not which
+            illnesses = tuple(replace(each, words=AN_ENTRY) for each in whole.illnesses)
+            uncoded = tuple((test, AN_ENTRY) for test, _ in whole.uncoded)
+            whole = replace(whole, illnesses=illnesses, uncoded=uncoded)
         lists = chart.must_not_have, chart.medicines
         used = {item.record for each in lists for item in each.items}
         used |= {item.record for item in chart.medicines.past if item.ended is Ended.ALLERGY}
-        used |= {*chart.pregnancy.records, *chart.weight.records, *whole.filtration_from}
+        used |= {*chart.pregnancy.records, *chart.weight.records, *whole.quoted}
 
         said = opened.said
 
@@ -577,7 +599,7 @@ class Medicines:
             category = node.patients.category_of(node.find(record))
             return category in SENSITIVE or is_delicate(words.what, members)
 
-        told = [raw for raw in extra if not is_delicate(raw.decode(), parse(raw, "record"))]
+        told = [raw for raw in extra if not is_delicate(raw.decode(), new[raw][1])]
         secrets = [each async for each in node.desk.paced(used - {b""}, 50) if is_secret(each)]
         if not secrets and len(told) == len(extra):
             return whole, whole
@@ -588,7 +610,9 @@ class Medicines:
         ]
         opened = replace(opened, items=tuple(public))
         chart = await node.charts.build(opened, day=day, unwritten=told)
-        shared = known_of(chart, opened.records, day, closed=closed, missing=bool(opened.missing))
+        shared = await by_count(
+            len(public), read, chart, [*opened.records, *(new[e] for e in told)]
+        )
         if not node.desk.reads_records():  # a pharmacist learns what is barred, and not why
             bare = (
                 e if e in shared.allergies else replace(e, reaction="") for e in whole.allergies
@@ -830,4 +854,6 @@ def _told(judged: Judged) -> MedicineCheck:
         notes=judged.notes,
         checked=judged.whole.checked,
         unchecked=judged.unchecked,
+        checks=judged.whole.checks,
+        caveats=judged.whole.caveats,
     )

@@ -72,6 +72,20 @@ class Caution(Value, kw_only=True):
     """A younger patient does not usually get it."""
     weeks_to: int = 0
     """From this week of a pregnancy on, its warning no longer holds."""
+    weekly: bool = False
+    """It is taken once a week."""
+
+
+class Contraindication(Value, kw_only=True):
+    """An illness, or a test result, that speaks against some substances or groups."""
+
+    of: tuple[str, ...]
+    codes: tuple[str, ...] = ()
+    """How the illness's codes of ICD-10 begin."""
+    test: str = ""
+    """The id of its row in the catalogue, in whose unit ``over`` is."""
+    over: float = 0
+    stop: bool = False
 
 
 @cache
@@ -132,6 +146,13 @@ def caution_of(substance: Substance) -> Caution:
     said = _table(_FILES[StarterPart.MEDICINES])["cautions"].get(substance.code, {})
     is_ours = substance.source == source_of(StarterPart.MEDICINES)
     return Caution(**{k: v for k, v in said.items() if is_ours or k.startswith("once")})
+
+
+@cache
+def contraindications() -> tuple[Contraindication, ...]:
+    """They hold under a published table too, which has no column for them."""
+    rows = _table(_FILES[StarterPart.MEDICINES])["contraindications"]["rows"]
+    return msgspec.convert(rows, tuple[Contraindication, ...])
 
 
 @cache

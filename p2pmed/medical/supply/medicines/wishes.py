@@ -14,10 +14,12 @@ from typing import Final
 
 from p2pmed.errors import ConfigError
 from p2pmed.medical.supply.medicines.quantities import (
+    FORMS,
     MASSES,
     Strength,
     Unit,
     exact,
+    in_symbols,
     in_units,
     micrograms_in,
     strength_of,
@@ -107,6 +109,12 @@ def read_line(wish: Wish) -> Wish:
     )
 
 
+def bare_name(line: str) -> str:
+    """A typed line without its strength, form, dose and amount."""
+    name = _STRENGTH.sub("", read_line(Wish(medicine=in_symbols(line))).medicine)
+    return re.sub("|".join(FORMS.values()), "", name, flags=re.IGNORECASE)
+
+
 def counts_in(line: str, unit: Unit) -> bool:
     """Whether a typed line counts in ``unit``: 100 ml are not 100 bottles, nor tablets boxes."""
     if unit is Unit.PIECE:
@@ -157,13 +165,18 @@ class Amounts(Discreet, kw_only=True):
     """Units at one time, in place of ``dose``, if nobody can divide or measure them so."""
     quantity: int = 0
     days: int = 0
+    is_unread: bool = False
+    """The dose is no number beside the unit. That of a cream or an injection need not be."""
 
 
 def amounts_of(wish: Wish, unit: Unit, strength: Strength | None) -> Amounts:
     """Of a wish whose line was read, for a medicine that is counted in ``unit``."""
     dose = once = odd = None
-    with suppress(ConfigError):
+    try:
         once = micrograms_in(wish.dose, unit, strength) if wish.dose else None
+        is_unread = wish.dose.casefold().endswith("/kg")
+    except ConfigError:
+        is_unread = True
     if wish.dose and wish.times:
         with suppress(ConfigError):
             dose = in_units(wish.dose, unit, strength)
@@ -177,6 +190,7 @@ def amounts_of(wish: Wish, unit: Unit, strength: Strength | None) -> Amounts:
         daily=once * wish.times if once and wish.times else None,
         once=once,
         odd=odd,
+        is_unread=is_unread and unit in (Unit.TABLET, Unit.CAPSULE, Unit.ML),
         quantity=wish.quantity or ceil(a_day * wish.days),
         days=wish.days or (int(wish.quantity // a_day) if a_day else 0),
     )

@@ -36,11 +36,20 @@ def listed(answer: Mapping[str, Any]) -> list[str]:
 
 
 def checked(answer: Mapping[str, Any]) -> list[str]:
-    """What was found, and what was not looked for."""
+    """What was found, and then what each other check answers."""
+    rows = [
+        (say(e["name"]), say(e["outcome"]), say(e["fact"]), say(e["rule"]))
+        for e in answer.get("checks", ())
+        if e["outcome"] != "found"
+    ]
+    return [*_found(answer), "", *columns(rows, empty=""), *map(say, answer.get("caveats", ()))]
+
+
+def _found(answer: Mapping[str, Any]) -> list[str]:
     lots = [say("lot {0}", lot) for lot in answer["lots"] if lot]
     return [
-        *filter(None, (answer["medicine"], answer["quantity"], *lots)),
         *(say_check("CAREFUL: {0}", each) for each in answer["against"]),
+        *filter(None, (answer["medicine"], answer["quantity"], *lots)),
         *answer["notes"],
         *(say("not checked: {0}", each) for each in answer["unchecked"]),
     ]
@@ -48,7 +57,7 @@ def checked(answer: Mapping[str, Any]) -> list[str]:
 
 def given(answer: Mapping[str, Any]) -> list[str]:
     """The check, and the verdict."""
-    return [*checked(answer["check"]), *verdict_lines(answer)]
+    return [*_found(answer["check"]), *verdict_lines(answer)]
 
 
 def starter(answer: Mapping[str, Any]) -> list[str]:

@@ -269,7 +269,7 @@ def test_the_example_claims_no_authority() -> None:
     """It says in every row who made it, and that nobody has confirmed it."""
     assert all("made by a model" in each.source for each in TABLES.values())
     assert not any(each.confirmed_by for each in TABLES.values())
-    assert any("confirmed by nobody" in each for each in checked("Amoxicillin").unchecked)
+    assert any("confirmed by nobody" in each for each in checked("Amoxicillin").caveats)
 
 
 @pytest.mark.parametrize(
