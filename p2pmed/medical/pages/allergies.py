@@ -13,7 +13,7 @@ from typing import Any
 from p2pmed.medical.fhir.display import Described
 from p2pmed.medical.fhir.display.no_allergy import ALL, none_of
 from p2pmed.medical.patient.chart import ALLERGY, Item, must_not_have
-from p2pmed.values import Discreet
+from p2pmed.values import Discreet, replace
 
 
 class Allergy(Discreet, kw_only=True):
@@ -66,6 +66,15 @@ def allergies(records: Iterable[tuple[Described, Mapping[str, Any]]]) -> Allergi
             if each.resource.get("resourceType") == ALLERGY
         )
 
+    merged: dict[tuple[str, bool], Allergy] = {}
+    for item in reversed(found.items):
+        for line in lines([item]):  # one line for a substance, with all that was said of it
+            first = merged.setdefault(key := (item.name.casefold(), line.is_allergy), line)
+            if (more := line.text.removeprefix(item.name)).casefold() not in first.text.casefold():
+                text = (
+                    line.text if first.text in line.text else f"{first.text}; {more.lstrip(': ')}"
+                )
+                merged[key] = replace(first, text=text)
     return Allergies(
-        to=lines(reversed(found.items)), over=lines(reversed(found.past)), none=lines(found.denials)
+        to=tuple(merged.values()), over=lines(reversed(found.past)), none=lines(found.denials)
     )

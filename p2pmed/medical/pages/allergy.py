@@ -2,61 +2,130 @@
 
 from __future__ import annotations
 
-from typing import Final
+from collections.abc import Mapping
+from typing import Any, Final
 
 from aiohttp import web
 
 from p2pmed.errors import InvalidTransaction
 from p2pmed.medical import AllergyIntolerance, Coding
 from p2pmed.medical.care.prescriptions.pages import open_despite
+from p2pmed.medical.catalogue import Catalogue
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.fhir.display.no_allergy import NONE_KNOWN, says_none
+from p2pmed.medical.fhir.json import parse, spelled
+from p2pmed.medical.patient.chart import ALLERGY
+from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.record.typed_fields import SNOMED_CT
+from p2pmed.medical.supply.medicines.names import all_allergens, allergens_in
+from p2pmed.node.node import Node
 from p2pmed.sentences import field_and_fault
 from p2pmed.web.pages.site import Site
 
 NONE: Final = Coding(NONE_KNOWN, SNOMED_CT, "No known allergy")
+KINDS: Final = ("allergen",)
 
 
 def add_allergy(site: Site) -> None:
     """The question, and its answer."""
 
     async def asked(request: web.Request) -> web.StreamResponse:
-        return await _form(site, request, "", "", "")
+        return await _form(site, request, {})
 
     async def answered(request: web.Request) -> web.StreamResponse:
         handle, form = request.match_info["handle"], await request.post()
-        patient = site.handles.patient(handle)
-        to, reaction = (str(form.get(name, "")).strip() for name in ("to", "reaction"))
+        patient, node = site.handles.patient(handle), site.node
+        typed = {name: str(form.get(name, "")).strip() for name in ("to", "reaction", "severe")}
+        to, every = typed["to"], _allergens(node)
         if says_none(to) and "none" not in form:
-            return await _form(site, request, to, reaction, "what")
+            return await _form(site, request, typed, fault="what")
+        codes = sorted(_codes(node, {"text": to}))
+        if not (codes or says_none(to)):
+            ticked = form.getall("code", []) if form.get("offered") == to else []
+            codes = [code for code in ("", *every.rows) if code in ticked]
+            if not codes:
+                return await _form(site, request, typed, choose=True)
         try:
             record = AllergyIntolerance(
                 patient=patient,
-                substance=NONE if says_none(to) else to,
-                reaction=None if says_none(to) else reaction or None,
-                recorded=local_time(site.node.desk.now_ms()),
+                substance=to if codes else NONE,
+                reaction=typed["reaction"] or None if codes else None,
+                criticality="high" if codes and typed["severe"] else "unable-to-assess",
+                recorded=local_time(node.desk.now_ms()),
             )
         except InvalidTransaction as error:
-            return await _form(site, request, to, reaction, field_and_fault(error)[1])
-        await site.node.patients.add(record)
-        prescribes = any(each.name == "prescription" for each in site.node.offered())
-        clash = prescribes and await open_despite(site.node, patient)
+            return await _form(site, request, typed, fault=field_and_fault(error)[1])
+        rows = [every.rows.get(code) for code in codes]
+        is_name = rows == [every.named(to, KINDS)]
+        names = (row.name(site.language(request)) if row and not is_name else to for row in rows)
+        await _save(node, record, list(map(every.concept, rows, names)))
+        prescribes = any(each.name == "prescription" for each in node.offered())
+        clash = prescribes and await open_despite(node, patient)
         raise web.HTTPSeeOther(f"/p/{handle}/prescribe" if clash else f"/p/{handle}")
 
     site.add("/p/{handle}/allergy", asked, changes=answered, does="visits.record")
 
 
+def _allergens(node: Node) -> Catalogue:
+    return all_allergens(node.medicines.tables, node.codes.catalogue())
+
+
+def _codes(node: Node, concept: Any) -> set[str]:
+    return allergens_in(concept, node.medicines.tables, node.codes.catalogue())
+
+
+async def _save(node: Node, record: AllergyIntolerance, concepts: list[dict[str, Any]]) -> None:
+    """One entry for each substance, unless the chart has it and nothing new is said of it.
+
+    A second entry takes the first one's name, so that the strip shows them as one.
+    """
+    typed, written = parse(record.to_fhir(), "allergy"), Together(node, record.patient)
+    with node.reader.deciding():
+        items = (await node.charts.read(record.patient)).must_not_have.items
+    known = [each.resource for each in items if each.resource.get("resourceType") == ALLERGY]
+    news = ["reaction"] * bool(record.reaction) + ["criticality"] * (record.criticality == "high")
+    for concept in concepts:
+        codes = _codes(node, concept)
+        same = [
+            e for e in known if (_codes(node, e.get("code")) or e.get("code")) in (codes, concept)
+        ]
+        if not any(all(each.get(name) == typed[name] for name in news) for each in same):
+            note = (
+                {}
+                if concept["text"] == record.substance
+                else {"note": [{"text": record.substance}]}
+            )
+            written.add(spelled(typed | note | {"code": same[0]["code"] if same else concept}))
+    if not concepts:
+        written.add(record.to_fhir())
+    if written:
+        await written.write()
+
+
 async def _form(
-    site: Site, request: web.Request, to: str, reaction: str, fault: str
+    site: Site,
+    request: web.Request,
+    typed: Mapping[str, str],
+    *,
+    fault: str = "",
+    choose: bool = False,
 ) -> web.StreamResponse:
     """The question, with what was typed and what is wrong with it (``what``: it is missing)."""
+    every, to, language = _allergens(site.node), typed.get("to", "")[:200], site.language(request)
+    named = [every.rows[code] for code in site.node.medicines.ingredients(to)]
+    loose = (
+        row
+        for each in (to, *to.split()[:8])
+        if len(each) > 3 or each == to
+        for row in every.suggest(each, KINDS, 3)
+    )
     return site.show(
         request,
         "allergy.html",
-        400 if fault else 200,
+        400 if fault or choose else 200,
         person=await site.person(request, strip=True),
-        to=to,
-        reaction=reaction,
+        typed=typed,
         fault=fault,
+        names=sorted(row.name(language) for row in every.rows.values()),
+        choices={row.id: row.name(language) for row in (*named, *loose)} if choose else None,
     )

@@ -33,7 +33,9 @@ async def test_nothing_happens_before_the_birth_or_in_the_future(opened_at: Any)
         with pytest.raises(ConfigError, match=why):
             await node.medicines.give(patient, "Zinc", at=now + ahead * DAY_MS)
         with pytest.raises(ConfigError, match=why):
-            await node.forms.fill(patient, "Antenatal contact", {"period": day(ahead)})
+            await node.forms.fill(
+                patient, "Antenatal contact", {"danger": "None", "period": day(ahead)}
+            )
         with pytest.raises(InvalidTransaction, match=why):
             await node.patients.add(
                 Immunization(patient=patient, vaccine="BCG", occurred=day(ahead))

@@ -106,7 +106,8 @@ async def test_allergies_have_three_states(clinic: Any) -> None:
     assert "not asked yet" not in page
 
     assert (await clinic.post(f"{path}/allergy", to=""))[0] == 400
-    _, _, page = await clinic.post(f"{path}/allergy", to="<b>penicillin</b>", reaction="swelled")
+    own = {"to": "<b>penicillin</b>", "offered": "<b>penicillin</b>", "code": ""}
+    _, _, page = await clinic.post(f"{path}/allergy", reaction="swelled", **own)
     assert "Allergic to <bdi>&lt;b&gt;penicillin&lt;/b&gt;</bdi>: <bdi>swelled</bdi>" in page
     assert "Which is right? Also written: “No allergy known”" in text_of("<main" + page)
     assert "asked on" not in page
@@ -261,3 +262,20 @@ async def test_pictures_and_curves_are_shown(clinic: Any) -> None:
             assert answer.content_type == "application/octet-stream"
             names.add(answer.headers["Content-Disposition"])
     assert names == {'attachment; filename="file"', 'attachment; filename="file.pdf"'}
+
+
+async def test_an_allergy_is_one_substance_and_stands_once(clinic: Any) -> None:
+    """Other words need a choice; another name of it adds nothing, and a reaction is kept."""
+    await registered(clinic, "Zaw Zaw", birth_date="1990")
+    at, [patient] = f"{await clinic.find('Zaw Zaw')}/allergy", clinic.node.patients.known()
+    assert 'name="code" value="penicillin"' in (await clinic.post(at, to="penicilin"))[2]
+    await clinic.post(at, to="penicilin", offered="penicilin", code="penicillin")
+    await clinic.post(at, to="青霉素")
+    await clinic.post(at, to="penicillin, egg")
+    barred = (await clinic.node.charts.read(patient)).must_not_have.items
+    assert sorted(each.name for each in barred) == ["Egg", "Penicillin"]
+    assert not (await clinic.node.medicines.check(patient, "Cefalexin")).grave
+    await clinic.post(at, to="青霉素", reaction="喘不上气", severe="1")
+    assert (await clinic.node.medicines.check(patient, "Cefalexin")).grave
+    strip = await clinic.get(at)
+    assert (strip.count("<bdi>Penicillin"), "喘不上气" in strip) == (1, True)

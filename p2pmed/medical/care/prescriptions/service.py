@@ -541,7 +541,7 @@ class Prescriptions:
         said = (prescribed.patient, prescribed.birth, wanted.medicine, *against)
         on_sheet = msgspec.structs.replace(
             prescribed,
-            checked=checked.checked,
+            checked=checked.checked[:LINES_MAX],
             unchecked=_fitting(checked.unchecked),
             accepted=against[:8],
             agreed=self._node.medicines.agreed(second if against else (), said),
@@ -864,7 +864,7 @@ def _order(said: Prescribed, *, is_new: bool) -> Order:
         once=once,
         is_new=is_new,
         pieces=exact(said.dose, "dose") if said.dose and said.unit in SWALLOWED else None,
-        is_daily=bool(said.dose) and said.every < 7 and said.days > said.every,
+        is_daily=bool(said.dose) and said.every < 7,
     )
 
 

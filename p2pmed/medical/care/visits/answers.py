@@ -10,6 +10,7 @@ from p2pmed.medical.care.visits.danger import Danger
 from p2pmed.medical.care.visits.numbers import Question
 from p2pmed.medical.care.visits.usual import Level
 from p2pmed.medical.catalogue.choices import Meaning
+from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.patient.closing.answers import StillRead
 from p2pmed.medical.supply.medicines.wishes import Wish
 from p2pmed.values import Discreet, Moment
@@ -99,6 +100,8 @@ class Recorded(Written, Discreet, kw_only=True):
     """Delicate texts that all readers of the record see, because safe treatment needs them."""
     stopped: Mapping[str, tuple[str, ...]] = {}
     """Medicines that were not written, each with what speaks against it."""
+    restricted: Category | None = None
+    """Where its note and medicines are kept, if its diagnosis is restricted."""
     unchecked: tuple[str, ...] = ()
     """What the gate could not check of those that were given, and what to ask."""
     held: tuple[Wish, ...] = ()

@@ -127,6 +127,7 @@ async def _give(site: Site, saved: Saved, patient: bytes, typed: Typed) -> None:
                 because=one("because"),
                 second=second,
                 happened="happened" in typed,
+                restricted=visit.restricted,
                 encounter={"reference": f"Encounter/{visit.encounter}"},
             )
         given = (*given, name)

@@ -632,6 +632,7 @@ class Visits:
     ) -> Recorded:
         written, reasons = VisitRecords(self._node, now.about.patient), said.reasons
         said, danger, expects = await self._judge(now, said, readings)
+        written.restrict_by(_findings(now, said))
         measured, saved = _offer_numbers(written, now.about, readings)
         await _offer_words(written, now, said, danger)
         for raw in further:
@@ -645,6 +646,7 @@ class Visits:
             raise Invalid("nothing was recorded", hint="one thing at least: a number, a word")
         self._mark(written, now, danger, done)
         handed = await hand_out(self._node, written, now.about, wanted, _findings(now, said))
+        follow = (said.note.strip(), *handed.given, *said.takes) if written.restricted else ()
         receipts, giving = await self._finish(written, now, reasons), handed.giving
         medicines = (*handed.given, *said.takes)
         secret, left_open = closed_and_open(
@@ -666,8 +668,9 @@ class Visits:
             packs=handed.refused,
             allergies=giving.despite,
             withheld=written.withheld,
-            closed=secret,
-            left_open=left_open,
+            closed=tuple(dict.fromkeys((*secret, *filter(None, follow)))),
+            left_open=tuple(each for each in left_open if each not in follow),
+            restricted=written.restricted,
             still_read=written.still_read,
             counts_as=await self._meanings(now, said),
             died=now.person.died,
@@ -709,6 +712,8 @@ class Visits:
         expects = said.pregnant or pregnancy.alarms or PREGNANT in now.told
         results = (typed_result(now.about.catalogue, each).counts_as() for each in said.tests)
         signs = (*said.signs, *signs_in(results, now.age, pregnant=expects))
+        rows = (typed_diagnosis(now.about.catalogue, each).row for each in said.reasons)
+        now = replace(now, came_for=(*now.came_for, *(row.name() for row in rows if row)))
         danger = _danger(now, pregnancy, signs, readings, pregnant=said.pregnant)
         return replace(said, signs=signs), danger, expects
 
@@ -915,7 +920,7 @@ def _danger(
         months=now.age,
         pregnant=ticked or pregnancy.alarms,
         earlier=now.earlier,
-        told_earlier=now.told,
+        told_earlier=(*now.told, *now.came_for),
         growth=now.growth,
         gender=now.person.gender,
     )

@@ -21,11 +21,12 @@ from p2pmed.medical.care.visits.resources import About
 from p2pmed.medical.care.visits.unfinished import WITHHELD, Unfinished
 from p2pmed.medical.fhir.display import describe
 from p2pmed.medical.fhir.json import parse
-from p2pmed.medical.fhir.resources import occurred_day
+from p2pmed.medical.fhir.resources import occurred_day, read_resource
 from p2pmed.medical.patient.closing.answers import StillRead
 from p2pmed.medical.record.access.ended import has_ended
 from p2pmed.medical.record.access.patient_keys import at_hand
 from p2pmed.medical.record.access.writing import Together
+from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.sentences import say
 from p2pmed.values import replace
 
@@ -47,12 +48,18 @@ class VisitRecords(Together):
 
     def offer(self, raw: bytes) -> int | None:
         """As ``add``; ``None`` if it is withheld."""
+        raw = self._labelled(raw)
         try:
             return self.add(raw)
         except Denied:
             self._closed.append(raw)
             del self.filed[len(self) :]
             return None
+
+    def restrict_by(self, findings: Iterable[bytes]) -> None:
+        """Restrict the note and the medicines if a Condition among ``findings`` is restricted."""
+        kept = (each.category for each in map(read_resource, findings) if each.type == "Condition")
+        self.restricted = next((each for each in kept if each in SENSITIVE), None)
 
     def offer_words(
         self, about: About, make: Callable[[About, str], bytes], texts: Iterable[str]

@@ -12,6 +12,9 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.errors import Denied, InvalidTransaction
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.fhir.categories import amended_category
+from p2pmed.medical.fhir.category import Category
+from p2pmed.medical.fhir.json import parse, spelled
+from p2pmed.medical.fhir.labels import meta_of
 from p2pmed.medical.fhir.resources import Resource, read_resource
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.dates import wrong_date
@@ -32,6 +35,13 @@ if TYPE_CHECKING:
 
 RESOURCE_BYTES_MAX: Final = 256 * 1024
 """They are parsed and sealed on the event loop. ``node.patients.add`` takes longer ones."""
+TELLING: Final = (
+    "ClinicalImpression",
+    "MedicationDispense",
+    "MedicationStatement",
+    "DetectedIssue",
+)
+"""A visit's note, its medicines and their warnings: they give its diagnosis away."""
 
 
 def must_be_short(raw: bytes) -> None:
@@ -59,6 +69,8 @@ class Together:
         """The same, each with the category in which it is kept."""
         self.local: list[tuple[bytes, bytes | None]] = []
         """Rows of ``Space.LOCAL`` that are stored with them."""
+        self.restricted: Category | None = None
+        """The category of a restricted diagnosis; ``offer`` puts ``TELLING`` types there too."""
 
     def __len__(self) -> int:
         return len(self._ends)
@@ -120,7 +132,13 @@ class Together:
 
     def offer(self, raw: bytes) -> int | None:
         """As ``add``, here; a visit keeps what no key seals for later, and answers ``None``."""
-        return self.add(raw)
+        return self.add(self._labelled(raw))
+
+    def _labelled(self, raw: bytes) -> bytes:
+        members = parse(raw, "record") if self.restricted else {}
+        if members.get("resourceType") not in TELLING:
+            return raw
+        return spelled({**members, "meta": members.get("meta") or meta_of(self.restricted)})
 
     async def write(self) -> list[Receipt]:
         """All receipts, in order; durable on return. Raises ``ConfigError`` for a wrong date."""

@@ -16,7 +16,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING, Final, TypeAlias
 
-from p2pmed.functions.local import LocalTable
+from p2pmed.functions.local import LocalTable, put_rows
 from p2pmed.kinds.fields import Code, Day
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.record.telling import Told
@@ -44,7 +44,6 @@ from p2pmed.medical.supply.stockbook.views import lots_after
 from p2pmed.sentences import error_text, say
 from p2pmed.wire import codec
 from p2pmed.wire.codec import OptionalId, Wire
-from p2pmed.world import Space
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
@@ -179,7 +178,7 @@ class LooseGoods:
             for number, row in due:
                 gone = [(UNBOOKED.prefix + number, None)]
                 if number.hex() in booked:  # a backup has brought it back
-                    self._node.desk.disk.stage(Space.LOCAL, *gone[0])
+                    put_rows(self._node.desk.disk, gone)
                     await self._node.desk.flush()
                     continue
                 await self._node.catch_up()

@@ -255,9 +255,12 @@ def _illnesses(codes: set[str], rules: Sequence[starter.Contraindication], known
     found, uncoded = [], [each.words for each in known.illnesses if each.waits or not each.codes]
     for rule in rules:
         begins = tuple(code.replace(".", "") for code in rule.codes)
-        for each in known.illnesses:
-            if any(code.replace(".", "").startswith(begins) for code in each.codes):
-                found.append(_speaks_against(each.words, rule))
+        has = (
+            e
+            for e in known.illnesses
+            if any(c.replace(".", "").startswith(begins) for c in e.codes)
+        )
+        found += [_speaks_against(each.words, rule) for each in has]
     asked = [e for e in uncoded if rules or codes & _with_groups(named_in(e, starter.substances()))]
     listed = ", ".join(sorted({code for rule in rules for code in rule.codes}))
     return _Look(

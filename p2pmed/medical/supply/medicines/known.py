@@ -30,6 +30,7 @@ from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart import ALLERGY, Age, Chart, Ended, Item, Source, State
 from p2pmed.medical.patient.chart.allergies import REACTION, suspects_of
 from p2pmed.medical.patient.chart.medicines import dose_text
+from p2pmed.medical.stored_english import symptoms_of
 from p2pmed.medical.supply.medicines.names import SUBSTANCE
 from p2pmed.values import Discreet, field
 
@@ -213,7 +214,7 @@ def _reaction(item: Item) -> Allergy:
     suspects = suspects_of(item.resource)
     return Allergy(
         words=(", ".join(suspects) or item.name,),
-        reaction=concept_text(item.resource.get("event")).partition(" (after ")[0],
+        reaction=symptoms_of(concept_text(item.resource.get("event"))),
         is_event=True,
         concept={"text": ", ".join(suspects)},
         grave=True,

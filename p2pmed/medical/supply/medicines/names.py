@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache
 from typing import Any, Final
 
-from p2pmed.medical.catalogue import Catalogue
+from p2pmed.medical.catalogue import Catalogue, Row
 from p2pmed.medical.fhir.display.codes import codes_in, concept_text
 from p2pmed.medical.supply.medicines import starter
 from p2pmed.medical.supply.medicines.alike import plainly
@@ -72,3 +72,12 @@ def allergens_in(concept: Any, tables: Mapping[str, Substance], catalogue: Catal
     text = _ALLERGY_TO.sub("", concept_text(concept).casefold())
     parts = [named(each) for each in re.split("[,;、،]| and ", text, maxsplit=8)]
     return set().union(*parts) if all(parts) else set()
+
+
+def all_allergens(tables: Mapping[str, Substance], catalogue: Catalogue) -> Catalogue:
+    """All that an allergy can be coded as: substances, their groups, foods and the like."""
+    foreign, rows = starter.translations(), catalogue.of("allergen")
+    for code, each in {**starter.substances(), **tables}.items():
+        names: dict[str, Any] = dict(zip(starter.LANGUAGES, foreign.get(code, ()), strict=False))
+        rows.append(Row(id=code, kind="allergen", en=code.capitalize(), names=each.names, **names))
+    return Catalogue(rows)

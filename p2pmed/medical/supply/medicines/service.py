@@ -28,6 +28,7 @@ from p2pmed.identity.persons import Countersignature, Signer
 from p2pmed.kinds.roles import OVERSEERS
 from p2pmed.ledger.lane import logs_beside
 from p2pmed.medical.clinic_time import doubts_of_today, local_time, today
+from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.resources import Resource, occurred_day
 from p2pmed.medical.patient.chart import Ended
@@ -352,11 +353,19 @@ class Medicines:
         return MedicineGiven(receipt=receipt, check=_told(judged))
 
     async def give_one(
-        self, patient: bytes, wish: Wish, *, at: int | None = None, because: str = "", **more: Any
+        self,
+        patient: bytes,
+        wish: Wish,
+        *,
+        at: int | None = None,
+        because: str = "",
+        restricted: Category | None = None,
+        **more: Any,
     ) -> tuple[Receipt, Judged]:
         """Check, give and record one medicine at once. Raises ``Against`` and ``Denied``."""
         must_be_one(wish.medicine)
         written, moment = Together(self._node, patient), local_time(at or self._node.desk.now_ms())
+        written.restricted = restricted
         giving = await self.hand_out(written, patient, [wish], at=moment, because=because, **more)
         if giving.stopped:
             raise giving.stopped[0].refusal(because)

@@ -167,10 +167,15 @@ def _with_wider_groups(one: Substance, every: Mapping[str, Substance]) -> Substa
     return msgspec.structs.replace(one, groups=(*one.groups, *wider))
 
 
+def translations() -> dict[str, list[str]]:
+    """By substance, its names in ``LANGUAGES``."""
+    return {code: names for code, _, *names, _ in _lines("substances")}
+
+
 @cache
 def medicines(by: str = "") -> tuple[Medicine, ...]:
     """The rows of the list; ``by`` has confirmed them."""
-    names = {code: names for code, _, *names, _ in _lines("substances")}
+    names = translations()
     forms = {form: rest for form, *rest in _lines("forms")}
     found = []
     for cell, strength, form in _lines("medicines"):

@@ -1,0 +1,205 @@
+"""Found, clear or unknown: words can raise a warning, and only what is resolved clears a check."""
+
+from __future__ import annotations
+
+from datetime import date
+from fractions import Fraction
+from typing import Any
+
+import pytest
+from hypothesis import example, given, settings
+from hypothesis import strategies as st
+
+from p2pmed.medical import Demographics, PatientName, catalogue
+from p2pmed.medical.patient.chart import chart_of
+from p2pmed.medical.supply.medicines import starter
+from p2pmed.medical.supply.medicines.checks import ASK_OTHERS, Checked, Order, check
+from p2pmed.medical.supply.medicines.known import known_of
+from p2pmed.medical.supply.medicines.names import all_allergens
+from p2pmed.medical.supply.medicines.tables import Level
+
+TODAY, TABLES = date(2027, 3, 15), starter.substances()
+
+
+def allergy(text: str, **more: Any) -> dict[str, Any]:
+    return {"resourceType": "AllergyIntolerance", "code": {"text": text}, **more}
+
+
+def ill(text: str) -> dict[str, Any]:
+    return {"resourceType": "Condition", "code": {"text": text}, "recordedDate": str(TODAY)}
+
+
+def result(test: str, said: str, day: str = "2027-03-01") -> dict[str, Any]:
+    kind = {"resourceType": "Observation", "category": [{"coding": [{"code": "laboratory"}]}]}
+    return kind | {"code": {"text": test}, "valueString": said, "effectiveDateTime": day}
+
+
+def takes(text: str) -> dict[str, Any]:
+    said = {"medicationCodeableConcept": {"text": text}, "status": "active"}
+    return {"resourceType": "MedicationStatement", **said}
+
+
+def gate(medicine: str, *records: Any, closed: bool = False, **more: Any) -> Checked:
+    sources = [(b"%d" % at, each) for at, each in enumerate(records)]
+    chart = chart_of({"gender": "male", "birthDate": "1970"}, sources, TODAY)
+    order = Order(medicine=medicine, daily=Fraction(5_000), **more)
+    return check(order, known_of(chart, sources, TODAY, closed=closed), TABLES)
+
+
+def outcomes(checked: Checked) -> dict[str, str]:
+    return {each.name: each.outcome for each in checked.checks}
+
+
+WELL = allergy("No known allergy"), result("eGFR", "90"), result("Creatinine", "70")
+
+
+@pytest.mark.parametrize(
+    ("medicine", "record", "name", "expected"),
+    [
+        ("Metformin", result("eGFR", "20"), "kidneys", Level.STOP),
+        ("Metformin", result("eGFR", "low"), "kidneys", Level.ASK),
+        ("Metformin", result("eGFR", "80"), "kidneys", "clear"),
+        ("Metformin", result("eGFR", "<60"), "kidneys", "unknown"),
+        ("Metformin", result("eGFR", "80", "2020-01-01"), "kidneys", "unknown"),
+        ("Metformin", ill("Gout"), "kidneys", "unknown"),
+        ("Metformin", ill("Gout"), "illnesses", "clear"),
+        ("Metformin", ill("慢性肾病"), "illnesses", Level.ASK),
+        ("Metformin", result("Creatinine", "3 mg/dL"), "test results", Level.ASK),
+        ("Enalapril", result("Potassium", "6.1"), "test results", Level.ASK),
+        ("Ibuprofen", ill("Peptic ulcer"), "illnesses", Level.STOP),
+        ("Ibuprofen", ill("a hole in the stomach"), "illnesses", Level.ASK),
+        ("Zinc", ill("a hole in the stomach"), "illnesses", "unknown"),
+        ("Amoxicillin", ill("rash after penicillin"), "illnesses", Level.ASK),
+        ("Amoxicillin", ill("Penicillin allergy"), "allergies", Level.STOP),
+        ("Amoxicillin", allergy("否认青霉素过敏"), "allergies", Level.ASK),
+        ("Co-trimoxazole", allergy("penicillin and Septra"), "allergies", Level.ASK),
+        ("Ibuprofen", allergy("青霉素、芬必得"), "allergies", Level.ASK),
+        ("Ibuprofen", allergy("青霉素、花生"), "allergies", "clear"),
+        ("罗红霉素", allergy("peanut"), "allergies", "unknown"),
+        ("Captopril", takes("Enalapril 5 mg"), "the same medicine twice", Level.ASK),
+        ("Naproxen", takes("Diclofenac"), "the same medicine twice", Level.ASK),
+        ("Tramadol", takes("Fluoxetine"), "interactions", Level.ASK),
+        ("Warfarin", takes("Phenobarbital"), "interactions", "unknown"),
+    ],
+)
+def test_what_each_check_answers(medicine: str, record: Any, name: str, expected: Any) -> None:
+    """An unknown one is not among the checked."""
+    checked = gate(medicine, record)
+    outcome = outcomes(checked)[name]
+    assert (checked.found[0].level if outcome == "found" else outcome) == expected
+    assert outcome != "unknown" or name not in checked.checked
+
+
+NAMES = ["penicillin", "peanut", "青霉素", "zinc", "Gout", "eGFR", "90", "none", "and", ",", "5 mg"]
+AROUND = st.lists(st.sampled_from(NAMES) | st.text(max_size=5), max_size=3).map(" ".join)
+
+
+@settings(max_examples=150, deadline=None)
+@given(AROUND, st.text("qxzжш芬必", min_size=3, max_size=6), AROUND)
+@example("penicillin and", "Septra", "")
+def test_no_text_makes_a_check_clear(before: str, unknown: str, after: str) -> None:
+    """Whatever stands around an unknown word, in a record that is otherwise clear."""
+    text = f"{before} {unknown} {after}"
+    for record, names in (
+        (allergy(text), ["allergies"]),
+        (ill(text), ["illnesses"]),
+        (result(text, "90"), ["kidneys", "test results"]),
+        (result("eGFR", text), ["kidneys"]),
+        (takes(text), ["interactions", "the same medicine twice"]),
+    ):
+        without, beside = (outcomes(gate("Ibuprofen", *WELL, *e)) for e in ([], [record]))
+        assert all(without[name] == "clear" != beside[name] for name in names)
+    assert "clear" not in outcomes(gate(f"Ibuprofen {text}", *WELL)).values()
+
+
+def test_every_shipped_medicine_and_allergen_is_resolved() -> None:
+    """In each language; and a clear check names its fact and its rule."""
+    for row in starter.medicines():
+        checked = gate(row.name, *WELL, substances=row.ingredients)
+        assert outcomes(checked)["allergies"] == "clear", row.name
+        assert all(each.fact and each.rule for each in checked.checks if each.outcome == "clear")
+    for each in all_allergens(TABLES, catalogue.starter()).rows.values():
+        for name in {each.name(language) for language in ("en", *starter.LANGUAGES)}:
+            expected = "found" if each.id == "oxytocin" else "clear"
+            assert outcomes(gate("Oxytocin", allergy(name)))["allergies"] == expected, name
+
+
+def test_closed_records_leave_something_to_ask_about() -> None:
+    """They may hold a medicine or an illness."""
+    checked = gate("Ibuprofen", *WELL, closed=True)
+    assert ASK_OTHERS in checked.unchecked
+    assert outcomes(checked)["interactions"] == outcomes(checked)["illnesses"] == "unknown"
+
+
+@pytest.fixture
+async def adult(opened_at: Any) -> tuple[Any, bytes]:
+    """A clinic with the starter set, and its patient."""
+    node = await opened_at("Mu")
+    await node.medicines.adopt()
+    patient, names = node.patients.new_pseudonym(), (PatientName(text="Mo"),)
+    await node.patients.register(
+        Demographics(patient=patient, names=names, birth_date="1970", gender="male")
+    )
+    return node, patient
+
+
+async def test_a_dose_is_understood_or_asked_about(adult: Any) -> None:
+    """Its unit switches no check off."""
+    node, patient = adult
+    for medicine, dose, told in (
+        *(
+            ("Paracetamol 500 mg", e, "times the most")
+            for e in ("4片", "4 tab", "2000毫克", "4 comprimés")
+        ),
+        ("对乙酰氨基酚500毫克片", "4", "times the most"),
+        ("Amlodipine 10 mg", "半片", "times the most"),
+        *(("Paracetamol 500 mg", e, "not understood") for e in ("a few", "1-2", "5 ml", "9 mg/kg")),
+        ("Furosemide 40 mg", "40", "are milligrams meant"),
+        ("Methotrexate 2.5 mg", "6", "once a week"),
+    ):
+        assert told in str(
+            (await node.medicines.check(patient, medicine, dose, times=4)).against
+        ), dose
+    assert not (
+        await node.medicines.check(patient, "Clotrimazole 1% cream", "thinly", times=2)
+    ).against
+
+
+async def test_a_visit_s_own_findings_count_and_are_not_repeated(adult: Any) -> None:
+    """A pharmacy reads the note of a medicine, and no diagnosis."""
+    node, patient = adult
+    assert (
+        await node.visits.record(patient, tests=("eGFR: 20",), gives=("Metformin 500 mg",))
+    ).held
+    await node.visits.record(
+        patient, diagnoses=("Asthma",), gives=("Bisoprolol 5 mg",), because="mild"
+    )
+    [given] = [e for e in await node.patients.timeline(patient) if e.kind == "MedicationDispense"]
+    assert b"may do harm" in given.resource
+    assert b"Asthma" not in given.resource
+
+
+@pytest.mark.parametrize(
+    ("field", "illness", "category"),
+    [
+        ("diagnoses", "HIV", "hiv_sti"),
+        ("reasons", "Depression", "mental_health"),
+        ("diagnoses", "Gout", None),
+    ],
+)
+async def test_a_restricted_diagnosis_restricts_note_and_medicines(
+    adult: Any, field: str, illness: str, category: str | None
+) -> None:
+    """Whatever their words are; the weight stays open, and the writer is told."""
+    node, patient = adult
+    said = {field: (illness,), "note": "goes on", "gives": ("Zinc 20 mg",), "weight": "60"}
+    saved = await node.visits.record(patient, **said)
+    assert ("goes on" in saved.closed) is bool(category)
+    items = await node.patients.timeline(patient)
+    for words, expected in (
+        (b"goes on", category or "general"),
+        (b"Zinc", category or "medication"),
+        (b"29463-7", "general"),
+    ):
+        [item] = [each for each in items if words in each.resource]
+        assert node.patients.category_of(node.find(item.id)) == expected
