@@ -23,10 +23,19 @@ from p2pmed.kinds.reasons import Rejection
 from p2pmed.medical import kinds
 from p2pmed.medical.care.prescriptions.service import OTHER_UNIT
 from p2pmed.medical.patient.cards.words import scanned
-from p2pmed.medical.supply.medicines.checks import ASK, COMPARE, DIED, ON_THE_CARD
+from p2pmed.medical.supply.medicines.checks import (
+    ASK,
+    ASK_OTHERS,
+    COMPARE,
+    DIED,
+    NO_AMOUNT,
+    NO_LIMIT,
+    NO_WEIGHT,
+    ON_THE_CARD,
+)
 from p2pmed.medical.supply.medicines.fhir import WARNED
-from p2pmed.medical.supply.medicines.gate import ASK_OTHERS, CONSIDERED
-from p2pmed.medical.supply.medicines.service import NO_COUNT, NO_LOT
+from p2pmed.medical.supply.medicines.gate import CONSIDERED
+from p2pmed.medical.supply.medicines.service import CAME_LATER, NO_COUNT, NO_LOT
 from p2pmed.node.functions import functions
 from p2pmed.web.pages.field_words import called, offered
 from p2pmed.wire.faults import PATTERNS, SAID
@@ -207,6 +216,12 @@ def warnings() -> Iterator[str]:
         "dose: no table for this patient, or no strength",
         "dose: the age is not known",
         "dose: there is no recent weight",
+        *(f"dose: {each}" for each in (NO_LIMIT, NO_AMOUNT)),
+        *(NO_LIMIT, NO_AMOUNT, NO_WEIGHT, "the age is not known", "no recent eGFR"),
+        *("kidneys: no recent eGFR", "kidneys: its table says nothing", "its table says nothing"),
+        *("nobody has asked", "a diagnosis is not coded", "found", "clear", "unknown"),
+        *("allergies", "the same medicine twice", "interactions", "age", "dose", "pregnancy"),
+        *("kidneys", "illnesses", "test results", "serotonin syndrome", "blood clots"),
         "allergies recorded since it was prescribed",
         "DO NOT GIVE IT",
         "pregnancy: its table says nothing",
@@ -224,6 +239,7 @@ def warnings() -> Iterator[str]:
     texts += [
         NO_LOT,
         NO_COUNT,
+        CAME_LATER,
         OTHER_UNIT,
         "The book has too few. Count them.",
         "DO NOT GIVE IT ALONE",

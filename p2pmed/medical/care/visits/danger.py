@@ -33,6 +33,8 @@ PREGNANT: Final = TICK_WORDS
 """Told beside the signs: others count for such a woman."""
 BREATHES_FAST: Final = "Breathes fast"
 """Told by somebody who did not count; it counts until somebody does."""
+CHEST_PAIN: Final = "Chest pain"
+"""As the reason for a visit, it counts beside a measured value."""
 _METER: Final = {METER_WORDS["lo"]: Decimal(0), METER_WORDS["hi"]: Decimal(100)}
 """What the meter's words count as: beyond all that it can measure."""
 
@@ -107,7 +109,9 @@ def find_danger(
         for words in seen
         if words.strip() and not (counted and words == BREATHES_FAST)
     }
-    told |= {words: Level.WITH for words in told_earlier if known.get(words) == Level.WITH}
+    for words in told_earlier:
+        if words == CHEST_PAIN or known.get(words) == Level.WITH:
+            told.setdefault(words, Level.WITH)
     found: dict[str, Level] = {words: level for words, level in told.items() if level != "with"}
     again: dict[str, None] = {}
     for reading, alarm, certain in _alarms(measured, age, pregnant, at_home):

@@ -69,8 +69,8 @@ def allergens_in(concept: Any, tables: Mapping[str, Substance], catalogue: Catal
 
     if coded := set().union(*map(named, codes_in(concept))):
         return coded
-    text = _ALLERGY_TO.sub("", concept_text(concept).casefold())
-    parts = [named(each) for each in re.split("[,;、،]| and ", text, maxsplit=8)]
+    texts = re.split("[,;、،] ?| and ", concept_text(concept).casefold(), maxsplit=8)
+    parts = [named(each) or named(_ALLERGY_TO.sub("", each)) for each in texts]
     return set().union(*parts) if all(parts) else set()
 
 

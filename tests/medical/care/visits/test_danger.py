@@ -31,7 +31,7 @@ def danger(months, *signs, pregnant=False, earlier=None, **typed):
         (ADULT, [], {"oxygen": "92"}, None),
         (ADULT, [], {"upper": "70", "lower": "40", "pulse": "140"}, "first"),
         (ADULT, [], {"upper": "198", "lower": "128"}, "first"),
-        (ADULT, ["Chest pain"], {"upper": "190", "lower": "115"}, "first"),
+        (ADULT, ["Chest pain"], {}, "first"),
         (ADULT, [], {"breaths": "40"}, "first"),
         (ADULT, [], {"sugar": "1.8"}, "first"),
         (ADULT, [], {"sugar": "Lo"}, "first"),

@@ -203,3 +203,10 @@ async def test_a_restricted_diagnosis_restricts_note_and_medicines(
     ):
         [item] = [each for each in items if words in each.resource]
         assert node.patients.category_of(node.find(item.id)) == expected
+
+
+async def test_chest_pain_as_the_reason_counts_beside_a_high_pressure(adult: Any) -> None:
+    """In any language of the catalogue."""
+    node, patient = adult
+    saved = await node.visits.record(patient, reasons=("胸痛",), upper="190", lower="115")
+    assert saved.danger.level == "first"
