@@ -154,8 +154,8 @@ class DurableState:
         self._cache: dict[bytes, bytes | None] = {}
         self._scanned: dict[bytes, list[tuple[bytes, bytes]]] = {}
         """Short answers of ``scan`` for a table or one patient's rows, which are asked often."""
-        self.held: HeldState | None = None
-        """The state as it was after some block, while a peer reads it."""
+        self.held: list[HeldState] = []
+        """The state as it was after some blocks, the oldest first, while peers read it."""
         self.watched: dict[tuple[bytes, object], dict[bytes, None]] = {}
         """By prefix and watcher: keys that were written. A watcher who lets more than
         ``ROWS_CACHED_MAX`` gather is dropped."""
@@ -203,10 +203,10 @@ class DurableState:
         """Stage changes, by their keys."""
         stage, space, scanned = self._disk.stage, Space.STATE, self._scanned
         for key, value in changes.items():
-            if self.held is not None:
-                self.held.keep(key, self.get(key))
-                if self.held.too_large:
-                    self.held = None
+            for held in self.held:
+                held.keep(key, self.get(key))
+                if held.too_large:
+                    self.held = [each for each in self.held if each is not held]
             stage(space, self._ledger + key, value)
             self._keep(key, value)
             scanned.pop(key[:OF_A_PATIENT], None)

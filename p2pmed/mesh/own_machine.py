@@ -471,7 +471,11 @@ class Rules:
         if mark == RAISED:
             text = say("{0} raised {1}, and changed nothing", name, rest.decode())
             raise CommandFailed(text) from cause
-        return self.commands[name].gives.decode(rest)
+        try:
+            return self.commands[name].gives.decode(rest)
+        except msgspec.ValidationError:
+            text = say("{0} was run, but its result has a type of another version", name)
+            raise LocalProtocolError(text) from None
 
     def outcome(self, state: Readable, entry: Entry, slot: int) -> bytes | None:
         """The outcome of a call that was a transaction of its own; ``None`` if it is gone."""

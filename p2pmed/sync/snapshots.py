@@ -6,8 +6,8 @@ that block's two roots, and an entry has the id that the ordering names (``sync/
 Theory of operation. The first question about the state makes this node hold it as it is after its
 last block (``ledger/parts.py``): blocks go on, and the parts that are told of stay what they were.
 Any other node that has the same rows under a part's start gives it as well, whatever its height.
-Only who reads on in that state prolongs its being held: who begins may have executed more already,
-and would be told of it again and again.
+Each reader has a hold of its own, so none can end another's transfer. Only reading on prolongs it:
+who begins may have executed more already, and would be told of that state again and again.
 
 Failure table: a question for what is not here gets an empty answer; a state that changed too much
 while it was read is dropped, and the next question holds a newer one; a question costs no
@@ -30,7 +30,7 @@ from p2pmed.ledger.ordering import Ordering, ordering_of
 from p2pmed.ledger.parts import HeldState, PartRef, Read, StateKey, pack, read_part
 from p2pmed.ledger.stored import STORED_BYTES_MAX, DurableState, StoredBlock
 from p2pmed.ledger.transaction import LaneKey
-from p2pmed.limits import BATCH_ENTRIES_MAX, BLOCK_CONTENT_BYTES_MAX, FRAME_BYTES_MAX
+from p2pmed.limits import BATCH_ENTRIES_MAX, BLOCK_CONTENT_BYTES_MAX, FRAME_BYTES_MAX, PEERS_MAX
 from p2pmed.values import Value, field
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes16, Bytes32, Count, Wire
@@ -41,6 +41,8 @@ PARTS_A_PAGE: Final = 16
 """Some 8,000 rows read and hashed for one question: ten milliseconds."""
 HOLD_MS: Final = 120_000
 """How long a state is held after its reader's last question."""
+HELD_STATES_MAX: Final = 4
+"""Further readers share the newest."""
 ORDER_IDS_MAX: Final = 512
 """Ids are added to an answer while it has fewer: each costs decoding an entry."""
 ORDERS_A_PAGE: Final = 256
@@ -167,51 +169,61 @@ class Giving:
         self._disk = disk
         self._logs = logs
         self._home = home
+        self._readers: dict[bytes, tuple[HeldState, Instant]] = {}
+        """What each reads, and until when; the one whose time ends first comes first."""
         self.deadline: Instant | None = None
-        """When the state that is held is dropped."""
+        """When the first reader's hold ends."""
 
     def answer(
-        self, ask: OutlineAsk | PartAsk | OrderAsk | BodyAsk, now: Instant
+        self, ask: OutlineAsk | PartAsk | OrderAsk | BodyAsk, now: Instant, reader: bytes = b""
     ) -> Outline | PartRows | Orders | Bodies:
         """What is here of what is asked for."""
         match ask:
             case OutlineAsk():
-                return self._outline(ask, now)
+                return self._outline(ask, now, reader)
             case PartAsk():
-                return self._part(ask, now)
+                return self._part(ask, now, reader)
             case OrderAsk():
                 return self._orders(ask)
         return self._bodies(ask)
 
     def on_deadline(self, now: Instant) -> None:
-        """Close a state that nobody reads any longer."""
-        home = self._home()
-        if self.deadline is not None and self.deadline <= now:
-            self.deadline = None
-            if home is not None:
-                home.state.held = None
+        """Drop the states that nobody reads any longer."""
+        kept = [each for each in self._readers.items() if each[1][1] > now][-PEERS_MAX:]
+        self._readers = dict(kept)
+        self.deadline = kept[0][1][1] if kept else None
+        if (home := self._home()) is not None:
+            read = [held for held, _ in self._readers.values()]
+            home.state.held = [each for each in home.state.held if each in read]
 
-    def _read(self, home: Standing, height: int, now: Instant) -> HeldState:
-        """The state that is held, or the present one from now on, to be read at ``height``.
+    def _held_for(self, home: Standing, reader: bytes) -> HeldState | None:
+        held, _ = self._readers.get(reader, (None, 0))
+        return held if held in home.state.held else None
 
-        ``height`` is 0 for a reader that begins.
-        """
-        held = home.state.held
-        if held is None:
-            held = home.state.held = HeldState(home.state.rows, home.height)
-            height = held.height
-        if height == held.height:
-            self.deadline = Instant(now + HOLD_MS)
-        return held
+    def _prolong(self, reader: bytes, held: HeldState, now: Instant) -> None:
+        self._readers.pop(reader, None)
+        self._readers[reader] = held, Instant(now + HOLD_MS)
+        self.on_deadline(now)
 
-    def _outline(self, ask: OutlineAsk, now: Instant) -> Outline:
+    def _hold(self, home: Standing, reader: bytes, now: Instant) -> HeldState:
+        """Let ``reader`` give up what it reads, for the present state if there is room for it."""
+        self._readers.pop(reader, None)
+        self.on_deadline(now)
+        states = home.state.held
+        if not states or (states[-1].height < home.height and len(states) < HELD_STATES_MAX):
+            states.append(HeldState(home.state.rows, home.height))
+        self._prolong(reader, states[-1], now)
+        return states[-1]
+
+    def _outline(self, ask: OutlineAsk, now: Instant, reader: bytes) -> Outline:
         home = self._home()
         if home is None or home.ledger != ask.ledger or home.height == 0:
             return Outline(ledger=ask.ledger, height=0, start=b"", parts=(), following=b"")
-        held = home.state.held
-        if held is not None and not ask.start and held.height <= ask.height < home.height:
-            home.state.held = None  # the asker has that state, and cannot execute the next block
-        held = self._read(home, ask.height, now)
+        held = self._held_for(home, reader)
+        if held is None or (not ask.start and held.height <= ask.height < home.height):
+            held = self._hold(home, reader, now)  # or it has that state, and cannot execute on
+        elif ask.height == held.height:
+            self._prolong(reader, held, now)
         start = ask.start if ask.height == held.height else b""
         parts: list[PartRef] = []
         at: bytes | None = start
@@ -227,12 +239,13 @@ class Giving:
             following=at or b"",
         )
 
-    def _part(self, ask: PartAsk, now: Instant) -> PartRows:
+    def _part(self, ask: PartAsk, now: Instant, reader: bytes) -> PartRows:
         home = self._home()
         if home is not None and home.ledger == ask.ledger:
             reads: list[Read] = [home.state.rows]
-            if (held := home.state.held) is not None:
-                reads.insert(0, self._read(home, held.height, now).read)
+            if (held := self._held_for(home, reader)) is not None:
+                self._prolong(reader, held, now)
+                reads.insert(0, held.read)
             for read in reads:
                 raw = pack(read_part(read, ask.part.start)[0])
                 if hash_bytes(raw) == ask.part.hash and len(raw) < FRAME_BYTES_MAX - 1_024:

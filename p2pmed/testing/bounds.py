@@ -140,6 +140,8 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
         sync.filling.Filling _peers
         sync.founding.Formation _passed_over _seen
         sync.joining.Joining _peers
+        sync.snapshots.Giving _readers
+        ledger.stored.DurableState held
         """,
     ),
     (

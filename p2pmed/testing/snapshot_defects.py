@@ -32,7 +32,7 @@ def _yes(_: Any) -> Any:
 def _as_it_is(_: Any) -> Any:
     """What now stands where the part began."""
 
-    def part(self: Any, ask: Any, _now: Any) -> PartRows:
+    def part(self: Any, ask: Any, *_: Any) -> PartRows:
         home = self._home()
         rows = [] if home is None else read_part(home.state.rows, ask.part.start)[0]
         return PartRows(hash=ask.part.hash, part=pack(rows))

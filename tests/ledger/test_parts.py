@@ -70,7 +70,7 @@ def test_a_state_that_is_held_stands_still() -> None:
     """Rows that change, come and go meanwhile are read as they were."""
     state, dice = _state(3_000), Random(1)
     before = _parts(state)
-    state.held = held = HeldState(state.rows, 1)
+    state.held.append(held := HeldState(state.rows, 1))
     keys = [key for key, _ in state.scan(b"")]
     for number in range(1_500):
         state.write(dice.choice(keys), dice.choice([None, bytes([number % 256])]))
@@ -83,10 +83,10 @@ def test_a_state_that_changed_too_much_is_let_go(monkeypatch: pytest.MonkeyPatch
     """Memory has a limit, whatever a slow peer takes."""
     monkeypatch.setattr("p2pmed.ledger.parts.HELD_BYTES_MAX", 1_000)
     state = _state(100)
-    state.held = HeldState(state.rows, 1)
+    state.held.append(HeldState(state.rows, 1))
     for key, _ in list(state.scan(b"")):
         state.write(key, b"another")
-    assert state.held is None
+    assert state.held == []
 
 
 def test_a_part_has_its_frozen_bytes() -> None:

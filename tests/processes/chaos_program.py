@@ -39,7 +39,8 @@ async def append(log, token=0):
     while True:
         with suppress(TimeoutError):  # then again, with the same key
             try:
-                place = await asyncio.wait_for(log.once(value).append(value, token), PATIENCE_S)
+                async with asyncio.timeout(PATIENCE_S):  # 3.11's wait_for can lose a cancellation
+                    place = await log.once(value).append(value, token)
             except p2pmed.CommandFailed:
                 return tell("refused", value=value, token=token)
             return tell("appended", value=value, place=place, began=began)
@@ -48,7 +49,8 @@ async def append(log, token=0):
 async def read(log, *, local=False):
     began = time.monotonic()
     with suppress(TimeoutError):
-        rows = await asyncio.wait_for(log.read("last", local=local), PATIENCE_S)
+        async with asyncio.timeout(PATIENCE_S):
+            rows = await log.read("last", local=local)
         tell("local" if local else "read", place=rows["last"].token if rows else 0, began=began)
 
 

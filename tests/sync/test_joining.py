@@ -194,11 +194,11 @@ def _moved_on() -> Callable[..., int]:
         home=lambda: Standing(LEDGER, next(heights), state),
     )
 
-    def told(height: int, now: int, start: bytes = b"") -> int:
+    def told(height: int, now: int, start: bytes = b"", reader: bytes = HONEST) -> int:
         if giving.deadline is not None and giving.deadline <= now:
             giving.on_deadline(Instant(now))
         ask = OutlineAsk(ledger=LEDGER, height=height, start=start)
-        answer = giving.answer(ask, Instant(now))
+        answer = giving.answer(ask, Instant(now), reader)
         assert isinstance(answer, Outline)
         return answer.height
 
@@ -210,6 +210,12 @@ def test_only_who_reads_on_keeps_a_state_from_growing_old() -> None:
     told, half = _moved_on(), HOLD_MS // 2
     heights = [told(0, 0), told(1, half, b"next page"), told(0, 2 * half), told(0, 3 * half)]
     assert heights == [1, 1, 1, 2]
+
+
+def test_no_reader_ends_the_transfer_of_another() -> None:
+    """One asks for a later state, and the first reads on in its own."""
+    told = _moved_on()
+    assert [told(0, 0), told(1, 1, reader=LIAR), told(1, 2, b"next page")] == [1, 2, 1]
 
 
 def test_who_cannot_execute_on_from_the_held_state_is_told_of_a_later_one_at_once() -> None:

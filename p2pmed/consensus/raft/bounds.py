@@ -53,7 +53,7 @@ CHECKS_PER_STEP_MAX: Final = 16
 """Blocks handed to the application in one step, so that heartbeats are not starved."""
 
 LOG_KEEP_ENTRIES: Final = 512
-LOG_KEEP_BYTES: Final = 4 * 1024 * 1024
+LOG_KEEP_BYTES: Final = 1024 * 1024
 """Decided entries kept for followers that are a little late; older ones go by ``sync``."""
 
 LOG_ENTRIES_MAX: Final = 4_096

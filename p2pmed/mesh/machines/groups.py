@@ -111,24 +111,34 @@ def apply(rules: Rules, act: Act[Group], view: View) -> None:
         _Execution(rules, act, view).run()
 
 
-def _fingerprint(name: str, arguments: bytes, most: int = 255) -> bytes:
-    """How many arguments a call has (1), and a hash of them and its name (32)."""
+def _fingerprint(name: str, arguments: bytes, agreed: bytes | None, most: int = 255) -> bytes:
+    """How many arguments a call has (1); hashes of its name (8), their types (8) and them (16)."""
     try:
-        parts = [*map(bytes, _ARGUMENTS.decode(arguments)[:most])]
+        given = [*map(bytes, _ARGUMENTS.decode(arguments)[:most])]
     except _UNREADABLE:
-        parts = []
-    return bytes([len(parts)]) + digest("machine call", msgspec.msgpack.encode([name, parts]))
+        given = []
+    command = read_schema(agreed).commands.get(name) if agreed else None
+    types = [part.type for part in command[0].parts[: len(given)]] if command else []
+    parts = (name, 8), (types, 8), (given, 16)
+    hashes = (digest("machine call", msgspec.msgpack.encode(part))[:size] for part, size in parts)
+    return bytes([len(given)]) + b"".join(hashes)
 
 
-def _is_repeat(remembered: bytes, name: str, arguments: bytes) -> bool:
-    """Whether it is the same call; an update may have added arguments since."""
-    return remembered[:33] == _fingerprint(name, arguments, remembered[0])
+def _is_repeat(first: bytes, name: str, arguments: bytes, agreed: bytes | None) -> bool:
+    """Whether it is the same call; an update may have added arguments since.
+
+    If it has changed their types, they cannot be compared, and the name decides.
+    """
+    again = _fingerprint(name, arguments, agreed, first[0])
+    return first[:33] == again or (first[1:9] == again[1:9] and first[9:17] != again[9:17])
 
 
 class _Execution:
     def __init__(self, rules: Rules, act: Act[Group], view: View) -> None:
         self._rules, self._act, self._view, self._prefix = rules, act, view, rules.prefix
         self._history = History(view, rules.prefix)
+        if epoch := epoch_of(view):
+            self._history.enter(epoch.ledger, act.context.ledger, act.context.time_ms)
         self._agreed = agreed_schema(view, rules.prefix)
         effects = act.context.effects
         given = effects.given.get(act.entry.id) if effects else None
@@ -160,9 +170,9 @@ class _Execution:
         if not key:
             return self._command(place, name, arguments)
         if (before := self._view.get(self._prefix + b"k/" + key)) is not None:
-            return before[33:] if _is_repeat(before, name, arguments) else _KEY_REUSED
+            return before[33:] if _is_repeat(before, name, arguments, self._agreed) else _KEY_REUSED
         if (outcome := self._command(place, name, arguments)) is not None:
-            self._remember(key, _fingerprint(name, arguments) + outcome)
+            self._remember(key, _fingerprint(name, arguments, self._agreed) + outcome)
         return outcome
 
     def _command(self, place: int, name: str, arguments: bytes) -> bytes | None:

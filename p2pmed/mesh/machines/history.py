@@ -2,6 +2,9 @@
 
 Each command that changes rows raises the machine's *revision* by one. Changes are stored in
 numbered chunks, and the oldest chunks go when there are too many or they are too large.
+
+A recovery may lose revisions that programs have seen, and a merge brings those of another count.
+So revisions then jump to the time in microseconds, above all that either ledger can have given.
 """
 
 from __future__ import annotations
@@ -18,7 +21,7 @@ from p2pmed.sentences import say
 
 CHUNK_BYTES: Final = 32 * 1024
 CHUNKS_MAX: Final = 4_096
-BYTES_MAX: Final = 4 * 1024 * 1024
+BYTES_MAX: Final = 1024 * 1024
 
 Written = tuple[int, bytes, bytes | None]
 """Revision, key, and the row as it is stored; ``None`` if it was deleted."""
@@ -37,6 +40,11 @@ class _Head(msgspec.Struct, array_like=True):
     end: int = 0
     """The chunks are ``first <= number < end``."""
     size: int = 0
+    ledger: bytes = b""
+    elder: bytes = b""
+    """In which ledger the last group ran, and in which one before the last recovery."""
+    skipped: tuple[int, int] = (0, 0)
+    """That recovery's jump: what lies between was given only in blocks that are lost."""
 
 
 _HEAD: Final = msgspec.msgpack.Decoder(_Head)
@@ -57,6 +65,17 @@ class History:
     def revision(self) -> int:
         """The number of the last change."""
         return self._head.revision
+
+    def enter(self, ledger: bytes, written_for: bytes, time_ms: int) -> None:
+        """A group is about to run in ``ledger``: jump if that is a successor, or in a merge."""
+        head = self._head
+        later = max(head.revision + 1, time_ms * 1_000)
+        if head.ledger not in (b"", ledger):
+            head.floor = max(head.floor, head.skipped[1])
+            head.elder, head.skipped, head.revision = head.ledger, (head.revision, later), later
+        head.ledger = ledger
+        if written_for not in (ledger, head.elder):
+            head.floor = head.revision = later
 
     def add(self, writes: Mapping[bytes, bytes | None]) -> int:
         """Note what one command wrote; its revision."""
@@ -79,18 +98,20 @@ class History:
         while head.size > BYTES_MAX or head.end - head.first > CHUNKS_MAX:
             raw = view.get(self._key(head.first)) or b""
             view.delete(self._key(head.first))
-            head.floor = _CHUNK.decode(raw)[-1][0]
+            head.floor = max(head.floor, _CHUNK.decode(raw)[-1][0])
             head.first, head.size = head.first + 1, head.size - len(raw)
         view.put(self._prefix + b"h", msgspec.msgpack.encode(head))
 
-    def after(self, revision: int) -> list[Written]:
+    def after(self, revision: int, ledger: bytes) -> list[Written]:
         """The next changes above ``revision``, each command's whole. Raises ``Compacted``."""
         head = self._head
+        hint = "read() the rows again, and watch after their revision"
         if revision < head.floor:
-            raise Compacted(
-                say("changes up to revision {0} are no longer kept", head.floor),
-                hint="read() the rows again, and watch after their revision",
-            )
+            text = say("changes up to revision {0} are no longer kept", head.floor)
+            raise Compacted(text, hint=hint)
+        is_beyond = revision > head.revision and head.ledger not in (b"", ledger)
+        if is_beyond or head.skipped[0] < revision < head.skipped[1]:
+            raise Compacted("this revision was lost when the network was recovered", hint=hint)
         if revision >= head.revision:
             return []
         numbers = range(head.first, head.end)

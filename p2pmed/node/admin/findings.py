@@ -12,6 +12,7 @@ from p2pmed.node.core.county import COUNTY_ROLES
 from p2pmed.node.core.damage import wanted_rows
 from p2pmed.node.core.findings import Facts, Finding, facts_of, judge, village_limit
 from p2pmed.node.home.at_rest import with_machine
+from p2pmed.node.joining.obstacles import names_of
 from p2pmed.node.joining.settling import own_village
 from p2pmed.sentences import say
 from p2pmed.storage.sqlite import SqliteDisk
@@ -67,6 +68,11 @@ class Findings:
         if is_county:
             away = [each for each in chains.refused if each not in chains.ledgers]
             yield from village_limit(chains.villages, chains.villages_max, away)
+        ledgers = node.inner.replica.ledgers
+        if ledgers.home and (rivals := ledgers.succession.rivals(ledgers.home)):
+            says = say("the mesh was recovered without this computer: {0}", names_of(node, rivals))
+            do = say("follow them, unless that was a mistake: `p2pmed mesh recover`")
+            yield Finding("mesh", "mesh_split", "fail", says, do)
         if node.ledger is not None:
             for says, do in waits_told(mesh_status(node)):
                 yield Finding("mesh", "mesh_waits", "warn", says, do)

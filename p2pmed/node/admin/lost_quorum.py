@@ -11,6 +11,7 @@ from p2pmed.mesh.county import closed_into
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.seats import nodes_of, supervises
 from p2pmed.node.admin.mesh_answers import Recovered
+from p2pmed.node.core.events import FollowLedger
 
 if TYPE_CHECKING:
     from p2pmed.node.core.home_ledger import HomeLedger
@@ -21,7 +22,9 @@ LISTEN_S: Final = 3.0
 LOOK_S: Final = 0.1
 
 
-async def recover(node: Operator, home: HomeLedger, patience_s: float) -> Recovered:
+async def recover(
+    node: Operator, home: HomeLedger, patience_s: float, *, rewind: bool
+) -> Recovered:
     """Follow the successor of ``home``, or found one. Raises ``LocalProtocolError``."""
     old, genesis = home.ledger, home.founding.genesis
     node.inner.refuse_if_halted()
@@ -32,9 +35,9 @@ async def recover(node: Operator, home: HomeLedger, patience_s: float) -> Recove
     await asyncio.sleep(LISTEN_S)
     await _until(lambda: _has_all_blocks(node, old), patience_s)
     home, founded = _home(node), False
-    if home.ledger == old and (successor := _successor(node, home)):
-        await node.follow(successor)
-        await _until(lambda: _home(node).ledger != old, patience_s)
+    if home.ledger == old and (successor := _successor(node, home, rewind=rewind)):
+        await node.inner.ask(lambda request: FollowLedger(request, successor, rewind))
+        await _until(lambda: old in _elders(node), patience_s)
     elif not _has_quorum(node, home):
         await node.found_mesh(engine=genesis.engine, name=genesis.name, successor=True)
         founded = True
@@ -51,6 +54,10 @@ def _home(node: Operator) -> HomeLedger:
     home = node.inner.replica.home
     assert home is not None  # a node never loses its ledger
     return home
+
+
+def _elders(node: Operator) -> dict[bytes, int]:
+    return dict(node.inner.replica.ledgers.succession.elders(_home(node).founding))
 
 
 def _has_all_blocks(node: Operator, ledger: bytes) -> bool:
@@ -71,7 +78,7 @@ async def _until(holds: Callable[[], bool], patience_s: float) -> None:
         await asyncio.sleep(LOOK_S)
 
 
-def _successor(node: Operator, home: HomeLedger) -> bytes:
+def _successor(node: Operator, home: HomeLedger, *, rewind: bool) -> bytes:
     """The known successor that has come furthest; empty if there is none."""
     replica = node.inner.replica
     known = {
@@ -80,12 +87,13 @@ def _successor(node: Operator, home: HomeLedger) -> bytes:
         if not any(replica.trust.is_revoked(seat.node) for seat in founding.genesis.validators)
     }
     usable = [each for each in known if known[each].predecessor_height >= home.chain.height]
-    if known and not usable:
+    if known and not (usable or rewind):
         raise LocalProtocolError(
             "another device has recovered this mesh, without blocks that are final here",
-            hint="keep this folder, and join again with a new one",
+            hint="to follow it, and run this device's later work again there: `p2pmed mesh recover "
+            "--rewind`, or `recover(rewind=True)`",
         )
-    return max(usable, key=replica.chains.height, default=b"")
+    return max(usable or known, key=replica.chains.height, default=b"")
 
 
 def _has_quorum(node: Operator, home: HomeLedger) -> bool:

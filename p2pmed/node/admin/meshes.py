@@ -142,14 +142,19 @@ class Meshes:
 
     @act(ADMINISTRATOR, words=words.recovered, does="Start")
     async def recover(
-        self, *, patience_s: Annotated[Patience, Says(help="wait so long to catch up")] = 60
+        self,
+        *,
+        patience_s: Annotated[Patience, Says(help="wait so long to catch up")] = 60,
+        rewind: Annotated[
+            bool, Says(help="follow a recovery that lacks blocks of this device")
+        ] = False,
     ) -> Recovered:
         """Go on after too many validators were lost for good.
 
         Continues the ledger, with all its state, in a successor whose only validator is this
         device. If another device has done so already, this one follows it.
         """
-        return await recover(self._node, self._home(), patience_s)
+        return await recover(self._node, self._home(), patience_s, rewind=rewind)
 
     async def _tell_signed(self, report: Report) -> None:
         """Say how many have accepted: nothing happens until somebody does at each of the others."""

@@ -29,8 +29,8 @@ def carry_out(replica: Replica, turn: Turn, command: events.NodeEvent) -> None:
                 replica.meeting.decide(turn, request, propose)
             case events.AcceptOffer(request, proposer):
                 replica.meeting.decide(turn, request, Accept(proposer))
-            case events.FollowLedger(request, ledger):
-                replica.ledgers.follow(turn, request, ledger)
+            case events.FollowLedger(request, ledger, rewind):
+                replica.ledgers.follow(turn, request, ledger, rewind=rewind)
             case events.MoveToLedger(request, ledger):
                 replica.ledgers.moving.begin(turn, ledger)
                 _reply_when_durable(turn, request)

@@ -148,6 +148,8 @@ class FollowLedger(Value):
 
     request: int
     ledger: bytes
+    rewind: bool = False
+    """Also a successor that begins below this node's last block."""
 
 
 class ImportEntries(Value):

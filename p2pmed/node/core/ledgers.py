@@ -339,13 +339,15 @@ class Ledgers:
 
     # --- the home ---------------------------------------------------------------------------
 
-    def follow(self, turn: Turn, request: int, ledger: bytes) -> None:
+    def follow(self, turn: Turn, request: int, ledger: bytes, *, rewind: bool = False) -> None:
         """Live in a known ledger without a seat. Raises ``LocalProtocolError``."""
         founding = self.chains.founding(ledger)
         if founding is None:
             raise LocalProtocolError("no such ledger is known here", hint="see `p2pmed status`")
         check_elder(founding, b"" if self.home is None else self.home.ledger)
-        if self.home is None or self.home.chain.height >= founding.genesis.predecessor_height:
+        if rewind and self.home and self.home.chain.height > founding.genesis.predecessor_height:
+            self.restoring.rewind(turn, founding)
+        elif self.home is None or self.home.chain.height >= founding.genesis.predecessor_height:
             self._take_home(turn, founding)
         else:  # it catches up first, or begins with a snapshot (``node/core/snapshots.py``)
             self._world.disk.stage(Space.LOCAL, CHOSEN, ledger)

@@ -122,7 +122,7 @@ class Restoring:
         if home is None:
             return
         if (other := self._living_relative(home)) is not None:
-            self._move(turn, home, other)
+            self.rewind(turn, other, forget=home.seat is not None)
         elif self.must_restart(home):
             self._restart_when_due(turn, home)
         elif not home.halted:
@@ -203,7 +203,7 @@ class Restoring:
         is_ahead = self._anchoring.villages.ordered_next(ledger, own) > home.chain.ordered_next(own)
         return is_ahead and ledger not in dict(elders(home.founding))
 
-    def _move(self, turn: Turn, home: HomeLedger, target: Founding) -> None:
+    def rewind(self, turn: Turn, target: Founding, *, forget: bool = False) -> None:
         """Set out for ``target`` from the nearest ledger of its line whose state can lead there."""
         name = ledger_id(target.genesis)
         line = [(name, _ALL), *self._ledgers.succession.elders(target)]
@@ -215,7 +215,8 @@ class Restoring:
         start = self._chains.founding(ledger)
         assert start is not None
         self._disk.stage(Space.LOCAL, CHOSEN, name)
-        self._ledgers.go_back(turn, start, forget=home.seat is not None)
+        self._disk.stage(Space.LOCAL, WENT_BACK, b"1")
+        self._ledgers.go_back(turn, start, forget=forget)
         self._went_back = True
 
     def _forget_state(self, ledger: bytes) -> None:
@@ -226,6 +227,16 @@ class Restoring:
                 self._disk.stage(space, ledger + key, None)
 
     # --- reclaims ---------------------------------------------------------------------------
+
+    def has_to_reclaim(self, home: HomeLedger) -> bool:
+        """Whether it went back, and has yet to read what its present log has for another ledger."""
+        if not (self._went_back and home.founding.genesis.predecessor):
+            return False
+        own = LaneKey(self._me, self._ledgers.identity.incarnation)
+        raw = self._disk.get(Space.LOCAL, _READ + home.ledger + own.incarnation)
+        rules = registry_under(self._anchoring.registry, home.chain.rules)
+        is_unread = int.from_bytes(raw or b"", "big") < self._logs.next_seq(own)
+        return is_unread and rules is not None and reclaims(rules)
 
     def _reclaim(self, turn: Turn, home: HomeLedger) -> None:
         """Read on in its own logs, in the order of writing; reclaim what counts nowhere yet."""

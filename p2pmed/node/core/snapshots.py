@@ -178,7 +178,7 @@ class Snapshots:
     def hear(self, turn: Turn, peer: bytes, message: SnapshotMessage) -> None:
         """A question is answered, an answer taken."""
         if isinstance(message, OutlineAsk | PartAsk | OrderAsk | BodyAsk):
-            turn.send(peer, self.giving.answer(message, turn.now), control=False)
+            turn.send(peer, self.giving.answer(message, turn.now, peer), control=False)
         elif isinstance(message, KeepAsk):
             turn.send(peer, self.pruning.answer(message), control=False)
         elif isinstance(message, Kept):

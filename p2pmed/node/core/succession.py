@@ -247,10 +247,27 @@ class Succession:
         left = (old - moved) & {self._me, *self._links}
         if len(left) >= last.quorum or any(map(self._is_revoked, sorted(founders))):
             return False
-        roles = {role for chain in founding.chains for role in self._roles_of(chain)}
-        if len(founders & old) > last.liars or not SUPERVISORS.isdisjoint(roles):
+        if self._is_believed(founding, last):
             return True
         return self._me not in old and (founders <= old or not (left or last.liars))
+
+    def _is_believed(self, founding: Founding, last: Epoch) -> bool:
+        seats = set(nodes_of(founding.genesis.epoch())).intersection(nodes_of(last))
+        roles = {role for chain in founding.chains for role in self._roles_of(chain)}
+        return len(seats) > last.liars or not SUPERVISORS.isdisjoint(roles)
+
+    def rivals(self, home: HomeLedger, *, believed: bool = False) -> list[bytes]:
+        """The connected seats of successors that this node has not followed.
+
+        With ``believed``, only where the home's present seats would believe the founders.
+        """
+        found: set[bytes] = set()
+        for ledger, founding in self._chains.successors(home.ledger).items():
+            epoch = self._chains.epoch(ledger)
+            counts = not believed or self._is_believed(founding, home.epoch)
+            if epoch and counts and not self._chains.is_restart(ledger):
+                found.update(nodes_of(epoch))
+        return sorted(found.intersection(self._links))
 
     def _last_epoch(self, genesis: Genesis) -> Epoch | None:
         """Who would decide next in the ledger that ``genesis`` follows.

@@ -14,13 +14,17 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
+from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import CommandFailed, LocalProtocolError
+from p2pmed.kinds.reasons import Rejection
+from p2pmed.ledger.state import Verdict
 from p2pmed.ledger.transaction import Entry
 from p2pmed.mesh.machines import groups
 from p2pmed.mesh.machines.schema import conflict, read_schema
 from p2pmed.mesh.own_machine import SLOTS, Rules
+from p2pmed.mesh.reclaiming import RECLAIM, EntryReclaim
 from p2pmed.node.joining.allowance import Allowance
-from p2pmed.node.joining.obstacles import ledger_obstacle, names_of
+from p2pmed.node.joining.obstacles import leaving_obstacle, ledger_obstacle, names_of
 from p2pmed.sentences import say
 from p2pmed.values import Mutable
 from p2pmed.wire.codec import Wire
@@ -90,7 +94,8 @@ class CallQueue:
                 inner.refuse_if_stopped()
                 inner.refuse_if_halted()
                 is_grouped = self._knows(self._rules.group.name)
-                sent, calls = self._take(is_grouped=is_grouped)
+                if not leaving_obstacle(self._node):
+                    sent, calls = self._take(is_grouped=is_grouped)
                 if not sent:
                     await self._change(heard)
                     continue
@@ -133,7 +138,7 @@ class CallQueue:
         calls: list[groups.Call] = []
         held: list[_Call] = []
         known: dict[str, bool] = {}
-        room = groups.GROUP_BYTES_MAX - CALL_BYTES
+        room, is_behind = groups.GROUP_BYTES_MAX - CALL_BYTES, False
         while waiting and len(taken) < (self._most if is_grouped else SLOTS):
             call = waiting.popleft()
             if call.answer.done():
@@ -144,8 +149,9 @@ class CallQueue:
                 if name not in known:
                     known[name] = self._knows(rules.kind(name).name)
                 is_plain = not call.key and rules.version == 1
-                can_go = known[name] and (is_grouped or is_plain)
+                can_go = known[name] and (is_grouped or is_plain) and not is_behind
                 arguments = rules.arguments_under(agreed, name, call.arguments) if can_go else None
+                is_behind = arguments is None  # later commands must not overtake it
             elif not is_grouped:
                 arguments = None
             if arguments is None:
@@ -223,15 +229,23 @@ class CallQueue:
         """Write a transaction, and wait until it is final. Raises ``CommandFailed`` if refused."""
         node = self._node
         receipt = await self._allowance.submit(body, size)
-        await node.inner.waiters.until(
-            receipt.entry, lambda: bool(receipt.final_place or node.inner.halted), None
-        )
-        if (place := receipt.final_place) is None:
-            node.inner.refuse_if_halted()
-        verdict = (place or await receipt.final()).verdict
+        verdict = await self._verdict(receipt)
+        if verdict.code == Rejection.CARRIED and self._knows(RECLAIM):
+            # Its ledger was recovered meanwhile. A reclaim runs it in the successor, at most once.
+            await self._verdict(await node.submit(EntryReclaim(), refs=(receipt.id,)))
+            verdict = receipt.verdict
         if not verdict.applied:
             raise CommandFailed(node.meaning(verdict.code) or verdict.code)
         return receipt.entry
+
+    async def _verdict(self, receipt: Receipt) -> Verdict:
+        inner = self._node.inner
+        await inner.waiters.until(
+            receipt.entry, lambda: bool(receipt.final_place or inner.halted), None
+        )
+        if (place := receipt.final_place) is None:
+            inner.refuse_if_halted()
+        return (place or await receipt.final()).verdict
 
     def obstacle(self) -> str:
         """Why calls wait, and what helps; empty if nothing is known to be wrong."""

@@ -23,7 +23,7 @@ from p2pmed.mesh.own_machine import Change, Lease, LeaseLost, Machine, Rows, Rul
 from p2pmed.node.core.events import Alarm
 from p2pmed.node.joining.allowance import Allowance
 from p2pmed.node.joining.calls import CallQueue
-from p2pmed.node.joining.obstacles import differing_commands
+from p2pmed.node.joining.obstacles import differing_commands, leaving_obstacle
 from p2pmed.sentences import say
 
 if TYPE_CHECKING:
@@ -138,6 +138,9 @@ class _Caller:
     async def _barrier(self) -> None:
         """Wait until all that was final anywhere before this call is final here."""
         node, kind = self._node, self._rules.kind("read")
+        while leaving_obstacle(node) and not node.inner.halted:
+            node.inner.refuse_if_stopped()
+            await asyncio.sleep(WATCH_S)
         while (home := node.inner.replica.home) and home.engine is not None and not home.halted:
             try:
                 with suppress(TimeoutError):
@@ -165,7 +168,7 @@ class _Caller:
             state, heard = await self._state(), node.heard
             node.inner.refuse_if_halted()
             history = History(state, rules.prefix)
-            written = history.after(revision)
+            written = history.after(revision, node.ledger or b"")
             revision = written[-1][0] if written else max(revision, history.revision)
             for at, key, raw in written:
                 if key.startswith(prefix):

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
+from p2pmed.aio.connection import NOT_ACCEPTED
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.seats import nodes_of
 from p2pmed.node.core.home_ledger import other_result
@@ -27,6 +28,22 @@ def differing_commands(node: Operator) -> str:
     return other_result(own) if replica.home and own and height > replica.home.chain.height else ""
 
 
+def leaving_obstacle(node: Operator) -> str:
+    """Why an answer of this node's ledger would not count, because of a recovery; else empty."""
+    ledgers = node.inner.replica.ledgers
+    if (home := ledgers.home) is None:
+        return ""
+    if home.proven.end is not None or ledgers.restoring.has_to_reclaim(home):
+        return "this node is moving to the recovered ledger"
+    if seats := ledgers.succession.rivals(home, believed=True):
+        return (
+            f"the network was recovered without this node, and goes on at {names_of(node, seats)}: "
+            "call `await node.mesh.recover()` here to follow; if that recovery was a mistake, "
+            "switch those devices off"
+        )
+    return ""
+
+
 def ledger_obstacle(node: Operator) -> str:
     """The cause and the way out; empty if nothing is known to be wrong."""
     replica = node.inner.replica
@@ -42,9 +59,18 @@ def ledger_obstacle(node: Operator) -> str:
             "this folder is a copy (it was moved or restored), so its seat does not vote: if the "
             "original will never run again, call `await node.mesh.resume()`"
         )
+    if replica.trust.is_revoked(node.key):
+        return "this device was revoked: join with a new folder"
+    if replica.ledgers.succession.rivals(home, believed=True):
+        return leaving_obstacle(node)
     seats, quorum = nodes_of(home.epoch), home.epoch.quorum
     away = [seat for seat in seats if seat != node.key and seat not in replica.links]
     if len(seats) - len(away) < quorum:
+        if NOT_ACCEPTED in node.inner.shell.finder.failures.values():
+            return (
+                "members refuse this device: if it was revoked, or its invitation was closed "
+                "before they knew it, join with a new folder and an open invitation"
+            )
         return (
             f"a quorum needs {quorum} of {len(seats)} seats, and these are out of reach: "
             f"{names_of(node, away)}"
@@ -52,4 +78,6 @@ def ledger_obstacle(node: Operator) -> str:
     if differing := differing_commands(node):
         return differing
     behind = replica.chains.claimed(home.ledger) - home.chain.height
-    return f"this node is catching up: {behind} blocks to go" if behind > 0 else ""
+    return (
+        f"this node is catching up: {behind} blocks to go" if behind > 0 else leaving_obstacle(node)
+    )

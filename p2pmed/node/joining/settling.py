@@ -281,6 +281,15 @@ class Settler:
         self._not_admitted[ledger] = height, self._now() + pause, pause
         return False
 
+    def _has_followed(self, device: bytes, home: HomeLedger) -> bool:
+        """Whether a device lives here: an offer that a successor inherited does not show that."""
+        if not home.founding.genesis.predecessor:
+            return True
+        logs = self._replica.logs
+        ends = ((log.key, logs.next_seq(log.key)) for log in logs.of_author(device))
+        last = (logs.entry(lane, end - 1) for lane, end in ends if end)
+        return any(entry and entry.envelope.ledger == home.ledger for entry in last)
+
     def _seating(self, home: HomeLedger) -> Request | None:
         """A follower offers itself for a free seat, and the seats take it in."""
         replica, me = self._replica, self._node.key
@@ -288,11 +297,18 @@ class Settler:
         if len(seated) >= self._village.seats:
             return None
         if me not in seated:
-            is_new = member(state, me) is not None and STANDING.get(state, me) is None
-            if is_new and home.chain.height >= replica.chains.height(home.ledger):
+            offer = STANDING.get(state, me)
+            is_new = offer is None or (offer.willing and not self._has_followed(me, home))
+            if (
+                is_new
+                and member(state, me)
+                and home.chain.height >= replica.chains.height(home.ledger)
+            ):
                 return MeshJoin(height=home.chain.height, digest=home.chain.head_digest)
             return None  # one that was removed stays without a seat until it calls ``mesh.join``
-        near = sorted(key for key in replica.links if key not in seated)
+        near = sorted(
+            key for key in replica.links if key not in seated and self._has_followed(key, home)
+        )
         chosen = next((key for key in near if refused_seat(state, key) is None), None)
         if chosen is None:
             return None

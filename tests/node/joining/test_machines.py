@@ -13,6 +13,7 @@ import p2pmed
 from p2pmed.mesh.machines import history
 from p2pmed.mesh.machines.schema import conflict
 from p2pmed.mesh.own_machine import rules_of
+from p2pmed.node.admin import lost_quorum
 from p2pmed.testing import until
 
 
@@ -107,12 +108,13 @@ async def test_a_new_field_and_argument_survive_a_rolling_update(tmp_path, engin
         await net.seated()
         assert await a.put("1", "Wang") == 1
         a = await net.start("a", new)
-        noting = asyncio.ensure_future(a.put("4", "Zhao", note="fasting"))
-        assert (await a.put("2", "Li"), await b.put("3", "Chen")) == (2, 3)
+        assert await a.put("2", "Li") == 2
+        noting = asyncio.gather(a.put("4", "Zhao", note="fasting"), a.put("5", "He"))
+        assert await b.put("3", "Chen") == 3
         await until(lambda: "update b" in a.waiting_for(), "the cause")
         assert await a.read("2") == {"2": NotedBed("Li")}
         b = await net.start("b", new)
-        assert await noting == 4
+        assert await noting == [4, 5], "the later call waited behind it"
         c = await net.start("c", new)
         assert await c.read("4") == {"4": NotedBed("Zhao", "fasting")}
         with pytest.raises(p2pmed.ConfigError, match=r"`rows\.note` is missing"):
@@ -229,6 +231,76 @@ async def test_a_key_makes_a_call_run_once(tmp_path):
         with pytest.raises(p2pmed.CommandFailed, match="another call"):
             await b.once("k").add("n", 5)
         assert await b.read() == {"n": 2}
+
+
+async def test_a_key_outlives_a_change_of_its_commands_types(tmp_path):
+    """A new field is no other call, and a result that no longer fits says that it ran."""
+
+    def admitting(row, version=1):
+        def admit(self, bed: row) -> row:
+            return bed
+
+        return ward(version=version, admit=p2pmed.command(admit))
+
+    async with Network(tmp_path) as net:
+        await (await net.start("a", admitting(Bed))).once("k").admit(Bed("Wang"))
+        a = await net.start("a", admitting(NotedBed))
+        await a.admit(NotedBed("Li", "fasting"))
+        assert await a.once("k").admit(NotedBed("Wang")) == NotedBed("Wang")
+        with pytest.raises(p2pmed.LocalProtocolError, match="admit was run"):
+            await (await net.start("a", admitting(int, 2))).once("k").admit(1)
+
+
+async def token_of(store):
+    async with store.lease("printer", 60) as lease:
+        return lease.token
+
+
+@pytest.mark.parametrize("engine", ["raft", pytest.param("bft", marks=pytest.mark.slow)])
+async def test_a_recovery_that_lacks_blocks_and_the_return_of_the_lost(
+    tmp_path, engine, monkeypatch
+):
+    """The waiting call runs, tokens rise, a watch is told; those who return wait, then rewind."""
+    monkeypatch.setattr(lost_quorum, "LISTEN_S", 0)
+    async with Network(tmp_path, engine=engine, seats=3) as net:
+        a, _, c = [await net.start(name, Store) for name in "abc"]
+        await net.seated()
+        await c.add("n")
+        kept = (await c.read()).revision
+        await net.stop("c")
+        await asyncio.gather(*(a.add("n", 10) for _ in range(5)))
+        token, lost = await token_of(a), (await a.read()).revision
+        await net.stop("a"), await net.stop("b")
+        c = await net.start("c", Store)
+        waiting = asyncio.ensure_future(c.add("n"))
+        await net.nodes["c"].mesh.recover()
+        assert await waiting == 2
+        assert await token_of(c) > token
+        assert (await anext(c.watch(after=kept))).value == 2
+        with pytest.raises(p2pmed.Compacted, match="lost"):
+            await anext(c.watch(after=lost))
+        a, b = await net.start("a", Store), await net.start("b", Store)
+        await until(lambda: "goes on at c" in a.waiting_for(), "the cause", seconds=90)
+        assert "mesh_split" in [each.code for each in net.nodes["a"].findings.now()]
+        waiting = asyncio.ensure_future(a.add("n"))
+        with pytest.raises(p2pmed.LocalProtocolError, match="without blocks"):
+            await net.nodes["a"].mesh.recover()
+        await net.nodes["a"].mesh.recover(rewind=True)
+        assert await waiting == 53
+        await net.nodes["b"].mesh.recover(rewind=True)
+        await net.seated()
+        assert (await b.add("n"), await c.read()) == (54, {"n": 54})
+
+
+def test_a_merge_ends_the_watches_of_both_ledgers():
+    """Each counted revisions of its own."""
+    changes = history.History({}, b"")
+    changes.enter(b"east", b"east", 5)
+    seen = changes.add({})
+    changes.enter(b"east", b"west", 6)
+    assert changes.revision == 6_000
+    with pytest.raises(p2pmed.Compacted):
+        changes.after(seen, b"east")
 
 
 async def test_a_watch_gives_every_change_after_a_revision(tmp_path, monkeypatch):
