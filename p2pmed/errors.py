@@ -216,7 +216,10 @@ def from_system(error: OSError) -> StorageError:
     where = f": {error.filename}" if error.filename else ""
     if error.errno == ENOSPC:
         return DiskFull(f"the disk is full{where}", hint="free some room; nothing was lost")
-    return StorageError(f"{error.strerror or type(error).__name__}{where}")
+    failure = StorageError(f"{error.strerror or type(error).__name__}{where}")
+    if isinstance(error, FileNotFoundError):
+        failure.category, failure.code = NotFound.category, "no-such-file"
+    return failure
 
 
 def places_of(error: BaseException) -> str:

@@ -63,6 +63,7 @@ def add_act(commands: Any, act: Mapping[str, Any], beneath: str = "") -> None:
         parser.add_argument("--yes", action="store_true", help="do not ask at a terminal")
     if act["writes"]:
         parser.add_argument("--wait", type=int, default=0, metavar="S", help="wait for finality")
+    if act["writes"] or "changes" in act:
         parser.add_argument("--once", metavar="KEY", help="write nothing if KEY has written before")
     parser.set_defaults(act=act, operation=act["operation"])
 
@@ -178,7 +179,7 @@ def values_of(
                 values[row["name"]] = _given(parsed, row)
     if act["writes"] and not only:
         values["wait_s"] = parsed.wait
-        values |= {"once_key": key} if (key := getattr(parsed, "once", None)) else {}
+    values |= {"once_key": key} if (key := getattr(parsed, "once", None)) else {}
     return values
 
 
@@ -188,6 +189,7 @@ def show_act(parsed: argparse.Namespace, answer: Mapping[str, Any]) -> int:
     words, refusal = _lines(act["words"]), _lines(act["refusal"])
     if act["writes"] and "verdict" in answer:
         return show_written(parsed, answer, lines=words, refusal=refusal)
+    answer = answer or {}  # an application's operation may return None
     show(parsed, answer, lines=words)
     return 0 if answer.get(act["good"], True) else 1
 

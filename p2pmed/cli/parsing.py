@@ -10,6 +10,7 @@ from __future__ import annotations
 import argparse
 import os
 import re
+import sys
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any, Final, NoReturn
 
@@ -61,6 +62,11 @@ class Parser(argparse.ArgumentParser):
         super().__init__(*arguments, **named)
         self.register("action", None, _Once)
         self.register("action", "store", _Once)
+        self._wants_json = False
+
+    def parse_known_args(self, args: Any = None, namespace: Any = None) -> Any:
+        self._wants_json = "--json" in (args or ())
+        return super().parse_known_args(args, namespace)
 
     def format_help(self) -> str:
         """In the language of this machine."""
@@ -92,4 +98,11 @@ class Parser(argparse.ArgumentParser):
             message = f"there is no {found[1]!r}{meant}; see {self.prog} --help"
         from p2pmed.cli.output import harmless
 
+        if self._wants_json:
+            import json
+
+            named = getattr(sys.exception(), "argument_name", None) or ""
+            field = named.partition("/")[0].lstrip("-").replace("-", "_")
+            values = {"class": "invalid", "code": "usage", "field": field}
+            print(json.dumps({"ok": False, "error": message, "hint": "", **values}))
         super().error(harmless(message))

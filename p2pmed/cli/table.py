@@ -100,6 +100,7 @@ def _act(act: Act) -> dict[str, Any]:
         "help": act.help,
         "example": act.example,
         "writes": act.writes,
+        **({"changes": True} if act.does and not act.writes else {}),
         "words": _place(act.words),
         "refusal": _place(act.refusal),
         "good": act.good,

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from p2pmed.functions.hooks import Erased, Link, Result, TimelineSource
     from p2pmed.functions.local import LocalTable
     from p2pmed.functions.views import OpenedRecord, View
-    from p2pmed.sentences import say
+    from p2pmed.sentences import say, say_check, say_stop
     from p2pmed.values import Value
 
 __all__ = [
@@ -38,6 +38,8 @@ __all__ = [
     "Written",
     "act",
     "say",
+    "say_check",
+    "say_stop",
 ]
 if not TYPE_CHECKING:  # or type checkers would accept every misspelt name
     __getattr__ = on_demand(globals())

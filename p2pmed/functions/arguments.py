@@ -52,7 +52,8 @@ class Arguments:
             return default  # type: ignore[no-any-return]
         if not isinstance(value, str) or len(value) > limit:
             raise Invalid(
-                say("{0}: a text of at most {1} characters is needed", name, limit), code="too-long"
+                say("{0}: a text of at most {1} characters is needed", name, limit),
+                code="too-long" if isinstance(value, str) else "not-a-text",
             )
         return value
 

@@ -37,7 +37,7 @@ from functools import cache, wraps
 from importlib import import_module
 from typing import TYPE_CHECKING, Any, Final, Literal, TypeAlias, TypeVar, cast
 
-from p2pmed.errors import ConfigError, InvalidTransaction
+from p2pmed.errors import LocalProtocolError
 from p2pmed.functions.answers import Json, Written, Wrote, schema
 from p2pmed.functions.arguments import Arguments
 from p2pmed.functions.columns import answer_lines, field_lines, verdict_lines
@@ -48,6 +48,7 @@ from p2pmed.functions.local import LocalTable
 from p2pmed.functions.parameters import Parameter, Says, parameters_of
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, CARE, StaffRole, StaffRoles
 from p2pmed.identity.roles import Role
+from p2pmed.sentences import field_and_fault
 from p2pmed.values import Value, asdict, replace
 
 if TYPE_CHECKING:
@@ -103,7 +104,7 @@ class _Said(Value, kw_only=True):
     writes_words: bool = False
     """By it others than carers write words into a record, so its form says who will read them."""
     does: str = ""
-    """What its page's button says instead of Save, where a transaction is written, or else Show."""
+    """What its form's button says. It also marks a change that writes no transaction."""
     deletes: bool = False
     """Its button says Delete, and its form first asks whose records are meant."""
     within: Callable[..., AbstractContextManager[Any]] | None = None
@@ -182,9 +183,13 @@ def _checking(
     def declared() -> Act:
         return _declared(Function(name="", help="", service="", attribute=""), "", method, marked)
 
-    def checked(by_place: Sequence[Any], named: Mapping[str, Any]) -> AbstractContextManager[None]:
+    # A built-in page may read for any role, and shows each role its part.
+    is_built_in = method.__module__.startswith("p2pmed.")
+
+    @contextmanager
+    def checked(by_place: Sequence[Any], named: Mapping[str, Any]) -> Iterator[None]:
         admit = _admit.get(())
-        if admit and marked.roles is not None and declared().changes:
+        if admit and marked.roles is not None and (declared().changes or not is_built_in):
             admit[0](marked.roles)
             given = _given(method, by_place, named)
             for each in declared().parameters:
@@ -192,7 +197,12 @@ def _checking(
         for argument, check in checks:
             if (value := _given(method, by_place, named).get(argument)) is not None:
                 check(value)
-        return admitting() if admit else nullcontext()
+        try:
+            with admitting() if admit else nullcontext():
+                yield
+        except LocalProtocolError as error:
+            error.field = declared().argument_at_fault(error) or error.field
+            raise
 
     @wraps(method)
     def called(*by_place: Any, **named: Any) -> Any:
@@ -262,6 +272,12 @@ class Act(_Said, kw_only=True):
     def _is_receipt(self) -> bool:
         return getattr(self.answer, "__name__", "") == "Receipt"
 
+    def argument_at_fault(self, error: LocalProtocolError) -> str:
+        """The argument that an error names, in any of its spellings; else empty."""
+        named = (error.field or field_and_fault(error)[0]).replace(" ", "_")
+        named = named.partition(".")[2] if named[:1].isupper() else named  # ``Demographics.died``
+        return next((e.name for e in self.parameters if named in (e.name, e.argument)), "")
+
     def is_good(self, answer: Mapping[str, Any]) -> bool:
         """Whether an answer, as plain values, is what was hoped for."""
         if self.good:
@@ -292,7 +308,7 @@ class Act(_Said, kw_only=True):
         for each in self.parameters:
             try:
                 given[each.argument] = await each.take(desk, arguments, given)
-            except (ConfigError, InvalidTransaction) as error:
+            except LocalProtocolError as error:
                 error.field = each.name
                 raise
         if self.progress:
@@ -302,10 +318,15 @@ class Act(_Said, kw_only=True):
         around = {each.argument: given.pop(each.argument) for each in _asked(self.within)}
         patient = given.get("patient")
         inner = await about(patient) if about and patient else nullcontext()
-        with self.within(**around) if self.within else nullcontext(), inner:
-            answer = getattr(service, self.method)(**given)
-            if isinstance(answer, Awaitable):
-                answer = await answer
+        try:
+            with self.within(**around) if self.within else nullcontext(), inner:
+                answer = getattr(service, self.method)(**given)
+                if isinstance(answer, Awaitable):
+                    answer = await answer
+        except LocalProtocolError as error:
+            if error.field.isidentifier():  # else it is a path into a document
+                error.field = self.argument_at_fault(error)
+            raise
         return Wrote(receipt=answer, name=self.wrote) if self._is_receipt else answer
 
     def request(self) -> Json:

@@ -8,7 +8,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.errors import ConfigError, LocalProtocolError, NotFound
+from p2pmed.errors import ConfigError, NotFound
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import DIGITS_MIN, find_one
 from p2pmed.identity.keys import short_id
@@ -37,13 +37,13 @@ def find_entry_id(node: Writing, text: str) -> bytes:
     start, end = (bytes.fromhex(wanted[:64].ljust(64, fill)) for fill in "0f")
     rows = node.desk.disk.scan(Space.ENTRY_ID, start, end + b"\x00", limit=2)
     if not rows and node.desk.settings.mesh.own_part:
-        raise LocalProtocolError(
+        raise NotFound(
             "no such transaction is here",
             hint="this village holds its own part, with only copies of an insurer's decisions "
             "and payments: the county can show and prove them",
         )
     if not rows:
-        raise LocalProtocolError("no such transaction is here")
+        raise NotFound("no such transaction is here")
     if len(rows) > 1:
         raise ConfigError(
             say("several transactions begin with {0}", wanted[:64]), hint="give more digits"

@@ -31,6 +31,7 @@ from p2pmed.discovery.records import format_address, parse_address
 from p2pmed.errors import (
     InvalidTransaction,
     LocalProtocolError,
+    NotFound,
 )
 from p2pmed.exports import loading
 from p2pmed.functions.function import Function
@@ -601,7 +602,7 @@ class Node(MedicalServices):
         """The receipt of any transaction that is here. Raises ``LocalProtocolError`` if not."""
         entry = self.find(entry_id)
         if entry is None:
-            raise LocalProtocolError("no such transaction is here")
+            raise NotFound("no such transaction is here")
         return Receipt(self, entry)
 
     def final_place(self, entry: Entry) -> FinalPlace | None:

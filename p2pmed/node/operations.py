@@ -24,7 +24,7 @@ from p2pmed.functions.roles import CARE
 from p2pmed.node.access.staff_roles import require_role
 from p2pmed.node.functions import act_named, all_functions, no_medicine
 from p2pmed.node.node import Node
-from p2pmed.node.repeats import Repeats
+from p2pmed.node.repeats import Repeats, note_change
 from p2pmed.values import Value, replace
 
 PLAIN_AT_ONCE: Final = 1_000
@@ -76,6 +76,10 @@ async def carry_out(
         for application in node.applications:
             await stack.enter_async_context(application.operation(node, act, notes))
         answer = await act.call(service, node.desk, arguments, report, about)
+        if act.does and not act.writes:
+            note_change(node)
+            if once or function.local:
+                await node.desk.flush()
     if isinstance(answer, Written) and (seconds := arguments.number("wait_s", 0, high=86_400)):
         with suppress(TimeoutError):  # not final yet, which the answer says
             await answer.receipt.final(timeout=seconds)

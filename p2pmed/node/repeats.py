@@ -103,6 +103,13 @@ def noting(node: Machine, drafts: Sequence[Draft], local: LocalRows | None) -> L
     ]
 
 
+def note_change(node: Machine) -> None:
+    """Count the request as booked, though it has changed something without a transaction."""
+    attempt = _attempt.get()
+    if attempt and attempt.node is node and not (attempt.is_over or attempt.has_booked):
+        node.desk.disk.stage(Space.LOCAL, *attempt.note(b""))
+
+
 def _is_by_the_way(node: Machine, draft: Draft) -> bool:
     if callable(draft.body):
         return False

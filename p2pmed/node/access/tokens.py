@@ -179,7 +179,11 @@ class Tokens:
         """Create an HTTP access token from Python; unlike ``make``, it asks for no PIN."""
         kept, may = self._kept(), may or ("*",)
         if not name.strip() or any(row.name == name for row in kept):
-            raise Conflict("a token of that name is there already, or it has no name")
+            raise Conflict(
+                "a token of that name is there already, or it has no name",
+                code="taken",
+                field="name",
+            )
         if len(kept) >= TOKENS_MAX:
             raise Conflict(
                 say("there are {0} tokens", TOKENS_MAX), hint="revoke one that is not used"

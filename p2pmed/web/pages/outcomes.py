@@ -25,7 +25,7 @@ PEOPLE_MAX: Final = 50
 
 async def outcome(site: Site, act: Act, answer: Mapping[str, Any]) -> dict[str, Any]:
     """What ``answer.html`` needs."""
-    good, lines = _told(act, answer)
+    good, lines = _told(act, answer or {})
     people = await site.frame.people(islice(_unnamed(answer), PEOPLE_MAX))
     plain, warnings = _parted(lines) if good else (lines, [])
     return {

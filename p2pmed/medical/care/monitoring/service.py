@@ -59,6 +59,7 @@ from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.clinic_time import today as clinic_day
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.patient.chart.service import Opened
+from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.by_hand import by_hand
 from p2pmed.medical.record.access.opening import parsed
 from p2pmed.medical.record.access.writing import Together
@@ -532,8 +533,7 @@ class Monitoring:
     async def _person(self, patient: bytes) -> Person:
         person = (await self._node.visits.people([patient])).get(patient)
         if person is None:
-            hint = "ask the patient for a grant"
-            raise Denied("who this patient is is closed to this device", hint=hint)
+            raise lookups.unreadable(self._node, patient)
         return person
 
     async def _living(self, patient: bytes) -> Person:

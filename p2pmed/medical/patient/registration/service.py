@@ -362,9 +362,7 @@ class Registration:
                 "this patient is not registered", hint="node.patients.register(...) does that"
             )
         if known is None:
-            raise Denied(
-                "who this patient is is closed to this device", hint="ask the patient for a grant"
-            )
+            raise lookups.unreadable(self._node, patient)
         if isinstance(change, Correction):
             raw = await by_size(len(known), change.applied, known)
         else:

@@ -98,6 +98,7 @@ async def named_patient(node: Records, text: str) -> bytes:
             else say("that is part of the name of {0}: {1}", count, shown),
             hint=say("give the first digits of the one you mean; {0}", say(HINT)),
             patients=found[:LISTED_MAX],
+            code="ambiguous",
         )
     if len(digits) < DIGITS_MIN and set(digits) <= HEX:
         raise Invalid(

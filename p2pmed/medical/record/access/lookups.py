@@ -61,3 +61,15 @@ def own_key(node: Records) -> bytes:
     # A facility key whose secret is not here would lock this device out.
     here = found is not None and box_id(found) in node.opener.secrets()
     return found if found is not None and here else node.keys.box_public
+
+
+def unreadable(node: Records, patient: bytes) -> Denied:
+    """Why a patient's details cannot be read here: erased, unknown, or not granted."""
+    try:
+        node.opener.ring(patient)
+    except Denied as error:
+        if error.code != error.category:
+            return error
+    return Denied(
+        "who this patient is is closed to this device", hint="ask the patient for a grant"
+    )

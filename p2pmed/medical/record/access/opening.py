@@ -306,7 +306,9 @@ class Opener:
         state = self._node.state()
         if is_erased(state, patient):
             self._held.pop(patient, None)
-            raise Denied("all of this patient was erased", hint="register the patient again")
+            raise Denied(
+                "all of this patient was erased", hint="register the patient again", code="erased"
+            )
         grants = self.grants(patient)
         epochs = [name for name, _ in EPOCH_KEYS.scan(state, patient)]
         lent = self.hand(patient), [category for category, _ in self._passphrases(patient)]
@@ -328,7 +330,11 @@ class Opener:
             self._keep(patient, held := replace(held, seen=seen))
         if not len(held.ring):
             if patient_row(state, patient) is None:
-                raise Denied("no such patient is registered here", hint="register the patient")
+                raise Denied(
+                    "no such patient is registered here",
+                    hint="register the patient",
+                    code="unknown-patient",
+                )
             raise Denied(
                 "this device holds no key of that patient", hint="ask the patient for a grant"
             )

@@ -1,0 +1,98 @@
+"""An application's operations on local rows are checked like those that write transactions."""
+
+import json
+
+import pytest
+from homes import PASSPHRASE
+
+from p2pmed import open_node
+from p2pmed.cli import build_parser
+from p2pmed.errors import ConfigError, Denied, Invalid
+from p2pmed.functions import Function, LocalTable, act
+from p2pmed.functions.function import admitting
+from p2pmed.functions.roles import CARE
+from p2pmed.node.functions import act_named
+from p2pmed.node.operations import Arguments, carry_out
+from p2pmed.node.repeats import Repeated
+from p2pmed.values import Value
+
+MEALS = LocalTable(b"kitchen.", erased="never")
+
+
+class Count(Value):
+    meals: int
+
+
+class Kitchen:
+    def __init__(self, node):
+        self.disk = node.desk.disk
+
+    @act(CARE, does="Order")
+    def order(self) -> Count:
+        """Order a meal."""
+        MEALS.put(self.disk, bytes([self.count().meals]), b"")
+        return self.count()
+
+    @act(CARE, reads=True)
+    def count(self) -> Count:
+        """Count the meals."""
+        return Count(len(list(MEALS.rows(self.disk))))
+
+
+class Silent(Kitchen):
+    @act()
+    def clear(self) -> None:
+        """Delete all."""
+
+
+def opened(home, service="Kitchen"):
+    kitchen = Function(
+        name="kitchen",
+        help="meals",
+        service=f"{__name__}:{service}",
+        attribute="kitchen",
+        context="records",
+        local=(__name__,),
+    )
+    return open_node(home, passphrase=PASSPHRASE, network=False, functions=[kitchen])
+
+
+async def run(node, operation, **values):
+    return await carry_out(*act_named(operation, node.offered()), node, Arguments(values), print)
+
+
+async def test_an_operation_must_say_whether_it_changes_rows(make_home):
+    with pytest.raises(ConfigError, match="give clear `does"):
+        async with opened(make_home(), "Silent"):
+            pass
+
+
+async def test_a_change_is_made_once_and_a_page_needs_the_role_to_read(make_home):
+    def refuse(roles):
+        raise Denied("no role")
+
+    async with opened(make_home()) as node:
+        await run(node, "kitchen.order", once_key="lunch")
+        with pytest.raises(Repeated):
+            await run(node, "kitchen.order", once_key="lunch")
+        assert node.service("kitchen").count().meals == 1
+        with admitting(refuse), pytest.raises(Denied):
+            node.service("kitchen").count()
+
+
+async def test_an_error_s_field_is_an_argument_of_the_operation(make_home):
+    async with opened(make_home()) as node:
+        with pytest.raises(Invalid) as raised:
+            await node.patients.receive(family="Wang", birth_date="1980-02-30")
+        assert raised.value.field == "birth_date"
+        await run(node, "patient.register", family="Wang")
+        with pytest.raises(Invalid) as raised:
+            await run(node, "visits.plan", patient="Wang", day="2001-01-01")
+        assert raised.value.field in ("", "day")
+
+
+def test_a_wrong_command_line_is_answered_in_json(capsys):
+    with pytest.raises(SystemExit):
+        build_parser("visits").parse_args(["visits", "today", "--limit", "x", "--json"])
+    answer = json.loads(capsys.readouterr().out)
+    assert (answer["class"], answer["code"], answer["field"]) == ("invalid", "usage", "limit")
