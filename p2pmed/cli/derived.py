@@ -179,7 +179,8 @@ def values_of(
                 values[row["name"]] = _given(parsed, row)
     if act["writes"] and not only:
         values["wait_s"] = parsed.wait
-    values |= {"once_key": key} if (key := getattr(parsed, "once", None)) else {}
+    if not only and (key := getattr(parsed, "once", None)):
+        values["once_key"] = key
     return values
 
 

@@ -133,7 +133,7 @@ async def ask(
                 if "progress" in line:
                     report(line["progress"])
                 elif "result" in line:
-                    return dict(line["result"])
+                    return dict(line["result"] or {})
                 else:
                     patients = [bytes.fromhex(each) for each in line.get("patients", ())]
                     parts = line.get("parts") or (line["error"], line.get("hint", ""))
