@@ -19,6 +19,12 @@ ILLS = {
 }
 
 
+async def shown(browser: Any, text: str) -> None:
+    async with asyncio.timeout(30):
+        while text not in await browser.run("return document.body.innerText"):
+            await asyncio.sleep(0.05)
+
+
 async def test_a_misspelt_illness_is_recorded_with_its_code(
     clinic: Any, browser: Any, tmp_path: Path
 ) -> None:
@@ -32,20 +38,20 @@ async def test_a_misspelt_illness_is_recorded_with_its_code(
     await signed_in(browser, clinic, LAPTOP, "/find")
     await browser.enter("#who", "Wang Mei")
     await browser.press("a[href$='/visit']")
-    await browser.type("[name=diagnosis]", "colera")
-    script = "return [...document.querySelectorAll('#illnesses [data-code]')].map(e => e.value)"
-    for _ in range(100):
-        if offered := await browser.run(script):
-            break
-        await asyncio.sleep(0.05)
-    assert offered == ["Cholera (A00)"]
-    await browser.run("document.querySelector('[name=diagnosis]').value = ''")
-    await browser.type("[name=diagnosis]", offered[0])
+    await browser.type("[name=diagnosis]", "cholrea")
+    await shown(browser, "Cholera (A00)")  # of the loaded code system
+    await browser.run("document.querySelector('.counts [value=cholera]').click()")
+    await shown(browser, "Counts as: Cholera")
+    await browser.run(
+        "const sure = document.querySelector('.counts select'); sure.value = 'suspected';"
+        "sure.dispatchEvent(new Event('change', {bubbles: true}))"
+    )
+    await shown(browser, "Counts as: Cholera, suspected")
     await browser.press("form .go")
     found = [json.loads(each.resource) for each in await node.timelines.of(patient)]
     (code,) = [each["code"] for each in found if each["resourceType"] == "Condition"]
-    assert code["text"] == "Cholera"
-    assert code["coding"][0]["code"] == "A00"
+    assert code["text"] == "cholrea"
+    assert code["coding"][0]["code"] == "A00.9"
 
 
 async def test_without_a_code_system_nothing_is_offered(clinic: Any) -> None:

@@ -14,10 +14,12 @@ from p2pmed.medical.catalogue.choices import meaning_of, picked, typed
 from p2pmed.medical.catalogue.lookup import spelled as folded
 from p2pmed.medical.catalogue.waiting import coded
 from p2pmed.medical.fhir.json import parse, spelled
+from p2pmed.medical.fhir.resources import read_resource
 from p2pmed.medical.oversight.reports import reading, words
 from p2pmed.medical.oversight.reports.answers import Coded, ToBeCoded, Uncoded
 from p2pmed.medical.oversight.reports.facts import FACTS
 from p2pmed.medical.record.access.writing import Together
+from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.sentences import say
 from p2pmed.values import asdict
 
@@ -130,6 +132,9 @@ class Coding:
         first, *more = coded(
             node.codes.catalogue(), parse(source, "record"), kind, text, rows, sure
         )
+        category = read_resource(spelled(first)).category
+        if category in SENSITIVE and not node.closing.is_closed(record):
+            await node.closing.close(patient, record, category=category)  # the words tell it too
         written.add(spelled(first), instead=record, reason="coded")
         for each in more:
             written.add(spelled(each), about=record)
