@@ -6,7 +6,9 @@ import time
 from random import Random
 from typing import Final
 
+from p2pmed.bench.machine import Machine
 from p2pmed.bench.results import Result, median_of
+from p2pmed.bench.size import Size
 from p2pmed.medical.catalogue import PROBLEMS, Row, starter
 from p2pmed.medical.catalogue.choices import meaning_of
 from p2pmed.medical.catalogue.rows import LANGUAGES, row_of
@@ -20,10 +22,10 @@ TYPED: Final = (
 )
 
 
-def catalogue_bench(count: int = ROWS) -> list[Result]:
+async def catalogue_bench(machine: Machine, size: Size) -> list[Result]:
     """Each made-up row joins two starter rows' names and a word of its own, in five languages."""
     dice, known, rows = Random(1), starter().of(*PROBLEMS), list[Row]()
-    for number in range(count - len(starter().rows)):
+    for number in range(ROWS - len(starter().rows)):
         (one, other), own = dice.sample(known, 2), "".join(dice.choices("aeioubcdlmnprst", k=8))
         names = {each: f"{one.name(each)} {own} {other.name(each)}" for each in LANGUAGES}
         rows.append(row_of({"id": f"row-{number}", "kind": "illness", **names}))
@@ -35,6 +37,6 @@ def catalogue_bench(count: int = ROWS) -> list[Result]:
         start = time.process_time()
         meaning_of(catalogue, "diagnosis", text)
         times.append((time.process_time() - start) * 1_000)
-    details = {"rows": count, "median_ms": round(median_of(times), 1), "build_s": round(built, 1)}
+    details = {"rows": ROWS, "median_ms": round(median_of(times), 1), "build_s": round(built, 1)}
     name = "catalogue: the slowest suggestion"
     return [Result(name=name, value=max(times), unit="ms", goal="<= 50 ms", details=details)]

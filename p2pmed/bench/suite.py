@@ -7,6 +7,7 @@ from collections.abc import Callable, Coroutine, Iterable, Mapping
 from pathlib import Path
 from typing import Any, Final, TypeAlias
 
+from p2pmed.bench.catalogue import catalogue_bench
 from p2pmed.bench.claims import claims_bench
 from p2pmed.bench.consensus import consensus_bench
 from p2pmed.bench.county import county_bench
@@ -45,6 +46,7 @@ BENCHES: Final[Mapping[str, Bench]] = {
     "idle": idle_bench,
     "records": records_bench,
     "supply": supply_bench,
+    "catalogue": catalogue_bench,
     "fraud": fraud_bench,
     "claims": claims_bench,
     "life": life_bench,

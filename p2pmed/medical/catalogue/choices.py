@@ -8,9 +8,10 @@ from typing import Final
 
 from p2pmed.errors import Invalid, NotFound
 from p2pmed.medical.catalogue.diagnoses import Certainty, Diagnosis, typed_diagnosis
-from p2pmed.medical.catalogue.lookup import Catalogue, spelled
+from p2pmed.medical.catalogue.lookup import Catalogue
 from p2pmed.medical.catalogue.results import TESTS, Result, typed_result, unit_of
 from p2pmed.medical.catalogue.rows import PROBLEMS, Row
+from p2pmed.medical.catalogue.spelling import spelled
 from p2pmed.sentences import say
 from p2pmed.values import Discreet, replace
 

@@ -8,8 +8,9 @@ from enum import StrEnum
 from functools import cache
 from typing import Any, Final
 
-from p2pmed.medical.catalogue.lookup import Catalogue, spelled, standard_codes, starter, words_of
+from p2pmed.medical.catalogue.lookup import Catalogue, standard_codes, starter, words_of
 from p2pmed.medical.catalogue.rows import ICD_CODE, PROBLEMS, Row, system_of
+from p2pmed.medical.catalogue.spelling import spelled
 from p2pmed.medical.fhir.display.codes import codings_of
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.reading import own_codes

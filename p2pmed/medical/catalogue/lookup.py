@@ -12,10 +12,10 @@ from typing import Any, Final
 import msgspec
 
 from p2pmed.medical.catalogue.rows import LANGUAGES, OWN, Row, row_of, system_of
+from p2pmed.medical.catalogue.spelling import spelled
 from p2pmed.medical.catalogue.suggestions import Index
 from p2pmed.medical.fhir.display.codes import codings_of, concept_text
 from p2pmed.medical.fhir.display.parts import plain
-from p2pmed.medical.record.names import NAME_CHARS_MAX, folded
 from p2pmed.medical.record.typed_fields import ICD_10, LOINC, SNOMED_CT
 
 SOURCE: Final = "p2pmed's starter set, made by a model: own names with bare standard codes"
@@ -26,14 +26,6 @@ _SYSTEMS: Final = {
     SNOMED_CT: re.compile(r"^$|snomed|^sct$|113883\.6\.96$"),
 }
 """By address, by HL7 version 2's short name, or by OID."""
-_NO_MEANING: Final = re.compile(r"(?<=\w)-(?=\w)|[,،\u200b-\u200f]|[.。](?!\d)")
-
-
-def spelled(text: str) -> str:
-    """Without case, accents, width, commas and hyphens. Signs stay: ``HIV -`` is not ``HIV``."""
-    if len(text) > NAME_CHARS_MAX:
-        return text
-    return " ".join(_NO_MEANING.sub(" ", folded(text)).split())
 
 
 def _key(name: str) -> str:
@@ -128,7 +120,7 @@ class Catalogue:
 
     @cached_property
     def index(self) -> Index:
-        """Built at its first use, which takes a second or two for 20,000 rows."""
+        """Built at its first use, which takes some seconds for 20,000 rows."""
         return Index(self.rows.values())
 
 

@@ -8,8 +8,9 @@ from collections.abc import Mapping
 from decimal import Decimal
 from typing import Any, Final
 
-from p2pmed.medical.catalogue.lookup import Catalogue, spelled, standard_codes, words_of
+from p2pmed.medical.catalogue.lookup import Catalogue, standard_codes, words_of
 from p2pmed.medical.catalogue.rows import Row
+from p2pmed.medical.catalogue.spelling import spelled
 from p2pmed.medical.fhir.display.codes import codes_in
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.values import choice_text

@@ -12,7 +12,7 @@ import re
 from collections.abc import Iterable, Iterator
 from itertools import groupby
 from typing import Final
-from unicodedata import category
+from unicodedata import category, normalize
 
 from p2pmed.medical.record.names import folded, sounds
 from p2pmed.wire.text import is_word
@@ -27,6 +27,22 @@ _UNSPACED: Final = re.compile(
     "\U00020000-\U0003ffff]"
 )
 """Thai, Lao, Tibetan, Burmese, Khmer, Japanese and Chinese."""
+_MARKS: Final = re.compile("[\u0300-\u036f\u0640\u064b-\u065f\u0670\u200b-\u200f]")
+_NO_MEANING: Final = re.compile(r"(?<=\w)-(?=\w)|[,،]|[.。](?!\d)")
+_WORD: Final = re.compile(rf"{_UNSPACED.pattern}|(?:(?!{_UNSPACED.pattern})[^\W_])+")
+
+
+def spelled(text: str) -> str:
+    """Without case, accents, width, commas and hyphens. Signs stay: ``HIV -`` is not ``HIV``."""
+    if len(text) > CHARS_MAX:
+        return text
+    bare = _MARKS.sub("", normalize("NFKD", text).casefold()).replace("’", "'")
+    return " ".join(_NO_MEANING.sub(" ", bare).split())
+
+
+def words_in(text: str) -> tuple[str, ...]:
+    """Each word of ``spelled`` once. Faster than ``searchable``, whose results are stored."""
+    return tuple(dict.fromkeys(_WORD.findall(spelled(text[:CHARS_MAX]))))
 
 
 def _runs(text: str) -> Iterator[str]:

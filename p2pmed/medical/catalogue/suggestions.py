@@ -10,7 +10,7 @@ from math import log
 from typing import Final
 
 from p2pmed.medical.catalogue.rows import Row
-from p2pmed.medical.catalogue.spelling import KEYED_MIN, keys, may_be, searchable
+from p2pmed.medical.catalogue.spelling import KEYED_MIN, keys, may_be, words_in
 
 WORDS_MAX: Final = 16
 NAMES_MAX: Final = 400
@@ -27,7 +27,7 @@ class Index:
 
     def __init__(self, rows: Iterable[Row]) -> None:
         self._names = [
-            (tuple(dict.fromkeys(searchable(name).split())), row)
+            (words_in(name), row)
             for row in rows
             for name in (*row.every_name, row.code.replace(".", ""))
         ]
@@ -48,7 +48,7 @@ class Index:
 
     def find(self, text: str, kinds: Collection[str], count: int) -> list[Row]:
         """A name scores by how rare its typed words are, and by how much of it they make up."""
-        typed = list(dict.fromkeys(searchable(text).split()))[:WORDS_MAX]
+        typed = words_in(text)[:WORDS_MAX]
         fits: dict[str, float] = {}
         numbers: set[int] = set()
         for word in typed:

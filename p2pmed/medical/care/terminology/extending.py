@@ -15,9 +15,9 @@ from p2pmed.functions.table_files import LeftOut
 from p2pmed.medical.care.terminology import rules, words
 from p2pmed.medical.care.terminology.answers import CatalogueRows, PublishedRows
 from p2pmed.medical.catalogue import PROBLEMS, Catalogue, Row, starter, typed_diagnosis
-from p2pmed.medical.catalogue.lookup import spelled
 from p2pmed.medical.catalogue.results import TESTS
 from p2pmed.medical.catalogue.rows import RowKind, row_of, system_of
+from p2pmed.medical.catalogue.spelling import spelled
 from p2pmed.medical.record.typed_fields import ICD_10
 from p2pmed.sentences import say
 from p2pmed.wire import codec

@@ -11,8 +11,8 @@ from functools import lru_cache
 from typing import Final
 
 from p2pmed.medical.catalogue import Catalogue, Row
-from p2pmed.medical.catalogue.lookup import spelled
 from p2pmed.medical.catalogue.results import TESTS
+from p2pmed.medical.catalogue.spelling import spelled
 from p2pmed.medical.insurance.scheme.terms import Item, Product
 from p2pmed.wire.hashing import digest
 

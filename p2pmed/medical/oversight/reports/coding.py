@@ -11,7 +11,7 @@ from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import CARE
 from p2pmed.medical.catalogue import Certainty, Result
 from p2pmed.medical.catalogue.choices import meaning_of, picked, typed
-from p2pmed.medical.catalogue.lookup import spelled as folded
+from p2pmed.medical.catalogue.spelling import spelled as folded
 from p2pmed.medical.catalogue.waiting import coded
 from p2pmed.medical.fhir.json import parse, spelled
 from p2pmed.medical.fhir.resources import read_resource

@@ -18,7 +18,7 @@ from p2pmed.medical.care.vaccines.doses import TD
 from p2pmed.medical.care.vaccines.engine import Shot, Verdict, accepts, standings
 from p2pmed.medical.care.vaccines.schedule import Vaccine
 from p2pmed.medical.catalogue import Catalogue, Row, starter
-from p2pmed.medical.catalogue.lookup import spelled
+from p2pmed.medical.catalogue.spelling import spelled
 from p2pmed.medical.oversight.reports.definitions import WAITS, has_illness
 from p2pmed.medical.oversight.reports.facts import Fact, Person, born_on
 from p2pmed.medical.oversight.reports.periods import Period
