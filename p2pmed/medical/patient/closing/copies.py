@@ -94,6 +94,12 @@ def _phrases(members: Members) -> list[str]:
     return [each.rpartition(" (")[0] or each for each in texts if each]
 
 
+def visits_of(members: Members) -> set[str]:
+    """The references to the visit that an entry belongs to."""
+    named = [members.get("encounter"), members.get("context"), *objects(members.get("implicated"))]
+    return {plain(each.get("reference")) for each in objects(named)} - {""}
+
+
 def end_days(members: Members) -> list[int]:
     """The days on which an entry says that a pregnancy ended."""
     return [clue.day for clue in clues_in(b"", members) if clue.says is Says.ENDED and clue.day]

@@ -46,6 +46,7 @@ from p2pmed.medical.patient.closing.copies import (
     end_days,
     pregnancy_ended_by,
     sent_to,
+    visits_of,
     without_pregnancy,
 )
 from p2pmed.medical.patient.closing.findings import SOURCES, Arriving, derived_from
@@ -58,6 +59,7 @@ from p2pmed.medical.record.access.open_details import open_secrets
 from p2pmed.medical.record.access.opening import REFILED, parsed
 from p2pmed.medical.record.access.patient_keys import at_hand
 from p2pmed.medical.record.access.pieces import must_be_whole
+from p2pmed.medical.record.access.writing import TELLING
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.policy import SENSITIVE
@@ -503,10 +505,32 @@ class Closing:
             if steps:
                 found.setdefault(first.id if first else item.id, (item, steps))
         if to in SENSITIVE:
-            for item, steps in await self._of_pregnancy(items, raw, to):
+            ended = await self._of_pregnancy(items, raw, to)
+            for item, steps in (*ended, *await self._of_visit(items, raw, to)):
                 if item.id not in versions:
                     found.setdefault(item.id, (item, steps))
         return list(found.values())
+
+    async def _of_visit(
+        self, items: list[TimelineItem], raw: bytes, to: Category
+    ) -> list[tuple[TimelineItem, Steps]]:
+        """The open note and medicines of the visit at which ``raw`` was diagnosed."""
+        members = await parsed(raw)
+        visits = visits_of(members) if members.get("resourceType") == "Condition" else set()
+        return [
+            (e, [(e.resource, to)])
+            async for e in self._node.desk.paced(items if visits else (), 50)
+            if e.resource and e.kind in TELLING and not (e.superseded or e.retracted)
+            if visits & visits_of(await parsed(e.resource)) and not self.is_closed(e.id, e.patient)
+        ]
+
+    async def close_visits(self, patient: bytes, written: Iterable[Resource]) -> None:
+        """Close the notes and medicines of saved visits whose diagnosis has become restricted."""
+        for each in (e for e in written if e.category in SENSITIVE and e.type == "Condition"):
+            with self._node.reader.deciding():
+                items = await self._node.timelines.of(patient, person=True)
+            for item, steps in await self._of_visit(items, each.raw, each.category):
+                await self._refile_copy(patient, item, steps)
 
     async def close_pregnancies(
         self, patient: bytes, written: Iterable[Resource], *, only_recent: bool = False

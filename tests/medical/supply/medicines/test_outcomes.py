@@ -210,3 +210,12 @@ async def test_chest_pain_as_the_reason_counts_beside_a_high_pressure(adult: Any
     node, patient = adult
     saved = await node.visits.record(patient, reasons=("胸痛",), upper="190", lower="115")
     assert saved.danger.level == "first"
+
+
+async def test_a_diagnosis_that_is_closed_later_takes_its_visit_along(adult: Any) -> None:
+    """And no other visit."""
+    node, patient = adult
+    await node.visits.record(patient, diagnoses=("Gout",), note="sore", gives=("Zinc 20 mg",))
+    await node.visits.record(patient, note="well")
+    [gout] = [e for e in await node.patients.timeline(patient) if e.kind == "Condition"]
+    assert (await node.closing.close(patient, gout.id)).copies == 2
