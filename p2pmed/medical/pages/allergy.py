@@ -126,6 +126,7 @@ async def _form(
         person=await site.person(request, strip=True),
         typed=typed,
         fault=fault,
+        says_more=bool(named),  # than a known name: the rest must not get lost
         names=sorted(row.name(language) for row in every.rows.values()),
         choices={row.id: row.name(language) for row in (*named, *loose)} if choose else None,
     )

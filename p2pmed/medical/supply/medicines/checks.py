@@ -67,6 +67,8 @@ class Order(Discreet, kw_only=True):
     """It is taken on several days of a week."""
     is_unread: bool = False
     """A dose was typed, and it is no number beside the medicine's unit."""
+    is_last: bool = True
+    """Of medicines that are given together; each is compared with those before it."""
     is_new: bool = True
     """A new treatment; else more of what the patient takes is no surprise."""
     is_direct: bool = False
@@ -181,6 +183,7 @@ def _of_medicine(
     strange = [e.words[0] for e, _ in others if not is_resolved(e.words[0], e.substances, tables)]
     gaps = [f"interactions with {', '.join(strange)[:120]}: in no table here"] if strange else []
     takes = _codes(e for _, same in others for e in same) or say("no other medicine is recorded")
+    takes = takes if order.is_last else say("see the next medicine")
     clashes = [each for _, same in others for each in _together(own, same)]
     # No table lists the harmless pairs, so one that it lacks is unknown.
     unlisted = _codes(
@@ -193,9 +196,14 @@ def _of_medicine(
     most = _most([row for each in own for row in each.doses if _fits(row, known)], known)
     return {
         "the same medicine twice": _Look(
-            [*_doubled(order, own, others)], gaps, takes, say("one medicine of a class")
+            [*_doubled(order, own, others)],
+            gaps,
+            takes,
+            say("one medicine of a class") if order.is_last else "",
         ),
-        "interactions": _Look(clashes, gaps + no_rule, takes, say("it is taken alone")),
+        "interactions": _Look(
+            clashes, gaps + no_rule, takes, say("it is taken alone") if order.is_last else ""
+        ),
         "age": _too_young(own, known),
         "dose": _Look(
             [*dose, *_slips(order, own)],

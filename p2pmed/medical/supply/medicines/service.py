@@ -440,6 +440,7 @@ class Medicines:
         known, found = await self._known(patient, day, extra, opened), list[Judged]()
         for wish in wishes:
             one, order = self._planned(wish)
+            order = replace(order, is_last=wish is wishes[-1])
             lots, of_lots, gaps = self.lots_for(one, day, source)
             more = [*of_lots, *_of_parts(one), *self._of_clock(day)]
             whole, shared = self._checked(order, known, more, gaps)

@@ -124,6 +124,11 @@ def test_every_shipped_medicine_and_allergen_is_resolved() -> None:
             assert outcomes(gate("Oxytocin", allergy(name)))["allergies"] == expected, name
 
 
+def test_the_first_of_two_medicines_is_not_taken_alone() -> None:
+    """The pair is compared at the second."""
+    assert outcomes(gate("Warfarin", is_last=False))["interactions"] == "unknown"
+
+
 def test_closed_records_leave_something_to_ask_about() -> None:
     """They may hold a medicine or an illness."""
     checked = gate("Ibuprofen", *WELL, closed=True)
