@@ -60,7 +60,7 @@ gc.set_threshold(GARBAGE_AFTER)  # as in `p2pmed run`
 
 # A home is flushed to the disk thirty times until it runs. Nobody pulls the plug on these.
 MEMORY, MEMORY_MIN = Path("/dev/shm"), 4 * 1024**3
-if "TMPDIR" not in os.environ and MEMORY.is_dir():
+if sys.platform == "linux" and "TMPDIR" not in os.environ and MEMORY.is_dir():
     room = os.statvfs(MEMORY)
     if room.f_bavail * room.f_frsize >= MEMORY_MIN and not room.f_flag & os.ST_NOEXEC:
         tempfile.tempdir = os.environ["TMPDIR"] = str(MEMORY)
@@ -99,6 +99,11 @@ def pytest_make_collect_report():
     report = yield
     _fail_for_a_missing_tool(report)
     return report
+
+
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    if sys.platform != "linux" and (mark := item.get_closest_marker("linux")):
+        pytest.skip(f"Linux only: {mark.args[0]}")
 
 
 def pytest_collection_finish() -> None:

@@ -1,7 +1,8 @@
 """A folder from which p2pmed installs without internet and without a compiler.
 
-``python tools/make_stick.py FOLDER``: p2pmed and every package that it needs, for x86-64 and ARM
-and each Python that it supports, and ``install.sh``. Run it where there is internet.
+``python tools/make_stick.py FOLDER``: p2pmed and every package that it needs, for Linux (x86-64
+and ARM) and Windows and each Python that it supports, and the installers of ``tools/stick``.
+Run it where there is internet.
 """
 
 from __future__ import annotations
@@ -13,6 +14,7 @@ import sys
 import tempfile
 from collections.abc import Sequence
 from email import message_from_bytes
+from itertools import product
 from pathlib import Path
 from zipfile import ZipFile
 
@@ -23,27 +25,16 @@ from pip._vendor.packaging.utils import canonicalize_name, parse_wheel_filename
 ROOT = Path(__file__).parents[1]
 VERSION = ROOT / "p2pmed" / "_version.py"
 PYTHONS = ("3.11", "3.12", "3.13", "3.14")
-MACHINES = ("x86_64", "aarch64")
+MACHINES = {"x86_64": "linux-x86_64", "aarch64": "linux-aarch64", "windows": "win-amd64"}
+WINDOWS = {
+    "platform_machine": "AMD64",
+    "platform_system": "Windows",
+    "sys_platform": "win32",
+    "os_name": "nt",
+}
 EXTRAS = ("erasure", "index")
 GLIBC = ("2_28", "2_17")
 """Linux of 2018 and later."""
-
-INSTALL = """#!/bin/sh
-# Install p2pmed from this folder: sh install.sh [WHERE]   (default: ~/p2pmed)
-# Needs Python 3.11 or later. Nothing is fetched, and nothing but WHERE is written.
-set -eu
-here=$(CDPATH= cd "$(dirname "$0")" && pwd)
-where=${1:-"$HOME/p2pmed"}
-for python in python3.14 python3.13 python3.12 python3.11 python3 ""; do
-  [ -n "$python" ] || { echo "Python 3.11 or later is needed" >&2; exit 1; }
-  "$python" -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2>/dev/null && break
-done
-"$python" -m venv --without-pip "$where"
-PYTHONPATH=$(echo "$here"/packages/pip-*.whl) "$where/bin/python" -m pip install \\
-  --no-index --find-links "$here/packages" --upgrade --quiet 'p2pmed[clinic]'
-echo "installed: $where/bin/p2pmed"
-echo "to type only p2pmed: export PATH=\\"$where/bin:\\$PATH\\""
-"""
 
 
 def main() -> None:
@@ -55,7 +46,13 @@ def main() -> None:
     parser.add_argument(
         "--extra", action="append", choices=EXTRAS, default=[], help="for nodes that have it"
     )
+    parser.add_argument(
+        "--windows-python", type=Path, metavar="FOLDER", help="for Windows laptops that have none"
+    )
     asked = parser.parse_args()
+    if asked.windows_python and not (asked.windows_python / "Lib" / "venv").is_dir():
+        parser.error(f"{asked.windows_python} is not a whole Python for Windows")
+    targets = list(product(asked.python or PYTHONS, asked.machine or MACHINES))
     packages = asked.folder / "packages"
     with tempfile.TemporaryDirectory() as scratch:
         made = Path(scratch)
@@ -65,37 +62,46 @@ def main() -> None:
             VERSION.write_bytes(before)
         (wheel,) = made.glob("p2pmed-*.whl")
         run("download", "--no-deps", "--dest", scratch, "pip")
-        for python in asked.python or PYTHONS:
-            for machine in asked.machine or MACHINES:
-                print(f"packages for Python {python} on {machine}", flush=True)
-                fetch(wheel, made, python, machine, ["clinic", *asked.extra])
+        for python, machine in targets:
+            print(f"packages for Python {python} on {machine}", flush=True)
+            fetch(wheel, made, python, machine, ["clinic", *asked.extra])
         shutil.rmtree(packages, ignore_errors=True)
         packages.mkdir(parents=True)
         for file in made.glob("*.whl"):
             shutil.copy(file, packages)
-    (asked.folder / "install.sh").write_text(INSTALL, encoding="utf-8")
-    size = sum(file.stat().st_size for file in packages.iterdir()) // 2**20
-    print(f"{asked.folder}: {size} MiB; there, say: sh install.sh")
+    for file in (ROOT / "tools" / "stick").glob("install.*"):
+        ending = "\r\n" if file.suffix == ".cmd" else "\n"
+        (asked.folder / file.name).write_text(file.read_text("ascii"), "ascii", newline=ending)
+    named = (f"Python {python} on {MACHINES[machine]}\n" for python, machine in targets)
+    (asked.folder / "targets.txt").write_text("".join(named), "ascii")
+    if asked.windows_python:
+        unused = shutil.ignore_patterns("__pycache__", "site-packages", "include", "*.pdb", "*.lib")
+        shutil.rmtree(asked.folder / "python", ignore_errors=True)
+        shutil.copytree(asked.windows_python, asked.folder / "python", ignore=unused)
+    size = sum(file.stat().st_size for file in asked.folder.rglob("*")) // 2**20
+    print(f"{asked.folder}: {size} MiB; there, run `sh install.sh`, or install.cmd on Windows")
 
 
 def fetch(wheel: Path, into: Path, python: str, machine: str, extras: Sequence[str]) -> None:
     """Every package that ``wheel`` needs on that target, as ready wheels.
 
-    pip judges markers by the Python that runs it, so what it left out is asked for by name.
+    pip judges markers by the Python that runs it, so they are judged here, level by level.
     """
     platforms = [f"--platform=manylinux_{glibc}_{machine}" for glibc in GLIBC]
     platforms.append(f"--platform=manylinux2014_{machine}")
+    if machine == "windows":
+        platforms = ["--platform=win_amd64"]
     wanted, more = f"[{','.join(extras)}]", set[str]()
     with tempfile.TemporaryDirectory() as scratch:
         words = ["--only-binary=:all:", f"--python-version={python}", f"--dest={scratch}"]
-        while True:
-            run("download", *words, *platforms, f"{wheel}{wanted}", *sorted(more))
-            lacks = missing(Path(scratch), f"p2pmed{wanted}", python, machine)
-            if not lacks:
-                break
+        shutil.copy(wheel, scratch)
+        while lacks := missing(Path(scratch), f"p2pmed{wanted}", python, machine):
             if lacks <= more:
                 sys.exit(f"no packages for Python {python} on {machine}: {', '.join(lacks)}")
             more |= lacks
+            names = {canonicalize_name(Requirement(each).name) for each in lacks}
+            bounds = (each for each in more if canonicalize_name(Requirement(each).name) in names)
+            run("download", "--no-deps", *words, *platforms, *sorted(bounds))
         shutil.copytree(scratch, into, dirs_exist_ok=True)
 
 
@@ -111,7 +117,7 @@ def missing(folder: Path, wanted: str, python: str, machine: str) -> set[str]:
         "platform_system": "Linux",
         "sys_platform": "linux",
         "os_name": "posix",
-    }
+    } | (WINDOWS if machine == "windows" else {})
     wheels = sorted((*parse_wheel_filename(path.name)[:2], path) for path in folder.glob("*.whl"))
     waiting, seen, lacks = [Requirement(wanted)], set[str](), set[str]()
     while waiting:

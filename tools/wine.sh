@@ -9,6 +9,7 @@
 #   FOLDER/windows             that Python alone, as a laptop would have it
 #
 # The system is Chinese (code page 936). Linux's / is Z:. WINEPREFIX names another "laptop".
+# E: and F: are removable drives: links in the prefix's dosdevices, which you may take away.
 # Wine's server makes the sockets, so use one prefix in one network namespace at a time.
 set -eu
 mkdir -p "${1:?name a folder}"
@@ -23,7 +24,13 @@ export WINEPREFIX="${WINEPREFIX:-$here/prefix}" WINEDEBUG="${WINEDEBUG:--all}"
 export LOCPATH="$here/locales" LC_ALL=zh_CN.UTF-8
 export WINEDLLOVERRIDES="ucrtbase=n,b;mscoree,mshtml,winemenubuilder.exe,winedbg.exe="
 unset DISPLAY TMPDIR PYTHONDONTWRITEBYTECODE
-[ -d "$WINEPREFIX" ] || /usr/lib/wine/wine64 winecfg -v win10 </dev/null >/dev/null 2>&1
+if [ ! -d "$WINEPREFIX" ]; then
+  /usr/lib/wine/wine64 regedit /s "Z:$here/laptop.reg"
+  for drive in e f; do
+    mkdir "$WINEPREFIX/usb_$drive" && ln -sfn "../usb_$drive" "$WINEPREFIX/dosdevices/$drive:"
+  done
+  /usr/lib/wine/wineserver64 -w  # drives get their types at its next start
+fi </dev/null >/dev/null 2>&1
 exec /usr/lib/wine/wine64 "$@"
 END
 cat > python <<'END'
@@ -31,6 +38,16 @@ cat > python <<'END'
 here=$(cd "$(dirname "$0")" && pwd)
 export PYTHONUSERBASE="Z:$here/user" PYTHONPYCACHEPREFIX="Z:$here/compiled"
 exec "$here/wine" "$here/windows/python.exe" "$@"
+END
+cat > laptop.reg <<'END'
+REGEDIT4
+
+[HKEY_CURRENT_USER\Software\Wine]
+"Version"="win10"
+
+[HKEY_LOCAL_MACHINE\Software\Wine\Drives]
+"e:"="floppy"
+"f:"="floppy"
 END
 chmod +x wine python
 mkdir -p locales "$packages"
@@ -43,6 +60,7 @@ if [ ! -e windows/bcryptprimitives.dll ]; then
   rm -rf windows/lib windows/bin  # laid out for Linux; "lib" would hide "Lib"
   find windows -name '*.pdb' -delete
   rm -f windows/DLLs/_wmi.pyd  # Wine 8 crashes in it; Python does without
+  echo 'import _winapi; del _winapi.CopyFile2' >windows/Lib/sitecustomize.py  # and lacks this
   # Wine 8 lacks ProcessPrng, which wheels made with Rust ask for: pass it on to RtlGenRandom.
   printf 'LIBRARY bcryptprimitives.dll\nEXPORTS\nProcessPrng = advapi32.SystemFunction036\n' >prng.def
   x86_64-w64-mingw32-as -o prng.o </dev/null

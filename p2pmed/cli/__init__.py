@@ -187,6 +187,10 @@ def _brings_functions(folder: str) -> bool:
 
 def main(arguments: Sequence[str] | None = None) -> int:
     """Run one command; its exit status."""
+    if sys.platform == "win32" and arguments is None:
+        from p2pmed.system.launcher import follow_link
+
+        follow_link()
     take_every_character()
     gc.set_threshold(OBJECTS_NEW, *gc.get_threshold()[1:])
     words = list(sys.argv[1:] if arguments is None else arguments)

@@ -9,6 +9,7 @@ name with an ending, but for the places where sticks are mounted.
 from __future__ import annotations
 
 import argparse
+import os
 import time
 from collections.abc import Callable
 from pathlib import Path
@@ -35,7 +36,7 @@ def destination(parsed: argparse.Namespace, suffix: str) -> tuple[Path, bool]:
     from p2pmed.system.drives import share_a_disk
 
     home, path = home_of(parsed), Path(parsed.file)
-    folder = path if path.is_dir() or parsed.file.endswith("/") else path.parent
+    folder = path if path.is_dir() or parsed.file.endswith(("/", os.sep)) else path.parent
     if not folder.is_dir():
         raise ConfigError(say("no folder {0}", folder), hint=_look(folder))
     file = place_of(home, path, time.time_ns() // 1_000_000, suffix=suffix).absolute()
@@ -64,4 +65,6 @@ def _refuse_unasked(home: Path, path: Path, folder: Path) -> None:
 def _look(path: Path) -> str:
     if any(path.absolute().is_relative_to(place) for place in STICKS):
         return "plug the stick in, open it once, and see with `df -h` where it is"
+    if not os.path.exists(path.absolute().anchor):
+        return "plug the drive in, and look up its letter in Explorer"
     return "make it first, or name another"

@@ -42,6 +42,8 @@ from p2pmed.cli.session import (
 from p2pmed.errors import P2pmedError, counted
 from p2pmed.functions.columns import finding_lines, size_text, utc_text
 from p2pmed.storage.files import GATEWAY, NO_MEDICINE, open_passphrase
+from p2pmed.system import advice
+from p2pmed.system.files import is_private
 
 COUNTY_TABLES: Final = {
     "vaccines": ("vaccination schedule", "p2pmed vaccines schedule FILE"),
@@ -102,9 +104,8 @@ def _home(patient: Patient) -> Iterator[Line]:
 
     patient.running = is_running(patient.home)
     patient.config = read_config(read_home(patient.home, HomeFile.CONFIG))
-    mode = patient.home.stat().st_mode & 0o077
-    if mode:
-        yield Line("home", WARN, "others on this machine may look into it", "chmod 700 its folder")
+    if not is_private(patient.home):
+        yield Line("home", WARN, "others on this machine may look into it", advice.MAKE_PRIVATE)
     elif not os.access(patient.home, os.W_OK):
         yield Line("home", FAIL, "it cannot be written", "check its owner, and how it is mounted")
     else:
@@ -251,7 +252,7 @@ def _memory(patient: Patient) -> Iterator[Line]:
     if session.get("memory_locked"):
         yield Line("memory", OK, "the keys of open records are kept out of swap")
     else:
-        do = "encrypt the swap, or let the node lock 512 MiB: `ulimit -l`, LimitMEMLOCK in systemd"
+        do = advice.ENCRYPT_SWAP
         yield Line("memory", WARN, "the keys of open records may be written to swap", do)
 
 
@@ -284,6 +285,15 @@ def _port(patient: Patient) -> Iterator[Line]:
         yield Line("port", OK, f"{port} is free")
 
 
+def _firewall(patient: Patient) -> Iterator[Line]:
+    from p2pmed.system.firewall import missing_rules
+
+    if not patient.config.loopback and (missing := missing_rules(patient.config.port)):
+        says = "Windows Firewall has no rule for this node, and may keep neighbours out"
+        do = f"{advice.BY_HAND}: {' & '.join(map(' '.join, missing))}"
+        yield Line("firewall", WARN, says, do)
+
+
 CHECKS: Final[tuple[Callable[[Patient], Iterator[Line]], ...]] = (
     _home,
     _keystore,
@@ -296,6 +306,7 @@ CHECKS: Final[tuple[Callable[[Patient], Iterator[Line]], ...]] = (
     _memory,
     _addresses,
     _port,
+    _firewall,
     check_multicast,
     check_peers,
 )

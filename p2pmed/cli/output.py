@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import codecs
 import io
+import os
 import re
 import sys
 from contextlib import suppress
@@ -41,7 +42,9 @@ def _escape(error: UnicodeError) -> tuple[str, int]:
 def take_every_character() -> None:
     """Let no character of an answer end the program."""
     codecs.register_error(HANDLER, _escape)
+    # Windows would write to files and pipes in its code page, which has few characters.
+    utf_8 = sys.platform == "win32" and "PYTHONIOENCODING" not in os.environ
     for stream in (sys.stdout, sys.stderr):
         if isinstance(stream, io.TextIOWrapper):
             with suppress(OSError):  # one that was exchanged beneath Python: it is set all the same
-                stream.reconfigure(errors=HANDLER)
+                stream.reconfigure(encoding="utf-8" if utf_8 else None, errors=HANDLER)

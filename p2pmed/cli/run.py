@@ -6,7 +6,6 @@ import argparse
 import gc
 import json
 import logging
-import os
 import sys
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
 from contextlib import AsyncExitStack, asynccontextmanager
@@ -203,6 +202,7 @@ def run_other_program(parsed: argparse.Namespace) -> int | None:
     import p2pmed
     from p2pmed.node.home.updates.installing import installation
     from p2pmed.node.home.updates.trial import Standing, end_trial, read_trial, run_trial
+    from p2pmed.system.processes import become
 
     trial = read_trial(home)
     if trial is None or trial.standing is Standing.FAILED:
@@ -219,7 +219,7 @@ def run_other_program(parsed: argparse.Namespace) -> int | None:
         return None
     program = place.program(trial.version)
     if trial.standing is Standing.RUNS:
-        os.execv(program, [str(program), *sys.argv[1:]])  # noqa: S606 (no shell is wanted)
+        become([str(program), *sys.argv[1:]])
     parsed.known = asyncio.run(start_passphrase(parsed))
     status = run_trial(home, program, _words(parsed), parsed.known)
     if status is None:
@@ -231,11 +231,10 @@ def run_other_program(parsed: argparse.Namespace) -> int | None:
 def start_again(parsed: argparse.Namespace, passphrase: str) -> None:
     """Become a new process of the program that is installed; it does not return."""
     from p2pmed.node.home.updates.installing import installation
-    from p2pmed.node.home.updates.trial import handed_over
+    from p2pmed.system.processes import PASSPHRASE_ON_INPUT, become
 
     program = str(installation().launcher)
-    secret = ["--passphrase-file", f"/dev/fd/{handed_over(passphrase)}"]
-    os.execv(program, [program, "run", *_words(parsed), *secret])  # noqa: S606 (no shell is wanted)
+    become([program, "run", *_words(parsed), *PASSPHRASE_ON_INPUT], given=passphrase)
 
 
 def _words(parsed: argparse.Namespace) -> list[str]:

@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from p2pmed.cli.session import add_flag, add_home, command, group, home_of, passphrase_of, show
+from p2pmed.system import advice
 
 
 def add(commands: Any) -> None:
@@ -20,7 +21,7 @@ def add(commands: Any) -> None:
 
 
 def _install(parsed: argparse.Namespace) -> int:
-    """Start the node with the machine, and again when it fails (systemd; with sudo)."""
+    """Start the node with the machine, and again when it fails (on Linux, with sudo)."""
     from p2pmed.node.home.service import install
     from p2pmed.node.home.setup import load_keys
     from p2pmed.values import asdict
@@ -35,7 +36,7 @@ def _install(parsed: argparse.Namespace) -> int:
 
 def _installed(answer: Mapping[str, Any]) -> list[str]:
     name = answer["service"]
-    lines = [f"{name} starts with this machine", f"its log: journalctl -u {name}"]
+    lines = [f"{name} {advice.SERVICE_STARTS}", f"its log: {answer['log']}"]
     if not answer["kept"]:
         lines.append("after each start it waits for its passphrase: `p2pmed unlock`")
     elif answer["tpm"]:
@@ -47,7 +48,7 @@ def _installed(answer: Mapping[str, Any]) -> list[str]:
         ]
     if answer["firewall"]:
         lines.append(f"{answer['firewall']} lets neighbours in")
-    return [*lines, *(f"to do by hand: {each}" for each in answer["to_do"])]
+    return [*lines, *(f"{advice.BY_HAND}: {each}" for each in answer["to_do"])]
 
 
 def _remove(parsed: argparse.Namespace) -> int:

@@ -14,6 +14,7 @@ from p2pmed.cli.derived import add_function, ask_act, run_act, show_act
 from p2pmed.cli.session import add_home, command, home_of, passphrase_of, read_secret, show
 from p2pmed.cli.table import read_table
 from p2pmed.errors import ConfigError
+from p2pmed.system import advice
 
 
 def add(commands: Any) -> None:
@@ -65,7 +66,7 @@ def _passwd(parsed: argparse.Namespace) -> int:
     if not parsed.start:
         print("the node starts with the home's own passphrase as before; --start changes that")
     elif keeps_passphrase(home_of(parsed)):
-        print("let the service know the new one: `sudo p2pmed service install`, as before")
+        print(f"let the service know the new one: `{advice.SERVICE_INSTALL}`, as before")
     return status
 
 

@@ -66,6 +66,9 @@ async def _in_the_browser(parsed: argparse.Namespace) -> str:
         if await is_served(home):
             port = (await served_by(home)).get("web")
             address = f"http://127.0.0.1:{port}/"
+            if port and not parsed.no_browser and _open_browser(address, LEAD_S):
+                print(json.dumps({"open": address}) if parsed.json else f"open {address}")
+                return ""
             hint = say("its pages are usually at {0}", address) if port else ""
             raise InUse("this node runs already", hint=hint)
     shield()
@@ -91,10 +94,14 @@ async def _in_the_browser(parsed: argparse.Namespace) -> str:
         return await run.serve(parsed, lead)
 
 
-def _open_browser(address: str) -> None:
+def _open_browser(address: str, wait_s: float = 0) -> bool:
     """Only on a desktop: a text browser would take the terminal."""
     import webbrowser
     from threading import Thread
 
     if sys.platform != "linux" or os.environ.get("DISPLAY") or os.environ.get("WAYLAND_DISPLAY"):
-        Thread(target=webbrowser.open, args=(address,), daemon=True).start()
+        opening = Thread(target=webbrowser.open, args=(address,), daemon=True)
+        opening.start()
+        opening.join(wait_s)  # some browsers return only when they are closed
+        return True
+    return False

@@ -7,13 +7,14 @@ midnight. What the ledger itself compares are moments, in milliseconds since 197
 from __future__ import annotations
 
 from collections.abc import Iterator
-from datetime import UTC, date, datetime, timedelta
+from datetime import date, datetime, timedelta
 from typing import TYPE_CHECKING
 
 from p2pmed.errors import Invalid
 from p2pmed.functions.calendars import EPOCH, Calendar
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.sentences import error_text, say
+from p2pmed.system.local_time import local
 
 if TYPE_CHECKING:
     from p2pmed.functions.ports import Ledger
@@ -76,7 +77,7 @@ class ClinicDays:
     def clock_ms(self, day: int, minute: int) -> int:
         """When the clocks show it, also on a day on which they are changed."""
         begun = datetime.combine(EPOCH + timedelta(days=day), datetime.min.time())
-        return int((begun + timedelta(minutes=minute)).astimezone().timestamp() * 1_000)
+        return int(local(begun + timedelta(minutes=minute)).timestamp() * 1_000)
 
     def begun(self, moment_ms: int) -> int:
         """Which day begins then."""
@@ -86,4 +87,4 @@ class ClinicDays:
 
 
 def _date(moment_ms: int) -> date:
-    return datetime.fromtimestamp(moment_ms / 1_000, UTC).astimezone().date()
+    return local(moment_ms).date()

@@ -9,6 +9,7 @@ from typing import Any, Final
 from unicodedata import combining, east_asian_width
 
 from p2pmed.sentences import Row, Words, in_words, joined, say, say_code
+from p2pmed.system.local_time import local, utc_at
 
 DECIMALS: Final = {
     **dict.fromkeys(("BIF", "CLP", "DJF", "GNF", "ISK", "JPY", "KMF", "KRW"), 0),
@@ -163,7 +164,7 @@ def sex(person: Mapping[str, Any]) -> str:
 
 def is_dated_ahead(died: str | None) -> bool:
     """Whether a date of death is after tomorrow, which may be today where it was written."""
-    tomorrow = datetime.now(UTC).astimezone().date() + timedelta(days=1)
+    tomorrow = local(datetime.now(UTC)).date() + timedelta(days=1)
     return died is not None and died[:1].isdigit() and died > tomorrow.isoformat()
 
 
@@ -201,7 +202,7 @@ def when(wall_ms: int | None) -> str:
     if wall_ms is None:
         return "?"
     try:
-        return datetime.fromtimestamp(wall_ms / 1_000, UTC).astimezone().strftime("%Y-%m-%d %H:%M")
+        return local(wall_ms).strftime("%Y-%m-%d %H:%M")
     except (OverflowError, OSError, ValueError):
         return "?"
 
@@ -209,7 +210,7 @@ def when(wall_ms: int | None) -> str:
 def moment(text: str) -> str:
     """A moment in ISO 8601 by this machine's time zone, to the minute."""
     try:
-        return datetime.fromisoformat(text).astimezone().strftime("%Y-%m-%d %H:%M")
+        return local(datetime.fromisoformat(text)).strftime("%Y-%m-%d %H:%M")
     except (OverflowError, ValueError):
         return text
 
@@ -217,7 +218,7 @@ def moment(text: str) -> str:
 def moment_text(moment_ms: int) -> str:
     """ISO 8601 in UTC; a moment outside the calendar is shown as its number."""
     try:
-        return datetime.fromtimestamp(moment_ms / 1_000, UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
+        return utc_at(moment_ms).strftime("%Y-%m-%dT%H:%M:%SZ")
     except (OverflowError, OSError, ValueError):
         return f"{moment_ms} ms"
 
@@ -225,7 +226,7 @@ def moment_text(moment_ms: int) -> str:
 def utc_text(moment_ms: int) -> str:
     """A moment in UTC for people, to the second; any number that a file may hold."""
     try:
-        return datetime.fromtimestamp(moment_ms / 1_000, UTC).strftime("%Y-%m-%d %H:%M:%S UTC")
+        return utc_at(moment_ms).strftime("%Y-%m-%d %H:%M:%S UTC")
     except (OverflowError, OSError, ValueError):
         return "at no time that a calendar knows"
 
@@ -248,7 +249,7 @@ def same_disk_lines(same: bool) -> list[str]:
 def day(text: str) -> str:
     """The date, by this machine's time zone, of a moment in ISO 8601."""
     try:
-        return datetime.fromisoformat(text).astimezone().strftime("%Y-%m-%d")
+        return local(datetime.fromisoformat(text)).strftime("%Y-%m-%d")
     except (OverflowError, ValueError):
         return text[:10]
 

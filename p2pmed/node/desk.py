@@ -50,6 +50,7 @@ from p2pmed.node.lookup import (
     open_person,
 )
 from p2pmed.sentences import say
+from p2pmed.storage.given import given_path
 from p2pmed.sync.attachments.engine import AttachmentEngine
 from p2pmed.sync.attachments.events import AttachmentEvent
 from p2pmed.sync.chains import Chains
@@ -502,7 +503,7 @@ class NodeDesk:
 
     async def file(self, path: str, limit: int) -> bytes:
         """Read a file on the node's machine, of at most ``limit`` bytes. Raises ``ConfigError``."""
-        return await asyncio.to_thread(_file, Path(path), limit)
+        return await asyncio.to_thread(_file, given_path(path), limit)
 
     @cached_property
     def library(self) -> Library:

@@ -13,8 +13,8 @@ import shutil
 import struct
 import sys
 import time
-from collections.abc import Callable
-from contextlib import suppress
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Final, TypeVar
 
@@ -146,7 +146,7 @@ def remove(path: Path) -> None:
 def when_free(call: Callable[..., T], *arguments: object) -> T:
     """Repeat ``call`` while Windows refuses it because a reader or virus scanner has the file."""
     for pause_s in BUSY_PAUSES_S:
-        with suppress(PermissionError):
+        with suppress(PermissionError, BlockingIOError):
             return call(*arguments)
         time.sleep(pause_s)
     return call(*arguments)
@@ -185,6 +185,14 @@ def lock(handle: int, *, shared: bool = False) -> None:
         windows.lock(handle, shared=shared)
     else:
         fcntl.flock(handle, (fcntl.LOCK_SH if shared else fcntl.LOCK_EX) | fcntl.LOCK_NB)
+
+
+@contextmanager
+def locked(path: Path) -> Iterator[None]:
+    """Lock a file for this block; it waits for whoever is only asking ``is_locked``."""
+    with path.open("rb") as file:
+        when_free(lock, file.fileno())
+        yield
 
 
 def is_locked(path: Path) -> bool:

@@ -8,8 +8,10 @@ from __future__ import annotations
 import os
 import shutil
 import subprocess
-from collections.abc import Sequence
+import sys
 from typing import Final
+
+from p2pmed.system.processes import run_each
 
 MDNS_PORT: Final = 5353
 WAIT_S: Final = 20
@@ -17,16 +19,36 @@ WAIT_S: Final = 20
 
 def open_firewall(port: int) -> tuple[str, list[str]]:
     """Let peers in; which firewall it was (empty: none is in use), and what could not be done."""
+    if sys.platform == "win32":
+        run_each(missing_rules(port))
+        left = [" ".join(words) for words in missing_rules(port)]
+        return "" if left else "Windows Firewall", left
     rules = ((port, "tcp"), (port, "udp"), (MDNS_PORT, "udp"))
     if "Status: active" in _said("ufw", "status"):
         commands = [("ufw", "allow", f"{number}/{kind}") for number, kind in rules]
-        return "ufw", _failed(commands)
+        return "ufw", run_each(commands)
     if _said("firewall-cmd", "--state").strip() == "running":
         commands = [
             ("firewall-cmd", "--permanent", f"--add-port={number}/{kind}") for number, kind in rules
         ]
-        return "firewalld", _failed([*commands, ("firewall-cmd", "--reload")])
+        return "firewalld", run_each([*commands, ("firewall-cmd", "--reload")])
     return "", []
+
+
+def missing_rules(port: int) -> list[tuple[str, ...]]:
+    """The commands that Windows' firewall still needs from an administrator; none elsewhere.
+
+    The rules hold for every profile, because Windows takes a new Wi-Fi for a public one.
+    """
+    missing: list[tuple[str, ...]] = []
+    if sys.platform == "win32" and port:
+        netsh = ("netsh", "advfirewall", "firewall")
+        for kind, ports in (("TCP", port), ("UDP", f"{port},{MDNS_PORT}")):
+            name = f"p2pmed-{kind}-{port}"  # all else that netsh prints is translated
+            if name not in _said(*netsh, "show", "rule", f"name={name}"):
+                rule = f"name={name} dir=in action=allow protocol={kind} localport={ports}"
+                missing.append((*netsh, "add", "rule", *rule.split()))
+    return missing
 
 
 def _said(program: str, *arguments: str) -> str:
@@ -44,13 +66,3 @@ def _said(program: str, *arguments: str) -> str:
         check=False,
     )
     return done.stdout if done.returncode == 0 else ""
-
-
-def _failed(commands: Sequence[tuple[str, ...]]) -> list[str]:
-    """The commands that did not work, as one would type them."""
-    failed = []
-    for words in commands:
-        done = subprocess.run(words, capture_output=True, timeout=WAIT_S, check=False)
-        if done.returncode:
-            failed.append(" ".join(words))
-    return failed

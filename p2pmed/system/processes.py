@@ -44,6 +44,12 @@ def start(
     return child
 
 
+def run_each(commands: Sequence[Sequence[str]], *, wait_s: float = 60) -> list[str]:
+    """Run the system's own commands; those that failed, as one would type them."""
+    done = (subprocess.run(e, capture_output=True, timeout=wait_s, check=False) for e in commands)
+    return [" ".join(each.args) for each in done if each.returncode]
+
+
 def become(words: Sequence[str], *, given: str | None = None) -> NoReturn:
     """Go on as another program. Windows cannot replace a process, so this one waits for it."""
     if sys.platform == "win32":

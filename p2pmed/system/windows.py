@@ -24,7 +24,7 @@ if sys.platform == "win32":
 
     MOVEFILE_REPLACE_EXISTING, MOVEFILE_WRITE_THROUGH = 0x1, 0x8
     LOCKFILE_FAIL_IMMEDIATELY, LOCKFILE_EXCLUSIVE_LOCK, ERROR_LOCK_VIOLATION = 0x1, 0x2, 33
-    DACL, PROTECTED_DACL, SE_FILE_OBJECT, SDDL_REVISION = 0x4, 0x8000_0000, 1, 1
+    DACL, PROTECTED_DACL, SDDL_REVISION = 0x4, 0x8000_0000, 1
     TOKEN_QUERY, TOKEN_USER = 0x8, 1
     DRIVE_REMOVABLE, DRIVE_FIXED, DRIVE_REMOTE = 2, 3, 4
     FILE_SHARE_READ_WRITE, IOCTL_STORAGE_GET_DEVICE_NUMBER = 0x3, 0x2D_1080
@@ -76,15 +76,12 @@ if sys.platform == "win32":
         return _text(as_text, found, SDDL_REVISION, DACL, after=(None,))
 
     def set_access_list(path: Path, sddl: str) -> None:
-        """Replace the list of a folder and its contents; it inherits nothing from above."""
-        parsed, acl, unused = c_void_p(), c_void_p(), byref(c_uint32())
+        """Replace the list of a folder, for itself and for what is made in it from now on."""
+        parsed = c_void_p()
         parse = SECURITY.ConvertStringSecurityDescriptorToSecurityDescriptorW
         _check(parse(sddl, SDDL_REVISION, byref(parsed), None))
         try:
-            _check(SECURITY.GetSecurityDescriptorDacl(parsed, unused, byref(acl), unused))
-            what = str(path), SE_FILE_OBJECT, c_uint32(DACL | PROTECTED_DACL)
-            if code := SECURITY.SetNamedSecurityInfoW(*what, None, None, acl, None):
-                raise ctypes.WinError(code)
+            _check(SECURITY.SetFileSecurityW(str(path), c_uint32(DACL | PROTECTED_DACL), parsed))
         finally:
             KERNEL.LocalFree(parsed)
 

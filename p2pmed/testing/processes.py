@@ -26,17 +26,17 @@ import aiohttp
 from p2pmed.errors import P2pmedError
 from p2pmed.node.home.config import DEFAULT_PORT, Config
 from p2pmed.node.home.setup import create_network, init_home, self_enrol
-from p2pmed.system.processes import die_with_parent
+from p2pmed.system.processes import die_with_parent, tie
 from p2pmed.testing.forked import Forked
 from p2pmed.testing.homes import ACCEPTS, PASSPHRASE
 from p2pmed.testing.namespaces import Lan, Loopback
+from p2pmed.web.asking import KEY_HEADER, SOCKET
 
 READY_S: Final = 300.0
 FORM_S: Final = 300.0
 """Only a hang takes so long: a slow start on a crowded machine is no fault."""
 END_S: Final = 15.0
 LOOK_S: Final = 0.1
-SOCKET: Final = "control"
 
 
 class NotAsked(P2pmedError):
@@ -79,8 +79,6 @@ class RealNode:
         """What runs it at the next start; another one has p2pmed and its packages too."""
         self._command = command
         self._is_forked = forked
-        self._socket = os.path.relpath(home / SOCKET)
-        """A socket's path is short by the kernel's rule."""
         passphrase = {"P2PMED_PASSPHRASE": PASSPHRASE}
         self._environment = {**os.environ, **passphrase, **_compiling(), **more}
         self._process: asyncio.subprocess.Process | Forked | None = None
@@ -104,6 +102,7 @@ class RealNode:
         """Start the process; returns when it is ready. Raises ``P2pmedError``."""
         assert self._process is None
         self._process = await self._begin()
+        tie(self._process.pid)
         assert self._process.stdout is not None
         try:
             async with asyncio.timeout(READY_S):
@@ -140,9 +139,7 @@ class RealNode:
 
     async def kill(self) -> None:
         """SIGKILL; returns when the process is gone."""
-        if sys.platform == "win32":
-            raise NotImplementedError("only POSIX has these signals")
-        await self._end(signal.SIGKILL)
+        await self._end(getattr(signal, "SIGKILL", signal.SIGTERM))  # Windows kills for either
 
     async def stop(self) -> None:
         """SIGTERM, and SIGKILL if that is not enough."""
@@ -158,9 +155,7 @@ class RealNode:
 
     def resume(self) -> None:
         """SIGCONT."""
-        if sys.platform == "win32":
-            raise NotImplementedError("only POSIX has these signals")
-        if self.is_paused:
+        if sys.platform != "win32" and self.is_paused:
             self._signal(signal.SIGCONT)
         self.is_paused = False
 
@@ -182,17 +177,28 @@ class RealNode:
         if self._process is not None and self._process.returncode is None:
             self._process.send_signal(number)
 
+    def _control(self) -> tuple[aiohttp.BaseConnector, str, dict[str, str]]:
+        """A node on Windows names a port and a key where the others have a socket."""
+        with suppress(OSError):
+            port, key = (self.home / SOCKET).read_text(encoding="ascii").split()
+            return aiohttp.TCPConnector(), f"127.0.0.1:{port}", {KEY_HEADER: key}
+        if not (self.home / SOCKET).is_socket():
+            raise NotAsked(f"{self.name} does not listen")
+        return aiohttp.UnixConnector(path=os.path.relpath(self.home / SOCKET)), "node", {}
+
     async def ask(self, operation: str, seconds: float, **values: Any) -> dict[str, Any]:
         """One operation, over the control socket.
 
         Raises ``NotAsked`` (nothing happened), ``NotKnown`` (it may have) or ``Refused``.
         """
-        connector = aiohttp.UnixConnector(path=self._socket)
+        connector, host, headers = self._control()
         timeout = aiohttp.ClientTimeout(total=seconds)
         try:
             async with (
                 aiohttp.ClientSession(connector=connector, timeout=timeout) as session,
-                session.post(f"http://node/v1/{operation}", json=values) as response,
+                session.post(
+                    f"http://{host}/v1/{operation}", json=values, headers=headers
+                ) as response,
             ):
                 async for raw in response.content:
                     line = json.loads(raw)

@@ -75,6 +75,10 @@ async def _connect(home: Path) -> tuple[asyncio.StreamReader, asyncio.StreamWrit
     On a system without Unix sockets the file in their place names a port on loopback and that key.
     """
     if (home / SOCKET).is_file():
+        from p2pmed.system.files import is_locked
+
+        if not is_locked(home / SOCKET):  # its node was killed: the port may be anybody's by now
+            raise ConnectionRefusedError
         port, key = (home / SOCKET).read_text(encoding="ascii").split()
         opened = await asyncio.open_connection("127.0.0.1", int(port), limit=LINE_BYTES_MAX)
         return *opened, key

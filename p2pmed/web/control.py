@@ -20,7 +20,7 @@ import shutil
 import socket
 import sys
 from collections.abc import AsyncIterator, Callable
-from contextlib import AsyncExitStack, ExitStack, asynccontextmanager
+from contextlib import AsyncExitStack, ExitStack, asynccontextmanager, nullcontext
 from functools import cache
 from pathlib import Path
 from typing import Any, Final
@@ -44,7 +44,7 @@ from p2pmed.node.node import Node
 from p2pmed.node.operations import Arguments, operation_of
 from p2pmed.sentences import say, to_parts
 from p2pmed.storage.files import replace_file
-from p2pmed.system.files import FILE_MODE
+from p2pmed.system.files import FILE_MODE, locked, remove
 from p2pmed.web.asking import KEY_HEADER, PASSING, SOCKET, socket_path, view_of
 from p2pmed.web.long_json import json_bytes
 from p2pmed.web.program import CHANGED, program_mark
@@ -125,10 +125,11 @@ async def listen_at(
     await runner.setup()
     try:
         await _listen(runner, home, key)
-        yield
+        with locked(home / SOCKET) if key else nullcontext():
+            yield
     finally:
         await runner.cleanup()
-        _remove(home / SOCKET)
+        remove(home / SOCKET)
 
 
 @asynccontextmanager
@@ -157,7 +158,7 @@ def _only_with(key: str) -> Middleware:
 
 async def _listen(runner: web.AppRunner, home: Path, key: str) -> None:
     try:
-        _remove(home / SOCKET)
+        remove(home / SOCKET)  # of a node that was killed; the home's lock says it is ours
         if key:
             await web.TCPSite(runner, "127.0.0.1", 0).start()
             replace_file(home / SOCKET, f"{runner.addresses[0][1]} {key}".encode())
@@ -173,11 +174,6 @@ async def _listen(runner: web.AppRunner, home: Path, key: str) -> None:
         raise ConfigError(
             say("the control socket cannot be made: {0}", error.strerror or error)
         ) from None
-
-
-def _remove(path: Path) -> None:
-    """Take away a socket left by a node that was killed; the home's lock says it is ours."""
-    path.unlink(missing_ok=True)
 
 
 async def _handle(node: Node, request: web.Request) -> web.StreamResponse:

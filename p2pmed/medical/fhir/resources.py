@@ -29,6 +29,7 @@ from p2pmed.medical.fhir.json import as_text, canonical_json, gunzip_bounded, pa
 from p2pmed.medical.fhir.schema import check_resource, is_resource_type
 from p2pmed.medical.fhir.types import OCCURRED_FIELDS, PATIENT_FIELDS
 from p2pmed.sentences import say
+from p2pmed.system.local_time import local
 from p2pmed.values import Discreet
 
 __all__ = [
@@ -281,7 +282,7 @@ def shown_day(members: Mapping[str, Any]) -> str:
     is_utc = isinstance(text, str) and text.endswith(("Z", "+00:00"))
     if is_utc and members.get("resourceType") == "Observation":
         with contextlib.suppress(ValueError, OverflowError, OSError):
-            return datetime.fromisoformat(str(text)).astimezone().date().isoformat()
+            return local(datetime.fromisoformat(str(text))).date().isoformat()
     return occurred_day(members)
 
 

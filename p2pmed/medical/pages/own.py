@@ -41,6 +41,7 @@ from p2pmed.medical.supply.drugs.answers import CheckedPack
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.node.home.staff_files import DEFAULT_NAME
 from p2pmed.node.node import Node
+from p2pmed.system.local_time import local
 from p2pmed.values import Discreet, Value
 from p2pmed.web.pages.drafts import OWN
 from p2pmed.web.pages.field_words import ALIKE
@@ -296,7 +297,7 @@ def _readers(node: Node, events: Iterable[ReadEvent]) -> Iterator[Opened]:
             name = staff.get(event.actor) or (None if carrier == DEFAULT_NAME else carrier)
             who = f"{name}, {device}" if name else device
             purpose = event.purpose if carrier is None else ON_A_PHONE
-            row = date.fromtimestamp(event.time_ms / 1_000), who, purpose
+            row = local(event.time_ms).date(), who, purpose
             if row not in last_ms or event.time_ms - last_ms[row] > PAUSE_MS:
                 counted[row] += 1
             last_ms[row] = event.time_ms

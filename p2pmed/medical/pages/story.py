@@ -9,7 +9,6 @@ date.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
-from datetime import date
 from itertools import groupby
 from typing import Final
 
@@ -27,6 +26,7 @@ from p2pmed.medical.patient.timelines.service import TimelineItem
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.timeline import Mark
 from p2pmed.node.node import Node
+from p2pmed.system.local_time import local
 from p2pmed.values import Discreet, Value
 
 NEVER: Final = frozenset({"refuted", "entered in error", "not done", "did not come"})
@@ -109,7 +109,7 @@ def days(happened: Iterable[Happening]) -> list[Day]:
     """The same day by day, in their order."""
 
     def day_of(each: Happening) -> str:
-        return each.day or date.fromtimestamp(each.recorded_ms / 1_000).isoformat()
+        return each.day or local(each.recorded_ms).date().isoformat()
 
     return [Day(day=day, entries=tuple(some)) for day, some in groupby(happened, day_of)]
 

@@ -10,11 +10,12 @@ import ipaddress
 import secrets
 import ssl
 from collections.abc import Sequence
-from datetime import UTC, datetime, timedelta
+from datetime import timedelta
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING, Final
 
+from p2pmed.system.local_time import utc_at
 from p2pmed.values import Discreet
 
 if TYPE_CHECKING:
@@ -125,7 +126,7 @@ def _begun(
         short = text.encode()[:NAME_BYTES_MAX].decode(errors="ignore")
         return x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, short)])
 
-    now = datetime.fromtimestamp(now_ms / 1_000, UTC)
+    now = utc_at(now_ms)
     made = x509.CertificateBuilder().subject_name(named(subject)).issuer_name(named(issuer))
     made = made.public_key(key.public_key()).serial_number(x509.random_serial_number())
     made = made.not_valid_before(now - EARLIER).not_valid_after(now + timedelta(days=days))

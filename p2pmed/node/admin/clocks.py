@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from datetime import date, datetime, timedelta
+from datetime import date, timedelta
 from typing import TYPE_CHECKING, Annotated, Any, Final
 
 from p2pmed.errors import ConfigError, Conflict
@@ -18,6 +18,7 @@ from p2pmed.mesh.time_reset import TimeSet
 from p2pmed.node.core.events import ConfirmClock
 from p2pmed.node.core.trusted_time import HOUR_MS, REST_MS
 from p2pmed.sentences import say
+from p2pmed.system.local_time import local
 from p2pmed.values import Value
 
 if TYPE_CHECKING:
@@ -61,7 +62,7 @@ def _lines(answer: Mapping[str, Any]) -> list[str]:
 
 
 def _day_of(moment_ms: int) -> date:
-    return datetime.fromtimestamp(max(0, moment_ms) / 1_000).astimezone().date()
+    return local(max(0, moment_ms)).date()
 
 
 class Clocks:

@@ -86,6 +86,7 @@ from p2pmed.storage.schema import (
     storage_error,
 )
 from p2pmed.system.files import PartFile, flush_file, flush_folder, is_locked
+from p2pmed.system.local_time import utc_at
 from p2pmed.wire import codec
 from p2pmed.world import Space
 
@@ -121,7 +122,7 @@ def place_of(home: Path, destination: Path, now_ms: int, *, suffix: str = SUFFIX
     """The new file: ``destination``, or if it is a folder, a dated name in it."""
     if not destination.is_dir():
         return destination
-    day = datetime.fromtimestamp(now_ms / 1_000, UTC).strftime("%Y-%m-%d-%H%M%S")
+    day = utc_at(now_ms).strftime("%Y-%m-%d-%H%M%S")
     return destination / f"{home.resolve().name}-{day}{suffix}"
 
 

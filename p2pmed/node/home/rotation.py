@@ -16,13 +16,13 @@ from __future__ import annotations
 import time
 from collections.abc import Sequence
 from contextlib import AbstractContextManager, suppress
-from datetime import UTC, datetime
 from pathlib import Path
 from typing import Final, NamedTuple, Protocol
 
 from p2pmed.errors import DiskFull
 from p2pmed.node.home.backup import MADE, MADE_FORMAT, backed_up, is_whole
 from p2pmed.storage.files import replace_file
+from p2pmed.system.local_time import utc_at
 
 DUE_MS: Final = 20 * 3_600_000
 """So that a clinic which opens a little earlier each day misses none."""
@@ -48,7 +48,7 @@ class Backup(NamedTuple):
     @property
     def made(self) -> str:
         """When, in ISO 8601."""
-        return datetime.fromtimestamp(self.made_ms / 1_000, UTC).strftime(MADE_FORMAT)
+        return utc_at(self.made_ms).strftime(MADE_FORMAT)
 
     @property
     def ending(self) -> str:

@@ -4,6 +4,8 @@ The passphrase is kept by systemd (``systemd-creds``), encrypted with a key of t
 where it has one; or the service waits until a person gives it after each start. A key without a TPM
 lies on the same disk: it keeps the passphrase from whoever copies the home, not from whoever takes
 the laptop. So the choice is the clinic's, and ``install`` says which it is.
+
+On Windows it starts when its account signs in (``system/autostart.py``).
 """
 
 from __future__ import annotations
@@ -14,18 +16,23 @@ import subprocess
 import sys
 from pathlib import Path
 from typing import Final
+from zlib import crc32
 
 from p2pmed.errors import ConfigError, NotFound
 from p2pmed.node.home.config import read_config
 from p2pmed.node.home.updates.installing import base_folder
 from p2pmed.storage.home import HomeFile, read_home
+from p2pmed.system import autostart
 from p2pmed.system.drives import STICKS
 from p2pmed.system.files import is_root
 from p2pmed.system.firewall import open_firewall
+from p2pmed.system.launcher import command_in
+from p2pmed.system.processes import PASSPHRASE_ON_INPUT, run_each
 from p2pmed.values import Value
 
 UNITS: Final = Path("/etc/systemd/system")
 SECRETS: Final = Path("/etc/p2pmed")
+LOG: Final = "service.log"
 WAIT_S: Final = 60
 
 
@@ -40,33 +47,26 @@ class Installed(Value, kw_only=True):
     firewall: str
     to_do: tuple[str, ...]
     """Commands that a person must run, because they could not be."""
+    log: str
+    """The file of its log, or the command that shows it."""
 
 
-def install(home: Path, *, passphrase: str = "", start: bool = True) -> Installed:
+def install(home: Path, *, passphrase: str = "") -> Installed:
     """Run ``home`` as a service from now on; without ``passphrase`` it waits for a person.
 
-    Needs root and systemd. Raises ``ConfigError`` that says what is missing.
+    On Linux it needs root and systemd. Raises ``ConfigError`` that says what is missing.
     """
     home = home.resolve()
-    if not is_root():
-        raise ConfigError("a system service needs root", hint="say the same with sudo")
-    if shutil.which("systemctl") is None:
-        raise ConfigError("this system has no systemd", hint="start `p2pmed run` by other means")
-    config = read_config(read_home(home, HomeFile.CONFIG))
-    name = _name(home)
-    secret = SECRETS / f"{name}.passphrase"
-    tpm = _keep(passphrase, secret) if passphrase else False
-    if not passphrase:
-        secret.unlink(missing_ok=True)
-    user = str(home.stat().st_uid)
-    text = unit_text(home, program=_program(), user=user, secret=secret if passphrase else None)
-    (UNITS / f"{name}.service").write_text(text, encoding="utf-8")
-    to_do = []
-    commands = [["systemctl", "daemon-reload"], ["systemctl", "enable", name]]
-    for words in [*commands, ["systemctl", "restart", name]] if start else commands:
-        done = subprocess.run(words, capture_output=True, timeout=WAIT_S, check=False)
-        if done.returncode:
-            to_do.append(" ".join(words))
+    name, config = _name(home), read_config(read_home(home, HomeFile.CONFIG))
+    if sys.platform == "win32":
+        how = PASSPHRASE_ON_INPUT if passphrase else ("--wait",)
+        words = [*_program(), "run", "--home", str(home), *how]
+        pythonw = command_in(base_folder(), "pythonw")
+        pythonw = pythonw if pythonw.exists() else Path(sys.executable).with_name(pythonw.name)
+        autostart.add(name, pythonw, words, passphrase, home / LOG)
+        tpm, to_do, log = False, list[str](), str(home / LOG)
+    else:
+        (tpm, to_do), log = _install_unit(home, name, passphrase), f"journalctl -u {name}"
     firewall, failed = open_firewall(config.port)
     return Installed(
         service=name,
@@ -74,12 +74,34 @@ def install(home: Path, *, passphrase: str = "", start: bool = True) -> Installe
         tpm=tpm,
         firewall=firewall,
         to_do=(*to_do, *failed),
+        log=log,
     )
+
+
+def _install_unit(home: Path, name: str, passphrase: str) -> tuple[bool, list[str]]:
+    """Whether a TPM keeps the passphrase, and the commands that failed."""
+    if not is_root():
+        raise ConfigError("a system service needs root", hint="say the same with sudo")
+    if shutil.which("systemctl") is None:
+        raise ConfigError("this system has no systemd", hint="start `p2pmed run` by other means")
+    secret = SECRETS / f"{name}.passphrase"
+    tpm = _keep(passphrase, secret) if passphrase else False
+    if not passphrase:
+        secret.unlink(missing_ok=True)
+    user, program = str(home.stat().st_uid), " ".join(_program())
+    text = unit_text(home, program=program, user=user, secret=secret if passphrase else None)
+    (UNITS / f"{name}.service").write_text(text, encoding="utf-8")
+    verbs = (("daemon-reload",), ("enable", name), ("restart", name))
+    return tpm, run_each([("systemctl", *each) for each in verbs])
 
 
 def remove(home: Path) -> str:
     """Let ``home`` be a service no longer; the service's name. The home stays as it is."""
     name = _name(home.resolve())
+    if sys.platform == "win32":
+        if not autostart.remove(name):
+            raise NotFound("no service runs that home")
+        return name
     unit = UNITS / f"{name}.service"
     if not unit.exists():
         raise NotFound("no service runs that home", hint="see `systemctl list-units 'p2pmed*'`")
@@ -92,6 +114,8 @@ def remove(home: Path) -> str:
 
 def keeps_passphrase(home: Path) -> bool:
     """Whether a service starts ``home`` with a passphrase that this machine keeps."""
+    if sys.platform == "win32":
+        return bool(autostart.entry(_name(home.resolve())).get("secret"))
     return (SECRETS / f"{_name(home.resolve())}.passphrase").exists()
 
 
@@ -138,13 +162,15 @@ def unit_text(home: Path, *, program: str, user: str, secret: Path | None) -> st
 def _name(home: Path) -> str:
     """The service's name: the home's folder, in letters that systemd takes."""
     plain = re.sub(r"[^A-Za-z0-9]+", "-", home.name).strip("-").lower()
+    if sys.platform == "win32":  # two homes with Chinese names would have one service
+        plain += f"{crc32(bytes(home).lower()):08x}"
     return f"p2pmed-{plain}" if plain else "p2pmed"
 
 
-def _program() -> str:
+def _program() -> list[str]:
     """What starts the version that is installed, also after an update."""
-    installed = base_folder() / "bin" / "p2pmed"
-    return str(installed) if installed.exists() else f"{sys.executable} -m p2pmed"
+    installed = command_in(base_folder())
+    return [str(installed)] if installed.exists() else [sys.executable, "-m", "p2pmed"]
 
 
 def _keep(passphrase: str, secret: Path) -> bool:

@@ -9,7 +9,6 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable, Mapping
 from contextlib import suppress
-from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
 from p2pmed.aio import pairing as sockets
@@ -32,6 +31,7 @@ from p2pmed.node.joining.settling import Village, own_village
 from p2pmed.node.laptops import issuing, villages
 from p2pmed.sentences import say
 from p2pmed.system.files import flush_folder
+from p2pmed.system.local_time import utc_at
 from p2pmed.transport.pairing import BEGUN_MAX, WRONG_MAX, Exchange, Grant, Stage, Window
 from p2pmed.values import Value
 
@@ -256,7 +256,7 @@ class Laptops:
         node = self._node
         async with node.sessions.guesses.passphrase(issuing.FILE):
             own = await in_thread(issuing.renew_own, node.sessions.folder, node.keys, passphrase)
-        return Renewed(until=datetime.fromtimestamp(own.not_after // 1_000, UTC).date().isoformat())
+        return Renewed(until=utc_at(own.not_after // 1_000 * 1_000).date().isoformat())
 
     async def keep(self) -> None:
         """Background task: close the window with the node."""

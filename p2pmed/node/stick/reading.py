@@ -107,7 +107,9 @@ async def import_bundle(
     importer = _Importer(node, report)
     try:
         with path.open("rb") as stored:
-            size, file = os.fstat(stored.fileno()).st_size, unseal(stored)
+            size = stored.seek(0, os.SEEK_END)
+            stored.seek(0)
+            file = unseal(stored)
             for number in range(PASSES_MAX):
                 if number:
                     file.seek(0)

@@ -81,7 +81,8 @@ def add_acts(site: Site) -> None:
         return await _form(site, request, function, act, usual, "")
 
     async def done(request: web.Request) -> web.StreamResponse:
-        async with sent(request) as form:
+        is_ours = _act(site, request)[0].service.startswith("p2pmed.")  # others may call open()
+        async with sent(request, real_files=not is_ours) as form:
             return await _done(site, request, form)
 
     site.add("/acts", listed, changes=listed, does="")

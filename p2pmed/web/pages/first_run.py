@@ -12,7 +12,6 @@ import os
 import secrets
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, suppress
-from datetime import datetime
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
@@ -30,6 +29,7 @@ from p2pmed.node.home.staff_files import DEFAULT_NAME
 from p2pmed.node.laptops.first_run import FirstRun, Step
 from p2pmed.node.laptops.pairing import Pairing, ended, pair
 from p2pmed.system.drives import share_a_disk, sticks
+from p2pmed.system.local_time import local
 from p2pmed.web.guard import HOST, host_fault, is_ours
 from p2pmed.web.pages.languages import chosen
 from p2pmed.web.pages.site import HERE, LANGUAGE, Site, static_file, templates_in
@@ -311,7 +311,7 @@ def _backups(home: Path, named: str) -> list[dict[str, Any]]:
 
 
 def _described(file: Path) -> dict[str, Any]:
-    made = datetime.fromtimestamp(file.stat().st_mtime).astimezone()
+    made = local(file.stat().st_mtime * 1_000)
     return {"file": file, "made": f"{made:%Y-%m-%d %H:%M}", "damaged": file.stem.endswith(DAMAGED)}
 
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from datetime import UTC, date, datetime
+from datetime import date
 from typing import Any, Final
 
 from babel.dates import format_date, format_time
@@ -17,6 +17,7 @@ from markupsafe import Markup, escape
 
 from p2pmed.functions.calendars import Calendar, calendar_day
 from p2pmed.sentences import Sentence, in_words, sentence_of, severity_of
+from p2pmed.system.local_time import local
 from p2pmed.web.catalogues import BEGUN, CHOICE, FIELD, LANGUAGES, catalogue, chosen
 from p2pmed.web.pages.commands import linked
 
@@ -139,7 +140,7 @@ class Language:
         milliseconds since 1970.
         """
         if isinstance(when, int):
-            when = datetime.fromtimestamp(when / 1_000, UTC).astimezone().date()
+            when = local(when).date()
         text = when if isinstance(when, str) else when.isoformat()
         parts = text.partition("T")[0].split("-")
         if not all(part.isdecimal() for part in parts) or not 1 <= len(parts) <= 3:
@@ -181,7 +182,7 @@ class Language:
 
     def moment(self, when_ms: int) -> str:
         """A day and a time in the clinic's zone."""
-        when = datetime.fromtimestamp(when_ms / 1_000, UTC).astimezone()
+        when = local(when_ms)
         return f"{self.day(when.date())}, {format_time(when, 'HH:mm', locale=self.code)}"
 
     def at(self, when: str) -> str:

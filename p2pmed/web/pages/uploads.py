@@ -1,7 +1,6 @@
 """Forms that bring files: what was typed, and each file on this machine while it is read.
 
-Rule: an uploaded file may be somebody's record, so it lies in memory where the system offers that,
-and is deleted when the request ends.
+Rule: an uploaded file may be somebody's record, so it stays in memory until the request ends.
 """
 
 from __future__ import annotations
@@ -9,10 +8,9 @@ from __future__ import annotations
 import asyncio
 import hashlib
 from collections.abc import AsyncIterator, Callable
-from contextlib import asynccontextmanager
+from contextlib import ExitStack, asynccontextmanager
 from contextvars import ContextVar
 from pathlib import Path, PurePosixPath, PureWindowsPath
-from tempfile import TemporaryDirectory
 from typing import Final
 
 from aiohttp import BodyPartReader, web
@@ -20,12 +18,12 @@ from multidict import MultiDict
 
 from p2pmed.errors import Invalid
 from p2pmed.sentences import say
+from p2pmed.storage.given import uploaded
 from p2pmed.values import Discreet
 from p2pmed.web.pages.once import FIELD, claim
 
 BYTES_MAX: Final = 64 * 1024 * 1024
 """Of all files together; a terminal takes larger ones."""
-IN_MEMORY: Final = Path("/dev/shm")  # noqa: S108 (a new private folder below it)
 NAME_MAX: Final = 100
 PARTS_MAX: Final = 10_000
 
@@ -129,21 +127,17 @@ async def parts(
 
 
 @asynccontextmanager
-async def sent(request: web.Request) -> AsyncIterator[Sent]:
+async def sent(request: web.Request, *, real_files: bool = False) -> AsyncIterator[Sent]:
     """What a form says; its files are there as long as the block lasts."""
     texts, files = MultiDict[str](), MultiDict[Path]()
     if not request.content_type.startswith("multipart/"):
         texts.extend((name, str(each)) for name, each in (await request.post()).items())
         yield Sent(texts=texts, files=files)
         return
-    memory = IN_MEMORY if IN_MEMORY.is_dir() else None
-    with TemporaryDirectory(prefix="p2pmed-", dir=memory) as folder:
+    with ExitStack() as held:
         async for field, name, raw in parts(request, BYTES_MAX):
             if name:
-                path = Path(folder) / str(len(files)) / _plain(name)
-                path.parent.mkdir()
-                path.write_bytes(raw)
-                files.add(field, path)
+                files.add(field, held.enter_context(uploaded(_plain(name), raw, real=real_files)))
             else:
                 texts.add(field, raw.decode("utf-8", "replace"))
         yield Sent(texts=texts, files=files)

@@ -61,6 +61,7 @@ from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.record.typed_fields import reference
 from p2pmed.medical.supply.medicines.wishes import Wish
 from p2pmed.sentences import error_text, joined, say, sentence_of
+from p2pmed.system.local_time import local
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
@@ -306,7 +307,7 @@ class Forms:
         return (await vaccines.give(patient, "td", happened=True, unlisted=True)).doubts
 
     def _moment(self) -> datetime:
-        return datetime.fromtimestamp(self._node.desk.now_ms() / 1_000).astimezone()
+        return local(self._node.desk.now_ms())
 
     async def _offers(self, form: Questionnaire, answers: Mapping[str, Any]) -> dict[str, Offer]:
         """What each question offers; of a long value set, what fits the words that were typed."""

@@ -9,6 +9,7 @@ from typing import Any, Final
 from p2pmed.functions.table_files import left_out_lines
 from p2pmed.medical.care.monitoring.thresholds import UNCONFIRMED
 from p2pmed.sentences import joined, say
+from p2pmed.system.local_time import local
 
 Answer = Mapping[str, Any]
 URGENCY: Final = {"now": say("Now"), "today": say("Today"), "soon": say("Soon")}
@@ -23,7 +24,7 @@ def _line(*parts: object) -> str:
 
 def _reading(each: Answer) -> str:
     doubt = say("not confirmed") if each["doubted"] else ""
-    at = datetime.fromisoformat(each["at"]).astimezone() if each.get("at") else None
+    at = local(datetime.fromisoformat(each["at"])) if each.get("at") else None
     when = f"{at:%Y-%m-%d %H:%M}" if at else each["day"]
     given = say("{0}: {1}", say("Time given"), each["time_given"]) if each.get("time_given") else ""
     return _line(

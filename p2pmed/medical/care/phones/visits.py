@@ -6,7 +6,7 @@ cut in between, what is in the record already is not written again.
 
 from __future__ import annotations
 
-from datetime import UTC, date, datetime
+from datetime import date, datetime
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from p2pmed.errors import ConfigError, DecodeError, Locked, P2pmedError
@@ -24,6 +24,7 @@ from p2pmed.medical.patient.search.namesakes import namesakes
 from p2pmed.medical.record.access.opening import parsed
 from p2pmed.medical.record.typed import Demographics, PatientName
 from p2pmed.sentences import joined, say
+from p2pmed.system.local_time import local, utc_at
 from p2pmed.values import Moment, replace
 from p2pmed.wire.hashing import digest
 
@@ -149,7 +150,7 @@ class PhoneVisits:
             await self.drop(carried)
             return None
         await self._rows.note(replace(carried, step=Step.BEGUN))
-        moment = datetime.fromtimestamp(at_ms // 1_000, UTC).astimezone()
+        moment = local(utc_at(at_ms // 1_000 * 1_000))
         by = secrets.by or "somebody with a phone"
         doubts = [
             doubt

@@ -14,7 +14,6 @@ import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
-from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
 import msgspec
@@ -93,6 +92,7 @@ from p2pmed.medical.record.typed_fields import DIED
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.qualifications import qualified
 from p2pmed.sentences import say
+from p2pmed.storage.given import given_path
 from p2pmed.values import Discreet
 from p2pmed.wire.codec import Wire
 
@@ -127,7 +127,7 @@ PLANS: Final = ("Procedure", "ServiceRequest")
 
 
 def _content(desk: Desk, path: str) -> Awaitable[bytes]:
-    return asyncio.to_thread(Path(path).read_bytes)
+    return asyncio.to_thread(given_path(path).read_bytes)
 
 
 class Closing(Discreet, kw_only=True):

@@ -147,7 +147,11 @@ def _files(path: Path, name: str, passed_over: list[str]) -> Iterator[FoundFile]
     """The file, or those in it if it is a ZIP file that can be read."""
     members: list[tuple[str, ...]] = []
     if name.lower().endswith(ZIP):
-        with contextlib.suppress(OSError, *_DAMAGED), _archive(path) as opened:
+        with (
+            contextlib.suppress(OSError, *_DAMAGED),
+            path.open("rb") as packed,
+            _archive(packed) as opened,
+        ):
             members = list(islice(_members(opened), FILES_MAX + 1))
     if len(members) + len(passed_over) > FILES_MAX:
         raise Invalid(say("more than {0} files", FILES_MAX), hint="import folder by folder")
@@ -260,7 +264,7 @@ def _opened(file: FoundFile) -> Iterator[IO[bytes]]:
     with contextlib.ExitStack() as stack:
         opened: IO[bytes]
         if file.member or file.name.lower().endswith(ZIP):
-            archive = stack.enter_context(_archive(file.path))
+            archive = stack.enter_context(_archive(stack.enter_context(file.path.open("rb"))))
             for name in file.member[:-1]:
                 archive = stack.enter_context(_archive(stack.enter_context(archive.open(name))))
             opened = stack.enter_context(archive.open(file.member[-1] if file.member else ""))
@@ -271,7 +275,7 @@ def _opened(file: FoundFile) -> Iterator[IO[bytes]]:
         yield opened
 
 
-def _archive(file: Path | IO[bytes]) -> zipfile.ZipFile:
+def _archive(file: IO[bytes]) -> zipfile.ZipFile:
     """Open a ZIP file. Overlapping entries count as damage: Python would print their names."""
     opened = zipfile.ZipFile(file)
     if len({each.header_offset for each in opened.infolist()}) < len(opened.infolist()):

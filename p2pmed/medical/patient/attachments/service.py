@@ -79,7 +79,7 @@ from p2pmed.mesh.files import FILES, AttachmentAdd, AttachmentDrop
 from p2pmed.sentences import say
 from p2pmed.storage.files import read_file
 from p2pmed.storage.fragments import FragmentWriter, read_chunk, remake
-from p2pmed.storage.given import local_path
+from p2pmed.storage.given import given_path, local_path
 from p2pmed.storage.new_file import NewFile
 from p2pmed.storage.shelf import Incoming, Shelf
 from p2pmed.sync.attachments import events
@@ -163,7 +163,7 @@ class Attachments:
         parts, total = Spread.of(spread, copies), 0
         own = None
         if not isinstance(source, AsyncIterable):
-            path = Path(source)
+            path = given_path(source)
             total = await in_thread(size_of, path)
             title, type = title or path.name, type or await in_thread(type_of, path)
             source = own = blocks_of(path)

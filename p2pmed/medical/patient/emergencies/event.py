@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import json
-from datetime import UTC, datetime
 
 from p2pmed.medical.record.emergency import REVIEW_MS, EmergencyRow
+from p2pmed.system.local_time import utc_at
 from p2pmed.values import Discreet
 
 
@@ -24,7 +24,7 @@ class EmergencyEvent(Discreet, kw_only=True):
         """An AuditEvent: DICOM's 110113 and 110127, and the purpose ETREAT of HL7."""
         dicom = "http://dicom.nema.org/resources/ontology/DCM"
         acts = "http://terminology.hl7.org/CodeSystem/v3-ActReason"
-        moment = datetime.fromtimestamp(self.row.opened / 1_000, UTC).isoformat()
+        moment = utc_at(self.row.opened).isoformat()
         people = [self.row.first, self.row.second]
         event = {
             "resourceType": "AuditEvent",

@@ -9,7 +9,7 @@
 
 A version is never changed once it is complete, and changing the link is one rename, so a power cut
 leaves either program whole. The link changes only after a node has run with the new program
-(``trial.py``).
+(``trial.py``). ``system/launcher.py`` has the link, and what Windows has in its place.
 
 Blocking: commands call it, never a node.
 """
@@ -32,8 +32,9 @@ from p2pmed.errors import ConfigError, DiskFull
 from p2pmed.identity.release import version_order
 from p2pmed.node.functions import GROUP
 from p2pmed.sentences import say
-from p2pmed.storage.files import disk_error, replace_file
-from p2pmed.system.files import flush_folder, room
+from p2pmed.storage.files import disk_error, replace_file, writing
+from p2pmed.system.files import flush_tree, room
+from p2pmed.system.launcher import command_in, link, linked
 from p2pmed.values import Value
 
 VERSIONS: Final = "versions"
@@ -69,11 +70,11 @@ class Installation(Value):
     @property
     def launcher(self) -> Path:
         """What services and people start."""
-        return self.base / "bin" / "p2pmed"
+        return command_in(self.base)
 
     def program(self, version: str) -> Path:
         """A version's own command."""
-        return self.base / VERSIONS / version / "bin" / "p2pmed"
+        return command_in(self.base / VERSIONS / version)
 
     def has(self, version: str) -> bool:
         """Whether all of that version is here."""
@@ -82,7 +83,7 @@ class Installation(Value):
 
     def starts(self, version: str) -> bool:
         """Whether ``launcher`` is that version."""
-        return self.launcher.resolve() == self.program(version).resolve()
+        return linked(self.launcher) == self.program(version).resolve()
 
     def versions(self) -> list[str]:
         """Those that are complete, the newest first."""
@@ -129,7 +130,7 @@ class Installation(Value):
         base = getattr(sys, "_base_executable", sys.executable)
         _run([base, "-m", "venv", "--without-pip", str(folder)])
         (pip,) = packages.glob("pip-*.whl")
-        python, wanted = str(folder / "bin" / "python"), f"p2pmed[{extras}]=={version}"
+        python, wanted = str(command_in(folder, "python")), f"p2pmed[{extras}]=={version}"
         words = ["install", "--no-index", "--only-binary=:all:", "--quiet", "--no-cache-dir"]
         words += [f"--find-links={packages}", wanted]
         _run([python, "-m", "pip", *words], PYTHONPATH=str(pip))
@@ -162,18 +163,12 @@ class Installation(Value):
     def switch(self, version: str) -> None:
         """Let everybody start ``version`` from now on; durable on return."""
         self._keep_first()
-        fresh = self.launcher.with_name(".p2pmed.new")
-        try:
-            fresh.unlink(missing_ok=True)
-            fresh.symlink_to(os.path.relpath(self.program(version), self.launcher.parent))
-            fresh.replace(self.launcher)
-            flush_folder(self.launcher.parent)
-        except OSError as error:
-            raise disk_error(error, self.launcher) from error
+        with writing(self.launcher):
+            link(self.launcher, self.program(version))
 
     def _keep_first(self) -> None:
         """Keep the command of a program that was installed by other means, which runs now."""
-        if self.launcher.is_symlink():
+        if linked(self.launcher):
             return
         kept = self.program(p2pmed.__version__)
         try:
@@ -200,7 +195,7 @@ def base_folder() -> Path:
 def installation() -> Installation:
     """Where the program that runs is installed. Raises ``ConfigError`` if it cannot update."""
     base = base_folder()
-    if sys.prefix == sys.base_prefix or not (base / "bin" / "p2pmed").exists():
+    if sys.prefix == sys.base_prefix or not command_in(base).exists():
         raise ConfigError(
             "p2pmed is not installed in an environment of its own",
             hint="update it in the way in which it was installed",
@@ -247,8 +242,7 @@ def _order(version: str) -> tuple[int, ...]:
 
 def _flush(folder: Path) -> None:
     """Say that ``folder`` is complete, once all that was written is on the disk."""
-    if sys.platform != "win32":
-        os.sync()
+    flush_tree(folder)
     replace_file(folder / COMPLETE, b"")
 
 

@@ -16,10 +16,7 @@ after the link was changed           the same, and deletes the file
 
 from __future__ import annotations
 
-import os
 import signal
-import subprocess
-import sys
 import time
 from collections.abc import Sequence
 from enum import StrEnum
@@ -30,7 +27,8 @@ from typing import Final
 import p2pmed
 from p2pmed.errors import DecodeError
 from p2pmed.storage.files import read_file, replace_file
-from p2pmed.system.processes import die_with_parent
+from p2pmed.system.files import remove
+from p2pmed.system.processes import PASSPHRASE_ON_INPUT, STOPS, pass_on, start
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Text, Wire
 
@@ -78,7 +76,7 @@ def note(home: Path, standing: Standing, *, version: str = p2pmed.__version__) -
 
 def end_trial(home: Path) -> None:
     """Forget it: the program that is installed runs the node."""
-    (home / FILE).unlink(missing_ok=True)
+    remove(home / FILE)
 
 
 def run_trial(home: Path, program: Path, words: Sequence[str], passphrase: str) -> int | None:
@@ -88,20 +86,14 @@ def run_trial(home: Path, program: Path, words: Sequence[str], passphrase: str) 
     """
     tried = read_trial(home)
     assert tried is not None
-    secret = handed_over(passphrase)
-    child = subprocess.Popen(
-        [str(program), "run", *words, "--passphrase-file", f"/dev/fd/{secret}"],
-        pass_fds=(secret,),
-        preexec_fn=die_with_parent(),  # noqa: PLW1509 (made for it)
-    )
-    os.close(secret)
+    child = start([str(program), "run", *words, *PASSPHRASE_ON_INPUT], given=passphrase)
     told: list[int] = []
 
     def forward(number: int, frame: FrameType | None) -> None:
         told.append(number)
-        child.send_signal(number)
+        pass_on(child, number)
 
-    before = {number: signal.signal(number, forward) for number in (signal.SIGTERM, signal.SIGINT)}
+    before = {number: signal.signal(number, forward) for number in STOPS}
     try:
         end = time.monotonic() + TRIAL_S_MAX
         while child.poll() is None and read_trial(home) == tried and time.monotonic() < end:
@@ -115,13 +107,3 @@ def run_trial(home: Path, program: Path, words: Sequence[str], passphrase: str) 
     finally:
         for number, handler in before.items():
             signal.signal(number, handler)
-
-
-def handed_over(passphrase: str) -> int:
-    """A passphrase for the next program, in memory only: what reads as ``/dev/fd/N`` there."""
-    end, given = os.pipe()
-    os.write(given, passphrase.encode())
-    os.close(given)
-    if sys.platform != "win32":
-        os.set_inheritable(end, True)
-    return end

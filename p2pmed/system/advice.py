@@ -1,0 +1,20 @@
+"""What people are told to do, where that depends on their system."""
+
+from __future__ import annotations
+
+import sys
+
+if sys.platform == "win32":
+    SERVICE_STARTS = "starts now, and whenever this account signs in to Windows"
+    SERVICE_INSTALL = "p2pmed service install"
+    BY_HAND = "type in a Command Prompt that you run as administrator"
+    MAKE_PRIVATE = "remove the other accounts under Properties > Security of its folder"
+    ENCRYPT_SWAP = "turn on Device encryption or BitLocker in Settings, if neither is on"
+else:
+    SERVICE_STARTS = "starts with this machine"
+    SERVICE_INSTALL = "sudo p2pmed service install"
+    BY_HAND = "to do by hand"
+    MAKE_PRIVATE = "chmod 700 its folder"
+    ENCRYPT_SWAP = (
+        "encrypt the swap, or let the node lock 512 MiB: `ulimit -l`, LimitMEMLOCK in systemd"
+    )

@@ -1,0 +1,185 @@
+"""What ``p2pmed.system`` promises, on whichever system runs this; ``tox -e windows`` does too."""
+
+from __future__ import annotations
+
+import asyncio
+import errno
+import os
+import shutil
+import socket
+import subprocess
+import sys
+import threading
+from contextlib import closing
+from datetime import UTC, datetime
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+
+from p2pmed.functions.columns import day, when
+from p2pmed.storage.files import make_folder, replace_file
+from p2pmed.storage.given import given_path, uploaded
+from p2pmed.storage.home import create_home, open_home
+from p2pmed.storage.new_file import write_new
+from p2pmed.system import files, launcher, processes, sleep, sockets
+from p2pmed.system.child import Child
+from p2pmed.system.local_time import local, utc_at
+from p2pmed.web.asking import SOCKET, is_served
+
+
+def test_a_file_is_replaced_while_somebody_reads_it(tmp_path: Path) -> None:
+    """Windows refuses that until the reader has closed it. No line end is changed."""
+    path = tmp_path / "木 村"
+    write_new(path, b"old")
+    reading = threading.Timer(0.05, path.open("rb").close)
+    reading.start()
+    replace_file(path, b"new\n\x1a")
+    reading.join()
+    assert (path.read_bytes(), list(tmp_path.iterdir())) == (b"new\n\x1a", [path])
+
+
+def test_room_is_taken_and_nothing_is_lost(tmp_path: Path) -> None:
+    with closing(files.PartFile(tmp_path / "file")) as file:
+        file.write(b"held", 3)
+        files.reserve(file.handle, 200_000)
+        files.reserve(file.handle, 5)
+        assert os.fstat(file.handle).st_size == 200_000
+        assert files.read_at(file.handle, 6, 2) == b"\0held\0"
+
+
+def test_a_home_is_private(tmp_path: Path) -> None:
+    """Also in a folder that is open to everybody."""
+    if sys.platform == "win32":
+        files.windows.set_access_list(tmp_path, "D:P(A;OICI;FA;;;WD)")
+    else:
+        tmp_path.chmod(0o755)
+    make_folder(home := tmp_path / "home")
+    assert (files.is_private(tmp_path), files.is_private(home)) == (False, True)
+
+
+RUNS = """
+import asyncio, pathlib, sys
+from p2pmed.storage.home import open_home
+async def main():
+    async with open_home(pathlib.Path(sys.argv[1])):
+        print(flush=True)
+        sys.stdin.read()
+asyncio.run(main())
+"""
+
+
+async def test_a_killed_home_is_free_and_no_copy(tmp_path: Path) -> None:
+    """A copy of it is one, although it has the same times."""
+    create_home(home := tmp_path / "木 村", {}, incarnation=bytes(16))
+    words = [sys.executable, "-c", RUNS, home]
+    with subprocess.Popen(words, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as node:
+        node.stdout.readline()
+        assert files.is_locked(home / "lock")
+        node.kill()
+        node.stdout.read()
+    copy = shutil.copytree(home, tmp_path / "copy")
+    async with open_home(home, patience_s=10) as same, open_home(copy) as other:
+        assert (same.restored, other.restored) == (False, True)
+
+
+async def test_the_port_of_a_killed_node_is_told_nothing(tmp_path: Path) -> None:
+    """Another program may have it by now, and `unlock` would send it a passphrase."""
+    with socket.create_server(("127.0.0.1", 0)) as other:
+        (tmp_path / SOCKET).write_text(f"{other.getsockname()[1]} key")
+        assert not await is_served(tmp_path)
+        with files.locked(tmp_path / SOCKET):
+            assert await is_served(tmp_path)
+
+
+def test_a_child_answers_until_it_hangs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """What it prints is no answer, and it has no passphrase."""
+    (tmp_path / "echoing.py").write_text(
+        "import os, time\nfrom p2pmed.system.child import serve\nprint('noise', end='')\n"
+        "assert 'P2PMED_PASSPHRASE' not in os.environ\n"
+        "serve(lambda raw: print('noise', flush=True) or raw[::-1] or time.sleep(600))"
+    )
+    monkeypatch.syspath_prepend(tmp_path)
+    monkeypatch.setenv("P2PMED_PASSPHRASE", "secret")
+    with closing(Child("echoing", wait_s=100)) as child:
+        for raw in (b"\r\n\x1a", bytes(range(256)) * 4_096):
+            assert child.ask(raw) == raw[::-1]
+    with pytest.raises(ConnectionError):
+        child.ask(b"closed")
+    with closing(Child("echoing", wait_s=0.2)) as child, pytest.raises(TimeoutError):
+        child.ask(b"")
+
+
+def test_a_started_program_gets_its_secret(tmp_path: Path) -> None:
+    words = [sys.executable, "-c", "import os; os.write(1, os.read(0, 99))"]
+    with (tmp_path / "log").open("wb") as log:
+        assert processes.start(words, given="芝麻 öffne", log=log).wait() == 0
+    assert (tmp_path / "log").read_text(encoding="utf-8") == "芝麻 öffne"
+
+
+def test_a_command_is_linked_to_one_version_after_another(tmp_path: Path) -> None:
+    command = launcher.command_in(tmp_path)
+    command.parent.mkdir()
+    command.touch()
+    assert launcher.linked(command) is None
+    for version in ("1", "2"):
+        launcher.link(command, tmp_path / version)
+        assert launcher.linked(command) == (tmp_path / version).resolve()
+
+
+async def test_a_loop_without_readers_hears(monkeypatch: pytest.MonkeyPatch) -> None:
+    """And its thread is gone afterwards."""
+    loop = asyncio.get_running_loop()
+    monkeypatch.setattr(type(loop), "add_reader", asyncio.AbstractEventLoop.add_reader)
+    heard, (ours, theirs) = asyncio.Queue[bytes](), socket.socketpair()
+    with ours, theirs:
+        stop = sockets.watch(ours, lambda: heard.put_nowait(ours.recv(1)))
+        theirs.send(b"ab")
+        assert [await heard.get(), await heard.get()] == [b"a", b"b"]
+        stop()
+    assert "p2pmed-socket" not in {each.name for each in threading.enumerate()}
+
+
+@pytest.mark.parametrize("year", [1904, 1965, 2026, 3500])
+def test_any_year_has_a_local_time(year: int) -> None:
+    moment = datetime(year, 3, 15, 10, tzinfo=UTC)
+    ms = int(moment.timestamp()) * 1_000
+    assert local(moment) == local(ms) == utc_at(ms) == moment
+    assert local(moment.replace(tzinfo=None)).hour == 10
+    assert day(moment.isoformat())[:9] == when(ms)[:9] == f"{year}-03-1"
+
+
+def test_an_upload_is_on_no_disk() -> None:
+    with uploaded("王 CON.pdf", b"record") as path:
+        named = given_path(str(path))
+        assert (named.name, named.read_bytes(), named.stat().st_size) == (
+            "王 CON.pdf",
+            b"record",
+            6,
+        )
+        assert (named.is_file(), named.is_dir(), os.path.exists(path)) == (True, False, False)
+    with pytest.raises(FileNotFoundError):
+        named.read_bytes()
+
+
+def test_the_machine_tells_how_long_it_slept() -> None:
+    assert sleep.slept_s() > -60
+
+
+def test_macos_flushes_the_drive_too(monkeypatch: pytest.MonkeyPatch) -> None:
+    """With a stand-in for its ``fcntl``: only a file system that cannot gets a plain flush."""
+    calls, faults = [], [errno.EIO, errno.ENOTSUP, 0]
+
+    def fcntl(handle: int, command: str) -> None:
+        calls.append(command)
+        if fault := faults.pop():
+            raise OSError(fault, "refused")
+
+    monkeypatch.setattr(files, "sys", SimpleNamespace(platform="darwin"))
+    monkeypatch.setattr(files, "fcntl", SimpleNamespace(fcntl=fcntl, F_FULLFSYNC="full"), False)
+    monkeypatch.setattr(os, "fsync", lambda handle: calls.append("plain"))
+    files.flush(0)
+    files.flush(0)
+    with pytest.raises(OSError, match="refused"):
+        files.flush(0)
+    assert calls == ["full", "full", "plain", "full"]

@@ -1,0 +1,88 @@
+"""The library with Windows' Python; ``.ci/run`` runs all but the ``whole`` folders."""
+
+from __future__ import annotations
+
+import asyncio
+import shutil
+import sys
+from contextlib import suppress
+from pathlib import Path
+
+import pytest
+
+from p2pmed.node.home.backup import back_up_stopped, restore_home
+from p2pmed.storage.home import read_disk
+from p2pmed.testing.namespaces import Loopback
+from p2pmed.testing.processes import NotAsked, NotKnown, real_mesh, until
+from p2pmed.world import Space
+
+ROOT = Path(__file__).parents[2]
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
+
+
+def run_tests(laptop, folder: str) -> None:
+    words = ("-m", "pytest", "-q", "-p", "no:cacheprovider", "-m", "not slow", f"tests/{folder}")
+    print(laptop.run(laptop.python, *words, secret=False))
+
+
+def test_what_differs_between_systems(laptop) -> None:
+    run_tests(laptop, "system")
+
+
+@pytest.mark.timeout(7_200)
+@pytest.mark.parametrize("folder", ["storage", "transport", "node"])
+def test_a_whole_folder(laptop, folder: str) -> None:
+    run_tests(laptop, folder)
+
+
+def test_the_program_of_the_readme(laptop, tmp_path: Path) -> None:
+    (folder := tmp_path / "木 村").mkdir()
+    said = laptop.run(laptop.python, ROOT / "examples" / "villages_and_county.py", cwd=folder)
+    assert f"```text\n{said}```" in (ROOT / "README.md").read_text(encoding="utf-8")
+
+
+def lacking(home: Path, wanted: list[bytes]) -> list[bytes]:
+    with read_disk(home / "node.db") as disk:
+        return [each for each in wanted if not disk.get(Space.ENTRY_ID, each)]
+
+
+async def test_a_node_among_linux_nodes_is_killed_and_loses_nothing(laptop, tmp_path: Path) -> None:
+    """It votes again afterwards, and backups go from each system to the other."""
+    more = {"PYTHONPATH": str(ROOT / "tests" / "processes" / "application")}
+    pythons, stored = (laptop.python, sys.executable, sys.executable), []
+    async with real_mesh(tmp_path, Loopback(3), "raft", environment=more, pythons=pythons) as mesh:
+        windows, linux, third = mesh.nodes
+        enough = asyncio.Event()
+
+        async def write() -> None:
+            fields = {"key": "木", "old": "", "new": str(len(stored))}
+            told = await windows.ask("general.submit", 60, kind="register.set", fields=fields)
+            stored.append(bytes.fromhex(told["id"]))
+
+        async def keep_writing() -> None:
+            with suppress(NotAsked, NotKnown):
+                while True:
+                    await write()
+                    if len(stored) >= 50:
+                        enough.set()
+            enough.set()
+
+        async def is_decided() -> bool:
+            return (await mesh.status(windows)).get("pending") == 0
+
+        async with asyncio.TaskGroup() as writers:
+            for _ in range(4):
+                writers.create_task(keep_writing())
+            await enough.wait()
+            await windows.kill()
+        assert len(stored) >= 50, windows.last_words()
+        assert not lacking(shutil.copytree(windows.home, tmp_path / "as it was left"), stored)
+        await mesh.settle()
+        await third.stop()
+        await write()
+        await until(is_decided, "a block that needs the Windows node's vote", 120)
+        await windows.ask("general.backup", 60, file=f"Z:{tmp_path}/from windows")
+    restore_home(tmp_path / "from windows", tmp_path / "on linux")
+    back_up_stopped(linux.home, tmp_path / "from linux")
+    laptop.run(laptop.python, "-m", "p2pmed", "restore", "from linux", "木 村", cwd=tmp_path)
+    assert lacking(tmp_path / "on linux", stored) == lacking(tmp_path / "木 村", stored) == []

@@ -1,0 +1,53 @@
+"""``make demo`` and ``make test`` without make: ``python tools/run.py demo``, or ``test``.
+
+Each sets up .venv first. Further arguments go to ``p2pmed demo`` or to pytest.
+"""
+
+import subprocess
+import sys
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[1]
+VENV = ROOT / ".venv"
+PYTHON = VENV / ("Scripts/python.exe" if sys.platform == "win32" else "bin/python")
+PIP = (PYTHON, "-m", "pip", "install", "--quiet")
+
+
+def run(*words):
+    child = subprocess.Popen(words, cwd=ROOT)
+    try:
+        child.wait()
+    except KeyboardInterrupt:  # it was told too, and cleans up
+        sys.exit(child.wait())
+    if child.returncode:
+        sys.exit(child.returncode)
+
+
+def once(name, *commands):
+    """Run the commands unless they ran since the dependencies changed; the Makefile's stamps."""
+    stamp = VENV / name
+    if not stamp.exists() or stamp.stat().st_mtime < (ROOT / "pyproject.toml").stat().st_mtime:
+        for words in commands:
+            run(*words)
+        stamp.touch()
+
+
+def main(job="", *more):
+    if job not in ("demo", "test"):
+        sys.exit(__doc__)
+    if sys.version_info < (3, 11):  # noqa: UP036 (any Python may be given this file)
+        sys.exit("Python 3.11 or later is needed")
+    make = (sys.executable, "-m", "venv", VENV)
+    once(".installed", make, (*PIP, "--upgrade", "pip>=25.1"), (*PIP, "--editable", ".[clinic]"))
+    if job == "demo":
+        run(PYTHON, "-m", "p2pmed", "demo", *more)
+        return
+    once(".tested", (*PIP, "--group", "test"))
+    listed = ROOT / "tests" / ("quick.txt" if sys.platform == "linux" else "portable.txt")
+    lines = listed.read_text(encoding="utf-8").splitlines()
+    tests = [f"tests/{line}" for line in lines if line[:1].isalpha()]
+    run(PYTHON, "-m", "pytest", "-q", "-n2", "--dist=worksteal", "-m", "not slow", *tests, *more)
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])
