@@ -18,20 +18,24 @@ packages=$here/user/Python312/site-packages
 cd "$here"
 
 cat > wine <<'END'
-#!/bin/sh
+#!/bin/bash
 here=$(cd "$(dirname "$0")" && pwd)
 export WINEPREFIX="${WINEPREFIX:-$here/prefix}" WINEDEBUG="${WINEDEBUG:--all}"
-export LOCPATH="$here/locales" LC_ALL=zh_CN.UTF-8
+wine=(env LOCPATH="$here/locales" LC_ALL=zh_CN.UTF-8 /usr/lib/wine/wine64)
 export WINEDLLOVERRIDES="ucrtbase=n,b;mscoree,mshtml,winemenubuilder.exe,winedbg.exe="
 unset DISPLAY TMPDIR PYTHONDONTWRITEBYTECODE
 if [ ! -d "$WINEPREFIX" ]; then
-  /usr/lib/wine/wine64 regedit /s "Z:$here/laptop.reg"
+  "${wine[@]}" regedit /s "Z:$here/laptop.reg"
   for drive in e f; do
     mkdir "$WINEPREFIX/usb_$drive" && ln -sfn "../usb_$drive" "$WINEPREFIX/dosdevices/$drive:"
   done
   /usr/lib/wine/wineserver64 -w  # drives get their types at its next start
 fi </dev/null >/dev/null 2>&1
-exec /usr/lib/wine/wine64 "$@"
+# Python under Wine takes pipes and terminals of Linux as its standard streams, but no files.
+[ -t 0 ] || [ -p /dev/stdin ] || exec < <(:)
+[ -t 1 ] || [ -p /dev/stdout ] || exec > >(cat)
+[ -t 2 ] || [ -p /dev/stderr ] || exec 2> >(cat >&2)
+exec "${wine[@]}" "$@"
 END
 cat > python <<'END'
 #!/bin/sh

@@ -21,7 +21,17 @@ pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
 
 
 def run_tests(laptop, folder: str) -> None:
-    words = ("-m", "pytest", "-q", "-p", "no:cacheprovider", "-m", "not slow", f"tests/{folder}")
+    words = (
+        "-m",
+        "pytest",
+        "-q",
+        "--tb=short",
+        "-p",
+        "no:cacheprovider",
+        "-m",
+        "not slow",
+        f"tests/{folder}",
+    )
     print(laptop.run(laptop.python, *words, secret=False))
 
 
@@ -81,7 +91,8 @@ async def test_a_node_among_linux_nodes_is_killed_and_loses_nothing(laptop, tmp_
         await third.stop()
         await write()
         await until(is_decided, "a block that needs the Windows node's vote", 120)
-        await windows.ask("general.backup", 60, file=f"Z:{tmp_path}/from windows")
+        words = ("backup", "--home", windows.home, "--same-disk", "from windows")
+        laptop.run(laptop.python, "-m", "p2pmed", *words, cwd=tmp_path)
     restore_home(tmp_path / "from windows", tmp_path / "on linux")
     back_up_stopped(linux.home, tmp_path / "from linux")
     laptop.run(laptop.python, "-m", "p2pmed", "restore", "from linux", "木 村", cwd=tmp_path)
