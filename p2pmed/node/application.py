@@ -114,8 +114,11 @@ class Application:
     def pages(self, site: Site) -> None:
         """Add pages, before those of the program's functions."""
 
-    def notices(self) -> Iterable[str]:
-        """Transaction types, such as recalls, that a county repeats in the villages it adopted."""
+    def notices(self, *, is_above: bool) -> Iterable[str]:
+        """Transaction types, such as recalls, that a county repeats in the villages it adopted.
+
+        ``is_above`` says whether their author's place covers the county's.
+        """
         return ()
 
     def names_in(self, body: Wire | None) -> Iterable[str]:

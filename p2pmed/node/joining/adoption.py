@@ -4,28 +4,32 @@ Every signature and sealed record names its network, so such a village cannot ch
 keep its history. The county comes to it instead: it joins the village's network by an invitation,
 with a second home in ``adopted/<name>``, and runs that beside its own. There it is an ordinary
 county. The village's keys get no power in the county's network, and nothing passes from one
-network to the other but the county's notices, such as recalls. ``spec/adoption.md``.
+network to the other but the county's notices, such as recalls, and which packs both have handed
+out. ``spec/adoption.md``.
 """
 
 from __future__ import annotations
 
 import asyncio
-import logging
 import re
-from collections.abc import AsyncIterator, Callable, Collection
+from collections.abc import AsyncIterator, Callable
 from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, TypeAlias
 
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import ConfigError, Invalid, P2pmedError
+from p2pmed.identity.credentials import covers
 from p2pmed.identity.roles import Role
+from p2pmed.kinds.registry import Member
 from p2pmed.kinds.roles import OVERSEERS
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.lane import is_anchor_log
 from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.mesh.membership import member
+from p2pmed.node.core.findings import failure
 from p2pmed.node.home.config import Config, read_config
+from p2pmed.sentences import say
 from p2pmed.storage.home import HomeFile, read_home
 from p2pmed.values import replace
 from p2pmed.world import Space
@@ -35,8 +39,6 @@ if TYPE_CHECKING:
     from p2pmed.node.node import Node
 
 AdoptedNodes: TypeAlias = "dict[str, Node]"
-
-log = logging.getLogger("p2pmed.node")
 
 FOLDER: Final = "adopted"
 """In a county's home: one home for each adopted village."""
@@ -81,6 +83,11 @@ class Adoptions:
                         await in_thread(delete, home)
                     raise error
         return home
+
+    def all_running(self) -> list[Node]:
+        """The county's node and those in its villages; none unless it has some, and all run."""
+        is_whole = self.nodes and len(self.nodes) == len(self._opened)
+        return [self._node, *self.nodes.values()] if is_whole else []
 
     def _make(self, text: str, name: str, port: int) -> tuple[Path, bool]:
         from p2pmed.node.joining.invitations import newcomer_home, read_invitation
@@ -160,7 +167,10 @@ class Adoptions:
                 await self._live(name, opened)
             except Exception as error:
                 why = error if isinstance(error, P2pmedError) else ConfigError(type(error).__name__)
-                log.error("the home in %s/%s does not run: %s", FOLDER, name, why)
+                what = say("the home in {0} does not run", f"{FOLDER}/{name}")
+                self._node.findings.report(
+                    f"{FOLDER} {name}", failure("villages", "adopted_stopped", what, why)
+                )
                 if not opened.done():
                     opened.set_result(why)
                     if once:
@@ -174,6 +184,7 @@ class Adoptions:
         opening = self._opener(home, passphrase=self._passphrase, config=config)
         async with opening as node, AsyncExitStack() as stack:
             self.nodes[name] = node
+            self._node.findings.report(f"{FOLDER} {name}", None)
             if not opened.done():
                 opened.set_result(None)
             stack.callback(self.nodes.pop, name)
@@ -204,21 +215,23 @@ class Adoptions:
         if home is None or self._height == (home.ledger, home.chain.height):
             return
         self._height = home.ledger, home.chain.height
-        names = [name for each in self._node.applications for name in each.notices()]
         for lane, _ in replica.logs.frontier():
             start, end = self._read.get(lane, 0), home.chain.ordered_next(lane)
             if start == end or is_anchor_log(lane):
                 continue
             self._read[lane], author = end, member(home.chain.state, lane.author)
-            kinds = self._binding(names, author.roles if author else ())
+            kinds = self._binding(author) if author else ()
             for entry in replica.logs.of_kinds(lane, start, end, kinds) if kinds else ():
                 verdict = home.chain.verdict_of(entry)
                 found += [entry] if verdict and verdict.applied else []
         self._notices += sorted(found, key=lambda entry: entry.envelope.hlc)
 
-    def _binding(self, names: Collection[str], roles: Collection[str]) -> list[str]:
-        """The notices that hold everywhere if a device with ``roles`` writes them."""
+    def _binding(self, author: Member) -> list[str]:
+        """The notices that hold in the whole county if ``author`` writes them."""
+        node, roles = self._node, author.roles
+        is_above = covers(author.place, node.desk.describe(node.key).place or "")
+        names = [name for each in node.applications for name in each.notices(is_above=is_above)]
         if not OVERSEERS.isdisjoint(roles):
-            return list(names)
-        kinds = (each for each in self._node.inner.replica.registry if each.name in names)
+            return names
+        kinds = (each for each in node.inner.replica.registry if each.name in names)
         return [each.name for each in kinds if each.everywhere and not each.roles.isdisjoint(roles)]

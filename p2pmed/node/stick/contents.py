@@ -16,7 +16,7 @@ from p2pmed.errors import ConfigError
 from p2pmed.ledger.transaction import LaneKey
 from p2pmed.node.ports import Machine
 from p2pmed.sentences import say
-from p2pmed.sync.bundle import SNAPSHOT_VERSION, VERSION, BundleFault
+from p2pmed.sync.bundle import SNAPSHOT_VERSION, VERSION, BundleFault, BundleReader
 from p2pmed.sync.bundle_summary import BundleSummary, inspect_bundle
 from p2pmed.values import Value, field
 from p2pmed.wire.chunks import size_of_stored
@@ -44,6 +44,13 @@ NOTHING: Final = Known()
 def inspect_file(path: Path, *, network: bytes | None = None) -> BundleSummary:
     """The table of contents of the bundle at ``path``; blocking. Raises ``ConfigError``."""
     return inspect_bundle(_chunks(path), network=network)
+
+
+def network_of(path: Path) -> bytes:
+    """The network that a bundle's header names, or nothing; blocking. Raises ``ConfigError``."""
+    reader = BundleReader(None)
+    reader.feed(next(_chunks(path), b""))
+    return reader.header.network if reader.header else b""
 
 
 def _chunks(path: Path) -> Iterator[bytes]:

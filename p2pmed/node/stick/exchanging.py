@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Final
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import ConfigError, DecodeError
 from p2pmed.identity.keys import short_id
-from p2pmed.node.stick.contents import NOTHING
+from p2pmed.node.stick.contents import NOTHING, network_of
 from p2pmed.node.stick.reading import import_bundle
 from p2pmed.node.stick.writing import export_bundle
 from p2pmed.sentences import say, say_check
@@ -32,21 +32,33 @@ async def exchange(node: Operator, folder: Path) -> dict[str, Any]:
     A bundle that is refused is named in the answer, and holds up no other. Raises as
     ``export_bundle``.
     """
-    own = folder / f"p2pmed-{short_id(node.key)[:9]}{SUFFIX}"
     files = await in_thread(lambda: sorted(folder.glob(f"[!.]*{SUFFIX}")))
-    taken = []
+    taken, homes = [], dict[bytes, "Operator"]()
     for file in files:
-        row = {"file": file.name, "entries_new": 0, "whole": False}
+        home, row = node, {"file": file.name, "entries_new": 0, "whole": False}
         with suppress(ConfigError, DecodeError):
-            told = await import_bundle(node, file)
+            home = await home_for(node, file)
+            homes[home.key] = home
+            told = await import_bundle(home, file)
             left_out = told["refusals"] or told["waiting"] or told["halted"]
             row |= {"entries_new": told["entries_new"], "whole": told["complete"] and not left_out}
-        if file != own or row["entries_new"]:
+        if file != _own_file(home, folder) or row["entries_new"]:
             taken.append(row)
-    if taken:
-        await _answered(node)
-    await export_bundle(node, own, known=NOTHING, force=True)
-    return {"imported": taken, "file": str(own)}
+    for home in homes.values() or [node]:  # an adopted village's drive gets only its own network's
+        if taken:
+            await _answered(home)
+        await export_bundle(home, _own_file(home, folder), known=NOTHING, force=True)
+    return {"imported": taken, "file": str(_own_file(home, folder))}
+
+
+async def home_for(node: Operator, bundle: Path) -> Operator:
+    """``node``, or its home in the adopted village that the bundle is from."""
+    adopted = {each.network: each for each in node.inner.adoptions.nodes.values()}
+    return adopted.get(await in_thread(network_of, bundle), node) if adopted else node
+
+
+def _own_file(node: Operator, folder: Path) -> Path:
+    return folder / f"p2pmed-{short_id(node.key)[:9]}{SUFFIX}"
 
 
 async def _answered(node: Operator) -> None:

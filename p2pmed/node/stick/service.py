@@ -12,6 +12,7 @@ from p2pmed.functions.roles import ADMINISTRATOR
 from p2pmed.node.progress import Report, silent, tell
 from p2pmed.node.stick import words
 from p2pmed.node.stick.contents import NOTHING, describe_known, read_known
+from p2pmed.node.stick.exchanging import home_for
 from p2pmed.node.stick.parcel import is_parcel
 from p2pmed.node.stick.reading import import_bundle
 from p2pmed.node.stick.writing import export_bundle
@@ -88,7 +89,8 @@ class Bundles:
         report: Report = silent,
     ) -> dict[str, Any]:
         """Import a bundle; what is new is passed on to the peers."""
-        told = await import_bundle(self._node, file, report=lambda told: tell(report, told))
+        home = await home_for(self._node, file)
+        told = await import_bundle(home, file, report=lambda told: tell(report, told))
         if not told["complete"] and await in_thread(is_parcel, file):
             raise ConfigError("this file is a parcel", hint="use `p2pmed courier take`")
         left_out = told["refusals"] or told["waiting"] or told["halted"]

@@ -12,10 +12,13 @@ import pytest
 import p2pmed
 from p2pmed.cli import main
 from p2pmed.medical import Commission, Demographics, Dispense, PatientName, Recall
+from p2pmed.medical.exchange.province import service as province
+from p2pmed.medical.oversight.reports import definitions
 from p2pmed.node.admin import lost_quorum
 from p2pmed.node.home import setup
 from p2pmed.node.home.config import read_config
 from p2pmed.node.joining import invitations, joining
+from p2pmed.node.stick import exchanging
 from p2pmed.storage.home import lock_home
 from p2pmed.testing import PASSPHRASE, until
 
@@ -234,6 +237,38 @@ async def test_a_county_adopts_a_village_that_began_alone(place: str) -> None:
         assert await command("verify", "--home", home) == 0
 
 
+async def test_one_stick_serves_an_adopted_village_and_a_pack_given_twice_is_found(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    """The county's own node takes the stick; its report definition travels back on it too."""
+    monkeypatch.setattr(province, "COMPARE_S", 0.1)
+    monkeypatch.setattr(exchanging, "QUIET_S", 0)
+    invite("mu", "clinic", "shan"), invite("shan", "county", "shan")
+    (stick := Path("stick")).mkdir()
+    async with joined("mu") as mu, joined("shan") as county:
+        for node in (county, mu):
+            patient, _ = await visit(node)
+            await node.submit(
+                Commission(gtin=GTIN, lot="L", expiry=EXPIRY_DAY, serials=("1",), maker=node.key)
+            )
+            spent = await node.submit(Dispense(gtin=GTIN, serial="1"), patient=patient)
+            assert (await spent.final(timeout=90)).verdict.applied
+        await (await county.submit(definitions.starter(weekly=True))).final()
+        await county.mesh.adopt(invite("mu", "county"))
+        second = county.mesh.adopted["mu"]
+        await exchanging.exchange(mu, stick)
+        assert (await exchanging.exchange(county, stick))["imported"][0]["whole"]
+        await until(lambda: county.discrepancies() and second.discrepancies(), "it", seconds=90)
+        own, logs = second.inner.replica.own.key, second.desk.logs
+        await until(
+            lambda: list(logs.of_kinds(own, 0, logs.next_seq(own), ["report.define"])), "the table"
+        )
+        await exchanging.exchange(county, stick)
+        assert all(row["whole"] for row in (await exchanging.exchange(mu, stick))["imported"])
+        await spent.anchored(timeout=90)
+        await until(mu.discrepancies, "the discrepancy in the village", seconds=90)
+
+
 async def test_an_adopted_home_that_cannot_run_does_not_stop_the_county() -> None:
     """A port that is taken leaves no home. Two villages of one name get a folder each, and one
     that is in use at the county's start is passed over.
@@ -249,6 +284,7 @@ async def test_an_adopted_home_that_cannot_run_does_not_stop_the_county() -> Non
     with lock_home(Path(one.home)):
         async with joined("shan") as county:
             assert list(county.mesh.adopted) == [two.name]
+            assert "adopted_stopped" in [each.code for each in county.findings.now()]
 
 
 async def test_an_invitation_that_version_0_3_kept_stays_open_beside_a_new_one() -> None:

@@ -27,6 +27,6 @@ FUNCTION: Final = Function(
     ),
     places=(Role.COUNTY, Role.AUTHORITY),
     context="machine",
-    tasks=("keep",),
+    tasks=("keep", "keep_adopted"),
     pages=("p2pmed.medical.pages.province:add_province",),
 )

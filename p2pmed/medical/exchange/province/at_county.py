@@ -146,7 +146,7 @@ async def report(node: Operator) -> Report:
     news = _News(node, ledger)
     while height < top and news.size < FULL_BYTES:
         height += 1
-        for entry in list(_brought(node, ledger, height)):
+        for entry in list(brought(node, ledger, height)):
             news.add(entry)
         await give_way()
     head = lighten(lambda at: chains.block_at(ledger, at), height) if height else None
@@ -180,7 +180,7 @@ def _ordered(node: Operator, ledger: bytes, height: int) -> Iterator[Entry]:
         yield from desk.logs.of_kinds(tip.lane, start, tip.seq + 1, _READ)
 
 
-def _brought(node: Operator, ledger: bytes, height: int) -> Iterator[Entry]:
+def brought(node: Operator, ledger: bytes, height: int) -> Iterator[Entry]:
     """What a county's block ordered, and the spends that it executed for villages."""
     for entry in _ordered(node, ledger, height):
         if entry.kind == RESUME:

@@ -24,8 +24,8 @@ from p2pmed.medical.supply.drugs.rows import PEDIGREE, UNITS, UnitState, unit_ke
 from p2pmed.values import Value
 from p2pmed.wire.hashing import digest
 
-_HANDED: Final = ("drug.dispense", "drug.part")
-_OF_PACKS: Final = (*_HANDED, "drug.return")
+HANDED: Final = ("drug.dispense", "drug.part")
+_OF_PACKS: Final = (*HANDED, "drug.return")
 KINDS: Final = (*_OF_PACKS, *(f"prescription.{each}" for each in ("issue", "give", "undo", "end")))
 USES_MAX: Final = 1_024
 
@@ -63,7 +63,7 @@ def _handed(desk: Desk, state: Readable, key: bytes) -> list[bytes]:
     for _, step in PEDIGREE.scan(state, key, b"\x00"):
         entry = desk.find(step.id)
         body = desk.body(entry) if entry else None
-        if entry is not None and entry.kind in _HANDED:
+        if entry is not None and entry.kind in HANDED:
             found.append(step.id)
         elif isinstance(body, ReturnPack) and body.on_counter:
             found = [each for each in found if each != body.part] if body.part else found[:-1]
