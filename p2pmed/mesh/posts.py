@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
-from typing import Annotated, Final
+from typing import Annotated, Any, Final
 
 import msgspec
 
 from p2pmed.kinds.registry import Kind
+from p2pmed.values import replace
 from p2pmed.wire.codec import Wire
 
 NAME_CHARS_MAX: Final = 128
 MESSAGE_BYTES_MAX: Final = 64 * 1024
+GROUP_POSTS_MAX: Final = 256
 
 
 class Post(Wire):
@@ -18,6 +20,13 @@ class Post(Wire):
 
     topic: Annotated[str, msgspec.Meta(min_length=1, max_length=NAME_CHARS_MAX)]
     data: Annotated[bytes, msgspec.Meta(max_length=MESSAGE_BYTES_MAX)]
+
+
+class Posts(Wire):
+    """``topic.posts``: messages that waited together at their sender, in their order."""
+
+    topic: Annotated[str, msgspec.Meta(min_length=1, max_length=NAME_CHARS_MAX)]
+    data: Annotated[tuple[bytes, ...], msgspec.Meta(max_length=GROUP_POSTS_MAX)]
 
 
 POST: Final = Kind(
@@ -30,3 +39,4 @@ POST: Final = Kind(
     rules="Any member may post. It changes no row.",
 )
 """Not among the medical types, whose rules would get another hash."""
+POSTS: Final[Kind[Any]] = replace(POST, name="topic.posts", body=Posts, since=7)

@@ -87,6 +87,7 @@ if TYPE_CHECKING:
     from p2pmed.node.core.replica import Replica
     from p2pmed.node.home.updates.service import Updates
     from p2pmed.node.joining.allowance import Allowance
+    from p2pmed.node.joining.outbox import Outbox
     from p2pmed.node.joining.topics import Topic
     from p2pmed.node.laptops.service import Laptops
     from p2pmed.node.proofs.evidence import Evidence
@@ -385,11 +386,17 @@ class Node(MedicalServices):
 
         return Allowance(self)
 
+    @cached_property
+    def _outbox(self) -> Outbox:
+        from p2pmed.node.joining.outbox import Outbox
+
+        return Outbox(self, self._allowance)
+
     def topic(self, name: str) -> Topic:
         """A durable stream of messages. Raises ``ConfigError`` if this node has no topics."""
         from p2pmed.node.joining.topics import Topic
 
-        return Topic(self, name, self._allowance)
+        return Topic(self, name, self._outbox)
 
     def machine(self, machine: type[M]) -> M:
         """The replicated state machine of this class, whose commands are awaited.

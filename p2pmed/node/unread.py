@@ -37,7 +37,7 @@ BEGINNING: Final = cbor.encode([])
 Bytes48 = Annotated[bytes, msgspec.Meta(min_length=48, max_length=48)]
 
 
-def _read(cursor: bytes) -> dict[LaneKey, list[int]]:
+def read_cursor(cursor: bytes) -> dict[LaneKey, list[int]]:
     """By log: the next seq to tell, then where stretches that are owed begin and end."""
     places: dict[LaneKey, list[int]] = {}
     try:
@@ -71,7 +71,7 @@ class Unread:
             for lane, (start, end) in replica.snapshots.gaps.holes.items():
                 self._owe(lane, start, end)
             return
-        places = _read(cursor)
+        places = read_cursor(cursor)
         self._next = {lane: each[0] for lane, each in places.items()}
         for lane, (_, *ends) in places.items():
             if ends:

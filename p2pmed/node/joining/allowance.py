@@ -38,7 +38,7 @@ class Allowance:
         self._pruning = asyncio.Lock()
         self._pruned_at = -math.inf
 
-    async def submit(self, body: Wire, size: int) -> Receipt:
+    async def submit(self, body: Wire, size: int, actor: bytes = b"") -> Receipt:
         """Write ``body``, whose content has ``size`` bytes. Raises ``DiskFull``."""
         size += ENVELOPE_BYTES
         if not self._fits(size):
@@ -51,7 +51,7 @@ class Allowance:
                 )
         self._under_way += size
         try:
-            return await self._node.submit(body)
+            return await self._node.submit(body, actor=actor)
         finally:
             self._under_way -= size
 

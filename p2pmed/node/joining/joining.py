@@ -20,7 +20,7 @@ from p2pmed.kinds.registry import Kind
 from p2pmed.kinds.retention import DAYS_MAX, Retention
 from p2pmed.kinds.roles import SUPERVISORS
 from p2pmed.limits import VALIDATORS_MAX
-from p2pmed.mesh.posts import POST
+from p2pmed.mesh.posts import POST, POSTS
 from p2pmed.node.core.home_ledger import OTHER_RULES
 from p2pmed.node.home.config import Config, read_config
 from p2pmed.node.home.kinds import has_medicine
@@ -93,7 +93,7 @@ async def join(
     village = await in_thread(_prepare, home, invited, name, passphrase, seats)
     try:
         medicine, words = has_medicine(home), invitations.passphrase_for(home, passphrase)
-        kinds += [POST] if topics or not medicine else []
+        kinds += [POST, POSTS] if topics or not medicine else []
         given = config or read_config(read_home(home, HomeFile.CONFIG))
         kept = _retention(given.retention, kinds, keep_days, village.seats, medicine=medicine)
         settings = _settings(given, replace(kept, max_mb=max_mb), engine)
@@ -191,6 +191,8 @@ def _retention(
 ) -> Retention:
     """Messages and commands expire everywhere, unless the logs hold what needs keepers."""
     own = {kind.name: keep_days for kind in kinds}
+    if POSTS.name in own:
+        own[POSTS.name] = given.days.get(POST.name, keep_days)
     keepers = min(given.keepers, seats) if kinds else given.keepers
     needs_keepers = medicine or not given.days.keys() <= own.keys()
     return Retention(days=own | dict(given.days), keepers=keepers if needs_keepers else 0)

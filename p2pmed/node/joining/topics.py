@@ -8,16 +8,16 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import AsyncGenerator
+from collections.abc import AsyncGenerator, Iterator
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import ConfigError, InvalidTransaction
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.ledger.transaction import Entry
-from p2pmed.mesh.posts import MESSAGE_BYTES_MAX, NAME_CHARS_MAX, POST, Post
-from p2pmed.node.joining.allowance import Allowance
-from p2pmed.node.unread import BEGINNING
+from p2pmed.mesh.posts import MESSAGE_BYTES_MAX, NAME_CHARS_MAX, POST, POSTS, Post, Posts
+from p2pmed.node.joining.outbox import Outbox
+from p2pmed.node.unread import BEGINNING, Unread, read_cursor
 from p2pmed.sentences import say
 from p2pmed.values import Discreet
 from p2pmed.wire import cbor
@@ -29,7 +29,10 @@ if TYPE_CHECKING:
 
 log = logging.getLogger("p2pmed.node")
 
-CURSOR: Final = b"topic."
+CURSOR: Final = b"topics."
+"""Before a reader's hash: its cursor. Before that and a group's id: how many of it were read."""
+CURSOR_1: Final = b"topic."
+"""The cursor of version 0.3.0, which passed over groups."""
 SLICE: Final = 256
 """Entries looked at before the cursor is flushed and other tasks get their turn."""
 FETCHING_S: Final = 0.1
@@ -50,7 +53,7 @@ class Message(Discreet, kw_only=True):
 class Topic:
     """A named stream of messages, which every member stores; made by ``Node.topic``."""
 
-    def __init__(self, node: Machine, name: str, allowance: Allowance) -> None:
+    def __init__(self, node: Machine, name: str, outbox: Outbox) -> None:
         if node.inner.replica.registry.find(POST.name, POST.version) is None:
             raise ConfigError(
                 "this medical node has no topics", hint="pass topics=True to join() on every node"
@@ -58,7 +61,7 @@ class Topic:
         if not 0 < len(name) <= NAME_CHARS_MAX:
             raise ConfigError(say("a topic's name has 1 to {0} characters", NAME_CHARS_MAX))
         self._node = node
-        self._allowance = allowance
+        self._outbox = outbox
         self.name = name
 
     async def publish(self, data: bytes) -> Receipt:
@@ -69,7 +72,7 @@ class Topic:
         """
         if not isinstance(data, bytes) or len(data) > MESSAGE_BYTES_MAX:
             raise InvalidTransaction(say("a message is up to {0} bytes", MESSAGE_BYTES_MAX))
-        return await self._allowance.submit(Post(self.name, data), len(data))
+        return await self._outbox.put(self.name, data)
 
     def subscribe(self, reader: str = "") -> AsyncGenerator[Message, None]:
         """Iterate over messages, this node's own included, until the node closes.
@@ -80,10 +83,16 @@ class Topic:
         if not reader:
             with self._node.inner.news.reading(None) as unread:
                 return self._messages(unread.cursor(), b"")
-        row = CURSOR + digest("topic reader", cbor.encode([self.name, reader]))
-        return self._messages(self._node.desk.disk.get(Space.LOCAL, row) or BEGINNING, row)
+        name, disk = digest("topic reader", cbor.encode([self.name, reader])), self._node.desk.disk
+        cursor, old = (
+            disk.get(Space.LOCAL, each + name) or BEGINNING for each in (CURSOR, CURSOR_1)
+        )
+        return self._messages(cursor, CURSOR + name, old)
 
-    async def _messages(self, cursor: bytes, row: bytes) -> AsyncGenerator[Message, None]:
+    async def _messages(
+        self, cursor: bytes, row: bytes, old: bytes = BEGINNING
+    ) -> AsyncGenerator[Message, None]:
+        singles_from = {lane: min(places) for lane, places in read_cursor(old).items()}
         node = self._node
         with node.inner.news.reading(cursor) as unread:
             while True:
@@ -97,13 +106,14 @@ class Topic:
                             unread.deleted,
                         )
                     unread.deleted = 0
-                    if message := self._message(entry):
+                    is_read = entry.kind == POST.name and entry.seq < singles_from.get(
+                        entry.lane, 0
+                    )
+                    for message in () if is_read else self._unread_in(entry, row, unread):
                         yield message
                         if node.inner.shell.stopped.cancelled():
                             return
-                        if row:
-                            node.desk.disk.stage(Space.LOCAL, row, unread.cursor())
-                            moved = True
+                        moved = bool(row)
                     if count % SLICE == 0:
                         await (node.desk.flush() if moved else asyncio.sleep(0))
                         moved = False
@@ -123,14 +133,28 @@ class Topic:
         inner.refuse_if_stopped()
         return True
 
-    def _message(self, entry: Entry) -> Message | None:
-        node = self._node
-        body = node.body(entry) if entry.kind == POST.name else None
-        if not isinstance(body, Post) or body.topic != self.name:
-            return None
+    def _unread_in(self, entry: Entry, row: bytes, unread: Unread) -> Iterator[Message]:
+        """The topic's messages in a transaction; asking for the next one moves the cursor."""
+        node, disk = self._node, self._node.desk.disk
+        body = node.body(entry) if entry.kind in (POST.name, POSTS.name) else None
+        if not isinstance(body, Post | Posts) or body.topic != self.name:
+            return
         if node.receipt(entry.id).verdict.code == Rejection.AUTHOR_REVOKED:
-            return None
+            return
         opening = node.desk.logs.entry(entry.lane, 0)
         known = node.inner.replica.trust.opened_by(opening) if opening else None
-        name = known.name if known else ""
-        return Message(id=entry.id, device=entry.author, sender=name, data=body.data)
+        name, data = (
+            known.name if known else "",
+            (body.data,) if isinstance(body, Post) else body.data,
+        )
+        within = row + entry.id if row and len(data) > 1 else b""
+        read = disk.get(Space.LOCAL, within) if within else None
+        for place in range(read[0] if read else 0, len(data)):
+            id_ = digest("topic message", entry.id + bytes([place])) if place else entry.id
+            yield Message(id=id_, device=entry.author, sender=name, data=data[place])
+            if within:
+                disk.stage(
+                    Space.LOCAL, within, bytes([place + 1]) if place + 1 < len(data) else None
+                )
+        if row:
+            disk.stage(Space.LOCAL, row, unread.cursor())

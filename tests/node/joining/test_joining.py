@@ -23,6 +23,9 @@ from p2pmed.mesh.own_machine import SLOTS
 from p2pmed.mesh.posts import POST
 from p2pmed.node.joining import folders, invitations, joining
 from p2pmed.testing import PASSPHRASE, local_network, until
+from p2pmed.wire import cbor
+from p2pmed.wire.hashing import digest
+from p2pmed.world import Space
 
 
 class Counter(p2pmed.Machine[int]):
@@ -329,6 +332,25 @@ async def test_a_reader_resumes_after_a_restart(tmp_path: Path) -> None:
         await a.topic("news").publish(bytes(65_536))
         assert (await anext(live)).data == bytes(65_536)
         await live.aclose()
+
+
+async def test_messages_that_wait_together_share_a_transaction(tmp_path: Path) -> None:
+    """Each has its own id, and a reader resumes inside a group, also after 0.3.0 passed over it."""
+    async with joined(tmp_path / "a", p2pmed.invite(tmp_path / "a")) as a:
+        news, sent, got = a.topic("news"), [b"%d" % number for number in range(300)], []
+        await news.publish(b"read by 0.3.0")
+        receipts = await asyncio.gather(*map(news.publish, sent))
+        assert len({each.id for each in receipts}) == 2
+        with a.inner.news.reading(None) as unread:
+            row = b"topic." + digest("topic reader", cbor.encode(["news", "screen"]))
+            a.desk.disk.stage(Space.LOCAL, row, unread.cursor())
+        for count in (3, 298):
+            async with aclosing(news.subscribe("screen")) as messages:
+                got += [await anext(messages) for _ in range(count)]
+        assert [each.data for each in got] == sent[:3] + sent[2:]
+        assert len({each.id for each in got}) == 300
+        large = await asyncio.gather(*(news.publish(bytes(256)) for _ in range(256)))
+        assert (await large[-1].final()).verdict.applied
 
 
 async def test_a_bad_invitation_is_named_and_changes_nothing(tmp_path: Path) -> None:

@@ -1,0 +1,76 @@
+"""The messages that one node publishes: those that wait together share a transaction.
+
+There is no timer. A lone message goes at once, and what comes during its flush is the next group.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterator
+from contextvars import Context
+from typing import TYPE_CHECKING
+
+from p2pmed.aio.receipts import Receipt
+from p2pmed.mesh.posts import GROUP_POSTS_MAX, MESSAGE_BYTES_MAX, POSTS, Post, Posts
+from p2pmed.node.joining.allowance import Allowance
+from p2pmed.values import Discreet
+
+if TYPE_CHECKING:
+    from p2pmed.node.ports import Operator
+
+
+class _Waiting(Discreet):
+    topic: str
+    actor: bytes
+    data: bytes
+    stored: asyncio.Future[Receipt]
+
+
+class Outbox:
+    """Writes messages in the order in which they were published."""
+
+    def __init__(self, node: Operator, allowance: Allowance) -> None:
+        self._node, self._allowance = node, allowance
+        self._waiting: list[_Waiting] = []
+        self._sender: asyncio.Task[None] | None = None
+
+    def put(self, topic: str, data: bytes) -> asyncio.Future[Receipt]:
+        """Queue a message; it is dropped if the future is cancelled before its group leaves."""
+        self._node.inner.refuse_if_stopped()
+        stored = asyncio.get_running_loop().create_future()
+        self._waiting.append(_Waiting(topic, self._node.sessions.actor, data, stored))
+        if self._sender is None or self._sender.done():
+            self._sender = asyncio.create_task(self._send_all(), context=Context())
+        return stored
+
+    async def _send_all(self) -> None:
+        with self._node.sessions.unattended():  # each message names its own actor
+            while waiting := [each for each in self._waiting if not each.stored.done()]:
+                self._waiting = []
+                await asyncio.gather(*map(self._send, self._groups(waiting)))
+
+    def _groups(self, waiting: list[_Waiting]) -> Iterator[list[_Waiting]]:
+        node, group, size = self._node, waiting[:1], len(waiting[0].data)
+        is_running = node.ledger and not node.inner.shell.stopped.done()
+        most = GROUP_POSTS_MAX if is_running and node.desk.knows(POSTS.name, 1) else 1
+        for each in waiting[1:]:
+            size += len(each.data)
+            is_alike = (each.topic, each.actor) == (group[0].topic, group[0].actor)
+            if not is_alike or size > MESSAGE_BYTES_MAX or len(group) == most:
+                yield group
+                group, size = [], len(each.data)
+            group.append(each)
+        yield group
+
+    async def _send(self, group: list[_Waiting]) -> None:
+        first, data = group[0], tuple(each.data for each in group)
+        body = Posts(first.topic, data) if len(data) > 1 else Post(first.topic, first.data)
+        pending = (each.stored for each in group if not each.stored.done())
+        try:
+            receipt = await self._allowance.submit(body, sum(map(len, data)), first.actor)
+        except Exception as error:  # it belongs to these callers
+            for stored in pending:
+                stored.set_exception(error)
+        else:
+            for stored in pending:
+                stored.set_result(receipt)
