@@ -97,4 +97,8 @@ if ! cmp -s wanted.txt installed.txt; then
   cp wanted.txt installed.txt
 fi
 ln -sfn "$checkout/p2pmed" "$packages/p2pmed"
-./wine cmd /c exit </dev/null >/dev/null
+# The usual prefix does without the mount manager, which doubles the time of each stat().
+# So its drives are not told apart; those of any other prefix are.
+WINEPREFIX=$here/prefix ./wine reg add 'HKLM\System\CurrentControlSet\Services\MountMgr' \
+  /v Start /t REG_DWORD /d 4 /f >/dev/null
+WINEPREFIX=$here/prefix /usr/lib/wine/wineserver64 -k || true

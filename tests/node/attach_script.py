@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import asyncio
 import os
-import signal
 import sys
 from collections.abc import AsyncIterator, Sequence
 from typing import Any
@@ -30,7 +29,7 @@ async def main(home: str, moment: str, *spread: str) -> None:
         async def killed(drafts: Sequence[Draft]) -> Any:
             if moment == "after":
                 await submit(drafts)
-            os.kill(os.getpid(), signal.SIGKILL)
+            os.kill(os.getpid(), 9)  # SIGKILL; Windows ends it with this status
 
         node.submit_drafts = killed  # type: ignore[method-assign,assignment]
         needed, count = map(int, spread or (0, 0))

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import os
-import signal
 import subprocess
 import sys
 from collections.abc import AsyncIterator, Iterator
@@ -74,7 +73,7 @@ async def test_a_killed_fetch_goes_on_where_it_was() -> None:
         whole = home / "files" / file.hex()
         with running(home) as process:
             await until(lambda: sum(map(sum, given)) > SIZE // 2, "half of it", seconds=60)
-            process.send_signal(signal.SIGKILL)
+            process.kill()
         assert not whole.exists()
         with running(home):
             await until(whole.exists, "all of it", seconds=60)
@@ -107,7 +106,7 @@ async def test_who_is_killed_while_adding_keeps_only_what_an_entry_names(
         others = take_in(home / "files", b"of another, whose entry has not come yet")
         command = [sys.executable, str(ADDS), str(home), moment, *spread]
         killed = await asyncio.to_thread(subprocess.run, command, check=False)
-        assert killed.returncode == -signal.SIGKILL
+        assert killed.returncode == (9 if sys.platform == "win32" else -9)
         made = (3 if spread else 1) if moment == "after" else 0
         node = await network.open(home)
         engine = node.inner.replica.attaching.engine

@@ -85,7 +85,8 @@ async def test_there_and_back(lived_in: Path, backup: Path, tmp_path: Path) -> N
         "request.txt",
         "node.db",
     }
-    assert {p.stat().st_mode & 0o777 for p in (tmp_path / "again").rglob("*")} == {0o600, 0o700}
+    if sys.platform != "win32":  # which has access lists: tests/system
+        assert {p.stat().st_mode & 0o777 for p in (tmp_path / "again").rglob("*")} == {0o600, 0o700}
     async with running(tmp_path / "again") as node:
         assert node.status()["muted"]
         assert node.status()["height"] == 4
@@ -170,6 +171,7 @@ def test_no_room(lived_in: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
     assert list(tmp_path.iterdir()) == []
 
 
+@pytest.mark.linux("/proc")
 def test_the_home_needs_no_room(
     lived_in: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -473,6 +475,7 @@ def test_a_backup_longer_than_its_file_system_allows(lived_in: Path, tmp_path: P
 
 
 @pytest.mark.parametrize("refusal", [errno.EINVAL, errno.ENOTSUP])
+@pytest.mark.linux("/proc")
 def test_a_folder_that_cannot_be_flushed(
     lived_in: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, refusal: int
 ) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import re
+import sys
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -100,7 +101,8 @@ async def _scrapes(node: p2pmed.Node, home: Path) -> None:
     """Only who has the token, names this host, and is no web page gets the figures."""
     async with serve_metrics(node, home, 0) as port, aiohttp.ClientSession() as session:
         token = (home / TOKEN_FILE).read_text()
-        assert (home / TOKEN_FILE).stat().st_mode & 0o077 == 0
+        if sys.platform != "win32":  # which has access lists: tests/system
+            assert (home / TOKEN_FILE).stat().st_mode & 0o077 == 0
         good = {"Authorization": f"Bearer {token}"}
         for headers, status in (
             (good, 200),

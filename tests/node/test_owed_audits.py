@@ -68,7 +68,7 @@ def end(node: Any, ending: str) -> None:
         case "lock":
             node.sessions.lock()
         case "kill":
-            os.kill(os.getpid(), signal.SIGKILL)
+            os.kill(os.getpid(), 9)  # SIGKILL; Windows ends it with this status
 
 
 async def readers(home: Path, patients: list[bytes], *, unlock: bool) -> list[list[str]]:

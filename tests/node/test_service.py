@@ -23,6 +23,7 @@ PASSPHRASE = "for these tests only"
 
 @pytest.mark.parametrize("secret", [None, Path("/etc/p2pmed/p2pmed-mu.passphrase")])
 @pytest.mark.parametrize("home", ["clinic-a", "clinic 50% of 诊所"])
+@pytest.mark.linux("systemd")
 def test_systemd_accepts_the_unit(home: str, secret: Path | None, tmp_path: Path) -> None:
     """Whatever the folder is called; nothing is left out that systemd would warn of."""
     if shutil.which("systemd-analyze") is None:
@@ -39,12 +40,14 @@ def test_systemd_accepts_the_unit(home: str, secret: Path | None, tmp_path: Path
     assert (done.returncode, told) == (0, []), done.stderr
 
 
+@pytest.mark.linux("systemd")
 def test_a_service_writes_to_its_home_and_to_sticks_only(tmp_path: Path) -> None:
     """Other files are brought to it by the command that names them."""
     lines = unit_text(tmp_path, program="p2pmed", user="1000", secret=None).splitlines()
     assert {"ProtectSystem=strict", "PrivateTmp=yes", f'ReadWritePaths="{tmp_path}"'} <= set(lines)
 
 
+@pytest.mark.linux("systemd")
 def test_a_home_that_no_service_could_name_is_refused(tmp_path: Path) -> None:
     """A quotation mark would end the path in the unit file."""
     with pytest.raises(ConfigError, match="path"):

@@ -419,6 +419,7 @@ async def test_never_over_a_file(village: Path, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("fault", [errno.ENOSPC, errno.EFBIG, errno.EIO])
+@pytest.mark.linux("/proc")
 async def test_a_full_stick(
     village: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, fault: int
 ) -> None:
@@ -439,6 +440,7 @@ async def test_a_full_stick(
     assert list(tmp_path.iterdir()) == []
 
 
+@pytest.mark.linux("/proc")
 async def test_a_stick_that_forgets(
     village: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -57,6 +57,7 @@ def stop_once_it_runs(home: Path) -> None:
     os.kill(os.getpid(), signal.SIGTERM)
 
 
+@pytest.mark.linux("scripts as programs")
 def test_a_program_that_runs_the_node_is_kept(tmp_path: Path) -> None:
     """It has the passphrase, ends when this process is told to, and its status is passed on."""
     begin_trial(tmp_path, "0.3.0")
@@ -70,6 +71,7 @@ def test_a_program_that_runs_the_node_is_kept(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("text", [ENDS, IS_SILENT])
+@pytest.mark.linux("scripts as programs")
 def test_one_that_does_not_is_given_up(
     text: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -95,6 +97,7 @@ def installed(base: Path, version: str) -> Installation:
     return Installation(base)
 
 
+@pytest.mark.linux("scripts as programs")
 def test_the_link_names_a_whole_program_at_any_moment(tmp_path: Path) -> None:
     """The first program is kept under its version, and is there to go back to."""
     first = script(tmp_path / "bin" / "p2pmed", "print('first')").read_bytes()

@@ -26,6 +26,7 @@ def make_devices(folder: Path) -> Path:
     return folder / "block"
 
 
+@pytest.mark.linux("its table of mounts")
 def test_a_whole_disk_is_found(tmp_path: Path) -> None:
     """From the mount's device through the encryption and the partition; the last mount counts."""
     place = str(mount_of(tmp_path)).replace(" ", "\\040")
@@ -38,6 +39,7 @@ def test_a_whole_disk_is_found(tmp_path: Path) -> None:
     assert disks_of(tmp_path, mounts=mounts, devices=devices) == {"sda"}
 
 
+@pytest.mark.linux("its table of mounts")
 def test_what_the_system_does_not_tell(tmp_path: Path) -> None:
     """No table, no device: no disk is named, and two folders of one file system still share it."""
     assert disks_of(tmp_path, mounts=tmp_path / "none") == frozenset()
@@ -49,6 +51,7 @@ def test_what_the_system_does_not_tell(tmp_path: Path) -> None:
     ("kind", "says"),
     [("nfs4", "network share"), ("cifs", "network share"), ("vfat", "FAT"), ("ext4", "")],
 )
+@pytest.mark.linux("its table of mounts")
 def test_a_home_that_was_moved_to_a_share_or_a_stick(tmp_path: Path, kind: str, says: str) -> None:
     """The database's log is not safe there; what is mounted last at a place is what counts."""
     place = str(mount_of(tmp_path)).replace(" ", "\\040")

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import errno
 import os
-import resource
 import subprocess
 import sys
 from pathlib import Path
@@ -21,6 +20,9 @@ from p2pmed.storage.files import (
     replace_file,
 )
 
+if sys.platform != "win32":
+    import resource
+
 
 def test_replaced_whole_and_private(tmp_path: Path) -> None:
     """New bytes, mode 0600 whatever the old mode, and nothing left beside the file."""
@@ -30,10 +32,12 @@ def test_replaced_whole_and_private(tmp_path: Path) -> None:
     path.chmod(0o644)
     replace_file(path, b"two" * 100_000)
     assert read_file(path) == b"two" * 100_000
-    assert path.stat().st_mode & 0o777 == 0o600
+    if sys.platform != "win32":  # which has access lists: tests/system
+        assert path.stat().st_mode & 0o777 == 0o600
     assert [file.name for file in tmp_path.iterdir()] == ["manifest"]
 
 
+@pytest.mark.linux("resource limits")
 def test_a_failed_replacement_keeps_the_old_bytes(tmp_path: Path) -> None:
     """A write that ends early leaves the old file and no half new one."""
     path = tmp_path / "chain"
@@ -49,6 +53,7 @@ def test_a_failed_replacement_keeps_the_old_bytes(tmp_path: Path) -> None:
     assert [file.name for file in tmp_path.iterdir()] == ["chain"]
 
 
+@pytest.mark.linux("strace")
 def test_flushed_before_renamed_and_the_folder_after(tmp_path: Path) -> None:
     """The order that makes it safe: write, flush, rename, flush the folder."""
     strace = ["strace", "-f", "-qq", "-o", str(tmp_path / "log"), "-e"]
@@ -85,7 +90,8 @@ def test_errors_by_fault(number: int, kind: type[Exception]) -> None:
 def test_a_folder_is_made_once_and_private(tmp_path: Path) -> None:
     """Mode 0700; what is there already is refused; a missing parent is named."""
     make_folder(tmp_path / "home")
-    assert (tmp_path / "home").stat().st_mode & 0o777 == 0o700
+    if sys.platform != "win32":  # which has access lists: tests/system
+        assert (tmp_path / "home").stat().st_mode & 0o777 == 0o700
     with pytest.raises(ConfigError, match="there already"):
         make_folder(tmp_path / "home")
     with pytest.raises(ConfigError, match="no folder"):
@@ -121,6 +127,7 @@ def test_a_file_too_long_is_refused(tmp_path: Path) -> None:
         read_file(path)
 
 
+@pytest.mark.linux("symbolic links")
 def test_links_are_not_followed(tmp_path: Path) -> None:
     """A link planted where we write is not written through."""
     target = tmp_path / "target"

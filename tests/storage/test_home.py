@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import os
 import shutil
+import sys
 from collections.abc import Callable
 from contextlib import ExitStack
 from pathlib import Path
@@ -61,8 +62,10 @@ async def run_and_crash(path: Path) -> None:
 async def test_a_home_remembers(home_path: Path) -> None:
     """Files are kept as given and private; the count rises with each run; rows stay."""
     assert read_home(home_path, HomeFile.KEYSTORE) == b"\x00sealed"
-    assert {f.stat().st_mode & 0o777 for f in home_path.iterdir()} == {0o600}
-    assert home_path.stat().st_mode & 0o777 == 0o700
+    if sys.platform != "win32":  # which has access lists: tests/system
+        assert {f.stat().st_mode & 0o777 for f in home_path.iterdir()} == {0o600}
+    if sys.platform != "win32":  # which has access lists: tests/system
+        assert home_path.stat().st_mode & 0o777 == 0o700
     counts = []
     for number in range(3):
         async with open_home(home_path) as home:
@@ -290,6 +293,7 @@ async def test_ordinary_days_are_no_copy(
     assert len(list(home_path.glob("mark-*"))) == 1
 
 
+@pytest.mark.linux("POSIX permissions")
 async def test_a_look_at_a_home_after_a_power_cut_is_no_copy(home_path: Path) -> None:
     """Root's SQLite sets the owner of the log that it opens, and with it the time of its change."""
     async with open_home(home_path) as home:
@@ -314,6 +318,7 @@ def test_a_home_whose_first_node_is_starting(home_path: Path) -> None:
         assert (incarnation, restored) == (FIRST, False)
 
 
+@pytest.mark.linux("POSIX permissions")
 async def test_permissions_and_links_are_no_copy(home_path: Path, tmp_path: Path) -> None:
     """``chmod -R`` and a backup by hard links change the times of a file, and not which it is."""
     if not fs_has_generations(tmp_path):

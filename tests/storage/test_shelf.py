@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import errno
 import os
+import sys
 from pathlib import Path
 from random import Random
 
@@ -43,7 +44,8 @@ def test_a_file_comes_in_pieces_and_has_its_name_at_the_end(shelf: Shelf, tmp_pa
     shelf.finish(NAME)
     assert shelf.held() == {NAME: SIZE}
     assert (tmp_path / "files" / NAME.hex()).read_bytes() == WHOLE
-    assert (tmp_path / "files").stat().st_mode & 0o777 == 0o700
+    if sys.platform != "win32":  # which has access lists: tests/system
+        assert (tmp_path / "files").stat().st_mode & 0o777 == 0o700
 
 
 @pytest.mark.parametrize("seed", range(40))

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import os
-import resource
 import sqlite3
 import subprocess
 import sys
@@ -111,7 +110,8 @@ async def test_the_file_is_private(tmp_path: Path) -> None:
         await disk.commit()
         modes = {file.name: file.stat().st_mode & 0o777 for file in tmp_path.iterdir()}
         assert {"node.db", "node.db-wal", "node.db-shm"} <= set(modes)
-        assert set(modes.values()) == {0o600}
+        if sys.platform != "win32":  # which has access lists: tests/system
+            assert set(modes.values()) == {0o600}
 
 
 async def test_closing_folds_the_log_away_and_ends_the_thread(tmp_path: Path) -> None:
@@ -253,6 +253,9 @@ import asyncio, os, signal, sys
 from pathlib import Path
 from p2pmed.storage.sqlite import open_disk
 from p2pmed.world import Space
+
+if sys.platform != "win32":
+    import resource
 signal.signal(signal.SIGINT, signal.default_int_handler)  # a shell's background jobs ignore it
 async def main():
     async with open_disk(Path(sys.argv[1]), create=True) as disk:
@@ -271,6 +274,7 @@ asyncio.run(main())
     assert not (tmp_path / "node.db-wal").exists()
 
 
+@pytest.mark.linux("resource limits")
 async def test_a_failed_commit_breaks_the_disk(tmp_path: Path) -> None:
     """After a write error nothing is written, reads show committed rows, reopening is sound."""
     path = tmp_path / "node.db"

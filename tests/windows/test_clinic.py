@@ -17,6 +17,7 @@ from window import chromium
 
 from p2pmed.testing.homes import PASSPHRASE
 
+CLERK = "管理员 own words for the key"
 NEW_LAPTOP = True
 WHERE, HOME = r"C:\诊所 程序", r"C:\木村 卫生室"
 PROGRAM = rf"{WHERE}\Scripts\p2pmed.exe"
@@ -94,7 +95,7 @@ async def in_the_browser(clinic: Clinic, browser, folder: Path) -> None:
     twice = {"passphrase": PASSPHRASE, "words_again": PASSPHRASE}
     today = date.today().isoformat()
     await send("[action='/about'] .go", "[value=alone]", name="木村", today=today, **twice)
-    await send("[value=save]", "[value^='F:']", place="Mu", **twice)
+    await send("[value=save]", "[value^='F:']", place="Mu", passphrase=CLERK, words_again=CLERK)
     clinic.f.rename(clinic.c / "drawer")
     clinic.f.mkdir()
     await send("#unplug .go")
@@ -144,8 +145,9 @@ def carry(clinic: Clinic) -> None:
 def update(clinic: Clinic, key: str) -> None:
     later(clinic.e / "first", clinic.e / "new", "9.1.0")
     later(clinic.e / "first", clinic.e / "broken", "9.2.0", run="raise SystemExit(3)")
+    (clinic.c / "clerk").write_text(CLERK, encoding="utf-8")
     for release in (r"E:\new", r"E:\broken"):
-        clinic.type("update", "sign", rf"C:\drawer\{key}", release)
+        clinic.type("update", "sign", rf"C:\drawer\{key}", release, "--passphrase-file", "clerk")
     first = clinic.type("--version")
     clinic.ask("update", "take", "--from", r"E:\new")
     assert "9.1.0" in clinic.type("--version")

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Mapping
-from datetime import UTC, date, datetime
+from datetime import date, datetime
 from enum import Enum
 from typing import Any, Final, TypeVar
 
@@ -32,6 +32,7 @@ from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.typed_fields import DIED
 from p2pmed.node.access.staff_roles import has_role, require
 from p2pmed.node.node import Node
+from p2pmed.system.local_time import local
 from p2pmed.values import Discreet
 from p2pmed.web.pages.rights import is_of_here, may_write
 from p2pmed.web.pages.site import Site
@@ -267,13 +268,13 @@ async def _decide(site: Site, form: Mapping[str, str]) -> None:
 
 def clock(moment_ms: int) -> str:
     """The time of day, here."""
-    return datetime.fromtimestamp(moment_ms / 1_000, UTC).astimezone().strftime("%H:%M")
+    return local(moment_ms).strftime("%H:%M")
 
 
 def picked_moment(text: str) -> int | None:
     """A moment from a browser's own field, by the clinic's clock."""
     try:
-        when = datetime.fromisoformat(text).astimezone() if text else None
+        when = local(datetime.fromisoformat(text)) if text else None
         return int(when.timestamp() * 1_000) if when else None
     except (ValueError, OverflowError):
         raise ConfigError("that is no time", hint="write it as 2027-03-31T08:30") from None

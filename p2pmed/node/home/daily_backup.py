@@ -41,6 +41,7 @@ from p2pmed.sentences import joined, say
 from p2pmed.storage.files import open_passphrase
 from p2pmed.storage.home import HomeFile, read_home
 from p2pmed.system.drives import mount_of, share_a_disk, sticks
+from p2pmed.system.local_time import utc_at
 from p2pmed.world import Space
 
 if TYPE_CHECKING:
@@ -76,7 +77,7 @@ class Drive:
 
     def write(self, planned: Backup) -> Backup:
         refuse_as_drive(self.home, self.mount)
-        day = datetime.fromtimestamp(planned.made_ms / 1_000, UTC).strftime(_DAY)
+        day = utc_at(planned.made_ms).strftime(_DAY)
         begins = f"{self.home.resolve().name}{self._sign}{day}"
         file = self.mount / f"{begins}{planned.ending}{SUFFIX}"
         try:

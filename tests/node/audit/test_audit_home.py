@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import re
 import shutil
-import signal
 import sqlite3
 import subprocess
 import sys
@@ -342,7 +341,7 @@ def test_a_killed_home_passes(home: Path, tmp_path: Path) -> None:
         assert child.stdout is not None
         for _ in range(15):
             last = child.stdout.readline()
-        child.send_signal(signal.SIGKILL)
+        child.kill()
         child.wait()
         child.stdout.close()
         assert (home / "node.db-wal").stat().st_size > 0

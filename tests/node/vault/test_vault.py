@@ -248,6 +248,7 @@ def test_killing_the_child_locks(monkeypatch: pytest.MonkeyPatch) -> None:
     made.end()
 
 
+@pytest.mark.linux("/proc")
 def test_ending_ends_the_process() -> None:
     """After ``end`` the kernel has no such process any more."""
     made = spawn()
@@ -287,6 +288,7 @@ def test_several_threads_may_ask() -> None:
     assert not wrong
 
 
+@pytest.mark.linux("/proc")
 def test_the_child_is_shielded() -> None:
     """Its core limit is nothing, and only root may look at its memory."""
     made = spawn()
@@ -298,6 +300,7 @@ def test_the_child_is_shielded() -> None:
     assert line.split()[4:6] == ["0", "0"]
 
 
+@pytest.mark.linux("/proc")
 def test_memory_is_not_locked_where_that_leaves_no_room_to_work_in() -> None:
     """A locked process may take no more than its limit: then no passphrase could be stretched."""
     program = (
@@ -314,6 +317,7 @@ def test_memory_is_not_locked_where_that_leaves_no_room_to_work_in() -> None:
     assert done.stdout.split() == ["False", "0"], done.stderr
 
 
+@pytest.mark.linux("/proc")
 def test_a_session_says_whether_its_memory_is_locked() -> None:
     """What the vault's process achieved, as the kernel tells it of that process."""
     made = spawn()

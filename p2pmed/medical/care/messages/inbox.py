@@ -30,6 +30,7 @@ from p2pmed.medical.care.visits.resources import About
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.record.envelope import Envelope
+from p2pmed.system.local_time import local
 from p2pmed.wire import codec
 
 if TYPE_CHECKING:
@@ -260,7 +261,7 @@ class Inbox:
         """By the network's clock, if that can be; else when it came."""
         came = min(message.came_ms, self._node.desk.now_ms())
         with contextlib.suppress(ValueError, OverflowError, OSError):
-            when = datetime.strptime(message.sent, "%Y%m%d_%H%M%S").astimezone()
+            when = local(datetime.strptime(message.sent, "%Y%m%d_%H%M%S"))
             if 0 <= came - (sent := int(when.timestamp()) * 1_000) <= DELAYED_DAYS * DAY_MS:
                 return sent
         return came
