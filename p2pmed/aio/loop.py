@@ -25,6 +25,11 @@ def run(work: Coroutine[Any, Any, T]) -> T:
     gc.freeze()  # what is loaded by now stays
     gc.set_threshold(GARBAGE_AFTER)
     sys.setswitchinterval(SWITCH_S)
+    if sys.platform == "win32":
+        from p2pmed.system.sockets import Proactor
+
+        with asyncio.Runner(loop_factory=lambda: asyncio.ProactorEventLoop(Proactor())) as runner:
+            return runner.run(work)
     try:
         import uvloop
     except ImportError:

@@ -10,7 +10,7 @@ import sys
 import threading
 from collections.abc import Callable
 from contextlib import suppress
-from typing import Final
+from typing import Any, Final
 
 NO_LINGER: Final = struct.pack("HH" if sys.platform == "win32" else "ii", 1, 0)
 """For ``SO_LINGER``: the kernel forgets a closed connection at once."""
@@ -36,6 +36,22 @@ def watch(watched: socket.socket, on_readable: Callable[[], None]) -> Callable[[
     except NotImplementedError:
         return _Watcher(watched, on_readable).stop
     return lambda: loop.remove_reader(watched.fileno())
+
+
+if sys.platform == "win32":
+
+    class Proactor(asyncio.IocpProactor):
+        """Python's own closes a server when a client leaves too early (python/cpython#93821)."""
+
+        def accept(self, listener: socket.socket) -> asyncio.Future[Any]:
+            return asyncio.ensure_future(self._next(listener))
+
+        async def _next(self, listener: socket.socket) -> Any:
+            while listener.fileno() >= 0:
+                with suppress(OSError):
+                    return await super().accept(listener)
+                await asyncio.sleep(0.05)
+            raise ConnectionAbortedError
 
 
 class _Watcher:

@@ -20,6 +20,9 @@ from p2pmed.storage import sqlite as sqlite_module
 from p2pmed.storage.sqlite import SqliteDisk, open_disk
 from p2pmed.world import Space
 
+if sys.platform != "win32":
+    import resource
+
 
 def row(number: int) -> bytes:
     return number.to_bytes(8, "big")
@@ -253,9 +256,6 @@ import asyncio, os, signal, sys
 from pathlib import Path
 from p2pmed.storage.sqlite import open_disk
 from p2pmed.world import Space
-
-if sys.platform != "win32":
-    import resource
 signal.signal(signal.SIGINT, signal.default_int_handler)  # a shell's background jobs ignore it
 async def main():
     async with open_disk(Path(sys.argv[1]), create=True) as disk:

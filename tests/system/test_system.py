@@ -17,6 +17,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from p2pmed.aio.loop import run
 from p2pmed.functions.columns import day, when
 from p2pmed.storage.files import make_folder, replace_file
 from p2pmed.storage.given import given_path, uploaded
@@ -183,3 +184,21 @@ def test_macos_flushes_the_drive_too(monkeypatch: pytest.MonkeyPatch) -> None:
     with pytest.raises(OSError, match="refused"):
         files.flush(0)
     assert calls == ["full", "full", "plain", "full"]
+
+
+@pytest.mark.skipif(sys.platform != "win32", reason="Windows' event loop")
+def test_a_server_outlives_a_client_that_left_early(monkeypatch: pytest.MonkeyPatch) -> None:
+    accept = asyncio.IocpProactor.accept
+
+    def fail_once(*_: object) -> None:
+        monkeypatch.setattr(asyncio.IocpProactor, "accept", accept)
+        raise OSError(22, "The specified network name is no longer available", None, 64)
+
+    async def visit() -> bytes:
+        async with await asyncio.start_server(lambda _, e: e.close(), "127.0.0.1", 0) as server:
+            reader, writer = await asyncio.open_connection(*server.sockets[0].getsockname())
+            with closing(writer):
+                return await reader.read()
+
+    monkeypatch.setattr(asyncio.IocpProactor, "accept", fail_once)
+    assert run(visit()) == b""
