@@ -75,7 +75,7 @@ async def test_the_skeleton_of_raft_stores_and_agrees() -> None:
     assert len(measured.times) > 0
 
 
-LONG = ("county", "life", "records", "machine", "machine-life", "written", "sd-card")
+LONG = ("catalogue", "county", "life", "records", "machine", "machine-life", "written", "sd-card")
 """Benches that fill a home first, so that even their smallest size takes long."""
 
 

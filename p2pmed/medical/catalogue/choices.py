@@ -31,7 +31,7 @@ class Meaning(Discreet, kw_only=True):
     """A reason, diagnosis or test, and what it counts as."""
 
     kind: str
-    """``reason``, ``diagnosis`` or ``test``."""
+    """``reason``, ``diagnosis``, ``test``, or ``allergy`` while it waits."""
     words: str
     counts_as: str = ""
     """Empty while it waits to be coded."""
@@ -50,6 +50,11 @@ def typed(catalogue: Catalogue, kind: str, text: str) -> Diagnosis | Result:
 
 def meaning_of(catalogue: Catalogue, kind: str, text: str, language: str = "en") -> Meaning:
     """What a text counts as, or else what it may."""
+    if kind == "allergy":
+        near = catalogue.suggest(text, ["allergen"], OFFERED)
+        return Meaning(
+            kind=kind, words=text, options=tuple(Option(e.id, e.name(language)) for e in near)
+        )
     found, words = typed(catalogue, kind, text), without_choice(text)
     if not found.waits:
         return Meaning(kind=kind, words=words, counts_as=found.counts_as(language))

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
 
-from p2pmed.errors import Invalid
+from p2pmed.errors import Invalid, NotFound
 from p2pmed.medical.catalogue import (
     Catalogue,
     Certainty,
@@ -57,6 +57,9 @@ def coded(
     certainty: str,
 ) -> Iterator[dict[str, Any]]:
     """The record's next version, and a further record for each further diagnosis in its words."""
+    if kind == "allergy":
+        yield from _allergies(catalogue, members, words, picks)
+        return
     texts = chosen(catalogue, kind, words, picks, certainty)
     bare = {name: value for name, value in members.items() if not name.startswith("value")}
     if kind == "test":
@@ -88,6 +91,18 @@ def coded(
                 new["verificationStatus"] = each.status
         yield _restricted(new, each.row)
         bare |= {"id": None, "identifier": None, "code": bare["code"] if kind == "reason" else None}
+
+
+def _allergies(
+    catalogue: Catalogue, members: Mapping[str, Any], words: str, picks: Sequence[str]
+) -> Iterator[dict[str, Any]]:
+    """One entry for each substance."""
+    for pick in picks:
+        if not (row := catalogue.rows.get(pick) or catalogue.named(pick, ["allergen"])):
+            raise NotFound(say("the catalogue has no such row"), hint="`p2pmed reports uncoded`")
+        code = _joined(members.get("code"), catalogue.concept(row, f"{row.name()} ({words})"))
+        yield {**members, "code": code}
+        members = {k: v for k, v in members.items() if k not in ("id", "identifier", "code")}
 
 
 def _joined(old: Any, new: dict[str, Any]) -> dict[str, Any]:

@@ -140,7 +140,7 @@ def read_rows(held: Catalogue, text: str) -> tuple[list[Row], LeftOut]:
 
 def _faults(held: Catalogue, whole: Catalogue, row: Row) -> Iterator[tuple[str, str]]:
     """Wrong columns with their cells. A starter row keeps its code: records count by it."""
-    shipped, code = starter().rows.get(row.id, row), whole.rows.get(row.id, row).code
+    shipped, code = starter().rows.get(row.id, row), row.code or whole.rows.get(row.id, row).code
     is_icd = system_of(code) == ICD_10
     if row.kind not in KINDS or row.kind != held.rows.get(row.id, row).kind:
         yield "kind", row.kind

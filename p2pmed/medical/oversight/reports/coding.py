@@ -9,7 +9,7 @@ from p2pmed.errors import Denied, Invalid, NotFound
 from p2pmed.functions.asked import Patient
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import CARE
-from p2pmed.medical.catalogue import Certainty, Result
+from p2pmed.medical.catalogue import Catalogue, Certainty, Result
 from p2pmed.medical.catalogue.choices import meaning_of, picked, typed
 from p2pmed.medical.catalogue.spelling import spelled as folded
 from p2pmed.medical.catalogue.waiting import coded
@@ -20,6 +20,7 @@ from p2pmed.medical.oversight.reports.answers import Coded, ToBeCoded, Uncoded
 from p2pmed.medical.oversight.reports.facts import FACTS
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.supply.medicines import all_allergens
 from p2pmed.sentences import say
 from p2pmed.values import asdict
 
@@ -27,12 +28,18 @@ if TYPE_CHECKING:
     from p2pmed.functions.desk import Receipt
     from p2pmed.medical.ports import Records
 
+_ROWS_OF: Final = {
+    "diagnosis": "problem",
+    "reason": "problem",
+    "test": "test",
+    "allergy": "allergen",
+}
 SHOWN: Final = 30
 """Wordings on the list, and patients beside each."""
 
 
 class Coding:
-    """This facility's reasons, diagnoses and tests that nobody has given a row of the catalogue."""
+    """This facility's reasons, diagnoses, tests and allergies that nobody has coded."""
 
     def __init__(self, node: Records) -> None:
         self._node = node
@@ -48,6 +55,10 @@ class Coding:
         """How many entries wait to be coded."""
         return sum((await self._waiting(patience_s)).values())
 
+    def _catalogue(self, kind: str) -> Catalogue:
+        held = self._node.codes.catalogue()
+        return all_allergens(self._node.medicines.tables, held) if kind == "allergy" else held
+
     def _entries(self, kind: str, text: str, patient: bytes | None) -> list[tuple[bytes, bytes]]:
         sql = """SELECT DISTINCT record, patient FROM report_uncoded WHERE kind = ? AND words = ?
             AND patient = coalesce(?, patient) ORDER BY day DESC"""
@@ -62,11 +73,13 @@ class Coding:
     ) -> ToBeCoded:
         """To be coded: words of records that count as nothing yet, with the rows they may mean."""
         node, waiting, lines, shown = self._node, await self._waiting(None), [], []
-        catalogue = await node.codes.searchable()
+        catalogue, allergens = await node.codes.searchable(), self._catalogue("allergy")
         for (kind, text), count in list(waiting.items())[skip : skip + SHOWN]:
             entries = self._entries(kind, text, None)[:SHOWN]
             patients = tuple(dict.fromkeys(patient for _, patient in entries))
-            meaning = asdict(meaning_of(catalogue, kind, text, language))
+            meaning = asdict(
+                meaning_of(allergens if kind == "allergy" else catalogue, kind, text, language)
+            )
             lines.append(Uncoded(**meaning, entries=count, patients=patients))
             shown += [node.find(record) for record, _ in entries]
             await give_way()
@@ -85,7 +98,7 @@ class Coding:
         *,
         certainty: Annotated[Certainty | None, Says(help="else as it was recorded")] = None,
         patient: Annotated[Patient | None, Says(help="only this patient's entries")] = None,
-        kind: Annotated[str, Says(choices={e: e for e in ("diagnosis", "reason", "test")})] = "",
+        kind: Annotated[str, Says(choices={e: e for e in _ROWS_OF})] = "",
         keep: Annotated[bool, Says(help="as this clinic's name, which every member reads")] = False,
     ) -> Coded:
         """Say what waiting words count as. Each record gets a new version with words and code."""
@@ -94,13 +107,15 @@ class Coding:
         same = [e for e in same if kind in ("", e[0]) and self._entries(*e, patient)]
         if not same:
             raise NotFound(say("no entry waits with these words"), hint="`p2pmed reports uncoded`")
+        if len({_ROWS_OF[each] for each, _ in same}) > 1:
+            raise Invalid(say("did you mean {0}?", ", ".join(f"--kind {e}" for e, _ in same)))
         if not rows:
             raise Invalid(say("choose what the words count as"))
         if keep:
             receipts.append(await self._keep(*same[0], rows, is_plain=not (certainty or patient)))
         # A record that is amended beside a public name would tell whose illness that is.
         still = reading.uncoded(node)
-        for each in (e for e in same if (e[0] == "test") == (same[0][0] == "test")):
+        for each in same:
             for record, owner in self._entries(*each, patient):
                 count += 1
                 if each in still:
@@ -110,11 +125,14 @@ class Coding:
     async def _keep(
         self, kind: str, text: str, rows: tuple[str, ...], *, is_plain: bool
     ) -> Receipt:
+        if kind == "allergy":
+            return await self._node.codes.wording(text, " ".join(rows))
         catalogue = self._node.codes.catalogue()
         own, meant = typed(catalogue, kind, text), picked(catalogue, kind, rows[0])
         name, row = own.words, meant.row
         if isinstance(own, Result) and isinstance(meant, Result):
             name, row = (own.said, meant.answer) if own.row else (name, None if meant.said else row)
+            is_plain &= not (own.row and any(map(str.isdecimal, name)))  # 1:80 depends on the test
         elif row and meant.counts_as() != row.name():
             row = None
         if row is None or len(rows) > 1 or len(name) > 80 or not is_plain:
@@ -129,9 +147,7 @@ class Coding:
         source = reading.source_of(node, record)
         if source is None:  # amended meanwhile
             raise NotFound(say("no entry waits with these words"), hint="`p2pmed reports uncoded`")
-        first, *more = coded(
-            node.codes.catalogue(), parse(source, "record"), kind, text, rows, sure
-        )
+        first, *more = coded(self._catalogue(kind), parse(source, "record"), kind, text, rows, sure)
         category = read_resource(spelled(first)).category
         if category in SENSITIVE and not node.closing.is_closed(record):
             await node.closing.close(patient, record, category=category)  # the words tell it too
@@ -140,4 +156,5 @@ class Coding:
             written.add(spelled(each), about=record)
         receipts = await written.write()
         await node.closing.close_pregnancies(patient, written.filed)
+        await node.closing.close_visits(patient, written.filed)
         return receipts

@@ -20,14 +20,22 @@ def add_coding(site: Site) -> None:
     async def shown(request: web.Request, told: Told | None = None) -> web.StreamResponse:
         skip, language = request.query.get("skip", "")[:9], site.language(request)
         first = int(skip) if skip.isdecimal() else 0
-        found = await site.node.reports.uncoded(skip=first)
+        found = await site.node.reports.uncoded(skip=first, language=language)
         return site.show(
             request,
             "to-be-coded.html",
             400 if told and told.fault else 200,
             told=told or Told(),
             found=found,
-            lines=[(e, await box(site, language, {}, e.kind, e.words)) for e in found.lines],
+            lines=[
+                (
+                    e,
+                    await box(site, language, {}, e.kind, e.words)
+                    if e.kind != "allergy"
+                    else {"kind": e.kind, "options": e.options, "picks": ()},
+                )
+                for e in found.lines
+            ],
             next=first + len(found.lines),
             handle=site.handles.handle,
         )

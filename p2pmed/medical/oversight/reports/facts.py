@@ -26,6 +26,7 @@ from p2pmed.medical.catalogue.diagnoses import CAUSE_OF_DEATH, REASON
 from p2pmed.medical.catalogue.rows import OWN
 from p2pmed.medical.catalogue.waiting import waiting_in
 from p2pmed.medical.fhir.display.codes import codes_in, concept_text
+from p2pmed.medical.fhir.display.no_allergy import none_of
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.sections import is_from_home
 from p2pmed.medical.fhir.display.standing import is_of_another, is_over, stands_in_summary
@@ -37,13 +38,14 @@ from p2pmed.medical.patient.chart.pregnancy_clues import TOLD_IN, Says, clues_in
 from p2pmed.medical.patient.chart.problems import is_cure
 from p2pmed.medical.patient.chart.sources import days_of, moment_of
 from p2pmed.medical.record.keyring import Category
+from p2pmed.medical.supply.medicines import allergens_in
 from p2pmed.values import Discreet
 
 CLOSED: Final = (
     *(Category.REPRODUCTIVE, Category.MENTAL_HEALTH, Category.HIV_STI, Category.SUBSTANCE_USE),
 )
 _GIVEN: Final = ("MedicationDispense", "MedicationAdministration")
-_TYPES: Final = frozenset({*TOLD_IN, *_GIVEN, "Immunization"})
+_TYPES: Final = frozenset({*TOLD_IN, *_GIVEN, "AllergyIntolerance", "Immunization"})
 _OF_EPISODES: Final = ("clinicalStatus", "recordedDate", "onsetDateTime", "abatementDateTime")
 _MARKS: Final = {"positive": "positive", "negative": "negative", "none": "negative"}
 """By the id of a result."""
@@ -192,6 +194,12 @@ def _said(
     elif record.type in _GIVEN and status_of(members) == "completed":
         concept = members.get("medicationCodeableConcept")
         yield {"what": "given", "codes": tuple(codes_in(concept)), "text": concept_text(concept)}
+    elif record.type == "AllergyIntolerance" and stands_in_summary(members):
+        code, is_none = members.get("code"), is_over(members) or none_of(members)
+        if concept_text(code) and not (
+            is_none or OWN in str(code) or allergens_in(code, {}, catalogue)
+        ):
+            yield {"what": "uncoded", "mark": "allergy", "text": concept_text(code), "here": False}
     elif record.type == "Immunization":
         dose = dose_of(record.raw, record=record.id, by_device=record.author, told=0)
         if dose and not dose.not_given:

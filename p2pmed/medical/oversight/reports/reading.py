@@ -21,6 +21,7 @@ from p2pmed.medical.oversight.reports.events import YEAR_DAYS, Event, History, c
 from p2pmed.medical.oversight.reports.facts import FACTS, Fact, Person, facts_in
 from p2pmed.medical.oversight.reports.periods import Period
 from p2pmed.medical.oversight.reports.rules import Line
+from p2pmed.medical.supply.medicines import allergens_in
 from p2pmed.medical.supply.stockbook import own_place
 from p2pmed.values import replace
 
@@ -73,8 +74,12 @@ def uncoded(node: Records, period: Period | None = None) -> dict[tuple[str, str]
         GROUP BY words, kind ORDER BY kind = 'reason', max(day) DESC, words"""
     catalogue, found = node.codes.catalogue(), {}
     for kind, words, count, is_closed in node.views.query(FACTS, sql, days):
-        meant = None if catalogue is starter() else typed(catalogue, kind, words)
-        if not meant or meant.waits or (meant.row and meant.row.secret and not is_closed):
+        if kind == "allergy":
+            waits = not allergens_in({"text": words}, node.medicines.tables, catalogue)
+        elif not (waits := catalogue is starter()):
+            meant = typed(catalogue, kind, words)
+            waits = meant.waits or bool(meant.row and meant.row.secret and not is_closed)
+        if waits:
             found[kind, words] = count
     return found
 

@@ -8,12 +8,18 @@
 
 from __future__ import annotations
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
+from p2pmed.exports import on_demand
 from p2pmed.functions.function import MEDICINES, Function
 from p2pmed.functions.hooks import Link
 
-__all__ = ["FUNCTION"]
+if TYPE_CHECKING:  # what other functions may import
+    from p2pmed.medical.supply.medicines.names import all_allergens, allergens_in
+
+__all__ = ["FUNCTION", "all_allergens", "allergens_in"]
+if not TYPE_CHECKING:
+    __getattr__ = on_demand(globals())
 
 FUNCTION: Final = Function(
     name="medicines",

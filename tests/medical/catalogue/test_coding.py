@@ -1,0 +1,154 @@
+"""From words that wait to their codes, and a county's own rows, on real nodes."""
+
+from __future__ import annotations
+
+import pytest
+
+from p2pmed.errors import ConfigError
+from p2pmed.medical import AllergyIntolerance, Correction
+from p2pmed.medical.care.terminology.extending import SHEET
+from p2pmed.medical.clinic_time import today
+from tests.medical.oversight.reports.test_counting import MONTH, person, totals, visit
+
+DAY = "2025-03-10"
+PRODUCT = """what,code,name,value,percent,kind
+product,,,family
+currency,,,CNY
+lump_sum,,,90.00
+place,shan/mu
+exclude,E11
+item,opd,Consultation,10.00,100,consultation
+item,t1,Paracheck,20.00,100,test
+item,m1,Paracetamol 500mg tab,0.10,100,medicine
+"""
+
+
+async def waiting(node):
+    return {(each.kind, each.words) for each in (await node.reports.uncoded()).lines}
+
+
+async def signals(node):
+    return {(each.illness, each.deaths) for each in (await node.outbreaks.show()).signals}
+
+
+async def test_words_wait_until_somebody_codes_them(opened_at):
+    """Reason, diagnoses and test each reach their row; a positive test confirms the case."""
+    node = await opened_at("Mu")
+    mei = await person(node)
+    await visit(
+        node, mei, DAY, "Malaria + anaemia", reasons=("hot body",), tests=("Paracheck: Pf",)
+    )
+    names = "malaria", "malaria_s", "anaemia", "other", "fever", "positive", "visits"
+    assert await totals(node, *names) == (0, 0, 0, 1, 0, 0, 1)
+    assert (await node.reports.show(MONTH)).not_counted.uncoded == len(await waiting(node)) == 3
+    await node.reports.code("Malaria + anaemia", ("malaria", "Anemia"))
+    await node.reports.code("hot body", ("fever",))
+    assert await totals(node, *names) == (0, 1, 1, 0, 1, 0, 1)
+    with pytest.raises(ConfigError, match="result"):
+        await node.reports.code("Paracheck: Pf", ("malaria-test",))
+    await node.reports.code("Paracheck: Pf", ("malaria-test: positive",))
+    assert await totals(node, *names) == (1, 0, 1, 0, 1, 1, 1)
+    await node.visits.record(mei, reasons=(await node.visits.before(mei)).problems)
+    assert await waiting(node) == set()
+
+
+async def test_coding_a_secret_closes_its_words(opened_at):
+    """Also where the wording is kept; the other illness of the same line stays open."""
+    node = await opened_at("Mu")
+    mei = await person(node)
+    await visit(node, mei, DAY, "RVD", "RVD + gout", note="takes her tablets")
+    await node.reports.code("RVD", ("hiv",), keep=True)
+    await node.reports.code("RVD + gout", ("gout", "hiv"))
+    saved = await node.visits.record(mei, diagnoses=("rvd",))
+    assert (saved.closed, await waiting(node)) == (("rvd",), set())
+    problems = (await node.charts.read(mei)).problems.items
+    assert [e.name for e in problems if not node.closing.is_closed(e.record)] == ["Gout"]
+    notes = [e for e in await node.timelines.of(mei) if e.kind == "ClinicalImpression"]
+    assert any(node.closing.is_closed(each.id) for each in notes)
+
+
+async def test_an_allergy_in_words_becomes_one_entry_for_each_substance(opened_at):
+    """One that names its substance does not wait."""
+    node = await opened_at("Mu")
+    mei = await person(node)
+    for words in ("Penicillin", "eggs or that white sulfa pill"):
+        await node.patients.add(AllergyIntolerance(patient=mei, substance=words, recorded=DAY))
+    assert await waiting(node) == {("allergy", words)}
+    await node.reports.code(words, ("egg", "Co-trimoxazole"))
+    assert await waiting(node) == set()
+    assert len((await node.charts.read(mei)).must_not_have.items) == 3
+
+
+async def test_a_county_and_a_clinic_extend_the_catalogue(opened_at, meet):
+    """Older records count by new rows and names; a clinic's name holds there alone."""
+    county = await opened_at("Office", "county", "shan")
+    mu, north = await opened_at("Mu"), await opened_at("North", "clinic", "shan/north")
+    await mu.visits.record(await person(mu), diagnoses=("恙虫病", "rice water"))
+    await meet(county, mu)
+    await mu.outbreaks.send()
+    await county.codes.publish(SHEET.example)
+    await meet(county, mu)
+    assert (await county.outbreaks.show()).not_counted.uncoded == 2
+    assert await signals(mu) == {("scrub-typhus", 0)}
+    await mu.reports.code("rice water", ("cholera",), keep=True)
+    await meet(county, mu, north)
+    assert (await signals(mu), await waiting(mu)) == ({("scrub-typhus", 0), ("cholera", 0)}, set())
+    assert north.codes.catalogue().named("打摆子", ["illness"]).code == "B54"
+    assert north.codes.catalogue().named("rice water", ["illness"]) is None
+    await mu.codes.wording("Rice-water", "cholera", forget=True)
+    assert await waiting(mu) == {("diagnosis", "rice water")}
+    for old, new in (
+        ("A75.3", "T2DM"),
+        ("tsutsugamushi", "Cholera"),
+        ("ss,,", "ss,A00,"),
+        ("28", "x"),
+    ):
+        with pytest.raises(ConfigError, match="line"):
+            await county.codes.publish(SHEET.example.replace(old, new))
+
+
+async def test_an_outcome_counts_only_if_it_was_recorded(opened_at):
+    """A birth, and what somebody died of."""
+    node = await opened_at("Mu")
+    for words in ("Miscarriage", "Postnatal check", "Childbirth"):
+        await visit(node, await person(node), DAY, words)
+    assert await totals(node, "delivered") == (1,)
+    assert (await node.reports.show(MONTH)).not_counted.no_outcome == 1
+    bitten, unseen = await person(node), await person(node)
+    await node.visits.record(bitten, diagnoses=("Diarrhoea",))
+    for patient, cause in ((bitten, "Snake bite"), (unseen, "Measles")):
+        await node.patients.correct(patient, Correction(died=str(today(node))))
+        await node.episodes.death(patient, cause)
+    assert await signals(node) == {("measles", 1)}
+    assert (await node.outbreaks.show()).not_counted.no_cause == 0
+
+
+async def test_waiting_words_never_silence_a_danger(opened_at):
+    """145/95 matters only in a pregnancy, so the visit asks."""
+    node = await opened_at("Mu")
+    for words, asks in (("G2 at term", True), ("Cough", False)):
+        saved = await node.visits.record(
+            await person(node), reasons=(words,), upper="145", lower="95"
+        )
+        assert any("Is she pregnant" in each for each in saved.danger.again) is asks
+
+
+async def test_an_item_is_tied_once_and_nothing_leaves_a_claim_unnamed(opened_at, meet):
+    """An exclusion goes by the code, whichever name was typed."""
+    node, insurer = await opened_at("Mu"), await opened_at("Fund", "insurer", "shan/fund")
+    await node.medicines.adopt()
+    await insurer.scheme.publish(PRODUCT)
+    await meet(node, insurer)
+    assert (await node.scheme.sign("family")).untied == (("t1", "Paracheck"),)
+    assert (await node.scheme.tie("family", "t1", "Malaria test")).untied == ()
+    mei = await person(node)
+    await node.scheme.enrol("family", members=(mei,))
+    await node.scheme.pay(mei, "90.00", "R-100200")
+    tests, gives = ("mRDT: +ve", "Quux: 3", "Hb"), ("Paracetamol 500 mg tablet, 10 tablets",)
+    await node.visits.record(
+        mei, diagnoses=("T2DM",), tests=tests, sugar="6", gives=gives, happened=True
+    )
+    quote = (await node.scheme.claim(mei)).quote
+    assert {each.item for each in quote.lines} == {"opd", "t1", "m1"}
+    assert {each.name for each in quote.unclaimed} == {"Quux", "Hb", "Sugar"}
+    assert (quote.uncoded, quote.insurer_pays) == (1, 0)
