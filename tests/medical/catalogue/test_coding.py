@@ -57,8 +57,9 @@ async def test_coding_a_secret_closes_its_words(opened_at):
     node = await opened_at("Mu")
     mei = await person(node)
     await visit(node, mei, DAY, "RVD", "RVD + gout", note="takes her tablets")
-    await node.reports.code("RVD", ("hiv",), keep=True)
+    await visit(node, mei, "2025-03-11", "RVD")
     await node.reports.code("RVD + gout", ("gout", "hiv"))
+    await node.reports.code("RVD", ("hiv",), keep=True)
     saved = await node.visits.record(mei, diagnoses=("rvd",))
     assert (saved.closed, await waiting(node)) == (("rvd",), set())
     problems = (await node.charts.read(mei)).problems.items

@@ -116,10 +116,10 @@ class Coding:
         # A record that is amended beside a public name would tell whose illness that is.
         still = reading.uncoded(node)
         for each in same:
-            for record, owner in self._entries(*each, patient):
+            for _, owner in self._entries(*each, patient):
                 count += 1
                 if each in still:
-                    receipts += await self._amend(record, owner, *each, rows, certainty or "")
+                    receipts += await self._amend(owner, *each, rows, certainty or "")
         return Coded(receipt=receipts[-1], entries=count)
 
     async def _keep(
@@ -140,12 +140,13 @@ class Coding:
         return await self._node.codes.wording(name, row.id)
 
     async def _amend(
-        self, record: bytes, patient: bytes, kind: str, text: str, rows: tuple[str, ...], sure: str
+        self, patient: bytes, kind: str, text: str, rows: tuple[str, ...], sure: str
     ) -> list[Receipt]:
         node, written = self._node, Together(self._node, patient)
         await node.views.refresh(FACTS, patients=[patient])
-        source = reading.source_of(node, record)
-        if source is None:  # amended meanwhile
+        # Looked up again: closing one entry gives its copies new versions too.
+        record = next((each for each, _ in self._entries(kind, text, patient)), b"")
+        if (source := reading.source_of(node, record)) is None:
             raise NotFound(say("no entry waits with these words"), hint="`p2pmed reports uncoded`")
         first, *more = coded(self._catalogue(kind), parse(source, "record"), kind, text, rows, sure)
         category = read_resource(spelled(first)).category
