@@ -139,3 +139,29 @@ async def test_a_predecessor_comes_after_the_county_has_stopped_waiting(
         )
         assert [row.left for _, row in OPENED.scan(counties[1].final_state())] == [30]
         _assert_alike(counties, steps)
+
+
+async def test_rival_spends_are_the_same_discrepancy_in_either_order(tmp_path, forge):
+    """An anchor is final, so the first to come is applied. Neither is lost to a recall."""
+    async with local_network() as network:
+        villages = [await _village(network, name) for name in ("mu", "tam")]
+        for each in villages:
+            await each.drugs.commission(GTIN, "L", "2040-03-31", ["A"])
+            who = Demographics(
+                patient=each.patients.new_pseudonym(), names=(PatientName(text="W"),)
+            )
+            patient = (await each.patients.register(who))[0]
+            receipt = (await each.drugs.dispense(GTIN, "A", patient, because="asked")).receipt
+            await receipt.final()
+        bundles = await _bundles(villages, tmp_path, forge)
+        counties = await asyncio.gather(
+            *(
+                _county_after(network, bundles, e, is_in=_is_anchored)
+                for e in permutations(villages)
+            )
+        )
+        one, other = ([row.id for row in open_discrepancies(e.final_state())] for e in counties)
+        assert one == other != []
+        for each in villages:
+            await _carry(counties[0], each, tmp_path)
+            assert len((await each.drugs.patients(GTIN, "L")).patients) == 1

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import io
 import sys
 from contextlib import AsyncExitStack, suppress
@@ -99,6 +100,15 @@ async def test_a_mark_that_missed_the_log_is_written_at_the_next_start(tmp_path:
                 assert len([*node.desk.logs.about(ENDINGS)]) == 2
         told = restore_home(tmp_path / "backup", home.with_name("new"))
         assert (told["ended_tokens"], told["valid_staff"]) == (["lab", "hers"], ["Aye", "keeper"])
+
+
+async def test_a_mark_is_written_once_if_the_node_closes_during_its_periodic_look() -> None:
+    async with local_network("clinic") as network:
+        [node] = network.nodes
+        node.tokens.create("lab")
+        node.tokens.revoke("lab")
+        await asyncio.gather(node.sessions.endings.settle(), node.sessions.endings.settle())
+        assert len([*node.desk.logs.about(ENDINGS)]) == 1
 
 
 async def test_restore_names_what_is_valid_again_and_asks(tmp_path, monkeypatch, capsys) -> None:

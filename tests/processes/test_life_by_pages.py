@@ -1,7 +1,7 @@
-"""Five years of a lone clinic with real processes, real mounts and a moved clock.
+"""Years of a lone clinic and a lone county with real processes, real mounts and a moved clock.
 
-The nurse uses the pages alone, and does what the findings on *Today* say. The file runs itself in
-a mount namespace of its own, where USB drives are file systems in memory. ``tox -e life``.
+People use the pages alone, and do what the findings on the first page say. The file runs itself in
+namespaces of its own, where USB drives are file systems in memory. ``tox -e life``.
 """
 
 from __future__ import annotations
@@ -26,11 +26,11 @@ import pytest
 FAKETIME = glob.glob("/usr/lib/*/faketime/libfaketime.so.1")
 WORDS = "correct horse battery staple"
 CLERK = "another passphrase for the key"
-NAMESPACE = ("unshare", "--map-root-user", "--mount")
+NAMESPACE = ("unshare", "--map-root-user", "--mount", "--net")
 
 
 @pytest.mark.slow
-@pytest.mark.timeout(900)
+@pytest.mark.timeout(1_800)
 def test_five_years_by_the_pages_alone(tmp_path: Path) -> None:
     if not FAKETIME or subprocess.run([*NAMESPACE, "true"], check=False).returncode:
         pytest.skip("needs libfaketime and user namespaces")
@@ -63,8 +63,8 @@ class Nurse:
         return self.open(path, urlencode(hidden | typed).encode())
 
     def findings(self) -> dict[str, str]:
-        found = re.findall(r'data-finding="(\w+)">(.*?)</p>', self.open("/today"), re.DOTALL)
-        assert 'id="who"' in self.page, self.page
+        found = re.findall(r'data-finding="(\w+)">(.*?)</p>', self.open("/"), re.DOTALL)
+        assert 'action="/lock"' in self.page, self.page
         return dict(found)
 
     def follow(self, code: str, **typed: object) -> None:
@@ -73,11 +73,39 @@ class Nurse:
         self.open(link)
         self.send(link, **typed)
 
-    def waits_until_left(self, *codes: str) -> None:
+    def waits_until_left(self, *codes: str, but: str = "") -> None:
         end = time.monotonic() + 120
-        while set(found := self.findings()) != set(codes):
+        while set(found := self.findings()) - set(but.split()) != set(codes):
             assert time.monotonic() < end, found
             time.sleep(1)
+
+    def exchange(self, drive: Path) -> None:
+        with plugged(drive):
+            self.open("/acts/drives.exchange")
+            said = self.send("/acts/drives.exchange", drive=drive.name)
+            assert "the drive can go now" in said, said
+
+    def reads(self, path: str, name: str) -> str:
+        """The text of an element, once the page shows it."""
+        end = time.monotonic() + 120
+        while not (found := re.search(f'id="{name}"[^>]*>([^<]+)', self.open(path))):
+            assert time.monotonic() < end, self.page
+            time.sleep(1)
+        return found[1]
+
+    def ends_set_up(self) -> None:
+        """She has no drive for backups yet."""
+        self.send("/words", act="written", sure="on")
+        self.send("/backup", act="later")
+        self.send("/starter", act="later")
+
+    def restores(self, drive: Path, number: int) -> None:
+        with plugged(drive) as place:
+            self.send("/about", act="backups")
+            [backup] = place.glob(f"*-n{number}.*")
+            self.send("/about", act="restore", backup=backup, passphrase=WORDS)
+            self.send("/done", act="")
+        self.follow("clock_unconfirmed", today=self.today)
 
     def register(self, family: str) -> None:
         self.open("/register")
@@ -101,7 +129,7 @@ def laptop(home: Path, day: int):
     )
     env["PYTHONPATH"] = os.pathsep.join(filter(None, (str(home.parent), env.get("PYTHONPATH"))))
     words = ["start", "--home", str(home), "--loopback", "--no-browser"]
-    print(f"day {day}", flush=True)
+    print(f"{home.name}, day {day}", flush=True)
     with subprocess.Popen(
         [sys.executable, "-m", "p2pmed", *words],
         env=env,
@@ -127,27 +155,21 @@ def plugged(drive: Path):
 
 
 def live(folder: Path) -> None:
-    home, key, backups, post = (folder / name for name in ("clinic", "KEY", "BACKUPS", "POST"))
-    for each in (Path("/media"), key, backups, post):
+    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+    home, county = folder / "clinic", folder / "county"
+    key, backups, safe, post = (folder / name for name in ("KEY", "BACKUPS", "SAFE", "POST"))
+    for each in (Path("/media"), key, backups, safe, post):
         each.mkdir(exist_ok=True)
         subprocess.run(["mount", "-t", "tmpfs", "none", each], check=True)
 
-    with laptop(home, 0) as nurse:  # she has no drive for backups yet
-        about = {"kind": "alone", "name": "Mu", "today": nurse.today}
-        nurse.send("/about", **about, passphrase=WORDS, words_again=WORDS)
-        with plugged(key) as place:
-            nurse.send(
-                "/keys", act="save", place="Mu", stick=place, passphrase=CLERK, words_again=CLERK
-            )
-        nurse.send("/unplug", act="")
-        nurse.send("/words", act="written", sure="on")
-        nurse.send("/backup", act="later")
-        nurse.send("/starter", act="later")
+    with laptop(county, 0) as clerk, laptop(home, 0) as nurse:  # they never connect again
+        set_up(clerk, nurse, key)
         nurse.register("First")
-        assert set(nurse.findings()) == {"backup_none"}
-        with plugged(backups):
-            nurse.follow("backup_none", drive="BACKUPS")
-        nurse.waits_until_left()
+        for person, drive in ((nurse, backups), (clerk, safe)):
+            person.waits_until_left("backup_none")
+            with plugged(drive):
+                person.follow("backup_none", drive=drive.name)
+            person.waits_until_left()
 
     with closing(sqlite3.connect(home / "node.db")) as db, db:  # the registration rots
         rot = "UPDATE bulk SET value = zeroblob(9) WHERE space = 2 AND instr(value, ?)"
@@ -155,27 +177,71 @@ def live(folder: Path) -> None:
 
     with laptop(home, 400) as nurse:
         nurse.send("/unlock", passphrase=WORDS)
-        assert set(nurse.findings()) == {"clock_unconfirmed", "backup_old", "damaged_entries"}
+        assert set(nurse.findings()) >= {"clock_unconfirmed", "backup_old", "damaged_entries"}
         nurse.follow("clock_unconfirmed", today=nurse.today)
-        nurse.register("Second")
+        with plugged(backups):
+            nurse.waits_until_left(but="county_silent")
+        assert nurse.finds("First")
+        nurse.register("Second")  # no backup has her, and the drive stays in a drawer
+        nurse.exchange(post)
+
+    shutil.rmtree(home)  # both disks are lost, and the clinic's credential has ended
+    shutil.rmtree(county)
+    with laptop(home, 1_200) as nurse:
+        nurse.restores(backups, 1)
+        nurse.register("Third")
+        assert "credential_ended" in nurse.findings()
+        nurse.exchange(post)
+    with laptop(county, 1_205) as clerk:
+        clerk.restores(safe, 1)
+        clerk.exchange(post)
+        with plugged(safe):
+            clerk.waits_until_left()
+    with laptop(home, 1_210) as nurse:
+        nurse.send("/unlock", passphrase=WORDS)
+        nurse.follow("clock_unconfirmed", today=nurse.today)
+        nurse.exchange(post)
         with plugged(backups):
             nurse.waits_until_left()
-        assert nurse.finds("First")
 
-    shutil.rmtree(home)  # the disk is lost
+    with (home / "node.db").open("r+b") as file:  # a sector is lost
+        file.seek(4_096)
+        file.write(bytes(8_192))
     with laptop(home, 1_825) as nurse:
-        with plugged(backups) as place:
-            nurse.send("/about", act="backups")
-            [newest] = place.glob("*-n2.*")
-            nurse.send("/about", act="restore", backup=newest, passphrase=WORDS)
-            nurse.send("/done", act="")
-            nurse.follow("clock_unconfirmed", today=nurse.today)
-            nurse.waits_until_left()
-        nurse.register("Third")
+        nurse.send("/unlock", passphrase=WORDS)
+        nurse.follow("clock_unconfirmed", today=nurse.today)
+        with plugged(backups):
+            nurse.waits_until_left(but="county_silent rows_dropped")
         assert all(map(nurse.finds, ("First", "Second", "Third")))
-        with plugged(post):
-            nurse.open("/acts/drives.exchange")
-            assert "the drive can go now" in nurse.send("/acts/drives.exchange", drive="POST")
+
+    with laptop(county, 3_500) as clerk:  # the county's own credential lasts ten years
+        clerk.send("/unlock", passphrase=WORDS)
+        clerk.follow("clock_unconfirmed", today=clerk.today)
+        with plugged(key):
+            clerk.follow("credential_ending", passphrase=CLERK)
+    with laptop(county, 3_501) as clerk, plugged(safe):
+        clerk.send("/unlock", passphrase=WORDS)
+        clerk.waits_until_left()
+
+
+def set_up(clerk: Nurse, nurse: Nurse, key: Path) -> None:
+    for person, kind in ((clerk, "county"), (nurse, "clinic")):
+        about = {"kind": kind, "name": kind, "today": person.today}
+        person.send("/about", **about, passphrase=WORDS, words_again=WORDS)
+    with plugged(key) as place:
+        clerk.send(
+            "/keys", act="save", place="Shan", stick=place, passphrase=CLERK, words_again=CLERK
+        )
+    clerk.send("/unplug", act="")
+    clerk.ends_set_up()
+    clerk.open("/laptops")
+    clerk.send("/laptops", act="open", passphrase=CLERK)
+    nurse.send("/pair", act="ask", address=clerk.reads("/laptops", "address").split(",")[0])
+    hers = nurse.reads("/", "code")
+    clerk.open("/laptops")
+    clerk.send("/laptops", act="accept", code=hers, new="Mu")
+    nurse.send("/pair", act="confirm", code=clerk.reads("/laptops", "code"))
+    nurse.ends_set_up()
 
 
 if __name__ == "__main__":

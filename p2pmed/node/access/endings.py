@@ -43,6 +43,7 @@ class Endings:
         self._node = node
         self._unwritten: list[bytes] = []
         self._applied: set[bytes] = set()
+        self._turn = asyncio.Lock()
 
     def note(self, *rights: bytes) -> None:
         """Mark tokens' digests or persons' keys as ended; in the log at the next ``settle``."""
@@ -72,7 +73,8 @@ class Endings:
         """Write the new marks and apply those that came back; the next call retries a failure."""
         for step in (self._write, self._apply):
             with contextlib.suppress(P2pmedError), self._node.sessions.unattended():
-                await step()
+                async with self._turn:
+                    await step()
 
     async def _write(self) -> None:
         while self._unwritten:  # older rules refuse it until the mesh is updated

@@ -79,16 +79,18 @@ BLOCKS: Final = 16
 END: Final = b"\xff" * 257
 
 
-def drop_own_rows(disk: Disk, now_ms: int) -> None:
+def drop_own_rows(disk: Disk, now_ms: int) -> Iterator[None]:
     """Delete damaged rows that nothing makes again. The node goes on as after a restore."""
     for space in (Space.LOCAL, Space.PEER, Space.FORK, Space.PART, Space.ORDER):
         damaged = [key for key, rotten in keys_in(disk, space) if rotten]
         for key in damaged:
             disk.stage(space, key, None)
-        for key in damaged:
-            if space is Space.LOCAL and not key.startswith(NOTE):
-                note_damage(disk, space, key, max(0, now_ms).to_bytes(8))
-                forget_votes(disk)
+        told = [key for key in damaged if space is Space.LOCAL and not key.startswith(NOTE)]
+        for key in told:
+            note_damage(disk, space, key, max(0, now_ms).to_bytes(8))
+        yield  # a scan fails at a rotten row until its deletion is committed
+        if told:
+            forget_votes(disk)
 
 
 def repair(disk: Disk) -> Iterator[None]:
@@ -110,6 +112,7 @@ def repair(disk: Disk) -> Iterator[None]:
             continue
         if (is_repaired or space not in DERIVED) and sound_row(disk, space, key) is None:
             disk.stage(space, key, None)
+    yield
     home = disk.get(Space.META, HOME)
     for ledger in (each for each, rotten in ledgers.items() if not rotten):
         yield from _repair_blocks(disk, ledger, home)
@@ -162,6 +165,7 @@ def _repair_blocks(disk: Disk, ledger: bytes, home: bytes | None) -> Iterator[No
     """Note the blocks that wait for a copy, and drop a former home's damaged state."""
     if ledger != home and (lost := _given_up(disk, Space.BLOCK, ledger)):
         _cut_blocks(disk, lost[0])
+        yield
     for key in _holes(disk, ledger):
         note_damage(disk, Space.BLOCK, key)
     for key in [key for key, rotten in keys_in(disk, Space.BLOCK, ledger) if rotten]:
@@ -232,6 +236,7 @@ def _repair_home(disk: Disk, home: bytes, suspect: set[Space]) -> Generator[None
         rotten = (key for key, bad in keys_in(disk, Space.BLOCK, ledger) if bad)
         if holes := [*rotten, *_holes(disk, ledger), *_given_up(disk, Space.BLOCK, ledger)]:
             _cut_blocks(disk, min(holes))
+            yield
         if _is_lone(disk, home) and carried_height(disk, ledger) < line.get(ledger, 0):
             goal = ledger  # nobody may have the blocks that lead further
     start = next((each for each in line if each not in torn), oldest)

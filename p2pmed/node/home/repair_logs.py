@@ -31,7 +31,7 @@ INDEXES = (Space.ENTRY_ID, Space.SUBJECT)
 
 def repair_all(disk: Disk, network: bytes, now_ms: int) -> Iterator[None]:
     """Stage every repair of a database; the caller commits at each step."""
-    drop_own_rows(disk, now_ms)
+    yield from drop_own_rows(disk, now_ms)
     yield from _repair_logs(disk, network)
     yield from repair(disk)
 
