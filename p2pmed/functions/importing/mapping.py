@@ -94,6 +94,9 @@ class Mapped:
         if len(self.rows) > fields.lines_max:
             raise _too_long(fields)
         self.head = self._fitted(self._written)[: grids.COLUMNS_MAX]
+        self._width = len(self.head)
+        if choices.chosen.get("/wide") == "keep":  # the further columns get a meaning too
+            self.head += self._fitted([])[self._width : grids.COLUMNS_MAX]
         counts = Counter(map(folded, self.head))
         self.keys = [
             " ".join(e[:NAME_MAX].split()) if e and counts[folded(e)] == 1 else str(at)
@@ -238,8 +241,8 @@ class Mapped:
         for group in self.lacking():
             self.choices.settle()
             raise Invalid(say("table: no column {0}", repr(group[0])))
-        width, is_report = len(self.head), self.fields.is_report
-        wide = [row for row in self.rows if len(row.cells) > width]
+        width, is_report = self._width, self.fields.is_report
+        wide = [row for row in self.rows if any(row.cells[width:])]
         if is_report:  # it marks some lines, and only a further number is in doubt
             wide = [e for e in wide if "number" in map(grids.shape_of, e.cells[width:])]
             wide = [row for row in wide if grids.date_at(row.cells) is not None]

@@ -80,6 +80,7 @@ AT_ONCE: Final = 16
 LINES_AT_ONCE: Final = 4
 WRITTEN_MAX: Final = 250
 """Readings in one commit, which the loop makes in one step."""
+REFRESHES_MAX: Final = 5
 READING_BYTES: Final = 40
 """Judging one reading is about as much work as reading so many bytes."""
 ASK_WHEN: Final = say("Its time cannot be right: ask when it was taken")
@@ -192,8 +193,13 @@ class Monitoring:
         for at in range(0, len(records), WRITTEN_MAX):
             some = records[at : at + WRITTEN_MAX]
             receipt = await self._node.patients.take_back_all(patient, some, reason=reason)
-            await self._node.views.refresh(HOME, patients=[patient])
+            await self._keep_up(patient, at // WRITTEN_MAX, len(records))
         return receipt
+
+    async def _keep_up(self, patient: bytes, part: int, readings: int) -> None:
+        """Feed the view in parts too, but in few: each time it judges all of the history."""
+        if part % (1 + readings // (WRITTEN_MAX * REFRESHES_MAX)) == 0:
+            await self._node.views.refresh(HOME, patients=[patient])
 
     def _when(self, line: MeterLine) -> int:
         days, stamp = self._node.desk.days, line.stamp
@@ -249,9 +255,9 @@ class Monitoring:
             if run:
                 run.summary = _summary(lines, new, len(known))
             async with run.writing(patient=patient) if run else contextlib.nullcontext():
-                for each in filter(None, parts):
+                for number, each in enumerate(filter(None, parts)):
                     receipts += await each.write()
-                    await self._node.views.refresh(HOME, patients=[patient])  # in parts, too
+                    await self._keep_up(patient, number, len(new))
                     if run:
                         run.report(min(len(receipts), len(new)), len(new), "records")
             receipt = receipts[-1] if receipts else self._node.receipt(known[0])
