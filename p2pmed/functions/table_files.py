@@ -65,7 +65,7 @@ def left_out_lines(answer: Mapping[str, Any]) -> list[str]:
         lines.append(say("lines read: {0}", left["taken"]))
     if left.get("lines"):
         numbers = ", ".join(map(str, left["lines"]))
-        lines.append(say("left out as titles or totals: line {0}", numbers))
+        lines.append(say("left out: line {0}", numbers))
     if left.get("date"):
         lines.append(say("by the table's other dates, {0} was read as {1}", *left["date"]))
     if left.get("columns"):

@@ -23,6 +23,7 @@ class Choice(Discreet):
     key: str
     question: str
     options: tuple[str, ...]
+    """None if the answer is typed."""
     answer: str
     """Empty while it is open."""
 
@@ -68,7 +69,7 @@ class Choices:
         self.layouts: Mapping[str, tuple[str, Mapping[str, str]]] = {}
         """Remembered ones by the fingerprint of their head: a name, and answers."""
         self.source = ""
-        """The patient or thermometer: equal heads of two sources may differ in unit and dates."""
+        """The account, patient or thermometer: equal heads may differ in signs, unit and dates."""
         self.made: dict[str, Choice] = {}
         self.learnt: dict[str, dict[str, str]] = {}
         self.left_out: list[SkippedLine] = []
@@ -112,7 +113,7 @@ class Choices:
         """The answer; empty if it is open. Raises ``ConfigError`` for one that is no option."""
         options, source = tuple(options), self.source * (holds_for == "source")
         answer = self.chosen.get(folded(key), "")
-        if answer and answer not in options:
+        if answer and options and answer not in options:
             hint = say("one of {0}", ", ".join(options))
             raise Invalid(say("{0}: no such choice", key), hint=hint, code="no-such-choice")
         if holds_for != "file":

@@ -42,6 +42,8 @@ PUBLISHED: Final = Table("import_layout", LayoutRow, b"IL")
 """Key: the fingerprint of a head."""
 LAYOUTS: Final = LocalTable(b"import.layout.", "never")
 LOADS: Final = LocalTable(b"import.load.", "patient")
+UNDO: Final = LocalTable(b"import.undo.", "patient")
+SHARED_BYTES: Final = 8
 
 
 class Load(Discreet, kw_only=True):
@@ -55,10 +57,13 @@ class Load(Discreet, kw_only=True):
     patient: bytes
     file: str
     reading: str
-    undo: bytes
-    """What its function needs to take it back."""
+    head: str
     state: str = "interrupted"
     """Or ``loaded``, or ``taken-back``."""
+
+    def undo(self, desk: Desk) -> bytes:
+        """What its function gave to ``Run.writing``, to take it back with."""
+        return UNDO.get(cast("NodeDesk", desk).disk, self.patient + self.id.encode()) or b""
 
     async def store(self, desk: NodeDesk, state: str) -> None:
         """Durable on return."""
@@ -81,6 +86,24 @@ def later_loads(desk: Desk, load: Load) -> list[Load]:
         if (e.kind, e.source) == (load.kind, load.source)
     )
     return [each for each in same if each.at_ms > load.at_ms and each.state != "taken-back"]
+
+
+def shared(names: Iterable[bytes]) -> bytes:
+    """The ``undo`` of a file that also has these records or patients, which were here before."""
+    return b"".join(each[:SHARED_BYTES] for each in names)
+
+
+def going_with(
+    desk: NodeDesk, load: Load, brought: Callable[[str], Iterable[bytes]]
+) -> list[bytes]:
+    """What no standing file has once ``load`` is gone. ``brought`` gives what a load has added."""
+    found, kept = list[bytes](), set[bytes]()
+    for each in (e for e in loads_at(desk, load.patient) if e.kind == load.kind):
+        if each.id == load.id or each.state == "taken-back":
+            found += brought(each.id)
+        elif raw := each.undo(desk):
+            kept.update(raw[at : at + SHARED_BYTES] for at in range(0, len(raw), SHARED_BYTES))
+    return [each for each in found if each[:SHARED_BYTES] not in kept]
 
 
 def layouts_at(desk: NodeDesk) -> dict[str, tuple[str, dict[str, str]]]:
@@ -112,14 +135,15 @@ class Run:
         self._earlier: Load | None = None
         self._reading = ""
 
+    def standing(self) -> list[Load]:
+        """The loads of this device that were not taken back."""
+        return [each for each in loads_at(self._desk) if each.state != "taken-back"]
+
     def identify(self, reading: object = None) -> None:
         """Continue the load of the same file, if one stands and its ``reading`` was the same."""
         self._reading = fingerprint(reading)
-        for each in loads_at(self._desk):
-            if (each.file, each.source) == (
-                self._file,
-                self.choices.source,
-            ) and each.state != "taken-back":
+        for each in self.standing():
+            if (each.file, each.source) == (self._file, self.choices.source):
                 if each.reading != self._reading:
                     raise Conflict(
                         "this file is loaded already, and was read in another way",
@@ -145,11 +169,12 @@ class Run:
             patient=patient,
             file=self._file,
             reading=self._reading,
-            undo=undo,
+            head=self.choices.head,
         )
         for head, answers in self.choices.learnt.items() if self.choices.is_shown else ():
             before = msgspec.json.decode(LAYOUTS.get(desk.disk, head.encode()) or b"{}")
             LAYOUTS.put(desk.disk, head.encode(), msgspec.json.encode(before | answers))
+        UNDO.put(desk.disk, patient + load.id.encode(), undo)
         await load.store(desk, "interrupted")
         yield
         await load.store(desk, "loaded")

@@ -131,6 +131,15 @@ class Mapped:
         """Empty if the field has no column."""
         return row.cells[self.places[field][0]] if self.places[field] else ""
 
+    def _holding(self, *shapes: str) -> dict[int, str]:
+        every = self.fields.fields.items()
+        return {at: e.holds for name, e in every if e.holds in shapes for at in self.places[name]}
+
+    def retyped(self, at: int, cell: str, proposed: str = "") -> str:
+        """What a person types in the place of a cell that cannot be read."""
+        said = say("what should stand for {0} in the column {1}?", repr(cell), repr(self.keys[at]))
+        return self.choices.ask(f"{self.keys[at]}@{cell}", said, (), proposed, holds_for="file")
+
     def distinct(self, at: int) -> list[str]:
         """A column's cells, each once."""
         return list(dict.fromkeys(row.cells[at] for row in self.rows))
@@ -241,6 +250,10 @@ class Mapped:
         for group in self.lacking():
             self.choices.settle()
             raise Invalid(say("table: no column {0}", repr(group[0])))
+        for at in self._holding("date", "number") if "@" in "".join(self.choices.chosen) else ():
+            for row in self.rows:
+                if folded(f"{self.keys[at]}@{row.cells[at]}") in self.choices.chosen:
+                    row.cells[at] = self.retyped(at, row.cells[at])
         width, is_report = self._width, self.fields.is_report
         wide = [row for row in self.rows if any(row.cells[width:])]
         if is_report:  # it marks some lines, and only a further number is in doubt
@@ -249,6 +262,17 @@ class Mapped:
         why = say("more columns than the table's head")
         self.ask_about("/wide", [(row, why) for row in wide], "keep")
         if self.fields.is_dated:
+            joined = (
+                e
+                for e in self.rows
+                if "".join(c for c in e.cells if "\n" in c).count(self.grid.separator) >= width - 1
+            )
+            self.ask_about(
+                "/quotes",
+                [(e, say("a quote may have joined lines")) for e in joined],
+                "keep",
+                usual="keep",
+            )
             like = [Row(*e) for e in self.above if grids.date_at(e[1]) in self.places["date"]]
             why, is_few = say("it stands above the table's head"), 2 * len(like) <= len(self.rows)
             self.ask_about("/above", [(row, why) for row in like], usual=SKIP * is_few)
@@ -333,9 +357,7 @@ class Mapped:
                 stamp = replace(stamp, date=last.stamp.date)  # it is written once a day
             if stamp and stamp.date:
                 row.stamp, last = stamp, row
-        numbers = [
-            at for n, e in fields.fields.items() if e.holds == "number" for at in self.places[n]
-        ]
+        numbers = self._holding("number")
 
         def is_remark(row: Row) -> bool:
             if row.stamp.date or re.match(r"\d+[-/.:]\w|#", "".join(row.cells[e] for e in places)):
@@ -364,6 +386,10 @@ class Mapped:
             except ConfigError as error:
                 faults.append((row, error.sentence))
         self.ask_about(f"{key}/unread", faults)
+        for at, shape in self._holding("date", "number").items():
+            for cell in [*dict.fromkeys(row.cells[at] for row, _ in faults)][:WORDS_MAX]:
+                if 0 < len(cell) < NAME_MAX and grids.shape_of(cell) != shape:
+                    self.retyped(at, cell, cell)
         return found
 
     def ask_about(

@@ -22,7 +22,15 @@ from p2pmed.functions.finding import calendar_day, day_text, moment_ms
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.importing.choices import Summary
 from p2pmed.functions.importing.grids import NO_HOUR
-from p2pmed.functions.importing.loads import Choose, Load, Run, begin, later_loads, loads_at
+from p2pmed.functions.importing.loads import (
+    Choose,
+    Load,
+    Run,
+    begin,
+    going_with,
+    loads_at,
+    shared,
+)
 from p2pmed.functions.importing.mapping import SHOWN
 from p2pmed.functions.roles import CARE
 from p2pmed.functions.typed_dates import read_stamp
@@ -67,7 +75,7 @@ from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.medical.record.records import record_row
 from p2pmed.medical.record.timeline import rivals_of
-from p2pmed.sentences import say, say_check
+from p2pmed.sentences import say
 from p2pmed.values import Discreet, Moment, replace
 
 if TYPE_CHECKING:
@@ -173,13 +181,14 @@ class Monitoring:
         """For ``node.tables``: retract a file's readings, so that it can be loaded again."""
         async with self._writing:
             readings = (await self._history(load.patient)).readings
-            if records := [each.record for each in readings if each.origin.file == load.id]:
-                await self.withdraw(records[0], reason="wrong-file")
-        is_shared = any(
-            e.summary.first <= load.summary.last for e in later_loads(self._node.desk, load)
-        )
-        again = say_check("CAREFUL: a later file has some of the same days: load it again")
-        return [say("taken back: {0}", len(records)), *[again] * is_shared]
+            records = going_with(
+                self._node.desk,
+                load,
+                lambda file: (e.record for e in readings if e.origin.file == file),
+            )
+            if records:
+                await self._retract(load.patient, records, "wrong-file")
+        return [say("taken back: {0}", len(records))]
 
     @act(CARE, example="77c0 --reason wrong-patient", does="Withdraw")
     async def withdraw(self, reading: Record, *, reason: CareReason) -> Receipt:
@@ -190,6 +199,9 @@ class Monitoring:
             raise Invalid("there is no reading in it", hint="`p2pmed monitoring show`")
         records = [each.record for each in history.readings if each.origin.file in files]
         records.sort(key=lambda each: each == reading)  # last, so that it can be named again
+        return await self._retract(patient, records, reason)
+
+    async def _retract(self, patient: bytes, records: Sequence[bytes], reason: str) -> Receipt:
         for at in range(0, len(records), WRITTEN_MAX):
             some = records[at : at + WRITTEN_MAX]
             receipt = await self._node.patients.take_back_all(patient, some, reason=reason)
@@ -254,7 +266,8 @@ class Monitoring:
             receipts = list[Receipt]()
             if run:
                 run.summary = _summary(lines, new, len(known))
-            async with run.writing(patient=patient) if run else contextlib.nullcontext():
+            loading = run and run.writing(patient=patient, undo=shared(known))
+            async with loading or contextlib.nullcontext():
                 for number, each in enumerate(filter(None, parts)):
                     receipts += await each.write()
                     await self._keep_up(patient, number, len(new))

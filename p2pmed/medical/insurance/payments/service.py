@@ -18,7 +18,8 @@ from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import built, find_one, own_place
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.importing.choices import Choices
-from p2pmed.functions.importing.loads import Choose, Load, begin
+from p2pmed.functions.importing.loads import Choose, Load, Run, begin
+from p2pmed.functions.importing.mapping import table_in
 from p2pmed.functions.roles import ADMINISTRATOR
 from p2pmed.functions.typed_dates import DateOrder
 from p2pmed.functions.typed_numbers import minor_units
@@ -70,7 +71,7 @@ from p2pmed.medical.insurance.payments.rules import (
     journal_row,
     last_sealed,
 )
-from p2pmed.medical.insurance.payments.statement_tables import read_statement_table
+from p2pmed.medical.insurance.payments.statement_tables import STATEMENT, read_statement_table
 from p2pmed.medical.insurance.payments.statements import CHARS_MAX, Statement, summary_of, too_long
 from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.sentences import say, say_check
@@ -128,11 +129,15 @@ def read_statements(
     """The statements in a file of either format. Raises ``ConfigError``."""
     if len(text) > CHARS_MAX:
         raise too_long()
-    if text.lstrip("\ufeff \r\n").startswith("<"):
+    if _is_xml(text):
         return read_camt(text)
     choices = choices or Choices()
     choices.name_columns(columns)
     return (read_statement_table(text, choices, currency, dates),)
+
+
+def _is_xml(text: str) -> bool:
+    return text.lstrip("\ufeff \r\n").startswith("<")
 
 
 def _quarter(text: str) -> int:
@@ -369,9 +374,9 @@ class Payments:
         """
         async with self._writing:
             funds = await self._to_write()
-            known = list(funds.keepers)
-            usual = currency.strip().upper() or (known[0] if len(known) == 1 else "")
             run = begin(self._desk, "statement", statement, choose)
+            bank, usual = await self._usual(funds, run, statement, bank)
+            usual = currency.strip().upper() or usual
             files = await self._read(statement, usual, columns, dates, run.choices)
             run.summary = summary = summary_of(files)
             run.identify([(file.currency, e.day, e.amount) for file in files for e in file.lines])
@@ -411,6 +416,18 @@ class Payments:
             async with run.writing():
                 self.texts = {each.line: each.text for each in left}
                 return answers.Reconciled(receipt=await self._write(funds), open=(*left,), **found)
+
+    async def _usual(self, funds: _Funds, run: Run, text: str, bank: str) -> tuple[str, str]:
+        """A file's account and currency. A preview proposes the one account that had its head."""
+        every = [(name.casefold(), books.currency) for books in funds.books for name in books.banks]
+        if len(every) > 1 and not bank and run.choices.is_shown and not _is_xml(text):
+            await self._desk.by_size(len(text), table_in, text, STATEMENT, run.choices)
+            run.choices.left_out.clear()  # it is read again
+            had = {each.summary.into for each in run.standing() if each.head == run.choices.head}
+            bank = had.pop() if len(had) == 1 else ""
+        run.choices.source = bank.strip().casefold() or (every[0][0] if len(every) == 1 else "bank")
+        known = [e for name, e in every if name == bank.strip().casefold()] or list(funds.keepers)
+        return bank, known[0] if len(known) == 1 else ""
 
     async def take_back(self, load: Load) -> list[str]:
         """For ``node.tables``: reverse a statement's lines, and what they were matched with."""

@@ -53,6 +53,8 @@ _KNOWN: Final = {*DECIMALS, *" ".join(_SYMBOLS.values()).split(), "元", "€"}
 _OUT: Final = "\n"
 """Stands among the words for the column of money out; no cell is this."""
 _is_named: Final = lru_cache(8)(STATEMENT.named)
+WAYS_MAX: Final = 4
+"""A column with so few words may tell the direction."""
 _MARKS: Final = {"point": ".", "comma": ","}
 NO_CURRENCY: Final = "XXX"
 """ISO 4217's; any symbol may stand beside its amounts."""
@@ -68,6 +70,13 @@ def read_statement_table(
     table.read_words("status")
     table.read_dates(dates)
     table.drop(lambda row: _is_balance(table, row), NO_VALUE)
+    bare = [
+        (e, say("it has no balance, unlike most lines"))
+        for e in table.rows
+        if not table.cell(e, "balance")
+    ]
+    if 2 * len(bare) < len(table.rows):
+        table.ask_about("/pending", bare, "keep", usual="keep")
     if currency in ("", NO_CURRENCY):
         named = Counter(_currency(table, row) for row in table.rows)
         currency = max(filter(None, named), key=named.__getitem__, default=currency)
@@ -146,7 +155,10 @@ def _signs(table: Mapped, currency: str) -> dict[str, int]:
             is_plus = sign > 0 and not re.search("[-\u2212\u2013]", digits)
             written.setdefault(table.cell(row, "direction"), Counter())[is_plus] += 1
     every, meaning = sum(written.values(), Counter[bool]()), STATEMENT.fields["direction"].meaning
-    was_signed = any(table.choices.known(f"{table.keys[e]}/sign") for e in table.places["amount"])
+    was_signed = any(
+        table.choices.known(f"{table.keys[e]}/sign", table.choices.source)
+        for e in table.places["amount"]
+    )
     is_signed = (every[False] or was_signed) and all(
         e[False] for word, e in written.items() if meaning(word) == "out"
     )
@@ -170,7 +182,17 @@ def _signs(table: Mapped, currency: str) -> dict[str, int]:
         or "amount" in table.choices.without
         or any(_is_named(table.head[at]) for at in table.places["amount"])
     )
-    if signs and _ask_sign(table, "amount", "in" * is_clear, "in" * is_named) == "out":
+    if (
+        signs
+        and _ask_sign(
+            table,
+            "amount",
+            "in" * is_clear,
+            "in" * is_named,
+            is_proven=has_balances or every[False] > 0,
+        )
+        == "out"
+    ):
         signs = dict.fromkeys(signs, -1)
     # Where a word's amounts have both signs, the unusual one marks a reversal.
     for word in (each for each in written if each not in signs):
@@ -188,11 +210,19 @@ def _out_sign(table: Mapped) -> int:
     return -1 if "in" in ways else 1
 
 
-def _ask_sign(table: Mapped, field: str, proposed: str, usual: str) -> str:
-    key = table.keys[table.places[field][0]]
-    question = say("what is an amount without a minus in the column {0}?", repr(key))
-    answer = table.choices.ask(f"{key}/sign", question, ("in", "out"), proposed, usual=usual)
-    table.choices.learn(f"{key}/sign", answer)  # next month may have no minus to show it
+def _ask_sign(
+    table: Mapped, field: str, proposed: str, usual: str, *, is_proven: bool = True
+) -> str:
+    """Unless minuses or balances show it, an answer holds only until a column has a new word."""
+    name, choices = table.keys[table.places[field][0]], table.choices
+    few = (sorted(e) for e in map(table.distinct, table.places["text"]) if len(e) <= WAYS_MAX)
+    key, source = f"{name}/sign", choices.source + ("" if is_proven else repr([*few]))
+    known = choices.known(key, choices.source) or choices.known(key, source)
+    question = say("what is an amount without a minus in the column {0}?", repr(name))
+    answer = choices.ask(
+        key, question, ("in", "out"), known or proposed, usual=usual, holds_for="file"
+    )
+    choices.learn(key, answer, source)
     return answer
 
 

@@ -16,7 +16,7 @@ from p2pmed.functions.calendars import EPOCH, calendar_day
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.importing.choices import SkippedLine, Summary
 from p2pmed.functions.importing.fields import SKIP
-from p2pmed.functions.importing.loads import Choose, Load, Run, begin
+from p2pmed.functions.importing.loads import Choose, Load, Run, begin, going_with, shared
 from p2pmed.functions.roles import ADMINISTRATOR, DESK
 from p2pmed.functions.saved_tables import TABLE_BYTES_MAX
 from p2pmed.functions.sheet_files import Cells, file_of
@@ -46,7 +46,6 @@ SHOWN: Final = 3
 """Of the people whom a line may be."""
 UNUSED: Final = ("patient.register", "access.", "audit.")
 """All that a registration has which was only looked at."""
-_MARKED: Final = "SELECT patient FROM roster_mark WHERE mark = ?"
 HEAD: Final = ("name", "sex", "birth_date", "address", "phone", "identifier", "died")
 
 Table: TypeAlias = Annotated[
@@ -92,6 +91,7 @@ class _Earlier:
         self.marks: set[str] = set()
         self.told: list[bytes] = []
         """The patients of whom the answer tells something."""
+        self.same: list[bytes] = []
         self._blocks: dict[str, list[_Known]] = {}
 
     def add(self, known: _Known) -> None:
@@ -148,9 +148,9 @@ class Roster:
         report = report if report and not run.choices.is_shown else run.report
         async with self._adding:
             run.identify()
-            read, new = await self._read(table, how, run, report)
+            read, new, same = await self._read(table, how, run, report)
             found = list(read.lines)
-            async with run.writing():
+            async with run.writing(undo=shared(same)):
                 for at, raw in new.items():
                     report(at, len(found), "lines")
                     try:
@@ -166,7 +166,7 @@ class Roster:
         node, count, told = self._node, 0, list[str]()
         async with self._adding:
             await node.views.refresh(lines.MARKS)
-            for (patient,) in node.views.query(lines.MARKS, _MARKED, (load.id,)):
+            for patient in going_with(node.desk, load, self._marked):
                 kinds = (each.kind for each in node.patients.about(patient))
                 if all(each.startswith(UNUSED) for each in kinds):
                     await node.patients.correct(patient, lines.WITHDRAWN, reason="wrong-file")
@@ -176,10 +176,14 @@ class Roster:
                     told.append(say_check("CAREFUL: {0} stays, since the record is in use", name))
         return [say("taken back: {0}", count), *told]
 
+    def _marked(self, mark: str) -> list[bytes]:
+        sql = "SELECT patient FROM roster_mark WHERE mark = ?"
+        return [row[0] for row in self._node.views.query(lines.MARKS, sql, (mark,))]
+
     async def _read(
         self, table: str, how: Reading, run: Run, report: Callable[[int, int, str], None]
-    ) -> tuple[RosterRead, dict[int, bytes]]:
-        """All lines, and the Patient of each new one by its place among them."""
+    ) -> tuple[RosterRead, dict[int, bytes], list[bytes]]:
+        """All lines, the Patient of each new one by its place, and who was here already."""
         node, day, new = self._node, how.get("ages_on"), dict[int, bytes]()
         run.choices.name_columns(how.get("columns") or ())
         local = node.desk.days.calendar, how.get("sexes") or "", today(node)
@@ -228,7 +232,7 @@ class Roster:
         )
         run.choices.left_out += [SkippedLine(e.line, e.why, e.name) for e in found if e.why]
         run.summary = _summary(read)
-        return read, new
+        return read, new, earlier.same
 
     async def _audit(self, patients: list[bytes]) -> None:
         for at in range(0, len(patients), AT_ONCE):
@@ -242,8 +246,9 @@ class Roster:
         line, mark = known.line, known.mark
         if mark in earlier.marks:
             return replace(line, state="known", why=say("the same as an earlier line"))
-        if same := self._node.views.query(lines.MARKS, _MARKED, (mark,)):
-            earlier.told += [row[0] for row in same]
+        if same := self._marked(mark):
+            earlier.told += same
+            earlier.same += same
             return replace(line, state="known")
         if is_different:
             return line

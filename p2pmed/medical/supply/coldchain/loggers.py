@@ -128,9 +128,14 @@ def _of_table(
     if zone is None and (setting := re.search(LOGGER.patterns["zone"], above)):
         zone = zone_s(setting[1])
     columns = sorted(at for name in LOGGER.needs[1] for at in table.places[name])
+    for place in columns:  # these are never left out: somebody types the end of the range
+        for cell in (e for e in table.distinct(place) if LOGGER.finds("off_scale", e)):
+            table.retyped(place, cell)
     units = {at: _column_unit(table, at, above, unit) for at in columns}
+    if any(LOGGER.finds("off_scale", e) for at in columns for e in table.distinct(at)):
+        raise Invalid("it was beyond the logger's range: give the end of that range")
     last = max((row.number for row in table.rows), default=0)
-    table.drop(lambda row: {_is_blank(row, at) for at in columns} == {True}, NO_VALUE)
+    table.drop(lambda row: all(_is_blank(row, at) for at in columns), NO_VALUE)
 
     def reading(row: Row) -> Reading:
         stamp, degrees = (
@@ -213,13 +218,8 @@ def _celsius(cell: str, fahrenheit: bool) -> int | None:
 
 
 def _is_blank(row: Row, at: int) -> bool:
-    """A cell without a digit, or ``#DIV/0!``. One off the scale is never left out."""
+    """A cell without a digit, or a spreadsheet's ``#DIV/0!``."""
     cell = row.cells[at]
-    if temperature(cell) is None and LOGGER.finds("off_scale", cell):
-        raise Invalid(
-            say("table: line {0}: {1} is no temperature", row.number, repr(cell[:20])),
-            hint="it was beyond the logger's range: write the end of that range in a copy",
-        )
     return not re.search(r"\d", cell) or cell[0] == "#"
 
 

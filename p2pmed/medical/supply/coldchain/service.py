@@ -192,7 +192,7 @@ class ColdChain:
         """For ``node.tables``. Holds stay: a true excursion since then has added none."""
         for each in later_loads(self._desk, load):
             raise Conflict(take_back_first(each.id))
-        await self._desk.submit(codec.decode(load.undo, ColdWithdraw))
+        await self._desk.submit(codec.decode(load.undo(self._desk), ColdWithdraw))
         stays = say_check("CAREFUL: what is held stays held until somebody releases it")
         return [say("taken back: {0}", load.summary.lines), *[stays] * bool(self.overview().held)]
 

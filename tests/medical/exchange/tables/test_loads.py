@@ -155,3 +155,34 @@ async def test_a_published_table_may_have_other_names(opened):
         await tables.load("price.publish", text, choose=(*choose, "Prize=skip"))
     assert (await tables.load("price.publish", text, choose=choose)).answer["verdict"] == "applied"
     assert "2027-04-03" in (await tables.preview("price.publish", text)).summary.rows[1]
+
+
+async def test_signs_and_dates_are_remembered_for_one_account(opened):
+    """And signs that nothing proves, only until a column has a new word."""
+    tables = (await opened("Fund", "insurer", "shan")).tables
+    text = "Date,Way,Amount\n03/04/2020,Weka,5\n"
+    choose = ("Amount/sign=in", "Date/order=day-first")
+    await tables.load("statement", text, choose=choose, given=(*KES, "bank=A"))
+    assert asked(await tables.preview("statement", text, given=("bank=B",))) == [
+        "Date/order",
+        "Amount/sign",
+    ]
+    await tables.load("statement", MARCH, choose=RIGHT, given=("currency=TZS", "bank=B"))
+    shown = await tables.preview("statement", text + "04/04/2020,Weka,7\n")
+    assert (shown.ready, shown.summary.into) == (True, "A")
+    assert asked(await tables.preview("statement", text + "04/04/2020,Toa,7\n")) == ["Amount/sign"]
+    assert asked(await tables.preview("statement", APRIL + "03/04/2020;x;Toa;5\n")) == ["/pending"]
+
+
+async def test_what_two_files_have_goes_with_the_last_of_them(opened_at):
+    """Patients, and readings."""
+    node = await opened_at("Mu")
+    await node.roster.add("name,born\nAna,1970\n")
+    [ana], day = node.patients.known(), day_text(node.desk.days.this_day() - 1)
+    for kind, text in (
+        ("register", "name,born\nBo Tun,1950\n"),
+        ("meter", f"date,pulse\n{day},70\n"),
+    ):
+        loads = [await node.tables.load(kind, e, patient=ana) for e in (text, text.upper())]
+        told = [(await node.tables.undo(each.load)).told for each in loads]
+        assert told == [("taken back: 0",), ("taken back: 1",)]

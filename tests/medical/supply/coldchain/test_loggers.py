@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from p2pmed.errors import ConfigError
+from p2pmed.functions.importing.choices import Choices
 from p2pmed.medical.supply.coldchain.judging import judge, spans_of
 from p2pmed.medical.supply.coldchain.limits import Phase, read_limits, who
 from p2pmed.medical.supply.coldchain.log_columns import Unit
@@ -187,5 +188,9 @@ def test_an_alarm_over_midnight_is_found_in_a_daily_report():
 @pytest.mark.parametrize("cell", ["LO", "Hi", "Under range", "<-30"])
 def test_a_reading_off_the_scale_is_not_left_out(cell):
     """The rest of the file would say that all was well."""
-    with pytest.raises(ConfigError, match=r"line 3: .* is no temperature"):
-        read(f"Time,Temp\n2026-01-01 08:00,4\n2026-01-01 09:00,{cell}\n2026-01-01 10:00,4\n")
+    text = f"Time,Temp\n2026-01-01 08:00,4\n2026-01-01 09:00,{cell}\n2026-01-01 10:00,4\n"
+    with pytest.raises(ConfigError, match=f"what should stand for '{cell}'"):
+        read(text)
+    with pytest.raises(ConfigError, match="beyond the logger's range"):
+        log(text, choices=Choices([f"Temp@{cell}={cell}"]))
+    assert log(text, choices=Choices([f"Temp@{cell}=-30"])).readings[1].lowest == -3_000
