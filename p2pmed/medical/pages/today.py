@@ -5,7 +5,6 @@ Rule: what somebody decides about a row is a form on that row; the row goes when
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Iterable, Mapping
 from datetime import date, datetime
 from enum import Enum
@@ -17,7 +16,6 @@ from p2pmed.errors import ConfigError
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.finding import day_text
 from p2pmed.functions.roles import ANYBODY, CARE
-from p2pmed.ledger.lane import accounts_log_of
 from p2pmed.medical import Correction
 from p2pmed.medical.care.visits.answers import ClinicDay, Listed, Recorded
 from p2pmed.medical.care.visits.asked import CallResult, Ended, Then
@@ -26,6 +24,7 @@ from p2pmed.medical.care.visits.follow_up import offered
 from p2pmed.medical.care.visits.lists import ANSWER
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.pages.desks import oversees
+from p2pmed.medical.pages.own_entries import OwnEntries
 from p2pmed.medical.pages.recalls import recalled_here
 from p2pmed.medical.patient.chart import spoken_age
 from p2pmed.medical.record.keyring import Category
@@ -40,20 +39,6 @@ from p2pmed.web.pages.site import Site
 ChoiceT = TypeVar("ChoiceT", bound=Enum)
 ALARMS_SHOWN: Final = 10
 """As ``home-parts.html`` has it."""
-COUNTED: Final = 1_000
-"""Entries looked at, the newest."""
-BY_ITSELF: Final = (
-    *("access.", "audit.", "county.", "discrepancy.report", "emergency.key", "evidence.report"),
-    *("facility.", "index.", "log.", "match.", "mesh.", "patient.rekey", "program."),
-    *("payments.extract", "record.reseal", "scheme.extract", "shred."),
-)
-"""How the kinds begin that a node writes without being told."""
-SPENT: Final = {
-    **dict.fromkeys(("drug.dispense", "drug.part"), "packs"),
-    "prescription.give": "prescriptions",
-    "claim.submit": "claims",
-}
-"""Kinds that a neighbour's entry can still contradict, by the template's word for them."""
 LISTS: Final = ("waiting", "open", "missed", "results", "calls", "asked", "confirm", "came", "sent")
 
 
@@ -102,7 +87,7 @@ class Saved:
 
 def add_today(site: Site, saved: Saved) -> None:
     """``/today``."""
-    visits = site.node.visits
+    visits, own = site.node.visits, OwnEntries(site.node)
 
     async def shown(request: web.Request) -> web.StreamResponse:
         site.node.views.begin()  # so that the first search does not wait for it
@@ -129,8 +114,8 @@ def add_today(site: Site, saved: Saved) -> None:
             unfinished=begun,
             withheld=[(people.get(patient), site.handles.handle(patient)) for patient in withheld],
             numbers=_numbers(saved.visit(news)) if news else (),
-            copies=_copies(site.node),
-            provisional=_provisional(site.node),
+            copies=own.copies(),
+            provisional=own.provisional(),
             objections=await objections_here(site),
             late_vaccines=await site.node.vaccines.late(),
             starter=site.node.medicines.starter()
@@ -210,32 +195,6 @@ def _numbers(visit: Recorded | None) -> list[str]:
         lower = texts.pop("lower")
         texts["upper"] = f"{texts['upper'].split()[0]}/{lower}"
     return [text.replace(" ", "\u00a0") for text in texts.values()]
-
-
-def _copies(node: Node) -> dict[str, int]:
-    """How many of the entries that people made today are on other computers, and how many only
-    here.
-    """
-    own, day = node.desk.own_log, node.desk.days
-    logs, begun = node.desk.logs, day.begins_ms(day.this_day())
-    ends = [(log, logs.next_seq(log)) for log in (own, accounts_log_of(own))]
-    found = {"elsewhere": 0, "here": 0}
-    for entry in (e for log, end in ends for e in logs.entries(log, max(0, end - COUNTED), end)):
-        if not entry.kind.startswith(BY_ITSELF) and entry.envelope.hlc >> 16 >= begun:
-            found["elsewhere" if node.receipt(entry.id).copies else "here"] += 1
-    return found
-
-
-def _provisional(node: Node) -> Counter[str]:
-    """How much of what can be spent only once was spent here, on any day, and is not final."""
-    own, found = node.desk.own_log, Counter[str]()
-    end = node.desk.logs.next_seq(own)
-    for entry in reversed(list(node.desk.logs.entries(own, max(0, end - COUNTED), end))):
-        if node.final_height(entry) is not None:  # and so is all before it
-            break
-        if entry.kind in SPENT:
-            found[SPENT[entry.kind]] += 1
-    return found
 
 
 async def _decide(site: Site, form: Mapping[str, str]) -> None:

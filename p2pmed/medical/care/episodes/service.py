@@ -10,7 +10,7 @@ from datetime import date
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
 from p2pmed.aio.receipts import Receipt
-from p2pmed.errors import Conflict, Denied, Invalid, NotFound, P2pmedError
+from p2pmed.errors import Conflict, Invalid, NotFound, P2pmedError
 from p2pmed.functions.asked import Day, Patient, When
 from p2pmed.functions.finding import day_text
 from p2pmed.functions.function import Says, act
@@ -34,6 +34,7 @@ from p2pmed.medical.fhir.resources import read_resource
 from p2pmed.medical.patient.chart import Chart, Ended, Item, Listed, could_bear
 from p2pmed.medical.patient.chart.medicines import medicine_of
 from p2pmed.medical.patient.chart.service import Opened
+from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.noting import note_drafts
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.record.policy import SENSITIVE
@@ -291,8 +292,7 @@ class Episodes:
         who = describe_person(opened.registration, today(self._node).isoformat())
         chart = await self._node.charts.build(opened)
         if opened.registration == b"{}":
-            hint = "ask the patient for a grant"
-            raise Denied("who this patient is is closed to this device", hint=hint)
+            raise lookups.unreadable(self._node, mother)
         if day > self._node.desk.days.this_day():
             raise Invalid("day: that is still to come", hint="look at the machine's clock")
         if not could_bear(who["gender"], chart.age):

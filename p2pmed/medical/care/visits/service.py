@@ -16,7 +16,7 @@ import msgspec
 
 from p2pmed.aio.receipts import Receipt
 from p2pmed.aio.turns import give_way
-from p2pmed.errors import Denied, Invalid
+from p2pmed.errors import Invalid
 from p2pmed.functions.asked import Day, Patient, Record, When
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.finding import day_text
@@ -98,6 +98,7 @@ from p2pmed.medical.patient.chart import (
     chart_of,
     could_bear,
 )
+from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.by_hand import by_hand
 from p2pmed.medical.record.access.opening import parsed
 from p2pmed.medical.record.access.writing import Together
@@ -332,8 +333,7 @@ class Visits:
         noted = await self.agenda.of(patient)
         person = (await self.people([patient])).get(patient)
         if person is None:
-            hint = "ask the patient for a grant"
-            raise Denied("who this patient is is closed to this device", hint=hint)
+            raise lookups.unreadable(self._node, patient)
         text = local_time(moment)
         day = (date.fromisoformat(text[:10]) - EPOCH).days
         text = text[:10] if at_ms == days.begins_ms(day) else text  # a date was typed, and no hour

@@ -1,0 +1,75 @@
+"""How safe this device's latest entries are, for *Today*. Each entry is read once."""
+
+from __future__ import annotations
+
+from bisect import bisect
+from collections import Counter, deque
+from typing import Final
+
+from p2pmed.ledger.lane import accounts_log_of
+from p2pmed.ledger.transaction import LaneKey
+from p2pmed.node.node import Node
+from p2pmed.values import Value
+
+COUNTED: Final = 1_000
+"""The newest entries of a log that are counted."""
+BY_ITSELF: Final = (
+    *("access.", "audit.", "county.", "discrepancy.report", "emergency.key", "evidence.report"),
+    *("facility.", "index.", "log.", "match.", "mesh.", "patient.rekey", "program."),
+    *("payments.extract", "record.reseal", "scheme.extract", "shred."),
+)
+"""How the kinds begin that a node writes without being told."""
+SPENT: Final = {
+    **dict.fromkeys(("drug.dispense", "drug.part"), "packs"),
+    "prescription.give": "prescriptions",
+    "claim.submit": "claims",
+}
+"""Kinds that a neighbour's entry can still contradict, by the template's word for them."""
+
+
+class _Noted(Value):
+    id: bytes
+    kind: str
+    at_ms: int
+
+
+class OwnEntries:
+    def __init__(self, node: Node) -> None:
+        self._node = node
+        self._noted: dict[LaneKey, tuple[int, deque[_Noted]]] = {}
+
+    def copies(self) -> dict[str, int]:
+        """How many of today's entries are on other computers, and how many only here."""
+        node, found = self._node, {"elsewhere": 0, "here": 0}
+        own, begun = node.desk.own_log, node.desk.days.begins_ms(node.desk.days.this_day())
+        for log in (own, accounts_log_of(own)):
+            today = [each.id for each in self._by_people(log) if each.at_ms >= begun]
+            copied = bisect(today, False, key=self._is_only_here)  # peers hold a log's beginning
+            found["elsewhere"] += copied
+            found["here"] += len(today) - copied
+        return found
+
+    def provisional(self) -> Counter[str]:
+        """How much of what can be spent only once was spent here, and is not final."""
+        node, found = self._node, Counter[str]()
+        for each in reversed(self._by_people(node.desk.own_log)):
+            if each.kind in SPENT and (entry := node.find(each.id)):
+                if node.final_height(entry) is not None:  # and so is all before it
+                    break
+                found[SPENT[each.kind]] += 1
+        return found
+
+    def _is_only_here(self, entry: bytes) -> bool:
+        return self._node.find(entry) is not None and not self._node.receipt(entry).copies
+
+    def _by_people(self, log: LaneKey) -> deque[_Noted]:
+        logs = self._node.desk.logs
+        read, noted = self._noted.get(log) or (0, deque(maxlen=COUNTED))
+        end = logs.next_seq(log)
+        noted += [
+            _Noted(each.id, each.kind, each.envelope.hlc >> 16)
+            for each in logs.entries(log, max(read, end - COUNTED), end)
+            if not each.kind.startswith(BY_ITSELF)
+        ]
+        self._noted[log] = end, noted
+        return noted
