@@ -124,7 +124,7 @@ def make_folder(path: Path) -> None:
 def read_file(path: Path) -> bytes | None:
     """All bytes of a small file, or ``None`` if there is none. Raises ``StorageError``."""
     try:
-        with when_free(path.open, "rb") as file:
+        with when_free(lambda: path.open("rb")) as file:
             content = file.read(FILE_BYTES_MAX + 1)
     except FileNotFoundError:
         return None
