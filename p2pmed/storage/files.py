@@ -10,13 +10,12 @@ from __future__ import annotations
 
 import errno
 import os
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 from typing import Final
 
 from p2pmed.errors import ConfigError, DiskFull, InUse, P2pmedError, StorageError
-from p2pmed.sentences import say
 from p2pmed.system.files import (
     FILE_MODE,
     FOLDER_MODE,
@@ -214,12 +213,3 @@ class Ballast:
         except OSError:
             return False
         return True
-
-
-def write_new(files: Mapping[Path, bytes]) -> None:
-    """Write files that are not there yet. Raises ``ConfigError`` before any, if one is."""
-    for path in files:
-        if path.exists():
-            raise ConfigError(say("{0} exists already", path))
-    for path, content in files.items():
-        replace_file(path, content)

@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import Final
 
 from p2pmed.errors import ConfigError, StorageError
+from p2pmed.sentences import say
 from p2pmed.storage.files import temporary_name, writing
 from p2pmed.system.files import PartFile, drop_cache
 
@@ -28,7 +29,9 @@ def refuse_existing(path: Path, *, force: bool) -> None:
     if path.is_dir():
         raise ConfigError(f"{path} is a folder", hint="name a file in it")
     if path.exists() and not force:
-        raise ConfigError(f"{path} is there already", hint="name another file, or give --force")
+        raise ConfigError(
+            say("{0} is there already", path), hint="name another file, or give --force"
+        )
     if not path.parent.is_dir():
         raise ConfigError(f"no folder {path.parent}")
 

@@ -20,10 +20,10 @@ from itertools import islice
 from pathlib import Path
 from typing import Any, BinaryIO, Final
 
-from p2pmed.storage.files import FILE_MODE, disk_error
+from p2pmed.storage.files import disk_error
 from p2pmed.storage.mending import fits
 from p2pmed.storage.schema import PAGE_BYTES, migrate, storage_error, table_of
-from p2pmed.system.files import flush_folder
+from p2pmed.system.files import FILE_MODE, flush_folder
 from p2pmed.world import BULKY_SPACES, Space
 
 log = logging.getLogger("p2pmed.storage")

@@ -146,7 +146,8 @@ def test_ballast_takes_room_and_gives_it_back(tmp_path: Path) -> None:
     assert not ballast.release()
     assert ballast.hold()
     assert ballast.hold()
-    assert (tmp_path / "ballast").stat().st_blocks * 512 >= 1 << 20
+    held = (tmp_path / "ballast").stat()
+    assert (held.st_size if sys.platform == "win32" else held.st_blocks * 512) >= 1 << 20
     assert ballast.release()
     assert not ballast.release()
     assert not Ballast(tmp_path / "huge", 1 << 60).hold()

@@ -265,6 +265,8 @@ async def test_a_copy_from_within_a_run_that_was_cut_off(
     home_path: Path, tmp_path: Path, put_back: Callable[[Path, Path], None]
 ) -> None:
     """Copied while the node ran, put back after a power cut: the counts and the mark agree."""
+    if sys.platform == "win32" and put_back is not rm_and_cp_a:
+        pytest.skip("on Windows only peers notice it: docs/reference/systems.md")
     async with open_home(home_path) as home:
         shutil.copytree(home_path, tmp_path / "kept")
         for file in (tmp_path / "kept").glob("node.db*"):  # last written an hour before

@@ -33,8 +33,8 @@ async def sent(clinic: Any, act: str, name: str, raw: bytes, **typed: str) -> tu
 
 
 async def test_a_file_comes_along(clinic: Any, tmp_path: Path, monkeypatch: Any) -> None:
-    """It is kept as it was, under its own name, and lies nowhere in the clear afterwards."""
-    monkeypatch.setattr(uploads, "IN_MEMORY", tmp_path)
+    """It is kept as it was, under its own name, and lies nowhere in the clear."""
+    monkeypatch.delattr("tempfile.mkdtemp")
     before = set(tmp_path.iterdir())
     name = clinic.node.patients.new_pseudonym()
     who = Demographics(patient=name, names=(PatientName(text="Wang Mei"),))

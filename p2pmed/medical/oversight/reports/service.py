@@ -58,8 +58,9 @@ from p2pmed.medical.supply.stockbook import items, own_place
 from p2pmed.medical.supply.stockbook.views import BOOK
 from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.sentences import say
-from p2pmed.storage.files import make_folder, write_new
+from p2pmed.storage.files import make_folder
 from p2pmed.storage.given import local_path
+from p2pmed.storage.new_file import write_new
 from p2pmed.values import Moment, replace
 
 if TYPE_CHECKING:
@@ -348,7 +349,7 @@ class Reports:
         shown = self.register if register else self.show
         answer = self.totals(period) if totals else await shown(period)
         content = file_of(sheets.table_of(answer), file.suffix[1:].lower())
-        await asyncio.to_thread(write_new, {file: content})
+        await asyncio.to_thread(write_new, file, content)
         return SavedFiles(files=(str(file),))
 
     # --- at the county ------------------------------------------------------------------------
@@ -432,7 +433,8 @@ class Reports:
             folder / f"{e['period']}-{e['orgUnit']}.json": msgspec.json.encode(e) for e in sets
         }
         await asyncio.to_thread(make_folder, folder)
-        await asyncio.to_thread(write_new, files)
+        for file, content in files.items():
+            await asyncio.to_thread(write_new, file, content)
         notes = tuple(note for _, _, some in found for note in some)
         return SavedFiles(files=tuple(map(str, files)), notes=notes)
 

@@ -33,8 +33,8 @@ from p2pmed.medical.record.matching import (
 )
 from p2pmed.medical.record.terms import person_of_resource
 from p2pmed.sentences import say, say_check
-from p2pmed.storage.files import write_new
 from p2pmed.storage.given import local_path
+from p2pmed.storage.new_file import write_new
 from p2pmed.values import Discreet, replace
 
 if TYPE_CHECKING:
@@ -291,7 +291,7 @@ class Roster:
         ending = file.suffix[1:].lower()
         file_of([HEAD], ending)  # refuse before anything is read
         table, closed = await self.table(report)
-        await asyncio.to_thread(lambda: write_new({file: file_of(table, ending)}))
+        await asyncio.to_thread(lambda: write_new(file, file_of(table, ending)))
         return RosterSaved(file=str(file), patients=len(table) - 1, closed=closed)
 
 

@@ -37,8 +37,8 @@ from p2pmed.medical.record.envelope import Secret
 from p2pmed.medical.record.shredding import is_erased
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import error_text, joined, say
-from p2pmed.storage.files import write_new
 from p2pmed.storage.given import local_path
+from p2pmed.storage.new_file import write_new
 from p2pmed.wire.hashing import hash_bytes
 
 if TYPE_CHECKING:
@@ -227,7 +227,7 @@ class Trials:
     ) -> TrialRevealed:
         """Write all data of a trial to a file and announce it: as sponsor, or with three shares."""
         raw = await self.file(trial)
-        await asyncio.to_thread(write_new, {file: raw})
+        await asyncio.to_thread(write_new, file, raw)
         return await self.announce(raw)
 
     async def file(self, trial: bytes) -> bytes:
