@@ -173,7 +173,7 @@ def template(*, pages_only: bool = False) -> Catalog:
     for message in () if pages_only else (*vaccines(), *Role, *PHASES, *CALENDARS):
         found.add(str(message), context=NAME)
     values = usual()
-    for message in (PLANNED, *(words for some in values.complaints.values() for words, *_ in some)):
+    for message in (PLANNED, *values.complaints):
         found.add(message, context=COMPLAINT)
     for each in values.measurements:
         found.add(each.label)

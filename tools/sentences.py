@@ -222,6 +222,7 @@ def warnings() -> Iterator[str]:
         *("nobody has asked", "a diagnosis is not coded", "found", "clear", "unknown"),
         *("allergies", "the same medicine twice", "interactions", "age", "dose", "pregnancy"),
         *("kidneys", "illnesses", "test results", "serotonin syndrome", "blood clots"),
+        *("{0} mg a day", "at most {0} mg a day"),
         "allergies recorded since it was prescribed",
         "DO NOT GIVE IT",
         "pregnancy: its table says nothing",

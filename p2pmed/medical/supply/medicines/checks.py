@@ -126,11 +126,15 @@ class _Look(Discreet):
 
     def result(self, name: str, doubts: Sequence[str]) -> CheckResult:
         if self.found:
-            return CheckResult(name=name, outcome="found", fact=_gravest_first(self.found)[0].text)
+            return CheckResult(
+                name=name, outcome="found", fact=str(_gravest_first(self.found)[0].text)
+            )
         if self.gaps or doubts or not self.rule:
             why = next(iter((*self.gaps, *doubts)), self.fact or NO_RULE)
-            return CheckResult(name=name, outcome="unknown", fact=why.removeprefix(f"{name}: "))
-        return CheckResult(name=name, outcome="clear", fact=self.fact, rule=self.rule)
+            return CheckResult(
+                name=name, outcome="unknown", fact=str(why).removeprefix(f"{name}: ")
+            )
+        return CheckResult(name=name, outcome="clear", fact=str(self.fact), rule=str(self.rule))
 
 
 def check(order: Order, known: Known, tables: Mapping[str, Substance]) -> Checked:
@@ -214,7 +218,7 @@ def _of_medicine(
         "pregnancy": _unborn(own, known),
         "kidneys": _kidneys(own, known),
         "illnesses": _illnesses(codes, [each for each in rules if each.codes], known),
-        "test results": _tests([each for each in rules if each.test], known),
+        "test results": _tests(codes, [each for each in rules if each.test], known),
     }
 
 
@@ -229,7 +233,7 @@ def _doubled(
             yield _twice(taken, asks=order.is_new or _is_doubled(order, taken))
         elif theirs & ours:
             yield _twice(taken, asks=order.is_new or theirs != ours or _overlaps(order, taken))
-        elif classes and not any(_together(own, same)):
+        elif classes:
             text = say("{0} is of the same class ({1}).", taken.words[0], classes[0])
             yield Finding(level=Level.ASK, text=_then(text, "Instead of it, or on top?"))
 
@@ -269,7 +273,7 @@ def _illnesses(codes: set[str], rules: Sequence[starter.Contraindication], known
             if any(c.replace(".", "").startswith(begins) for c in e.codes)
         )
         found += [_speaks_against(each.words, rule) for each in has]
-    asked = [e for e in uncoded if rules or codes & _with_groups(named_in(e, starter.substances()))]
+    asked = [e for e in uncoded if rules or _names(e, codes)]
     listed = ", ".join(sorted({code for rule in rules for code in rule.codes}))
     return _Look(
         [*found, *_uncoded(asked)],
@@ -279,7 +283,7 @@ def _illnesses(codes: set[str], rules: Sequence[starter.Contraindication], known
     )
 
 
-def _tests(rules: Sequence[starter.Contraindication], known: Known) -> _Look:
+def _tests(codes: set[str], rules: Sequence[starter.Contraindication], known: Known) -> _Look:
     found, facts, lacking = list[Finding](), [], []
     for rule in rules:
         name, result = known.catalogue.rows[rule.test].name(), known.results.get(rule.test)
@@ -287,11 +291,17 @@ def _tests(rules: Sequence[starter.Contraindication], known: Known) -> _Look:
         found += [_speaks_against(facts[-1], rule)] if result and result.value > rule.over else []
         lacking += [] if result and result.clears else [name]
     tests = {each for rule in rules for each in ("", rule.test)}
-    if asked := _uncoded([words for test, words in known.uncoded if test in tests]):
+    if asked := _uncoded(
+        [words for test, words in known.uncoded if test in tests or _names(words, codes)]
+    ):
         return _Look(found + asked, [UNCODED])
     if lacking:
         return _Look(found, fact=say("no recent {0}", ", ".join(lacking)))
     return _Look(found, (), ", ".join(facts), ", ".join(f"≤ {rule.over:g}" for rule in rules))
+
+
+def _names(words: str, codes: set[str]) -> bool:
+    return not codes.isdisjoint(_with_groups(named_in(words, starter.substances())))
 
 
 def _speaks_against(what: str, rule: starter.Contraindication) -> Finding:
@@ -435,7 +445,7 @@ def _against(
         found = _against(told, to, medicine, own)
         return replace(found, unquoted=bare.text) if found and bare else None
     codes, same = {each.code for each in to}, Level.ASK if allergy.mild else Level.STOP
-    if codes & _with_groups(own) or _is_named(allergy, own):
+    if codes & _with_groups(own):
         return Finding(level=same, text=say("{0}. This contains it.", _had(allergy)))
     is_alike = share_a_word(allergy.words[0], medicine)
     if is_alike and not share_only_a_syllable(allergy.words[0], medicine):
@@ -459,10 +469,6 @@ def _then(*sentences: str) -> str:
 def _with_groups(substances: Sequence[Substance]) -> set[str]:
     """Their codes, and those of the groups that they belong to."""
     return {code for each in substances for code in (each.code, *each.groups)}
-
-
-def _is_named(allergy: Allergy, own: Sequence[Substance]) -> bool:
-    return any(found_in(allergy.words, {each.code: each for each in own}))
 
 
 def _had(allergy: Allergy) -> str:

@@ -6,17 +6,19 @@ were written. Pure.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from datetime import date, timedelta
 from fractions import Fraction
-from typing import Any, Final
+from typing import Any, Final, TypeAlias
 
 from p2pmed.medical.catalogue import (
     Catalogue,
     Certainty,
     Diagnosis,
+    Result,
     diagnosis_in,
     is_test,
+    reasons_in,
     result_in,
     starter,
     typed_diagnosis,
@@ -38,10 +40,15 @@ GRAVE: Final = ("anaphyl", "angioedema", "swell", "swollen", "breath", "wheez", 
 """They can only raise a warning, in records whose writer was not asked how severe it was."""
 RECENT_DAYS: Final = 365
 """An older result still warns, and clears nothing."""
+REASON_DAYS: Final = 28
+"""So long an uncoded reason for a visit is asked about."""
+DRUG_ALLERGY: Final = "Z88"
+"""ICD-10."""
 CHILD_MONTHS: Final = 144
 """Under twelve years a dose needs a weight."""
 BELOW: Final = Fraction(999, 1_000)
 """What is less than a limit is not the limit."""
+_Tests: TypeAlias = Iterable[tuple[bytes, Mapping[str, Any], Result]]
 
 
 class Allergy(Discreet, kw_only=True):
@@ -130,7 +137,7 @@ class Known(Discreet, kw_only=True):
 def known_of(
     chart: Chart, records: Iterable[Source], today: date, *, closed: bool, missing: bool = False
 ) -> Known:
-    """What ``chart`` says for the gate; of its ``records`` only test results are read here."""
+    """What ``chart`` says for the gate; of its ``records`` only tests and reasons are read here."""
     barred = chart.must_not_have
     allergies, taken = list[Allergy](), list[Taken]()
     # Nobody has recorded yet that these were stopped, so they may still be taken.
@@ -152,11 +159,17 @@ def known_of(
     )
     age, weight, state = chart.age, chart.weight, chart.pregnancy.state
     usable = weight.state is State.KNOWN or (age.is_known and age.may_be(0, CHILD_MONTHS))
-    results, uncoded, quoted = _results(chart.catalogue, records, today)
+    records = [e for e in records if stands_in_summary(e[1]) and not is_of_another(e[1])]
+    tests = [
+        (*e, result_in(chart.catalogue, e[1]))
+        for e in records
+        if e[1].get("resourceType") == "Observation"
+    ]
+    results, uncoded, quoted = _results(tests, today)
     said = [(e.record, diagnosis_in(chart.catalogue, e.resource)) for e in chart.problems.items]
-    said = [each for each in said if each[1].certainty is not Certainty.RULED_OUT]
+    said += _undiagnosed(chart, records, tests, today)
     for record, each in said:
-        if any(code.startswith("Z88") for code in each.codes):  # ICD-10: allergy to a medicine
+        if any(code.startswith(DRUG_ALLERGY) for code in each.codes):
             coding = [{"code": code} for code in (each.row.about if each.row else ())]
             allergy = {"code": {"text": each.words, "coding": coding}}
             allergies.append(_allergy(each.words, allergy, chart.catalogue))
@@ -183,26 +196,46 @@ def known_of(
     )
 
 
+def _undiagnosed(
+    chart: Chart, records: Iterable[Source], tests: _Tests, today: date
+) -> Iterator[tuple[bytes, Diagnosis]]:
+    """Illnesses that a visit's reason or a positive test names, and no diagnosis since."""
+    catalogue, items = chart.catalogue, (*chart.problems.items, *chart.problems.past)
+    visits = (e for e in records if e[1].get("resourceType") in ("Encounter", "Observation"))
+    found = [(*each, reason) for each in visits for reason in reasons_in(catalogue, each[1])]
+    for record, members, test in tests:
+        if test.row and test.answer and test.answer.id == "positive" and (codes := test.row.about):
+            shown = Diagnosis(words=test.counts_as(), row=catalogue.by_code(codes[0]), codes=codes)
+            found.append((record, members, shown))
+    judged = {
+        diagnosis_in(catalogue, e.resource).codes: e.day for e in sorted(items, key=lambda e: e.day)
+    }
+    for record, members, each in found:
+        days = (each.row and each.row.days) or (RECENT_DAYS if each.codes else REASON_DAYS)
+        day, stays = occurred_day(members), any(e.startswith(DRUG_ALLERGY) for e in each.codes)
+        if (stays or day >= str(today - timedelta(days))) and not (
+            each.codes and judged.get(each.codes, "") >= day
+        ):
+            yield record, each
+
+
 def _results(
-    catalogue: Catalogue, records: Iterable[Source], today: date
+    tests: _Tests, today: date
 ) -> tuple[dict[str, Measured], list[tuple[str, str]], list[bytes]]:
     """The newest number of each test, the results that wait, and the record of the eGFR.
 
     Of two on one day the worse counts: the lower eGFR, and the higher of any other.
     """
     since, found, uncoded = str(today - timedelta(RECENT_DAYS)), [], []
-    for record, members in records:
-        is_own = members.get("resourceType") == "Observation" and not is_of_another(members)
-        if not (is_own and stands_in_summary(members)):
-            continue
-        result, day = result_in(catalogue, members), occurred_day(members)
-        test = result.row.id if result.row else ""
+    for record, members, result in tests:
+        day, is_other = occurred_day(members), bool(result.row and result.row.id == "other-test")
+        test = result.row.id if result.row and not is_other else ""
         if result.value is not None:
             value = Fraction(result.value) * {"<": BELOW, ">": 1 / BELOW}.get(result.comparator, 1)
             worse, sign = (-value, "<") if test == "egfr" else (value, ">")
             clears = day >= since and sign not in result.comparator
             found.append((day, worse, record, test, Measured(value=value, day=day, clears=clears)))
-        elif result.waits and (test or is_test(members)) and (day or since) >= since:
+        elif (result.waits or is_other) and (test or is_test(members)) and (day or since) >= since:
             uncoded.append((test, f"{result.words} {result.said}".strip()))
     found.sort(key=lambda each: each[:3])
     quoted = [record for _, _, record, test, _ in found if test == "egfr"][-1:]

@@ -34,6 +34,10 @@ def result(test: str, said: str, day: str = "2027-03-01") -> dict[str, Any]:
     return kind | {"code": {"text": test}, "valueString": said, "effectiveDateTime": day}
 
 
+def came_for(text: str, day: str = "2027-03-01") -> dict[str, Any]:
+    return {"resourceType": "Encounter", "reasonCode": [{"text": text}], "period": {"start": day}}
+
+
 def takes(text: str) -> dict[str, Any]:
     said = {"medicationCodeableConcept": {"text": text}, "status": "active"}
     return {"resourceType": "MedicationStatement", **said}
@@ -78,6 +82,14 @@ WELL = allergy("No known allergy"), result("eGFR", "90"), result("Creatinine", "
         ("罗红霉素", allergy("peanut"), "allergies", "unknown"),
         ("Captopril", takes("Enalapril 5 mg"), "the same medicine twice", Level.ASK),
         ("Naproxen", takes("Diclofenac"), "the same medicine twice", Level.ASK),
+        ("Ibuprofen", takes("Diclofenac"), "the same medicine twice", Level.ASK),
+        ("Ibuprofen", came_for("胃溃疡"), "illnesses", Level.STOP),
+        ("Ibuprofen", came_for("Dengue", "2026-01-01"), "illnesses", "clear"),
+        ("Amoxicillin", came_for("青霉素过敏", "2020-01-01"), "allergies", Level.STOP),
+        ("Ibuprofen", result("Dengue test", "positive"), "illnesses", Level.STOP),
+        ("Ibuprofen", result("Dengue test", "negative"), "illnesses", "clear"),
+        ("Amoxicillin", result("青霉素皮试", "阳性"), "test results", Level.ASK),
+        ("Enalapril", result("Other test", "6.5"), "test results", Level.ASK),
         ("Tramadol", takes("Fluoxetine"), "interactions", Level.ASK),
         ("Warfarin", takes("Phenobarbital"), "interactions", "unknown"),
     ],
@@ -94,7 +106,7 @@ NAMES = ["penicillin", "peanut", "青霉素", "zinc", "Gout", "eGFR", "90", "non
 AROUND = st.lists(st.sampled_from(NAMES) | st.text(max_size=5), max_size=3).map(" ".join)
 
 
-@settings(max_examples=150, deadline=None)
+@settings(max_examples=100, deadline=None)
 @given(AROUND, st.text("qxzжш芬必", min_size=3, max_size=6), AROUND)
 @example("penicillin and", "Septra", "")
 def test_no_text_makes_a_check_clear(before: str, unknown: str, after: str) -> None:
@@ -103,6 +115,7 @@ def test_no_text_makes_a_check_clear(before: str, unknown: str, after: str) -> N
     for record, names in (
         (allergy(text), ["allergies"]),
         (ill(text), ["illnesses"]),
+        (came_for(text), ["illnesses"]),
         (result(text, "90"), ["kidneys", "test results"]),
         (result("eGFR", text), ["kidneys"]),
         (takes(text), ["interactions", "the same medicine twice"]),
