@@ -39,7 +39,7 @@ from p2pmed.ledger.state import (
     ordinary,
 )
 from p2pmed.ledger.transaction import Entry, LaneKey
-from p2pmed.values import Value
+from p2pmed.values import Value, replace
 
 REFUSALS_KEPT_MAX: Final = 65_536
 LACKING_MAX: Final = 65_536
@@ -97,6 +97,7 @@ class Overlay:
         ordered_next: Callable[[LaneKey], int],
         context: Callable[[], BlockContext],
         now: Callable[[], Instant],
+        present_ms: Callable[[], int] = lambda: 0,
         waits: Waits | None = None,
         kept: Kept | None = None,
         weight: Weight = ordinary,
@@ -114,6 +115,7 @@ class Overlay:
         """What it goes on from; ``None`` once that was worked out again."""
         self._context = context
         self._now = now
+        self._present_ms = present_ms
         self._waits = waits
         self._layer = Layer(self.base)
         self._cursors: dict[LaneKey, int] = {}
@@ -160,7 +162,7 @@ class Overlay:
             self._take_all(context)
         self._whole_at = logs.grown
         self._early = {
-            name: self._early.get(name) or self._machine.apply(entry, self._layer, context)
+            name: self._early.get(name) or self._apply(entry, self._layer, context)
             for name, entry in self._logs.ahead.items()
         }
         return self._layer
@@ -228,7 +230,13 @@ class Overlay:
 
     def try_out(self, entry: Entry, layer: Layer) -> Verdict:
         """Execute an entry that is in no log on ``layer``, as if it came now."""
-        return self._machine.apply(entry, layer, self._context())
+        return self._apply(entry, layer, self._context())
+
+    def _apply(self, entry: Entry, layer: Layer, context: BlockContext) -> Verdict:
+        """As of when it was written, at the latest now: the last block may be days old."""
+        if (written := min(entry.envelope.wall, self._present_ms())) > context.time_ms:
+            context = replace(context, time_ms=written)
+        return self._machine.apply(entry, layer, context)
 
     def refused(self) -> dict[bytes, Verdict]:
         """Provisional refusals by id."""
@@ -271,7 +279,7 @@ class Overlay:
             if len(self._lacking) < LACKING_MAX:
                 self._lacking |= dict.fromkeys(lacks)
         else:
-            verdict = self._early.get(entry.id) or self._machine.apply(entry, self._layer, context)
+            verdict = self._early.get(entry.id) or self._apply(entry, self._layer, context)
         if not verdict.applied and len(self._refused) < REFUSALS_KEPT_MAX:
             self._refused[entry.id] = verdict
 

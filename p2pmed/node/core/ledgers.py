@@ -545,6 +545,7 @@ class Ledgers:
             machine=self.machine,
             network=self.identity.network,
             clock=self._world.clock,
+            present_ms=self.time.wall_ms,
             kept=kept_state(self._world.disk, self.machine) if home is None else None,
             weight=self._anchoring.registry.weight,
         )

@@ -6,6 +6,8 @@ best estimate of that block's time, which may only restrict.
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from p2pmed.ledger.logs import Logs
 from p2pmed.ledger.overlay import Kept, Overlay, Waits
 from p2pmed.ledger.state import BlockContext, Readable, StateMachine, Weight, ordinary
@@ -22,6 +24,7 @@ def make_overlay(
     machine: StateMachine,
     network: bytes,
     clock: Clock,
+    present_ms: Callable[[], int],
     kept: Kept | None = None,
     weight: Weight = ordinary,
 ) -> Overlay:
@@ -59,6 +62,7 @@ def make_overlay(
         ordered_next=chain.ordered_next,
         context=lambda: context(chain.ledger, chain.height + 1, chain.time_ms, chain.rules),
         now=clock.now,
+        present_ms=present_ms,
         waits=waits,
         weight=weight,
     )
