@@ -68,7 +68,7 @@ def _itself(name: str) -> Callable[[Mapping[str, Result]], Figure]:
 _BFT, _RAFT = "bft 4: ", "raft 3: "
 _MANY, _ONE = "many in flight", "finality, one in flight, p50"
 _SYNCED, _DEFAULT = "peer PySyncObj 3, synced: ", "peer PySyncObj 3, default: "
-_OWN_BFT, _OWN_RAFT = f"state machine, {_BFT}", f"state machine, {_RAFT}"
+_OWN_RAFT: Final = f"state machine, {_RAFT}"
 _OWN_ONE: Final = "one in flight, p50"
 
 GOALS: Final[Mapping[str, tuple[Goal, ...]]] = {
@@ -77,8 +77,8 @@ GOALS: Final[Mapping[str, tuple[Goal, ...]]] = {
         Goal(_beside(_RAFT + _MANY), 0.7),
     ),
     "Raft 3, many in flight, in times of synced PySyncObj / of its default, which is not durable": (
-        Goal(_beside(_RAFT + _MANY, _SYNCED + "256 in flight"), 3),
-        Goal(_beside(_RAFT + _MANY, _DEFAULT + "256 in flight"), 1.5),
+        Goal(_beside(_RAFT + _MANY, _SYNCED + "as many"), 3),
+        Goal(_beside(_RAFT + _MANY, _DEFAULT + "as many"), 1.5),
     ),
     "one in flight, BFT 4 / Raft 3, in times of the skeleton": (
         Goal(_beside(_BFT + _ONE), 3.5, is_most=True),
@@ -103,32 +103,20 @@ GOALS: Final[Mapping[str, tuple[Goal, ...]]] = {
     "a village's day on a simulated SD card (10 ms a flush, 2 MB/s): a click's longest wait": (
         Goal(_itself(LONGEST), 200, is_most=True),
     ),
+    "a state machine, Raft 3, counting / storing, in times of default PySyncObj": (
+        Goal(_beside(_OWN_RAFT + _MANY, _DEFAULT + "as many"), 1.2),
+        Goal(_beside(_OWN_RAFT + "storing", _DEFAULT + "storing"), 1),
+    ),
 }
 BESIDES: Final[Mapping[str, tuple[Goal, ...]]] = {
     "bytes written for each transaction of that import, before its views are built": (
         Goal(_itself(f"{IMPORT}, before")),
     ),
-    "Raft 3, in times of PySyncObj with as many in flight as we have, synced / default": (
-        Goal(_beside(_RAFT + _MANY, _SYNCED + "as many")),
-        Goal(_beside(_RAFT + _MANY, _DEFAULT + "as many")),
-    ),
     "Raft 3, one in flight, in times of PySyncObj's wait, synced / default": (
         Goal(_beside(_RAFT + _ONE, _SYNCED + _OWN_ONE)),
         Goal(_beside(_RAFT + _ONE, _DEFAULT + _OWN_ONE)),
     ),
-    "a state machine without medicine, many in flight, BFT 4 / Raft 3, of the skeleton": (
-        Goal(_beside(_OWN_BFT + _MANY)),
-        Goal(_beside(_OWN_RAFT + _MANY)),
-    ),
-    "that machine, one in flight, BFT 4 / Raft 3, in times of the skeleton": (
-        Goal(_beside(_OWN_BFT + _OWN_ONE)),
-        Goal(_beside(_OWN_RAFT + _OWN_ONE)),
-    ),
-    "that machine, Raft 3, many in flight, in times of PySyncObj, synced / default": (
-        Goal(_beside(_OWN_RAFT + _MANY, _SYNCED + "256 in flight")),
-        Goal(_beside(_OWN_RAFT + _MANY, _DEFAULT + "256 in flight")),
-    ),
-    "that machine, Raft 3, one in flight, in times of PySyncObj's wait, synced / default": (
+    "a state machine, Raft 3, one in flight, in times of PySyncObj's wait, synced / default": (
         Goal(_beside(_OWN_RAFT + _OWN_ONE, _SYNCED + _OWN_ONE)),
         Goal(_beside(_OWN_RAFT + _OWN_ONE, _DEFAULT + _OWN_ONE)),
     ),

@@ -7,8 +7,11 @@ author registers one patient of its own first, so that every record is ``applied
 
 from __future__ import annotations
 
+import asyncio
 import secrets
-from typing import Final
+import time
+from collections.abc import Awaitable, Callable
+from typing import Any, Final
 
 from nacl import bindings
 
@@ -86,3 +89,20 @@ def signed_entries(count: int) -> list[Entry]:
         entries.append(sign_entry(envelope, seed=seed, author=author, network=NETWORK))
         prev = entries[-1].id
     return entries
+
+
+async def keep_calling(
+    call: Callable[[str, str], Awaitable[object]], seconds: float, clients: int
+) -> dict[str, Any]:
+    """``clients`` that each pass one key and value after the other, one at least: times in ms."""
+    times, start, used = list[float](), time.monotonic(), time.process_time()
+
+    async def client() -> None:
+        while (began := time.monotonic()) < start + seconds or not times:
+            value = secrets.token_hex(ENTRY_BYTES // 2)
+            await call(value[:4], value)
+            times.append((time.monotonic() - began) * 1_000)
+
+    await asyncio.gather(*(client() for _ in range(clients)))
+    cpu_s = time.process_time() - used
+    return {"times": times, "seconds": time.monotonic() - start, "cpu_s": cpu_s}

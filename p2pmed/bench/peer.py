@@ -29,7 +29,6 @@ from p2pmed.bench.village import Process, gather_all, start
 from p2pmed.errors import P2pmedError
 
 NODES: Final = 3
-IN_FLIGHT: Final = 256
 READY_S: Final = 20.0
 TICK_S: Final = 0.001
 ANSWER_S: Final = 30.0
@@ -40,13 +39,15 @@ async def peer_bench(machine: Machine, size: Size) -> list[Result]:
     results = []
     for synced in (False, True):
         with tempfile.TemporaryDirectory(prefix="peer-", dir=machine.folder) as folder:
-            results += await _measured(Path(folder), size, synced=synced)
+            results += await measure_peer(Path(folder), size, synced=synced)
     return results
 
 
-async def _measured(folder: Path, size: Size, *, synced: bool) -> list[Result]:
-    seconds, ours = size.load_s / 2, NODES * size.clients * size.batch
-    addresses = [f"127.0.0.1:{port}" for port in _free_ports(NODES)]
+async def measure_peer(folder: Path, size: Size, *, synced: bool) -> list[Result]:
+    """Counting and storing, as long and with as many in flight as our three nodes; lone calls."""
+    seconds, ours, results = size.load_s, NODES * size.clients * size.batch, []
+    what = f"peer PySyncObj {NODES}, {'synced' if synced else 'default'}"
+    addresses = [f"127.0.0.1:{port}" for port in free_ports(NODES)]
     processes: list[Process] = []
     load = load_average()
     try:
@@ -56,27 +57,21 @@ async def _measured(folder: Path, size: Size, *, synced: bool) -> list[Result]:
         )
         leads = [process.ready["leads"] for process in processes]
         leader = processes[leads.index(True)] if True in leads else processes[0]
-        alone = await leader.ask("one", seconds=seconds)
-        before = sum([(await process.ask("cpu"))["cpu_s"] for process in processes])
-        many = await leader.ask("many", seconds=seconds, window=IN_FLIGHT)
-        used = sum([(await process.ask("cpu"))["cpu_s"] for process in processes]) - before
-        more = await leader.ask("many", seconds=seconds, window=ours)
+        alone = await leader.ask("one", seconds=seconds / 2)
+        for work, stores in (("as many in flight as we have", False), ("storing", True)):
+            before = sum([(await process.ask("cpu"))["cpu_s"] for process in processes])
+            many = await leader.ask("many", seconds=seconds, window=ours, stores=stores)
+            used = sum([(await process.ask("cpu"))["cpu_s"] for process in processes]) - before
+            rate, cpu_us = (
+                many["count"] / many["seconds"],
+                round(used / max(1, many["count"]) * 1e6),
+            )
+            details = {"in_flight": ours, "cpu_us": cpu_us, "load_before": load}
+            results.append(Result(name=f"{what}: {work}", value=rate, unit="tx/s", details=details))
     finally:
         await asyncio.gather(*(process.end() for process in processes))
-    what = f"peer PySyncObj {NODES}, {'synced' if synced else 'default'}"
     return [
-        Result(
-            name=f"{what}: {IN_FLIGHT} in flight",
-            value=many["count"] / many["seconds"],
-            unit="tx/s",
-            details={"cpu_us": round(used / max(1, many["count"]) * 1e6), "load_before": load},
-        ),
-        Result(
-            name=f"{what}: as many in flight as we have",
-            value=more["count"] / more["seconds"],
-            unit="tx/s",
-            details={"in_flight": ours},
-        ),
+        *results,
         *(
             Result(
                 name=f"{what}: one in flight, p{share}",
@@ -89,7 +84,7 @@ async def _measured(folder: Path, size: Size, *, synced: bool) -> list[Result]:
     ]
 
 
-def _free_ports(count: int) -> list[int]:
+def free_ports(count: int) -> list[int]:
     """Ports that nobody used a moment ago."""
     sockets = [socket(AF_INET, SOCK_STREAM) for _ in range(count)]
     for each in sockets:
@@ -121,12 +116,14 @@ class _Seat:
 
         class Log(SyncObj):  # type: ignore[misc]
             def __init__(self, own: str, others: list[str], conf: Any) -> None:
-                self.count = 0
+                self.count, self.rows = 0, dict[bytes, bytes]()
                 super().__init__(own, others, conf)
 
             @replicated  # type: ignore[untyped-decorator]
-            def append(self, value: bytes) -> None:
+            def append(self, value: bytes, stores: bool = False) -> None:
                 self.count += 1
+                if stores:
+                    self.rows[value[:2]] = value
 
         if synced:
             _sync_appends()
@@ -161,7 +158,7 @@ class _Seat:
             times.append((time.monotonic() - began) * 1_000)
         return {"times": times}
 
-    def many(self, seconds: float, window: int) -> dict[str, Any]:
+    def many(self, seconds: float, window: int, stores: bool) -> dict[str, Any]:
         """A window of appends in flight."""
         free, count = threading.Semaphore(window), 0
 
@@ -173,7 +170,7 @@ class _Seat:
         start = time.monotonic()
         while time.monotonic() < start + seconds:
             free.acquire(timeout=ANSWER_S)
-            self.log.append(secrets.token_bytes(ENTRY_BYTES), callback=answered)
+            self.log.append(secrets.token_bytes(ENTRY_BYTES), stores, callback=answered)
         for _ in range(window):  # as ours, it ends when all that was begun is answered
             free.acquire(timeout=ANSWER_S)
         return {"count": count, "seconds": time.monotonic() - start}

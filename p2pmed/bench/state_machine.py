@@ -8,17 +8,20 @@ from __future__ import annotations
 
 import asyncio
 import json
-import secrets
+import shutil
 import sys
 import time
 from contextlib import AsyncExitStack
+from importlib.util import find_spec
 from pathlib import Path
 from typing import Any, Final
 
 from p2pmed.aio.threads import in_thread
-from p2pmed.bench.consensus import skeletons
-from p2pmed.bench.load import ENTRY_BYTES
+from p2pmed.bench.consensus import PEER, PEER_NODES
+from p2pmed.bench.etcd import etcd_rate
+from p2pmed.bench.load import keep_calling
 from p2pmed.bench.machine import Machine
+from p2pmed.bench.peer import measure_peer
 from p2pmed.bench.results import Result, median_of, percentile
 from p2pmed.bench.size import Size
 from p2pmed.bench.village import LOOK_S, NODE_S, WAIT_S, Process, start
@@ -30,48 +33,50 @@ from p2pmed.node.joining.joining import join
 from p2pmed.node.node import Node
 
 IN_FLIGHT: Final = 256
-"""Calls at each node under load."""
+"""Calls of the node that ages."""
+WORKS: Final = {"count": "many in flight", "store": "storing", "publish": "a topic"}
 
 
-class Tally(own_machine.Machine[int]):
-    """Counts the values that it is given, as the peer's object does."""
+class Tally(own_machine.Machine[int | str]):
+    """Counts or stores the values that it is given, as the peer's object does."""
 
     @own_machine.command
     def append(self, value: str) -> None:
         """One more."""
-        self.rows["count"] = self.rows.get("count", 0) + 1
+        self.rows["count"] = int(self.rows.get("count", 0)) + 1
+
+    @own_machine.command
+    def put(self, key: str, value: str) -> None:
+        """Keep it."""
+        self.rows[key] = value
 
 
 async def machine_bench(machine: Machine, size: Size) -> list[Result]:
-    """Each engine and size of ``size.meshes``, beside the skeleton."""
+    """Each engine and size of ``size.meshes``; beside Raft 3 the peers, with as many in flight."""
     results = []
     for engine, nodes in size.meshes:
-        one, many = await skeletons(machine, size, engine, nodes)
-        alone, loaded = await _called(
-            machine.folder / f"tally-{engine}-{nodes}", size, engine, nodes
+        folder, what = (
+            machine.folder / f"tally-{engine}-{nodes}",
+            f"state machine, {engine} {nodes}",
         )
-        what, calls = f"state machine, {engine} {nodes}", sum(len(e["times"]) for e in loaded)
-        results += [
-            Result(
-                name=f"{what}: many in flight",
-                value=calls / max(each["seconds"] for each in loaded),
-                unit="tx/s",
-                limit=many.per_second,
-                limit_name="skeleton",
-                details={
-                    "in_flight": nodes * IN_FLIGHT,
-                    "cpu_us": round(sum(each["cpu_s"] for each in loaded) / calls * 1e6),
-                },
-            ),
-            Result(
-                name=f"{what}: one in flight, p50",
-                value=median_of(alone),
-                unit="ms",
-                limit=median_of(one.times),
-                limit_name="skeleton",
-                details={"samples": len(alone), "p99": round(percentile(alone, 99), 1)},
-            ),
-        ]
+        alone, works = await _called(folder, size, engine, nodes)
+        window = {"in_flight": nodes * size.clients * size.batch}
+        for work, loaded in works.items():
+            calls = sum(len(each["times"]) for each in loaded)
+            rate = calls / max(each["seconds"] for each in loaded)
+            used = window | {"cpu_us": round(sum(each["cpu_s"] for each in loaded) / calls * 1e6)}
+            results.append(Result(name=f"{what}: {work}", value=rate, unit="tx/s", details=used))
+        waits = {"samples": len(alone), "p99": round(percentile(alone, 99), 1)}
+        name = f"{what}: one in flight, p50"
+        results.append(Result(name=name, value=median_of(alone), unit="ms", details=waits))
+        has_peers = (engine, nodes) == ("raft", PEER_NODES)
+        if has_peers and find_spec(PEER):
+            results += await measure_peer(folder, size, synced=False)
+        if has_peers and find_spec("aetcd") and shutil.which("etcd"):
+            rate = await etcd_rate(folder, size.load_s, window["in_flight"])
+            results.append(
+                Result(name="peer etcd 3: storing", value=rate, unit="tx/s", details=window)
+            )
     return results
 
 
@@ -134,7 +139,7 @@ async def _read(node: Node, commands: int) -> dict[str, Any]:
 
 async def _called(
     folder: Path, size: Size, engine: str, nodes: int
-) -> tuple[list[float], list[dict[str, Any]]]:
+) -> tuple[list[float], dict[str, list[dict[str, Any]]]]:
     """The times of lone calls at the founder, and everybody's answer under load."""
     await in_thread(folder.mkdir)
     common = {"invitation": await in_thread(invite, folder / "0"), "engine": engine, "seats": nodes}
@@ -146,8 +151,10 @@ async def _called(
             seats.append(await start(__name__, common | own))
         await asyncio.gather(*(each.ask("seated", seats=nodes) for each in seats))
         alone = await seats[0].ask("call", seconds=size.load_s / 2, clients=1)
-        calls = (e.ask("call", seconds=size.load_s, clients=IN_FLIGHT) for e in seats)
-        return alone["times"], await asyncio.gather(*calls)
+        load, works = {"seconds": size.load_s, "clients": size.clients * size.batch}, {}
+        for work, name in WORKS.items():
+            works[name] = await asyncio.gather(*(e.ask("call", work=work, **load) for e in seats))
+        return alone["times"], works
     finally:
         await asyncio.gather(*(each.end() for each in seats))
 
@@ -160,19 +167,16 @@ async def _seated(node: Node, seats: int) -> dict[str, Any]:
         return await _call(node, seconds=0, clients=1)
 
 
-async def _call(node: Node, seconds: float, clients: int) -> dict[str, Any]:
-    """``clients`` that make one call after the other, one at least: times in ms."""
-    tally, times = node.machine(Tally), list[float]()
-    start, used = time.monotonic(), time.process_time()
+async def _call(node: Node, seconds: float, clients: int, work: str = "count") -> dict[str, Any]:
+    tally, topic = node.machine(Tally), node.topic("values")
 
-    async def client() -> None:
-        while (began := time.monotonic()) < start + seconds or not times:
-            await tally.append(secrets.token_hex(ENTRY_BYTES // 2))
-            times.append((time.monotonic() - began) * 1_000)
+    async def publish(key: str, value: str) -> None:
+        await (await topic.publish(value.encode())).final()
 
-    await asyncio.gather(*(client() for _ in range(clients)))
-    cpu_s = time.process_time() - used
-    return {"times": times, "seconds": time.monotonic() - start, "cpu_s": cpu_s}
+    calls: dict[str, Any] = {"store": tally.put, "publish": publish}
+    return await keep_calling(
+        calls.get(work, lambda _, value: tally.append(value)), seconds, clients
+    )
 
 
 _QUESTIONS: Final[dict[str, Any]] = {"seated": _seated, "call": _call, "fill": _fill, "read": _read}
