@@ -117,7 +117,7 @@ def decode_body(raw: bytes, *, limit: int) -> Body:
 
     Raises ``DecodeError``.
     """
-    body = codec.decode(raw, Body, limit=limit)
+    body = codec.decode_cached(raw, Body, limit=limit)
     named = b"" if body.next_epoch is None else epoch_digest(body.next_epoch)
     if named != body.summary.next_epoch:
         raise DecodeError("Body: the next epoch is not the one whose hash the summary names")

@@ -473,7 +473,7 @@ class Logs:
         self._grown_at[lane.key] = self.grown
 
     def forget(self, entry_id: bytes) -> None:
-        """Its row was changed: read it from the disk again."""
+        """Drop it from the cache: its row was changed, or it will not be read soon."""
         entry = self._cache.pop(entry_id, None)
         if entry is not None:
             self._cached_bytes -= len(entry.raw)

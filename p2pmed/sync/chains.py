@@ -346,7 +346,7 @@ class Chains:
     def block_at(self, ledger: bytes, height: int) -> StoredBlock | None:
         """A stored block."""
         raw = self._disk.get(Space.BLOCK, ledger + height.to_bytes(8, "big"))
-        return codec.decode(raw, StoredBlock, limit=STORED_BYTES_MAX) if raw else None
+        return codec.decode_cached(raw, StoredBlock, limit=STORED_BYTES_MAX) if raw else None
 
     def seals(self, ledger: bytes, height: int) -> Iterator[StoredBlock]:
         """The blocks up to ``height`` that ended an epoch: who checks later blocks needs them."""
@@ -423,7 +423,7 @@ class Chains:
         loose: list[bytes] = []
         proven = 0
         for raw in raws:
-            stored = codec.decode(raw, StoredBlock, limit=STORED_BYTES_MAX)
+            stored = codec.decode_cached(raw, StoredBlock, limit=STORED_BYTES_MAX)
             header = stored.block.header
             if header.height <= height:
                 if fork := self._fork(ledger, stored, known):
@@ -720,4 +720,4 @@ def _is_certified(raw: bytes) -> bool:
     """
     if not raw.endswith(_NULL):
         return True
-    return codec.decode(raw, StoredBlock, limit=STORED_BYTES_MAX).certificate is not None
+    return codec.decode_cached(raw, StoredBlock, limit=STORED_BYTES_MAX).certificate is not None

@@ -21,6 +21,8 @@ from p2pmed.wire import cbor
 T = TypeVar("T")
 
 FIRST_USES: Final = 8
+CACHED_MAX: Final = 1_024
+CACHED_BYTES_MAX: Final = 1_024
 KINDS_MAX: Final = 1_024
 _ARRAYS: Final = (list, tuple)
 _WHOLE: Final[dict[Any, None]] = {}
@@ -90,6 +92,15 @@ def convert(value: Any, kind: type[T]) -> T:
 def decode(raw: bytes, kind: type[T], *, limit: int = FRAME_BYTES_MAX) -> T:
     """The Struct that ``raw`` spells. Raises ``DecodeError``."""
     return convert(cbor.decode(raw, limit=limit), kind)
+
+
+_decode_again: Final[Any] = lru_cache(maxsize=CACHED_MAX)(decode)
+
+
+def decode_cached(raw: bytes, kind: type[T], *, limit: int) -> T:
+    """As ``decode``, for what is no secret and is read by several steps in a row: blocks."""
+    made: T = (_decode_again if len(raw) <= CACHED_BYTES_MAX else decode)(raw, kind, limit=limit)
+    return made
 
 
 class Tagged(Generic[T]):

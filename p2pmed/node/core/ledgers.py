@@ -407,6 +407,8 @@ class Ledgers:
             self.moving.soon(later)
             self.restoring.soon(later)
             self.succeed(later)  # a ledger may have been left before its first block
+            if self._anchoring.registry.skippable:
+                self.heads_seen(later)  # before a newcomer runs the commands that came along
 
         turn.when_durable(then)
 
@@ -500,6 +502,9 @@ class Ledgers:
         for entry, _ in final.resumed:
             self._logs.note_revised(entry)
         registry = self._anchoring.registry
+        for entry in decided.entries:
+            if entry.kind in registry.skippable:  # of a machine's calls only the rows are read
+                self._logs.forget(entry.id)
         alarms = contradictions_in(decided, home.chain.state, registry.contradicting)
 
         def then(later: Turn) -> None:

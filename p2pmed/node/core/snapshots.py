@@ -228,8 +228,11 @@ class Snapshots:
         if behind > 0 and self.expiry.days is not None:
             stuck = stuck or self.expiry.has_block_passed(home.proven.following())
             self._look_at = self._again_at
-        is_new = self._has_machines and height < NEWCOMER_BLOCKS <= behind
+        carried = home.proven.carried - height if self._links else 0
+        is_new = self._has_machines and height < NEWCOMER_BLOCKS <= max(behind, carried)
         if behind >= self.blocks_behind or stuck or is_new or home.is_astray:
+            if is_new:
+                home.proven.carried = height  # ``resume`` takes them up if no snapshot comes
             self._begin(turn, home, line)
         elif behind <= 0 and self._litter:
             self._sweep(turn)

@@ -212,6 +212,8 @@ class Drives:
                 if time.monotonic() >= self._retry_at.get(mount, 0):
                     with suppress(P2pmedError, OSError), self._reporting(mount):
                         await self._attend(mount)
+                        if mount in self._seen:
+                            await self._share(mount)
 
     @contextmanager
     def _reporting(self, mount: Path) -> Iterator[None]:
@@ -226,6 +228,13 @@ class Drives:
             raise
         self._retry_at.pop(mount, None)
         self._node.findings.report(f"drive {mount}", None)
+
+    async def _share(self, mount: Path) -> None:
+        """A county's backup drive also serves its homes in adopted villages."""
+        for adopted in list(self._node.inner.adoptions.nodes.values()):
+            theirs = await in_thread(Drive, adopted.sessions.folder, mount)
+            if not await in_thread(theirs.backups):  # from then on that home attends to it
+                await in_thread(rotation.add, theirs)
 
     async def _attend(self, mount: Path) -> None:
         drive = await in_thread(Drive, self._node.sessions.folder, mount)

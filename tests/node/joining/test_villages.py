@@ -15,7 +15,7 @@ from p2pmed.medical import Commission, Demographics, Dispense, PatientName, Reca
 from p2pmed.medical.exchange.province import service as province
 from p2pmed.medical.oversight.reports import definitions
 from p2pmed.node.admin import lost_quorum
-from p2pmed.node.home import setup
+from p2pmed.node.home import daily_backup, setup
 from p2pmed.node.home.config import read_config
 from p2pmed.node.joining import invitations, joining
 from p2pmed.node.stick import exchanging
@@ -267,6 +267,12 @@ async def test_one_stick_serves_an_adopted_village_and_a_pack_given_twice_is_fou
         assert all(row["whole"] for row in (await exchanging.exchange(mu, stick))["imported"])
         await spent.anchored(timeout=90)
         await until(mu.discrepancies, "the discrepancy in the village", seconds=90)
+        monkeypatch.setattr(daily_backup, "sticks", lambda: [stick])
+        monkeypatch.setattr(daily_backup, "mount_of", lambda _: stick)
+        monkeypatch.setattr(daily_backup, "share_a_disk", lambda *_: False)
+        await county.service("drives").add()
+        await county.service("drives").look()
+        assert len(list(stick.glob("mu-*-daily-*"))) == 1
 
 
 async def test_an_adopted_home_that_cannot_run_does_not_stop_the_county() -> None:
