@@ -150,11 +150,12 @@ class Coding:
             raise NotFound(say("no entry waits with these words"), hint="`p2pmed reports uncoded`")
         first, *more = coded(self._catalogue(kind), parse(source, "record"), kind, text, rows, sure)
         category = read_resource(spelled(first)).category
-        if category in SENSITIVE and not node.closing.is_closed(record):
+        was_closed = node.closing.is_closed(record)
+        if category in SENSITIVE and not was_closed:
             await node.closing.close(patient, record, category=category)  # the words tell it too
         written.add(spelled(first), instead=record, reason="coded")
         for each in more:
-            written.add(spelled(each), about=record)
+            written.add(spelled(each), about=record if was_closed else b"")
         receipts = await written.write()
         await node.closing.close_pregnancies(patient, written.filed)
         await node.closing.close_visits(patient, written.filed)
