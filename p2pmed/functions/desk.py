@@ -192,6 +192,9 @@ class Desk(Protocol):
     def network(self) -> bytes:
         """The network's id."""
 
+    def must_know(self, bodies: Iterable[Wire]) -> None:
+        """Raise ``ConfigError`` if the ledger's current rules lack the type of one of them."""
+
     def knows(self, kind: str, version: int) -> bool:
         """Whether the ledger's current rules know a transaction type.
 

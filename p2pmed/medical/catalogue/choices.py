@@ -60,7 +60,7 @@ def meaning_of(catalogue: Catalogue, kind: str, text: str, language: str = "en")
         return Meaning(kind=kind, words=words, counts_as=found.counts_as(language))
     if isinstance(found, Result):
         rows = [found.row] if found.row else catalogue.suggest(found.words, TESTS, OFFERED // 2)
-        rows.append(catalogue.rows["other-test"])
+        rows += [] if found.row else [catalogue.rows["other-test"]]
         options = [each for row in rows for each in _results(catalogue, row, found.said, language)]
     else:
         rows = [*catalogue.suggest(found.words, PROBLEMS, OFFERED), catalogue.rows["other"]]
@@ -72,7 +72,11 @@ def _results(catalogue: Catalogue, row: Row, said: str, language: str) -> Iterat
     """The test with the typed result; or else with each of its results, or in each of its units."""
     answers = [catalogue.rows[each].name() for each in row.results if each in catalogue.rows]
     units = [unit_of(row), *(each.partition("=")[0] for each in row.units if "=" in each)]
-    for result in (said, *answers, *(f"{said} {unit}" for unit in units if unit and said)):
+    numbers = re.findall(r"[<>]?\d+(?:[.,]\d+)?", said[:80])[:1] if row.units else []
+    if numbers and re.search(r"[.,]\d{3}$", numbers[0]):
+        numbers = [re.sub("[.,]", "", numbers[0]), f"{numbers[0].replace(',', '.')}0"]
+    amounts = (f"{number} {unit}" for number in numbers for unit in units)
+    for result in (said, *answers, *amounts, *(["not done"] if said else [])):
         if label := typed_result(catalogue, f"(#{row.id}): {result}").counts_as(language):
             is_converted = bool(row.units) and result not in label
             pick = row.id if result == said else f"{row.id}: {result}"

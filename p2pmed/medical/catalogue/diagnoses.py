@@ -109,7 +109,9 @@ def typed_diagnosis(catalogue: Catalogue, text: str) -> Diagnosis:
     row = catalogue.rows.get(match[2]) or catalogue.by_code(code)
     if code and named.row and named.row.code == code:
         row = named.row
-    if row and row.kind not in PROBLEMS:
+    # "Fever (T39.5)" is a temperature: the words name a row, and the code is of another chapter.
+    is_strange = code and named.row and not (row or match[4]) and named.row.code[:1] != code[0]
+    if is_strange or (row and row.kind not in PROBLEMS):
         return Diagnosis(words=text)
     is_of_it = named.row == row or named.certainty is Certainty.SUSPECTED
     return Diagnosis(

@@ -20,13 +20,17 @@ from p2pmed.values import Discreet, replace
 
 TESTS: Final = ("test", "service")
 """The kinds that may have a result."""
+NOT_DONE: Final = "not-done"
+"""A result that every one of them may have."""
 NAME_CHARS_MAX: Final = 80
 """Of a name that no colon parts from its result."""
 _COLON: Final = re.compile(r"(?<!\d)[:：]|[:：](?!\d)|(?<![<>])=")
 """1:160 and 12:30 are one thing."""
 _CHOICE: Final = re.compile(r"(.*?) ?\(#([a-z0-9._-]+)\)")
-_NUMBER: Final = re.compile(r"([<>]=?)? ?(\d{1,9}(?:\.\d{1,20}|,\d\d?)?) ?(\D.*)?")
-"""1,200 may be two different numbers, and is not taken."""
+_NUMBER: Final = re.compile(
+    r"([<>]=?)? ?(?![1-9]\d?\.\d{3}(?!\d))(\d{1,9}(?:\.\d{1,20}|,\d\d?)?) ?(\D.*)?"
+)
+"""1,200 and 1.200 may each be two different numbers, and are not taken."""
 
 
 class Result(Discreet, kw_only=True):
@@ -51,6 +55,11 @@ class Result(Discreet, kw_only=True):
             return not self.codes or self.answer is not None  # it may be one that is counted
         is_asked = bool(self.said and (self.row.results or self.row.units))
         return is_asked and self.answer is None and self.value is None
+
+    @property
+    def was_done(self) -> bool:
+        """False if its result says that it was not."""
+        return self.answer is None or self.answer.id != NOT_DONE
 
     def counts_as(self, language: str = "en") -> str:
         """Such as ``Haemoglobin: 9.5 g/dL``; empty while it waits."""
@@ -115,6 +124,7 @@ def result_in(catalogue: Catalogue, members: Mapping[str, Any]) -> Result:
     found = Result(words=words_of(concept), said=said, row=row, codes=codes)
     if quantity := quantity_of(members):
         number = f"{plain(quantity.get('comparator'))}{quantity.get('value')}"
+        number += "000" if "." in number else ""  # a stored 1.200 has no thousands
         unit = plain(quantity.get("code") or quantity.get("unit"))
         return replace(_result(catalogue, replace(found, said=f"{number} {unit}")), said=said)
     answer = catalogue.row_in(members.get("valueCodeableConcept"), ("result",))
@@ -132,7 +142,9 @@ def _result(catalogue: Catalogue, test: Result) -> Result:
     row, (said, chosen) = test.row, _chosen(catalogue, test.said, ("result",))
     chosen = chosen or test.answer
     answers = [chosen] if chosen else catalogue.called(said, ("result",))
-    answers = [each for each in answers if (each.id in row.results if row else test.codes)]
+    answers = [
+        each for each in answers if (each.id in (*row.results, NOT_DONE) if row else test.codes)
+    ]
     codes = tuple(dict.fromkeys((*test.codes, *([row.code] if row and row.code else ()))))
     test = replace(test, said=said, codes=codes, answer=answers[0] if len(answers) == 1 else None)
     number = _NUMBER.fullmatch(unicodedata.normalize("NFKC", said).strip())
@@ -143,7 +155,9 @@ def _result(catalogue: Catalogue, test: Result) -> Result:
     least, _, most = row.range.partition("-")
     if unit in factors or not (unit or (most and not Decimal(least) <= value <= Decimal(most))):
         return replace(
-            test, value=value * Decimal(factors.get(unit, 1)), comparator=number[1] or ""
+            test,
+            value=Decimal(f"{(value * Decimal(factors.get(unit, 1))).normalize():f}"),
+            comparator=number[1] or "",
         )
     return test
 

@@ -134,6 +134,15 @@ async def test_waiting_words_never_silence_a_danger(opened_at):
         assert any("Is she pregnant" in each for each in saved.danger.again) is asks
 
 
+async def test_a_code_counts_in_whichever_field_it_was_typed(opened_at):
+    """A sugar among the tests, and a fit or a suspicion among the reasons."""
+    node = await opened_at("Mu")
+    for said in ({"tests": ("Glucose: 2.0",)}, {"reasons": ("抽搐", "疑似麻疹")}):
+        child = await person(node, str(today(node).year - 2))
+        assert (await node.visits.record(child, **said)).danger.level == "first"
+    assert await signals(node) == {("measles", 0)}
+
+
 async def test_an_item_is_tied_once_and_nothing_leaves_a_claim_unnamed(opened_at, meet):
     """An exclusion goes by the code, whichever name was typed."""
     node, insurer = await opened_at("Mu"), await opened_at("Fund", "insurer", "shan/fund")
@@ -145,11 +154,14 @@ async def test_an_item_is_tied_once_and_nothing_leaves_a_claim_unnamed(opened_at
     mei = await person(node)
     await node.scheme.enrol("family", members=(mei,))
     await node.scheme.pay(mei, "90.00", "R-100200")
-    tests, gives = ("mRDT: +ve", "Quux: 3", "Hb"), ("Paracetamol 500 mg tablet, 10 tablets",)
+    tests, gives = (
+        ("mRDT: +ve", "Quux: 3", "Hb", "malaria: not done"),
+        ("Paracetamol 500 mg tablet, 10 tablets",),
+    )
     await node.visits.record(
         mei, diagnoses=("T2DM",), tests=tests, sugar="6", gives=gives, happened=True
     )
     quote = (await node.scheme.claim(mei)).quote
     assert {each.item for each in quote.lines} == {"opd", "t1", "m1"}
-    assert {each.name for each in quote.unclaimed} == {"Quux", "Hb", "Sugar"}
+    assert {each.name for each in quote.unclaimed} == {"Quux", "Hb", "Sugar", "malaria"}
     assert (quote.uncoded, quote.insurer_pays) == (1, 0)

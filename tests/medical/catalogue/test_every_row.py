@@ -116,7 +116,7 @@ def test_a_test_is_the_same_to_every_reader(row):
         assert chart(raw).pregnancy.is_likely is (is_positive and row.id == "pregnancy-test")
         assert gate(raw, "Metformin")[0]["kidneys"] == "found" or row.id != "egfr"
         assert ("positive" in counted(raw, MONTH)) is (is_positive and "malaria" in row.id)
-        is_watched = row.id.startswith(("malaria", "cholera", "measles"))
+        is_watched = row.id.startswith(("malaria", "cholera", "measles", "dengue"))
         assert bool(counted(raw, OUTBREAKS)) is (is_positive and is_watched)
         assert (claim(raw)[0], claim(raw, (Item("t1", row.zh, 1),))[0]) == ([""], ["t1"])
 
@@ -137,7 +137,7 @@ def test_every_tick_is_a_row():
         assert typed_diagnosis(ROWS, words).counts_as() == words
     assert {each for flow in flows for each in flow.illnesses} <= ROWS.rows.keys()
     ticks = [f"{name}: {each}" for name, results in usual().tests.items() for each in results]
-    for words in (*ticks, *usual().results):
+    for words in (*ticks, *(each for each in usual().results if ":" in each)):
         assert typed_result(ROWS, words).counts_as() == words
     for item in json.loads((FOLDER / "antenatal.json").read_bytes())["item"]:
         for code in standard_codes({"coding": item.get("code", [])}):

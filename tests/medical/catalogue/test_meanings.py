@@ -75,6 +75,8 @@ def test_an_exact_name_or_a_choice_counts(text, counts_as):
         ("Suspected case of cholera", "cholera"),
         ("TB to be excluded", "tuberculosis"),
         ("Diabetes insipidus", "diabetes"),
+        ("Pneumonia (D10)", "pneumonia"),
+        ("rubeola", "measles"),
         ("Anaemia (B12)", "anaemia"),
         ("إسهال مائي حاد", "diarrhoea"),
     ],
@@ -88,9 +90,13 @@ def test_other_words_wait_with_an_offer(text, offered):
 
 def test_a_number_is_taken_only_in_a_unit_that_is_certain():
     """95 is no haemoglobin in g/dL, and 1,200 is two different numbers."""
-    assert all(typed_result(ROWS, e).waits for e in ("Hb: 95", "CD4: 1,200", "Creatinine: 2.1"))
+    assert all(
+        typed_result(ROWS, e).waits
+        for e in ("Hb: 95", "CD4: 1,200", "ALT: 1.200", "Creatinine: 2.1")
+    )
     picks = [each.pick for each in meaning_of(ROWS, "test", "Hb: 95").options]
     assert "haemoglobin: 95 g/L" in picks
+    assert meaning_of(ROWS, "test", "血钾：6.5↑").options[0].label == "Potassium: 6.5 mmol/L"
     [text] = chosen(ROWS, "test", "Hb: 95", ["haemoglobin: 95 g/L"])
     assert result_in(ROWS, parse(fhir.test(ABOUT, text), "")).value == Decimal("9.5")
     assert result_in(ROWS, parse(fhir.test(ABOUT, "eGFR: <15"), "")).comparator == "<"

@@ -76,7 +76,12 @@ from p2pmed.medical.care.visits.numbers import (
 )
 from p2pmed.medical.care.visits.privacy import closed_and_open, flag_text, is_secret_sign
 from p2pmed.medical.care.visits.resources import About
-from p2pmed.medical.care.visits.typed_words import each_reason, must_be_few, with_certainty
+from p2pmed.medical.care.visits.typed_words import (
+    each_reason,
+    must_be_few,
+    suspicions_in,
+    with_certainty,
+)
 from p2pmed.medical.care.visits.usual import Level, usual
 from p2pmed.medical.care.visits.whole import WholeVisits
 from p2pmed.medical.care.visits.withheld import VisitRecords, WithheldEntries
@@ -588,6 +593,7 @@ class Visits:
             if isinstance(next_visit, After):
                 next_visit += now.day - self._node.desk.days.this_day()
             begun = self._date(last_period) if last_period is not None else ""
+            diagnoses = diagnoses or suspicions_in(now.about.catalogue, reasons)
             reasons = await self._as_coded(now, reasons)
             now = replace(now, came_for=() if reasons else await self._as_coded(now, now.came_for))
             said = _Said(reasons, diagnoses, signs, tests, closed, note, takes, begun, pregnant)
@@ -710,7 +716,19 @@ class Visits:
         """
         pregnancy = await self._pregnancy(now, _findings(now, said))
         expects = said.pregnant or pregnancy.alarms or PREGNANT in now.told
-        results = (typed_result(now.about.catalogue, each).counts_as() for each in said.tests)
+        tests = [typed_result(now.about.catalogue, each) for each in said.tests]
+        reasons = (typed_diagnosis(now.about.catalogue, each) for each in said.reasons)
+        results = [*(each.counts_as() for each in tests), *(each.counts_as() for each in reasons)]
+        measured = {each.code: each.name for each in usual().measurements}
+        readings = [
+            *readings,
+            *(
+                Reading(name=measured[code], typed=e.said, value=e.value)
+                for e in tests
+                for code in e.codes
+                if code in measured and e.value is not None
+            ),
+        ]
         signs = (*said.signs, *signs_in(results, now.age, pregnant=expects))
         rows = (typed_diagnosis(now.about.catalogue, each).row for each in said.reasons)
         now = replace(now, came_for=(*now.came_for, *(row.name() for row in rows if row)))

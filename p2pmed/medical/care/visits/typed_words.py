@@ -38,6 +38,12 @@ def each_reason(catalogue: Catalogue, reasons: Iterable[str]) -> list[str]:
     return found
 
 
+def suspicions_in(catalogue: Catalogue, reasons: Iterable[str]) -> tuple[str, ...]:
+    """Reasons that suspect a notifiable illness: they stand for a diagnosis if there is none."""
+    meant = ((text, typed_diagnosis(catalogue, text)) for text in reasons)
+    return tuple(text for text, e in meant if e.row and e.row.notify and e.certainty == "suspected")
+
+
 def with_certainty(catalogue: Catalogue, texts: Iterable[str], sure: Certainty) -> list[str]:
     """Diagnoses, each with the choice of a certainty."""
     meant = (typed_diagnosis(catalogue, each) for each in texts if each.strip())

@@ -71,6 +71,10 @@ def recorded(answer: Mapping[str, Any]) -> list[str]:
             lines.append(
                 say("waits to be coded: {0} (`p2pmed reports code`: {1})", each["words"], near)
             )
+        elif each["kind"] == "reason" and each["counts_as"] != each["words"]:
+            lines.append(
+                say("{0} counts as a reason, not a case: {1}", each["words"], each["counts_as"])
+            )
         elif each["counts_as"] != each["words"]:
             lines.append(say("{0} counts as: {1}", each["words"], each["counts_as"]))
     if answer["planned"]:

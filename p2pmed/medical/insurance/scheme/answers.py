@@ -131,7 +131,7 @@ class Quote(Discreet, kw_only=True):
     insurer_pays: int
     patient_pays: int
     certain: bool
-    """False if a place that is cut off may have used the same limit."""
+    """False if a place that is cut off may have used the same limit, or an exclusion waits."""
     unclaimed: tuple[Unclaimed, ...] = ()
     uncoded: int = 0
     """Entries of the visit that wait to be coded; a line or an exclusion may depend on them."""

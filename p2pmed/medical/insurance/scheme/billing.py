@@ -18,8 +18,8 @@ from p2pmed.medical.insurance.scheme.terms import Item, Product
 from p2pmed.medical.insurance.scheme.ties import items_by_key, medicine_key
 from p2pmed.medical.patient.chart import Source
 from p2pmed.medical.supply.drugs.dispensed import GTIN_SYSTEM
-from p2pmed.medical.supply.medicines.fhir import SUBSTANCE
 from p2pmed.medical.supply.medicines.gate import is_delicate
+from p2pmed.medical.supply.medicines.names import SUBSTANCE
 from p2pmed.medical.supply.medicines.wishes import Wish, read_line
 from p2pmed.values import Discreet, replace
 
@@ -168,7 +168,7 @@ def found_in(
         tied = (items_by_key(product, catalogue).get(each, {}).values() for each in keys)
         meant = _items(product, concept, typed.medicine) or next(map(list, filter(None, tied)), [])
         item = meant[0] if len(meant) == 1 else None
-        if is_ordered and not test.said:
+        if (is_ordered and not test.said) or (test.row and test.waits) or not test.was_done:
             yield Found(
                 name=text,
                 item=item.code if item else "",

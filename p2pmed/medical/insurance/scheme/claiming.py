@@ -300,6 +300,7 @@ class Claiming:
         )
         case = family.case(terms, place, bill, keys.tag_key)
         verdict, is_sure = promise(case, family.known())
+        waiting = [kind for _, each in seen.parts for kind, _ in waiting_in(catalogue, each)]
         quote = Quote(
             product=terms.id,
             day=day_text(seen.first_day),
@@ -307,9 +308,9 @@ class Claiming:
             lines=told_lines(case, verdict.lines),
             insurer_pays=verdict.use.total,
             patient_pays=sum(each.patient for each in verdict.lines),
-            certain=is_sure,
+            certain=is_sure and not (terms.terms.excluded and "diagnosis" in waiting),
             unclaimed=tuple(unclaimed),
-            uncoded=sum(any(waiting_in(catalogue, members)) for _, members in seen.parts),
+            uncoded=len(waiting),
         )
         return Draft(
             family=family, keys=keys, case=case, verdict=verdict, quote=quote, closed=closed
@@ -412,7 +413,7 @@ def _asked(product: Product, code: str, place: Place, day: int) -> int:
 
 def _left_out(found: Found) -> str:
     if found.waits and not found.closed:
-        return say("It has no result yet, or waits to be coded.")
+        return say("It was not done, has no result yet, or waits to be coded.")
     if found.alike and not found.closed:
         return say("did you mean {0}?", ", ".join(found.alike))
     if not found.item and not found.alike:

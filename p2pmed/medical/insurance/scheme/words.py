@@ -105,7 +105,8 @@ def quote(answer: Answer) -> list[str]:
     """What would be paid."""
     lines = _lines(answer)
     if not answer["certain"]:
-        lines.append(say("Not certain yet: another place may have used the same limit."))
+        limit = say("Not certain yet: another place may have used the same limit.")
+        lines.append(say("Not certain yet.") if answer["uncoded"] else limit)
     left = (say("Not claimed: {0}. {1}", e["name"], e["why"]) for e in answer["unclaimed"])
     if answer["uncoded"]:
         lines.append(say_check("CAREFUL: entries that wait to be coded: {0}", answer["uncoded"]))

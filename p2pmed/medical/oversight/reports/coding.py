@@ -159,4 +159,4 @@ class Coding:
         receipts = await written.write()
         await node.closing.close_pregnancies(patient, written.filed)
         await node.closing.close_visits(patient, written.filed)
-        return receipts
+        return list(receipts)

@@ -203,8 +203,8 @@ def _said(
     elif record.type == "Immunization":
         dose = dose_of(record.raw, record=record.id, by_device=record.author, told=0)
         if dose and not dose.not_given:
-            codes, mark = sorted(dose.products), "weak" if dose.is_weak else ""
-            yield {"what": "dose", "codes": tuple(codes), "text": dose.name, "mark": mark}
+            codes, mark = tuple(sorted(dose.products)), "weak" if dose.is_weak else ""
+            yield {"what": "dose", "codes": codes, "text": dose.name, "mark": mark}
 
 
 def _observed(
@@ -213,14 +213,16 @@ def _observed(
     codes = tuple(own_codes(members))
     if REASON in codes:
         yield {"what": "reason", "codes": _codes(*reasons_in(catalogue, members))}
-    elif is_test(members) and (test := result_in(catalogue, members)).said:
+    elif is_test(members) and (test := result_in(catalogue, members)).said and test.was_done:
         mark = test.answer.id if test.answer else ""
         yield {
             "what": "test",
             "codes": (*codes, *test.codes),
             "row": test.row.id if test.row else "",
             "text": test.words,
-            "mark": "positive" if mark.endswith("-plus") else _MARKS.get(mark, "unclear"),
+            "mark": "positive"
+            if mark.endswith("-plus")
+            else _MARKS.get(mark, "" if test.waits else "unclear"),
             "result": test.said,
         }
     elif not _PRESSURES.isdisjoint(codes) and status_of(members) != "preliminary":

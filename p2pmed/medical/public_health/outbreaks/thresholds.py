@@ -44,7 +44,7 @@ def shipped() -> OutbreakDefine:
 
 @lru_cache(maxsize=4)
 def with_notified(table: tuple[Threshold, ...], catalogue: Catalogue) -> tuple[Threshold, ...]:
-    """A table, and a row for each notifiable illness of the catalogue that it does not count."""
+    """A table, and a row for each notifiable illness, and each test for one, that it lacks."""
     rows = list(table)
     for illness in (each for each in catalogue.rows.values() if each.notify):
         code, row = illness.code.replace(".", ""), one_case_of(illness)
@@ -55,6 +55,15 @@ def with_notified(table: tuple[Threshold, ...], catalogue: Catalogue) -> tuple[T
             and not any(has_illness(each.codes, [code]) for each in counted)
         ):
             rows.append(row)
+    for test in (each for each in catalogue.of("test") if each.about):
+        proven, names = (
+            catalogue.by_code(test.about[0].partition("-")[0]),
+            f"{test.id} {test.name()}".lower(),
+        )
+        is_counted = any(word in names for e in rows if e.count == "tests" for word in e.codes)
+        if proven and proven.notify and not is_counted and (row := one_case_of(proven)):
+            own = {"illness": test.id.replace(".", "_")[:24], "label": test.name()[:80]}
+            rows.append(msgspec.structs.replace(row, **own, count="tests", codes=(test.id,)))
     return tuple(rows)
 
 
