@@ -23,7 +23,7 @@ HERE = Config(host="127.0.0.1", port=0, discovery=False, functions=())
 
 @pytest.fixture
 async def stick(tmp_path, monkeypatch):
-    """Has three backups of a clinic whose computer is gone. A folder stands in for the drive."""
+    """Has four backups of a clinic whose computer is gone. A folder stands in for the drive."""
     for module in (issuing, first_run):
         monkeypatch.setattr(module, "share_a_disk", lambda folder, home: False)
     monkeypatch.setattr(first_run, "sticks", lambda: [tmp_path / "stick"])
@@ -36,6 +36,8 @@ async def stick(tmp_path, monkeypatch):
         await node.found_mesh()
     for name in ("2035-n9", "2027-n10", "2027-n11-damaged"):
         back_up_stopped(run.home, tmp_path / "stick" / f"mu-daily-{name}{SUFFIX}")
+    back_up_stopped(run.home, torn := tmp_path / "stick" / f"mu-daily-2027-n12{SUFFIX}")
+    torn.write_bytes(torn.read_bytes()[:20_000])
     shutil.rmtree(run.home)
     return tmp_path / "stick"
 

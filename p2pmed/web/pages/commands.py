@@ -11,8 +11,10 @@ from markupsafe import Markup, escape
 
 from p2pmed.functions.function import Act
 from p2pmed.node.functions import functions
+from p2pmed.sentences import say
 
 COMMAND: Final = re.compile(r"`(?:p2pmed )?([^`]+)`")
+RENEW: Final = say("Renew this computer’s credential")
 
 
 def linked(said: str, told: Callable[[str], str]) -> str:
@@ -22,6 +24,8 @@ def linked(said: str, told: Callable[[str], str]) -> str:
     """
 
     def link(found: re.Match[str]) -> str:
+        if found[1] == "laptops renew":  # it has no route, and so no generated form
+            return Markup('<a class="act" href="/renew">{}</a>').format(told(RENEW))
         act = _acts().get(" ".join(found[1].split()[:2]))
         if act is None:
             return found[0]

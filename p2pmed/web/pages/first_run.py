@@ -23,6 +23,7 @@ from p2pmed.aio.threads import in_thread
 from p2pmed.errors import ConfigError, Invalid, Locked, NotFound, P2pmedError, from_system
 from p2pmed.functions.calendars import Calendar
 from p2pmed.node.access.guesses import Guesses
+from p2pmed.node.home.backup import is_whole
 from p2pmed.node.home.daily_backup import PLUG, backups_in, is_looked_for
 from p2pmed.node.home.rotation import DAMAGED
 from p2pmed.node.home.staff_files import DEFAULT_NAME
@@ -305,7 +306,11 @@ def _backups(home: Path, named: str) -> list[dict[str, Any]]:
     for folder in [place] if named.strip() else dict.fromkeys(drives):
         with suppress(OSError):  # a stick was pulled meanwhile
             files = [folder] if folder.is_file() else backups_in(folder)
-            groups.append([_described(file) for file in files])
+            groups.append(group := [_described(file) for file in files])
+            for each in (each for each in group if not each["damaged"]):
+                if is_whole(each["file"]):
+                    break  # the older ones are read when somebody chooses them
+                each["damaged"] = True
     groups.sort(key=lambda group: group[0]["made"] if group else "", reverse=True)
     return sorted((each for group in groups for each in group), key=lambda each: each["damaged"])
 

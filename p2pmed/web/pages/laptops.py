@@ -1,6 +1,6 @@
-"""``/laptops``: a county's clerk enrols laptops by their codes.
+"""``/laptops``: a county's clerk enrols laptops by their codes; ``/renew``: its own credential.
 
-Every form leads back to the page, so a reload never spends one of the three tries.
+Every form of the first leads back to it, so a reload never spends one of the three tries.
 """
 
 from __future__ import annotations
@@ -67,6 +67,16 @@ class _Page:
             self._refused = self._site.visitors.name(request), error.with_traceback(None), village
         raise web.HTTPSeeOther("/laptops")
 
+    async def renew(self, request: web.Request) -> web.StreamResponse:
+        until, fault = "", None
+        try:
+            if request.method == "POST":
+                typed = str((await request.post()).get("passphrase", ""))
+                until = (await self._laptops.renew(typed)).until
+        except P2pmedError as error:
+            fault = error.with_traceback(None)
+        return self._site.show(request, "renew.html", until=until, fault=fault)
+
 
 def _must_be_shown(asking: str, shown: object) -> None:
     """A page with a field does not reload, so the laptop that it names may have left."""
@@ -75,6 +85,7 @@ def _must_be_shown(asking: str, shown: object) -> None:
 
 
 def add_laptops(site: Site) -> None:
-    """Add the page."""
+    """Add the pages."""
     page = _Page(site)
     site.add("/laptops", page.show, changes=page.change, does="laptops.open")
+    site.add("/renew", page.renew, changes=page.renew, does="laptops.renew")
