@@ -324,7 +324,7 @@ async def _open_database(home: Path) -> AsyncIterator[SqliteDisk]:
             opening = open_disk(database, create=True, mending=_is_checked(home))
             disk = await stack.enter_async_context(opening)
         except DamagedPages as error:
-            if (new := rescue(database)) is None:
+            if (new := await asyncio.to_thread(rescue, database)) is None:
                 error.hint = say("rename this home's folder, start again, and restore a backup")
                 raise
             for name in (MARK, _BOOT_FILE):

@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from p2pmed.medical import Demographics, PatientName
+from p2pmed.medical.record.shredding import ShredReason
 from p2pmed.node.audit import audit_home
 from p2pmed.node.home import rotation
 from p2pmed.node.home.at_rest import status_at_rest
@@ -21,6 +22,7 @@ from p2pmed.storage.mending import mend
 from p2pmed.storage.schema import table_of
 from p2pmed.testing.homes import PASSPHRASE, local_network, until
 from p2pmed.world import Space
+from tests.medical.patient.erasure.test_erasure import answered, two
 
 CONFIG = Config(host="127.0.0.1", port=0, discovery=False)
 
@@ -170,6 +172,21 @@ async def test_blocks_the_founding_and_settings_come_back_from_a_backup(home, tm
             assert node.desk.disk.get(Space.LOCAL, b"~setting") == b"only here"
             await asyncio.to_thread(rotation.add, drive)
     assert set(whole) <= set(rows(home, Space.BLOCK, Space.LEDGER))
+
+
+async def test_no_repair_brings_an_erased_key_back(home, tmp_path) -> None:
+    """Not even if the row that remembers the erasure is damaged with the entry."""
+    rotation.add(drive := Drive(home, tmp_path))
+    async with open_node(home, passphrase=PASSPHRASE, config=CONFIG) as node:
+        patient = node.patients.known()[0]
+        entry = next(each for each in node.patients.entries(patient) if each.loose)
+        await node.erasure.shred(patient, reason=ShredReason.UNLAWFUL, staff=two(node))
+        await answered(node, patient)
+    spoil(home, Space.ENTRY, "value", entry.seq)
+    spoil(home, Space.LOCAL, "value", [e[1][:5] for e in rows(home, Space.LOCAL)].index(b"shred"))
+    async with open_node(home, passphrase=PASSPHRASE, config=CONFIG) as node:
+        await salvage(node, drive, drive.backups())
+        assert node.find(entry.id).is_blank
 
 
 async def test_a_ledger_goes_on_below_a_block_that_no_backup_has(home, tmp_path) -> None:

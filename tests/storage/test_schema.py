@@ -13,6 +13,7 @@ from p2pmed.errors import DiskFull, StorageError
 from p2pmed.storage.schema import (
     MIGRATIONS,
     SCHEMA_VERSION,
+    DamagedPages,
     checksum,
     harden,
     migrate,
@@ -159,7 +160,7 @@ def test_checksums_tell_rows_apart() -> None:
         ("SQLITE_IOERR_SHMSIZE", DiskFull, "the disk is full"),
         ("SQLITE_IOERR_FSYNC", StorageError, "read or write error"),
         ("SQLITE_READONLY_DBMOVED", StorageError, "cannot be written"),
-        ("SQLITE_CORRUPT", StorageError, "damaged"),
+        ("SQLITE_CORRUPT", DamagedPages, "damaged"),
         ("SQLITE_MISUSE", StorageError, "SQLite failed"),
     ],
 )

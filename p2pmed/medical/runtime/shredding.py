@@ -27,12 +27,13 @@ Implements ``spec/erasure.md``, clauses 10 to 13.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import suppress
 from functools import partial
 from itertools import islice
 from typing import Final
 
 from p2pmed.engine import Instant
-from p2pmed.errors import LocalProtocolError
+from p2pmed.errors import LocalProtocolError, RottenRow
 from p2pmed.functions.hooks import Erased
 from p2pmed.kinds.erasable import has_erasable
 from p2pmed.ledger.drafts import Draft
@@ -52,6 +53,7 @@ from p2pmed.medical.record.shredding import (
 )
 from p2pmed.medical.record.telling import SECRET_BYTES, name_of
 from p2pmed.node.core import events
+from p2pmed.node.core.damage import open_notes
 from p2pmed.node.core.record_rules import MARK, ErasureContext, Erasures, RecordRules, erasure_mark
 from p2pmed.node.core.step import Turn
 from p2pmed.node.core.subjects import AT_ONCE, PART
@@ -238,6 +240,13 @@ class Shredding(Erasures):
 
     def resume(self, turn: Turn) -> None:
         """Look at everybody again: before anything is served, and after a backup was restored."""
+        if any(space is Space.LOCAL for space, _, _ in open_notes(self._disk)):
+            for log in self._logs:  # damage may have taken the row that remembers an erasure
+                with suppress(RottenRow):
+                    for shred in self._logs.of_kinds(log.key, 0, log.next_seq, SHREDDING):
+                        if shred.id not in self._heard.get(shred.envelope.subject, ()):
+                            self.coming([shred])
+            turn.staged = True
         self._look(turn, list(self._heard), at_start=True)
 
     # --- erasing ------------------------------------------------------------------------------
