@@ -53,6 +53,7 @@ OWN: Final = (
         help="daily backups and bundles on USB drives",
         service="p2pmed.node.home.daily_backup:Drives",
         attribute="drives",
+        local=("p2pmed.node.stick.early",),
         context="machine",
         needs=("attachments",),
         tasks=("keep",),

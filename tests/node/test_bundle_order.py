@@ -7,16 +7,21 @@ from itertools import permutations
 
 from p2pmed.ledger import deferring
 from p2pmed.medical import Demographics, PatientName
+from p2pmed.medical.record.shredding import ShredReason
 from p2pmed.medical.supply.drugs.alerts import CALLS, CallOutcome
 from p2pmed.medical.supply.drugs.custody import Receive
 from p2pmed.medical.supply.drugs.rows import OPENED, UNITS
 from p2pmed.mesh.county import anchored_height
 from p2pmed.mesh.discrepancies import open_discrepancies
 from p2pmed.mesh.postponing import all_postponed, has_turn
+from p2pmed.node.stick.contents import Known
+from p2pmed.node.stick.early import WAITING
 from p2pmed.node.stick.reading import import_bundle
 from p2pmed.node.stick.writing import export_bundle
 from p2pmed.sync.bundle import BlockFrame, LaneFrame
 from p2pmed.testing.homes import local_network, until
+from tests.medical.patient.erasure.test_erasure import answered, condition, two
+from tests.node.test_province import patient_at
 
 GTIN = "09506000134352"
 
@@ -165,3 +170,46 @@ async def test_rival_spends_are_the_same_discrepancy_in_either_order(tmp_path, f
         for each in villages:
             await _carry(counties[0], each, tmp_path)
             assert len((await each.drugs.patients(GTIN, "L")).patients) == 1
+
+
+async def _three_parts(village, folder):
+    """A patient, and bundles that each hold what came since the one before."""
+    patient, known, files = await patient_at(village), Known({}, {}), []
+    for serial in "ABC":
+        await village.drugs.commission(GTIN, "L", "2040-03-31", [serial])
+        await village.drugs.dispense(GTIN, serial, patient, because="asked")
+        await (await village.patients.add(condition("I10"), patient=patient)).final()
+        held = Known(dict(village.desk.logs.frontier()), dict(village.desk.chains.heads()))
+        await export_bundle(village, file := folder / serial, known=known)
+        known, files = held, [*files, file]
+    return patient, files
+
+
+async def test_later_bundles_wait_for_the_first(tmp_path):
+    async with local_network("county", place="shan") as network:
+        county, village = network.nodes[0], await _village(network, "mu")
+        await county.found_mesh()
+        _, files = await _three_parts(village, tmp_path)
+        for file in reversed(files):
+            await import_bundle(county, file)
+            waits = "bundle_waits" in [each.code for each in county.findings.now()]
+            assert waits == (file != files[0])
+        await until(
+            lambda: all(county.drugs.verify(GTIN, e).status == "dispensed" for e in "ABC"), "all"
+        )
+
+
+async def test_an_erasure_reaches_entries_that_wait(tmp_path):
+    async with local_network("clinic", place="shan/mu") as network:
+        clinic, village = network.nodes[0], await _village(network, "mu")
+        patient = await patient_at(clinic)
+        await clinic.consent.grant(patient, village.keys.box_public)
+        await _carry(clinic, village, tmp_path)
+        known = Known(dict(village.desk.logs.frontier()), {})
+        await village.patients.add(condition("I10"), patient=patient)
+        await export_bundle(village, file := tmp_path / "later", known=known)
+        await import_bundle(clinic, file)
+        assert list(WAITING.rows(clinic.desk.disk, patient))
+        await clinic.erasure.shred(patient, reason=ShredReason.UNLAWFUL, staff=two(clinic))
+        await answered(clinic, patient)
+        assert not list(WAITING.rows(clinic.desk.disk, patient))

@@ -241,3 +241,9 @@ async def test_a_full_or_locked_drive_is_named(home, stick, monkeypatch) -> None
         monkeypatch.setattr(os, "access", lambda path, mode: path != stick)
         with pytest.raises(ConfigError, match="STICK cannot be written"):
             await node.service("drives").add("STICK")
+
+
+def test_backups_by_hand_rotate_like_the_daily_ones(home, stick) -> None:
+    for _ in range(KEPT + 2):
+        begin_daily(home, stick)
+    assert [each.number for each in Drive(home, stick).backups()] == [3, 4, 5]

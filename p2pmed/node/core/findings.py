@@ -45,6 +45,8 @@ NOTICE_BY_BUNDLE_MS: Final = 60 * DAY_MS
 NOTICE_BY_HAND_MS: Final = 180 * DAY_MS
 """How long before its end a credential is mentioned: at most for a third of its life."""
 VILLAGES_NAMED: Final = 5
+EARLY: Final = b"bundle.early."
+"""Begins the rows of ``node/stick/early.py``."""
 
 Level = Literal["fail", "warn"]
 
@@ -88,6 +90,7 @@ class Facts(Value, kw_only=True):
     discrepancies: int = 0
     county_heard_ms: int | None = None
     """``None`` where no county is expected."""
+    bundle_waits: bool = False
     damage: Damage = Damage()
     # Only the driver knows the rest.
     free_bytes: int | None = None
@@ -147,7 +150,9 @@ def facts_on_disk(
         if heard_ms is None and any(Role.COUNTY in each.roles for each in issuers):
             heard_ms = own.not_before
     end, by_itself = own.not_after, bool(issuers) and Role.COUNTY not in own.roles
+    waits = False
     with suppress(RottenRow):  # damage is a finding of its own
+        waits = bool(disk.scan(Space.LOCAL, EARLY, EARLY + b"\xff" * 73, limit=1))
         state = DurableState(disk, home or bytes(32))
         if (known := member(state, own.subject)) is not None:
             end = max(end, valid_until(state, own.subject, known))
@@ -160,6 +165,7 @@ def facts_on_disk(
         renews_by_itself=by_itself,
         county_heard_ms=heard_ms,
         restored=sound_row(disk, Space.LOCAL, WENT_BACK) is not None,
+        bundle_waits=waits,
         damage=damage_on(disk, now_ms),
     )
 
@@ -306,6 +312,10 @@ def _county(facts: Facts) -> Iterator[Finding]:
         says = say("nothing has come from the county since {0}", _day(heard))
         do = say("send it a bundle on a USB drive, and import its answer: `p2pmed drives exchange`")
         yield Finding("county", "county_silent", "warn", says, do)
+    if facts.bundle_waits:
+        says = say("records from a bundle wait for an earlier one that has not come")
+        do = say("import that, or a whole new one from its sender: `p2pmed drives exchange`")
+        yield Finding("bundle", "bundle_waits", "warn", says, do)
 
 
 def village_limit(count: int, most: int, turned_away: list[bytes]) -> Iterator[Finding]:

@@ -18,6 +18,7 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from datetime import UTC, datetime
 from functools import partial
+from itertools import count
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any, Final
 
@@ -32,10 +33,11 @@ from p2pmed.node.admin import words
 from p2pmed.node.core.damage import wanted_rows
 from p2pmed.node.core.findings import failure
 from p2pmed.node.home import rotation
-from p2pmed.node.home.backup import SUFFIX, copy_home, is_whole, lacks_nothing
+from p2pmed.node.home.backup import SUFFIX, backed_up, copy_home, is_whole, lacks_nothing
 from p2pmed.node.home.rotation import COUNTER, Backup, TargetFull
 from p2pmed.node.home.salvage import salvage
 from p2pmed.node.home.setup import read_chain
+from p2pmed.node.stick.early import release
 from p2pmed.node.stick.exchanging import exchange, exchanged
 from p2pmed.sentences import joined, say
 from p2pmed.storage.files import open_passphrase
@@ -48,6 +50,8 @@ if TYPE_CHECKING:
     from p2pmed.node.ports import Operator
 
 LOOK_S: Final = 15.0
+RELEASE_LOOKS: Final = 40
+"""After so many, it is seen whether a neighbour has brought what an early bundle waits for."""
 RETRY_S: Final = 300.0
 """After a failure, unless the drive is plugged in again."""
 PLUG: Final = "plug the stick in, open it once, and see with `df -h` where it is"
@@ -151,7 +155,11 @@ def begin_daily(
     Blocking. Raises as ``refuse_as_drive`` and ``copy_home``.
     """
     refuse_as_drive(home, folder)
-    rotation.add(drive := Drive(home, mount_of(folder), copy))
+    drive = Drive(home, mount_of(folder), copy)
+    if backed_up(home):
+        rotation.renew(drive, now=True)
+    else:  # a restored home has not yet taken what newer backups hold
+        rotation.add(drive)
     return dict(drive.answer)
 
 
@@ -196,9 +204,12 @@ class Drives:
 
     async def keep(self) -> None:
         """Internal: attend to the drives as long as the node runs."""
-        while True:
+        for looks in count():
             await asyncio.sleep(LOOK_S)
             await self.look()
+            if looks % RELEASE_LOOKS == 0:
+                with suppress(P2pmedError):
+                    await release(self._node)
 
     async def look(self) -> None:
         """Internal: attend to each drive that is plugged in; one that fails holds up no other."""

@@ -82,14 +82,14 @@ def is_fresh(backup: Backup, erasures: int = 0) -> bool:
     return backup.erasures == erasures and abs(_now_ms() - backup.made_ms) < DUE_MS
 
 
-def renew(target: Target, erasures: int = 0) -> list[Backup]:
-    """Make a backup if one is due or the newest is spoilt, and delete those no longer needed.
+def renew(target: Target, erasures: int = 0, *, now: bool = False) -> list[Backup]:
+    """Back up ``now``, if it is due, or if the newest is spoilt; delete those no longer needed.
 
     Returns what is left, the newest last. The caller holds the home's lock.
     """
     backups = target.backups()
     # A restored home has no backup of its own yet, however recent the one it was made from.
-    if not (backups and is_fresh(backups[-1], erasures) and backed_up(target.home)):
+    if now or not (backups and is_fresh(backups[-1], erasures) and backed_up(target.home)):
         backups = _add_making_room(target, backups, erasures)
     elif not target.opens(spoilt := backups[-1]):
         backups = _add_making_room(target, backups, erasures)

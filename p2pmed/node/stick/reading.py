@@ -9,7 +9,7 @@ Rules:
 * Idempotent and resumable: what is here already is passed over; after a break, begin again.
 * Any order: what does not connect yet (a log whose beginning comes later in the file, a block
   before the bodies it orders) is tried again by reading the file again, while that brings
-  anything new, ``PASSES_MAX`` times at most.
+  anything new, ``PASSES_MAX`` times at most. What still lacks its predecessor waits (``early.py``).
 * A torn or damaged file gives all frames before the fault; another network's gives nothing.
 
 * A state is taken where it is of use (``state_import.py``), and the entries that it leaves out are
@@ -19,7 +19,7 @@ Failure table: a bad entry costs the rest of its log in this file, a bad block t
 ledger, a bad founding that ledger, a bad state only itself; all else is taken, and what was refused
 is told.
 
-Memory: one frame, one batch, and at most ``TOLD_MAX`` refusals.
+Memory: one frame, one batch, what waits, and at most ``TOLD_MAX`` refusals.
 """
 
 from __future__ import annotations
@@ -38,6 +38,7 @@ from p2pmed.ledger.transaction import LaneKey
 from p2pmed.limits import BATCH_BYTES_MAX, BATCH_ENTRIES_MAX
 from p2pmed.node.ports import Operator
 from p2pmed.node.stick.contents import READ_BYTES, describe_fault
+from p2pmed.node.stick.early import Early, release
 from p2pmed.node.stick.state import StateReader
 from p2pmed.sentences import say
 from p2pmed.sync.bundle import (
@@ -83,6 +84,7 @@ class _Pass(Mutable):
     """Entries and blocks that did not connect."""
     gaps: dict[str, dict[str, Any]] = field(default_factory=dict)
     refused: list[dict[str, Any]] = field(default_factory=list)
+    early: Early = field(default_factory=Early)
     refusals: int = 0
     forked: int = 0
     stopped: dict[bytes, None] = field(default_factory=dict)
@@ -122,7 +124,9 @@ async def import_bundle(
         raise ConfigError(say("{0} cannot be read: {1}", path, error.strerror)) from None
     if unfit is not None:
         unfit += importer.files.unfit
-    return importer.describe(path, reader)
+    is_kept = importer.seen.early.keep(node)
+    await release(node)
+    return importer.describe(path, reader) | {"waiting_kept": is_kept}
 
 
 class _Importer:
@@ -257,6 +261,7 @@ class _Importer:
         elif next_seq >= end and not reason:
             return
         elif next_seq < frame.start:
+            self.seen.early.add_entries(self._node, frame.entries)
             self._wait_for(
                 frame.author.hex(), f"entries from {next_seq} on", end - frame.start, next_seq
             )
@@ -356,6 +361,7 @@ class _Importer:
         height, top = chains.height(ledger), blocks[-1].block.header.height
         # A refusal says what to do, and no bundle can continue the other branch of a fork.
         if height < top and ledger not in chains.refused and not chains.is_forked(ledger):
+            self.seen.early.add_blocks(blocks)
             self._wait_for(ledger.hex(), f"what block {height + 1} needs", top - height)
 
     async def _flush_states(self) -> None:

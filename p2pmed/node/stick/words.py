@@ -58,6 +58,8 @@ def imported(answer: Mapping[str, Any]) -> list[str]:
         lines.append(f"and {answer['refusals'] - len(answer['refused'])} more were refused")
     for gap in answer["gaps"]:
         lines.append(f"waiting: {gap['of'][:16]} lacks {gap['lacks']}; carry an earlier bundle too")
+    if answer["waiting"] and not answer.get("waiting_kept"):
+        lines.append("too much waits to be kept: import this file again after the earlier one")
     if answer["forked_logs"]:
         lines.append(
             f"{counted(answer['forked_logs'], 'frame is', 'frames are')} of logs that forked; "
