@@ -38,7 +38,9 @@ def waiting_in(catalogue: Catalogue, members: Mapping[str, Any]) -> Iterator[tup
     if kind == "Condition" and (found := diagnosis_in(catalogue, members)).waits:
         if found.words and TRADITIONAL not in str(members.get("category")):
             yield "diagnosis", found.words
-    elif kind == "Observation" and is_test(members):
+    elif kind == "Observation" and (
+        is_test(members) or catalogue.row_in(members.get("code"), ["test"])
+    ):
         if (test := result_in(catalogue, members)).waits and not is_from_home(members):
             name = test.row.name() if test.row else test.words
             yield "test", f"{name}: {test.said}" if test.said else name

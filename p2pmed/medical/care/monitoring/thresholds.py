@@ -31,14 +31,13 @@ class Urgency(StrEnum):
 
 
 class Illness(Value):
-    """Illnesses, by the beginnings of their ICD-10 codes and by their SNOMED CT codes."""
+    """Illnesses, by the beginnings of their ICD-10 codes."""
 
     icd: tuple[str, ...]
-    snomed: tuple[str, ...] = ()
 
     def has(self, codes: tuple[str, ...]) -> bool:
         """Whether one of some codes is among them."""
-        return any(each.startswith(self.icd) or each in self.snomed for each in codes)
+        return any(each.startswith(self.icd) for each in codes)
 
     def is_in(self, condition: Mapping[str, Any], catalogue: Catalogue | None = None) -> bool:
         """Whether a FHIR Condition is one of them."""

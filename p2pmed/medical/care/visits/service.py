@@ -77,15 +77,14 @@ from p2pmed.medical.care.visits.numbers import (
 from p2pmed.medical.care.visits.privacy import closed_and_open, flag_text, is_secret_sign
 from p2pmed.medical.care.visits.resources import About
 from p2pmed.medical.care.visits.typed_words import (
+    diagnoses_of,
     each_reason,
     must_be_few,
-    suspicions_in,
-    with_certainty,
 )
 from p2pmed.medical.care.visits.usual import Level, usual
 from p2pmed.medical.care.visits.whole import WholeVisits
 from p2pmed.medical.care.visits.withheld import VisitRecords, WithheldEntries
-from p2pmed.medical.catalogue import Certainty, typed_diagnosis, typed_result
+from p2pmed.medical.catalogue import typed_diagnosis, typed_result
 from p2pmed.medical.catalogue.choices import Meaning, meaning_of, typed
 from p2pmed.medical.clinic_time import doubts_of_today, local_time
 from p2pmed.medical.fhir.json import parse
@@ -541,9 +540,7 @@ class Visits:
         *,
         reasons: Reasons = (),
         diagnoses: Annotated[Texts, Says(option="diagnosis", help="as a reason is written")] = (),
-        suspected: Annotated[
-            Texts, Says(option="suspected", help="a diagnosis that is in doubt")
-        ] = (),
+        suspected: Annotated[Texts, Says(option="suspected", help="a doubted diagnosis")] = (),
         confirmed: Annotated[Texts, Says(option="confirmed", help="one that is proven")] = (),
         ruled_out: Annotated[Texts, Says(option="ruled-out", help="one that is disproven")] = (),
         signs: Signs = (),
@@ -577,23 +574,14 @@ class Visits:
         impossible checks that the user has already seen; if it is given, any other such notice
         holds the medicine back too. ``more`` makes further FHIR resources of this visit.
         """
-        stated = {
-            Certainty.SUSPECTED: suspected,
-            Certainty.CONFIRMED: confirmed,
-            Certainty.RULED_OUT: ruled_out,
-        }
-        must_be_few(reasons, diagnoses, *stated.values(), signs, tests, closed, takes, gives=gives)
-        for certainty, texts in stated.items():
-            diagnoses = (
-                *diagnoses,
-                *with_certainty(self._node.codes.catalogue(), texts, certainty),
-            )
+        stated = suspected, confirmed, ruled_out
+        must_be_few(reasons, diagnoses, *stated, signs, tests, closed, takes, gives=gives)
         with self._node.reader.once(), await self.as_closed(patient):
             now = await self._standing(patient, self._undoubted(at))
             if isinstance(next_visit, After):
                 next_visit += now.day - self._node.desk.days.this_day()
             begun = self._date(last_period) if last_period is not None else ""
-            diagnoses = diagnoses or suspicions_in(now.about.catalogue, reasons)
+            diagnoses = diagnoses_of(now.about.catalogue, reasons, diagnoses, *stated)
             reasons = await self._as_coded(now, reasons)
             now = replace(now, came_for=() if reasons else await self._as_coded(now, now.came_for))
             said = _Said(reasons, diagnoses, signs, tests, closed, note, takes, begun, pregnant)

@@ -38,16 +38,24 @@ def each_reason(catalogue: Catalogue, reasons: Iterable[str]) -> list[str]:
     return found
 
 
-def suspicions_in(catalogue: Catalogue, reasons: Iterable[str]) -> tuple[str, ...]:
-    """Reasons that suspect a notifiable illness: they stand for a diagnosis if there is none."""
+def diagnoses_of(
+    catalogue: Catalogue, reasons: Iterable[str], *by_certainty: Iterable[str]
+) -> tuple[str, ...]:
+    """A visit's diagnoses, given in the order of ``Certainty``, each with that choice.
+
+    If there is none, a reason that suspects a notifiable illness stands for one.
+    """
+    found = tuple(
+        text
+        if sure == "diagnosed"
+        else replace(typed_diagnosis(catalogue, text), certainty=sure).choice
+        for sure, texts in zip(Certainty, by_certainty, strict=True)
+        for text in filter(str.strip, texts)
+    )
     meant = ((text, typed_diagnosis(catalogue, text)) for text in reasons)
-    return tuple(text for text, e in meant if e.row and e.row.notify and e.certainty == "suspected")
-
-
-def with_certainty(catalogue: Catalogue, texts: Iterable[str], sure: Certainty) -> list[str]:
-    """Diagnoses, each with the choice of a certainty."""
-    meant = (typed_diagnosis(catalogue, each) for each in texts if each.strip())
-    return [replace(each, certainty=sure).choice for each in meant]
+    return found or tuple(
+        t for t, e in meant if e.row and e.row.notify and e.certainty == "suspected"
+    )
 
 
 def is_suspected(text: str) -> bool:

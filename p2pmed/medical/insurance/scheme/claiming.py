@@ -248,8 +248,19 @@ class Claiming:
         _, family, keys, policy = min(covering or found, key=lambda e: (-e[3].start, e[3].id))
         return family, keys, self._insuring.in_force(family.insurer, policy.product.code, day)
 
-    def _with_later_days(self, patient: bytes, opened: Opened, stay: Visit) -> Visit:
-        """A stay whose nights were typed, with what was given during them."""
+    def _stay(
+        self, patient: bytes, opened: Opened, visit: Visit | None, nights: int | None, today: int
+    ) -> Visit:
+        """A visit, or care that is planned today; with typed nights, and what was given in them."""
+        stay = visit or Visit(
+            record=b"", first_day=today, last_day=today, emergency=False, parts=()
+        )
+        if nights is not None:
+            stay = replace(stay, last_day=stay.first_day + nights)
+        if visit and stay.last_day > today:
+            raise Invalid(say("date: {0} is still to come", day_text(stay.last_day)))
+        if not visit or stay.last_day <= visit.last_day or visit.at_counter:
+            return stay
         regrouped = self._own_visits(self._insuring.families(patient), opened, stay)
         return replace(stay, parts=next(e for e in regrouped if e.record == stay.record).parts)
 
@@ -266,15 +277,7 @@ class Claiming:
     ) -> Draft:
         """The claim for a visit, or for care that is planned today. Raises ``ConfigError``."""
         today, place = self._insuring.day(None), own_place(self._desk)
-        seen = visit or Visit(
-            record=b"", first_day=today, last_day=today, emergency=False, parts=()
-        )
-        if nights is not None:
-            seen = replace(seen, last_day=seen.first_day + nights)
-        if visit and seen.last_day > today:
-            raise Invalid(say("date: {0} is still to come", day_text(seen.last_day)))
-        if visit and seen.last_day > visit.last_day and not visit.at_counter:
-            seen = self._with_later_days(patient, opened, seen)
+        seen = self._stay(patient, opened, visit, nights, today)
         _must_have_lived(patient, opened.died, seen.first_day)
         family, keys, terms = self._insured_on(patient, seen.first_day, product)
         found, catalogue = self._found(terms, seen), self._node.codes.catalogue()
@@ -283,7 +286,7 @@ class Claiming:
         person = parse(opened.registration, "Patient")
         age = age_of(plain(person.get("birthDate")), EPOCH + timedelta(days=seen.first_day))
         is_woman = {"female": True, "male": False}.get(plain(person.get("gender")))
-        has_kinds = any(rate.visit for each in lines for rate in terms.items[each.item].rates)
+        has_kinds = any(rate.visit for each in named for rate in each.rates)
         visit_kind: Any = kind or ("emergency" if seen.emergency else "ordinary")
         bill = Bill(
             member=keys.name,

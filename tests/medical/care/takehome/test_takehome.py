@@ -32,9 +32,10 @@ def read(path, code):
 
 async def patient_of(node):
     mei, day = await person(node, "Quetzal 王梅"), node.desk.days.this_day() + 28
+    await node.visits.record(mei, diagnoses=("Syphilis",))
     await node.visits.record(
         mei,
-        diagnoses=("High blood pressure", "Syphilis"),
+        diagnoses=("High blood pressure",),
         gives=("Amlodipine 5 mg, 30 tablets",),
         next_visit=day,
     )
