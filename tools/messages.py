@@ -24,6 +24,7 @@ from p2pmed.medical.care.monitoring.device_files import METER
 from p2pmed.medical.care.surgery.checklist import QUESTIONS, STEPS
 from p2pmed.medical.care.visits.danger import MODERATE, OUTCOME, REMEASURE, THIN
 from p2pmed.medical.care.visits.lists import IN_THE_RECORD, PLANNED
+from p2pmed.medical.care.visits.service import IS_SHE_PREGNANT
 from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.fhir.display import standing
 from p2pmed.medical.fhir.display.codes import VISITS, concept_text
@@ -186,6 +187,7 @@ def template(*, pages_only: bool = False) -> Catalog:
         found.add(message, context=None if message == values.note else CARE)
     for message in (
         OUTCOME,
+        IS_SHE_PREGNANT,
         THIN,
         MODERATE,
         REMEASURE,

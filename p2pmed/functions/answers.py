@@ -123,6 +123,8 @@ def schema(hint: Any) -> Json:
         return schema(inside[0])
     if origin in (typing.Union, types.UnionType):
         return {"anyOf": [schema(each) for each in inside]}
+    if origin is typing.Literal:
+        return {"type": "string", "enum": list(inside)}
     if origin in (tuple, list, frozenset):
         return {"type": "array", "items": schema(inside[0])}
     if origin is not None and issubclass(origin, Mapping):

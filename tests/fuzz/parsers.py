@@ -49,10 +49,11 @@ from p2pmed.medical.care.phones.carried import read_visit
 from p2pmed.medical.care.prescriptions.sheet import parse_sheet
 from p2pmed.medical.care.teaching.pictures import cleaned
 from p2pmed.medical.care.teaching.service import _boxes
-from p2pmed.medical.care.terminology import packages, spelling
+from p2pmed.medical.care.terminology import packages
 from p2pmed.medical.care.terminology import resources as terminology
 from p2pmed.medical.care.traditional.typed import read_diagnosis, read_ingredients
 from p2pmed.medical.care.visits import growth, numbers, privacy, typed_words
+from p2pmed.medical.catalogue import spelling
 from p2pmed.medical.catalogue import starter as starter_catalogue
 from p2pmed.medical.catalogue.choices import meaning_of
 from p2pmed.medical.exchange.couriers.labels import Label, Reach

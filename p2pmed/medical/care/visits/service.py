@@ -168,7 +168,7 @@ Closed: TypeAlias = Annotated[
 GROWTH: Final = LocalTable(b"growth-tables", erased="never")
 """The row of ``Space.LOCAL`` that holds them."""
 TABLE_CHARS_MAX: Final = 200_000
-IS_SHE_PREGNANT: Final = say(
+IS_SHE_PREGNANT: Final = (
     "Is she pregnant? Then these values are dangerous. Words in her record wait to be coded"
 )
 LEAVES: Final = "left without being seen"
