@@ -8,6 +8,7 @@ from typing import Any, Final
 
 from p2pmed.errors import Invalid
 from p2pmed.sentences import say
+from p2pmed.system.paths import isabs
 from p2pmed.wire.typed_codes import read_hex
 
 _MISSING = object()
@@ -114,7 +115,7 @@ class Arguments:
         given = self.texts(name, count_max=count_max)
         if given and not self._local:
             raise Invalid(say("{0}: files are named on the node's own machine only", name))
-        if not all(text.startswith("/") for text in given):
+        if not all(map(isabs, given)):
             raise Invalid(say("{0}: absolute paths are needed", name))
         return given
 

@@ -50,7 +50,7 @@ def uploaded(name: str, content: bytes, *, real: bool = False) -> Iterator[Path]
             Path(folder, name).write_bytes(content)
             yield Path(folder, name)
         return
-    path = _Upload(f"upload-{os.urandom(8).hex()}/{name}")
+    path = _Upload(os.path.abspath(os.sep), f"upload-{os.urandom(8).hex()}/{name}")
     _UPLOADS[str(path)] = content
     try:
         yield path

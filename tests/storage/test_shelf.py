@@ -81,7 +81,9 @@ def test_a_made_file_is_named_by_its_bytes_and_half_of_one_is_forgotten(
     assert incoming.keep() == NAME
     incoming.close()
     shelf.told([NAME])
-    shelf.create(b"s" * 32).write(CONTENT[:CHUNK_BYTES])
+    half = shelf.create(b"s" * 32)
+    half.write(CONTENT[:CHUNK_BYTES])
+    half._file.close()  # as the end of a process does
     assert len(list((tmp_path / "files").iterdir())) == 2
     again = Shelf(tmp_path / "files")
     assert again.held() == {NAME: SIZE}
@@ -124,11 +126,11 @@ def test_a_full_disk_refuses_before_the_first_byte(
 ) -> None:
     """Room for the whole file is taken when it begins."""
 
-    def full(handle: int, offset: int, length: int) -> None:
+    def full(*asked: object) -> None:
         raise OSError(errno.ENOSPC, "No space left on device")
 
-    monkeypatch.setattr(os, "posix_fallocate", full)
-    with pytest.raises(DiskFull):
+    with monkeypatch.context() as patch, pytest.raises(DiskFull):  # noqa: PT012
+        patch.setattr(os, "posix_fallocate" if sys.platform == "linux" else "write", full)
         shelf.begin(NAME, SIZE)
 
 

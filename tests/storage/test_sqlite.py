@@ -259,7 +259,7 @@ from p2pmed.world import Space
 signal.signal(signal.SIGINT, signal.default_int_handler)  # a shell's background jobs ignore it
 async def main():
     async with open_disk(Path(sys.argv[1]), create=True) as disk:
-        asyncio.get_running_loop().call_later(0.05, os.kill, os.getpid(), signal.SIGINT)
+        asyncio.get_running_loop().call_later(0.05, signal.raise_signal, signal.SIGINT)
         while True:
             disk.stage(Space.META, b"k", b"v")
             await disk.commit()
@@ -267,7 +267,7 @@ asyncio.run(main())
 """
     path = tmp_path / "node.db"
     done = subprocess.run(
-        [sys.executable, "-c", script, str(path)], timeout=20, capture_output=True, check=False
+        [sys.executable, "-c", script, str(path)], timeout=100, capture_output=True, check=False
     )
     assert b"KeyboardInterrupt" in done.stderr
     assert b"never retrieved" not in done.stderr

@@ -174,7 +174,8 @@ def test_a_changed_founding(home: Path, rows: Rows, tamper: Tamper) -> None:
 @pytest.mark.parametrize("part", ["header", "content", "certificate"])
 def test_a_changed_block(home: Path, rows: Rows, tamper: Tamper, part: str) -> None:
     """A flipped bit in any part of a block is found at that height."""
-    key, raw = rows(Space.BLOCK)[1]
+    later = rows(Space.BLOCK)[1:]  # on a slow machine one certificate proves several
+    key, raw = next(each for each in later if codec.decode(each[1], StoredBlock).certificate)
     stored = codec.decode(raw, StoredBlock)
     assert stored.certificate is not None
     piece = {
@@ -183,7 +184,8 @@ def test_a_changed_block(home: Path, rows: Rows, tamper: Tamper, part: str) -> N
         "certificate": stored.certificate.signatures[0],
     }[part]
     tamper(Space.BLOCK, key, flip(raw, raw.index(piece) + 5))
-    assert f"block 2 of ledger {key.hex()[:12]}" in told(audit_home(home)).splitlines()[0]
+    place = f"block {stored.block.header.height} of ledger {key.hex()[:12]}"
+    assert place in told(audit_home(home)).splitlines()[0]
 
 
 def test_a_certificate_taken_away(home: Path, rows: Rows, tamper: Tamper) -> None:

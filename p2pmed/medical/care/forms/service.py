@@ -62,6 +62,7 @@ from p2pmed.medical.record.typed_fields import reference
 from p2pmed.medical.supply.medicines.wishes import Wish
 from p2pmed.sentences import error_text, joined, say, sentence_of
 from p2pmed.system.local_time import local
+from p2pmed.system.paths import basename
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
@@ -111,7 +112,7 @@ class Forms:
         The result lists unsupported features of a form. Code systems and value sets in the same
         package are loaded too.
         """
-        name = file.rpartition("/")[2]
+        name = basename(file)
         return await self.take(await self._node.desk.file(file, FILE_BYTES_MAX), name)
 
     async def take(self, raw: bytes, name: str) -> LoadedForms:
@@ -395,7 +396,7 @@ def _with_address(form: Questionnaire, file: str) -> Questionnaire:
     digest = sha256(msgspec.json.format(bytes(form.source), indent=-1)).hexdigest()
     more = {"url": f"urn:p2pmed:form:{digest[:16]}"}
     if not form.called:
-        more["title"] = form.id or file.rpartition("/")[2].removesuffix(".json")
+        more["title"] = form.id or basename(file).removesuffix(".json")
     return read_form(msgspec.json.encode({**members, **more}), file)
 
 

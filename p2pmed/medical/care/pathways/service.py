@@ -53,6 +53,7 @@ from p2pmed.medical.record.links import person_of
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.typed_fields import record_named, reference
 from p2pmed.sentences import say
+from p2pmed.system.paths import basename
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
@@ -81,7 +82,7 @@ class Pathways:
 
         The result lists unsupported features of a pathway.
         """
-        desk, name = self._node.desk, file.rpartition("/")[2]
+        desk, name = self._node.desk, basename(file)
         whole = await desk.file(file, FILE_BYTES_MAX)
         package = await desk.by_size(work_bytes(whole), open_package, whole, name)
         found = [(inner, raw) for kind, inner, raw in package.resources if kind == PLAN]

@@ -51,6 +51,7 @@ from p2pmed.medical.fhir.display.codes import codings_of, concept_text
 from p2pmed.medical.fhir.display.parts import plain
 from p2pmed.medical.parts import delegate
 from p2pmed.sentences import sentence_of
+from p2pmed.system.paths import basename
 from p2pmed.values import Moment
 
 CODES: Final = "type NOT IN ('Questionnaire', 'PlanDefinition')"
@@ -86,7 +87,7 @@ class Terminology:
         A FHIR package (.tgz), a Bundle or a single resource. The same file again changes nothing;
         other versions stay beside the new one.
         """
-        raw, name = await self._desk.file(file, FILE_BYTES_MAX), file.rpartition("/")[2]
+        raw, name = await self._desk.file(file, FILE_BYTES_MAX), basename(file)
         return await self.put(await self._desk.by_size(work_bytes(raw), open_package, raw, name))
 
     async def put(self, package: Package) -> Loaded:
