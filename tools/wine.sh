@@ -89,7 +89,7 @@ for each in map(Requirement, ours.requires):
         each.marker = None
         print(each)
 print("tzdata", "colorama", "typing_extensions", sep="\n")  # what dependencies need there
-print("pytest", "pytest-asyncio", "pytest-timeout", "hypothesis", sep="\n")
+print("pytest", "pytest-asyncio", "pytest-timeout", "hypothesis", "noiseprotocol", sep="\n")
 END
 if ! cmp -s wanted.txt installed.txt; then
   python -m pip install -q --upgrade --no-compile --no-warn-conflicts --only-binary=:all: \

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import argparse
 import os
-import shlex
 import sys
 from collections.abc import Mapping
 from contextlib import suppress
@@ -16,6 +15,7 @@ from p2pmed.cli.session import add_json, add_passphrase, command, passphrase_of,
 from p2pmed.errors import ConfigError, Locked
 from p2pmed.identity.roles import Role
 from p2pmed.storage.given import read_given
+from p2pmed.system import advice
 from p2pmed.wire.saved_text import saved_text
 
 if TYPE_CHECKING:
@@ -187,7 +187,7 @@ def show_enrolled(parsed: argparse.Namespace, credential: Credential, passphrase
         "roles": [role.value for role in credential.roles],
         "place": credential.place,
     }
-    show(parsed, answer, then=f"`p2pmed run --home {parsed.folder}`")
+    show(parsed, answer, then=f"`p2pmed run --home {advice.quoted(parsed.folder)}`")
     if not parsed.json:  # which goes to programs and their logs
         _set_up_safeguards(parsed.folder, credential.subject, passphrase)
     return 0
@@ -210,7 +210,7 @@ def _set_up_safeguards(home: Path, device: bytes, passphrase: str) -> None:
         print("\n2. The passphrase: words for a sealed envelope, which the county keeps", end="")
         print(f"\n  {words}\nThey open nothing without this laptop, and are not shown again.")
     print("\n3. The disk: plug a stick in, which then gets a backup each day")
-    print(f"  p2pmed backup --home {shlex.quote(str(home))} --daily /media/STICK")
+    print(f"  p2pmed backup --home {advice.quoted(home)} --daily {advice.DRIVE}")
 
 
 def _armour(source: str) -> str:

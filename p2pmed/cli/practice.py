@@ -8,7 +8,6 @@ clinic, the pharmacy and the insurer found the village's mesh, and the county ho
 from __future__ import annotations
 
 import argparse
-import shlex
 from functools import partial
 from itertools import count
 from pathlib import Path
@@ -18,6 +17,7 @@ from typing import Any, Final, NamedTuple
 from p2pmed.cli.session import add_flag, add_json, command, run_async
 from p2pmed.errors import ConfigError
 from p2pmed.sentences import say
+from p2pmed.system import advice
 
 PASSPHRASE: Final = "practice makes perfect"  # noqa: S105 (told to everybody: nobody here is real)
 NETWORK: Final = "Shan county health"
@@ -232,5 +232,6 @@ def _tasks(home: Path, site: _Site) -> str:
     return (
         f"{home}: nobody in it is real. Its passphrase is: {PASSPHRASE}\n"
         "Ctrl-C stops it, and the same command starts it again. Try, in another window:\n"
-        f"  export P2PMED_HOME={shlex.quote(str(home.absolute()))}{site.tasks.rstrip()}"
+        f"  {advice.EXPORT} {advice.quoted(f'P2PMED_HOME={home.absolute()}')}"
+        f"{site.tasks.rstrip()}"
     )

@@ -27,6 +27,7 @@ from p2pmed.cli.session import (
 from p2pmed.cli.table import read_table
 from p2pmed.errors import ConfigError
 from p2pmed.sentences import say
+from p2pmed.system import advice
 
 if TYPE_CHECKING:
     from p2pmed.node.home.updates.installing import Installation, Knows
@@ -203,7 +204,7 @@ def _ready(parsed: argparse.Namespace) -> tuple[Path, Installation]:
     if not asyncio.run(is_served(home)):
         raise ConfigError(
             "the node does not run, and another version is tried on a running one",
-            hint=say("p2pmed run --home {0}", home),
+            hint=say("p2pmed run --home {0}", advice.quoted(home)),
         )
     return home, place
 

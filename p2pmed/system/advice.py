@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+import shlex
 import sys
 
 if sys.platform == "win32":
+    DRIVE, EXPORT = "E:\\", "set"
     SERVICE_STARTS = "starts now, and whenever this account signs in to Windows"
     SERVICE_INSTALL = "p2pmed service install"
     BY_HAND = "type in a Command Prompt that you run as administrator"
     MAKE_PRIVATE = "remove the other accounts under Properties > Security of its folder"
     ENCRYPT_SWAP = "turn on Device encryption or BitLocker in Settings, if neither is on"
 else:
+    DRIVE, EXPORT = "/media/STICK", "export"
     SERVICE_STARTS = "starts with this machine"
     SERVICE_INSTALL = "sudo p2pmed service install"
     BY_HAND = "to do by hand"
@@ -18,3 +21,8 @@ else:
     ENCRYPT_SWAP = (
         "encrypt the swap, or let the node lock 512 MiB: `ulimit -l`, LimitMEMLOCK in systemd"
     )
+
+
+def quoted(word: object) -> str:
+    """A path or the like, as it is typed into this system's shell."""
+    return f'"{word}"' if sys.platform == "win32" else shlex.quote(str(word))

@@ -17,6 +17,7 @@ from aiohttp import web
 from p2pmed.errors import P2pmedError
 from p2pmed.node.access.guesses import Guesses
 from p2pmed.node.home.setup import load_keys
+from p2pmed.system import advice
 from p2pmed.web.control import listen_at
 
 UNLOCK: Final = "session.unlock"
@@ -31,7 +32,7 @@ async def wait_for_passphrase(home: Path) -> str:
     async def handle(request: web.Request) -> web.Response:
         if request.match_info["operation"] != UNLOCK:
             text = "this node waits for its passphrase since the machine started"
-            return _line({"error": text, "hint": f"`p2pmed unlock --home {home}`"})
+            return _line({"error": text, "hint": f"`p2pmed unlock --home {advice.quoted(home)}`"})
         try:
             words = str(json.loads(await request.read()).get("words", ""))
             async with guesses.passphrase(home):

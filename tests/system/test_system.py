@@ -23,7 +23,7 @@ from p2pmed.storage.files import make_folder, replace_file
 from p2pmed.storage.given import given_path, uploaded
 from p2pmed.storage.home import create_home, open_home
 from p2pmed.storage.new_file import write_new
-from p2pmed.system import files, launcher, processes, sleep, sockets
+from p2pmed.system import advice, files, launcher, processes, sleep, sockets
 from p2pmed.system.child import Child
 from p2pmed.system.local_time import local, utc_at
 from p2pmed.web.asking import SOCKET, is_served
@@ -202,3 +202,8 @@ def test_a_server_outlives_a_client_that_left_early(monkeypatch: pytest.MonkeyPa
 
     monkeypatch.setattr(asyncio.IocpProactor, "accept", fail_once)
     assert run(visit()) == b""
+
+
+def test_advice_can_be_typed(tmp_path: Path) -> None:
+    subprocess.run(f"mkdir {advice.quoted('木 A&B #1')}", shell=True, cwd=tmp_path, check=True)
+    assert os.listdir(tmp_path) == ["木 A&B #1"]
