@@ -35,7 +35,7 @@ EFFECT_BYTES: Final = 72 * 1024
 KEYS_MAX: Final = 100_000
 """Keys of ``Machine.once`` that are remembered."""
 
-ANNOUNCE, LEASE = ":schema", ":lease"
+ANNOUNCE, LEASE, OFFER = ":schema", ":lease", ":offer"
 """Calls that every machine has; no method can have such a name."""
 RETURNED, REFUSED, RAISED = b"=", b"-", b"!"
 """The first byte of an outcome. JSON, the reason, or the exception's class follows."""
@@ -47,7 +47,7 @@ Call = tuple[str, bytes, Annotated[bytes, msgspec.Meta(max_length=KEY_BYTES_MAX)
 """A command's name, its arguments, and the key of ``Machine.once`` or nothing."""
 Effect = tuple[bytes, Writes, int]
 """What a command did: its outcome, its writes, and how many rows there are after them."""
-_CALLS: Final = msgspec.msgpack.Decoder(
+CALLS: Final = msgspec.msgpack.Decoder(
     Annotated[list[Call], msgspec.Meta(max_length=GROUP_CALLS_MAX)]
 )
 _EFFECTS: Final = msgspec.msgpack.Decoder(list[Effect])
@@ -66,7 +66,7 @@ class Group(Wire):
 def check(act: Act[Group], view: View) -> Checked:
     """Only a list that cannot be read refuses the whole group."""
     try:
-        _CALLS.decode(act.body.calls)
+        CALLS.decode(act.body.calls)
     except _UNREADABLE:
         return Rejection.MALFORMED
     return None
@@ -111,26 +111,26 @@ def apply(rules: Rules, act: Act[Group], view: View) -> None:
         _Execution(rules, act, view).run()
 
 
-def _fingerprint(name: str, arguments: bytes, agreed: bytes | None, most: int = 255) -> bytes:
-    """How many arguments a call has (1); hashes of its name (8), their types (8) and them (16)."""
+def failed_again(state: Readable, prefix: bytes) -> int:
+    """How many calls of other ledgers failed here, or could not run, after a merge or recovery."""
+    return int.from_bytes(state.get(prefix + b"f") or b"", "big")
+
+
+def _fingerprint(name: str, arguments: bytes, agreed: bytes | None) -> list[bytes]:
+    """For a call's name and each argument: hashes of its type (8) and its value (8)."""
     try:
-        given = [*map(bytes, _ARGUMENTS.decode(arguments)[:most])]
+        given = [*map(bytes, _ARGUMENTS.decode(arguments))]
     except _UNREADABLE:
         given = []
     command = read_schema(agreed).commands.get(name) if agreed else None
-    types = [part.type for part in command[0].parts[: len(given)]] if command else []
-    parts = (name, 8), (types, 8), (given, 16)
-    hashes = (digest("machine call", msgspec.msgpack.encode(part))[:size] for part, size in parts)
-    return bytes([len(given)]) + b"".join(hashes)
+    types = [ENCODER.encode(part.type) for part in command[0].parts] if command else []
+    pairs = (b"", name.encode()), *zip(types, given, strict=False)
+    return [b"".join(digest("machine call", part)[:8] for part in pair) for pair in pairs]
 
 
-def _is_repeat(first: bytes, name: str, arguments: bytes, agreed: bytes | None) -> bool:
-    """Whether it is the same call; an update may have added arguments since.
-
-    If it has changed their types, they cannot be compared, and the name decides.
-    """
-    again = _fingerprint(name, arguments, agreed, first[0])
-    return first[:33] == again or (first[1:9] == again[1:9] and first[9:17] != again[9:17])
+def _is_repeat(first: list[bytes], again: list[bytes]) -> bool:
+    """Arguments that an update has added, or given another type, cannot be compared."""
+    return all(a == b or a[:8] != b[:8] for a, b in zip(first, again, strict=False))
 
 
 class _Execution:
@@ -139,6 +139,7 @@ class _Execution:
         self._history = History(view, rules.prefix)
         if epoch := epoch_of(view):
             self._history.enter(epoch.ledger, act.context.ledger, act.context.time_ms)
+        self._is_foreign = epoch is not None and epoch.ledger != act.context.ledger
         self._agreed = agreed_schema(view, rules.prefix)
         effects = act.context.effects
         given = effects.given.get(act.entry.id) if effects else None
@@ -148,12 +149,17 @@ class _Execution:
 
     def run(self) -> None:
         entry, effects, outcomes = self._act.entry, self._act.context.effects, []
-        for place, call in enumerate(_CALLS.decode(self._act.body.calls)):
+        for place, call in enumerate(calls := CALLS.decode(self._act.body.calls)):
             outcome = self._outcome(place, *call) if self._size < EFFECT_BYTES else None
             if outcome is None:
                 break
             outcomes.append(outcome)
             self._size += len(outcome) + 8
+        if self._is_foreign:
+            due = calls if self._size < EFFECT_BYTES else outcomes  # the rest was sent again
+            failed = len(due) - sum(each.startswith(RETURNED) for each in outcomes)
+            failed += failed_again(self._view, self._prefix)
+            self._view.put(self._prefix + b"f", failed.to_bytes(8, "big"))
         self._history.save(self._view)
         row = entry.id + msgspec.msgpack.encode(outcomes)
         self._view.put(self._prefix + b"g/" + entry.author, row)
@@ -162,6 +168,8 @@ class _Execution:
 
     def _outcome(self, place: int, name: str, arguments: bytes, key: bytes) -> bytes | None:
         """``None`` if the call cannot run now."""
+        if name == OFFER:
+            return RETURNED  # only other ledgers read it
         if name in (ANNOUNCE, LEASE):
             try:
                 return (self._announce if name == ANNOUNCE else self._lease)(arguments)
@@ -169,10 +177,12 @@ class _Execution:
                 return _MALFORMED
         if not key:
             return self._command(place, name, arguments)
+        call = _fingerprint(name, arguments, self._agreed)
         if (before := self._view.get(self._prefix + b"k/" + key)) is not None:
-            return before[33:] if _is_repeat(before, name, arguments, self._agreed) else _KEY_REUSED
+            *first, remembered = _OUTCOMES.decode(before)
+            return remembered if _is_repeat(first, call) else _KEY_REUSED
         if (outcome := self._command(place, name, arguments)) is not None:
-            self._remember(key, _fingerprint(name, arguments, self._agreed) + outcome)
+            self._remember(key, msgspec.msgpack.encode([*call, outcome]))
         return outcome
 
     def _command(self, place: int, name: str, arguments: bytes) -> bytes | None:
@@ -237,6 +247,7 @@ class _Execution:
             device=entry.author,
             time_ms=self._act.context.time_ms,
             called_ms=entry.envelope.wall,
+            is_foreign=self._is_foreign,
             new_token=lambda: self._history.add({}),
         )
         return RETURNED + ENCODER.encode(answer)

@@ -22,6 +22,8 @@ class Request(msgspec.Struct, array_like=True):
     holder: Annotated[bytes, msgspec.Meta(max_length=16)]
     """Random for each attempt: one device may have several tasks that want the lease."""
     ms: Annotated[int, msgspec.Meta(ge=0, le=LEASE_MS_MAX)]
+    token: Annotated[int, msgspec.Meta(ge=0)] = 0
+    """What the holder got. A ledger that runs its calls again must check them against that."""
 
 
 class Held(msgspec.Struct, array_like=True):
@@ -47,6 +49,7 @@ def grant(
     device: bytes,
     time_ms: int,
     called_ms: int,
+    is_foreign: bool,
     new_token: Callable[[], int],
 ) -> tuple[int, int]:
     """Carry a request out: the token, or 0 and for how long another holder has the lease."""
@@ -61,6 +64,8 @@ def grant(
         return 0, last.until_ms - time_ms
     start = min(max(time_ms, called_ms), time_ms + CALLER_AHEAD_MS_MAX)
     token = own.token if own else new_token()
+    if is_foreign and request.token:
+        token = request.token
     view.put(key, msgspec.msgpack.encode(Held(holder, token, start + request.ms)))
     return token, 0
 

@@ -17,6 +17,7 @@ import msgspec
 from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import CommandFailed, LocalProtocolError
 from p2pmed.kinds.reasons import Rejection
+from p2pmed.ledger.epochs import epoch_of
 from p2pmed.ledger.state import Verdict
 from p2pmed.ledger.transaction import Entry
 from p2pmed.mesh.machines import groups
@@ -71,6 +72,12 @@ class CallQueue:
             self._sender = asyncio.create_task(self._send_all(), context=Context())
         return call.answer
 
+    def post(self, name: str, arguments: bytes) -> asyncio.Future[Answer]:
+        """Queue a call whose failure nobody has to hear of."""
+        answer = self.put(name, arguments)
+        answer.add_done_callback(lambda done: done.cancelled() or done.exception())
+        return answer
+
     def must_announce(self) -> bool:
         """Whether this seat has to tell the ledger of its class's types."""
         node, rules, own = self._node, self._rules, self._rules.schema_json
@@ -83,7 +90,10 @@ class CallQueue:
             return told not in (b"", self._own_hash)  # it has gone back to the agreed class
         if conflict(read_schema(agreed), rules.schema):
             return False
-        return told != self._own_hash or not groups.seats_without(state, rules.prefix, own)
+        is_stale = epoch_of(state) != home.epoch  # the state names new seats only after a block
+        return (
+            is_stale or told != self._own_hash or not groups.seats_without(state, rules.prefix, own)
+        )
 
     async def _send_all(self) -> None:
         inner, sent = self._node.inner, list[_Call]()

@@ -19,6 +19,7 @@ from p2pmed.mesh.machines.history import History
 from p2pmed.mesh.machines.rows import KEY_BYTES_MAX
 from p2pmed.mesh.machines.schema import conflict, read_schema
 from p2pmed.mesh.membership import member
+from p2pmed.mesh.merging import awaited
 from p2pmed.mesh.own_machine import Change, Lease, LeaseLost, Machine, Rows, Rules, rules_of
 from p2pmed.node.core.events import Alarm
 from p2pmed.node.joining.allowance import Allowance
@@ -189,6 +190,8 @@ class _Caller:
         is_held = False
         try:
             token, until = await self._acquire(request)
+            request.token = token
+            self.queue.post(groups.LEASE, msgspec.msgpack.encode(request))  # for a later merge
             try:
                 async with asyncio.timeout_at(until) as limit:
                     is_held, renewal = True, asyncio.create_task(self._renew(request, token, limit))
@@ -206,8 +209,7 @@ class _Caller:
         finally:
             # Also after a cancelled attempt, which the ledger may still grant.
             back = msgspec.msgpack.encode(msgspec.structs.replace(request, ms=0))
-            released = self.queue.put(groups.LEASE, back)
-            released.add_done_callback(lambda done: done.cancelled() or done.exception())
+            released = self.queue.post(groups.LEASE, back)
             if is_held:
                 await asyncio.wait({released}, timeout=RELEASE_S)
 
@@ -310,12 +312,20 @@ async def tend(node: Operator, bound: Collection[Machine[Any]]) -> None:
     """
     queues = {rules_of(type(m)): m._caller.queue for m in bound if isinstance(m._caller, _Caller)}
     announcing: dict[Rules, asyncio.Future[Any]] = {}
-    told = ""
+    offered, failed, told = dict[Rules, object](), dict[Rules, int](), ""
     while True:
         for rules, queue in queues.items():
             if (rules not in announcing or announcing[rules].done()) and queue.must_announce():
-                announcing[rules] = queue.put(groups.ANNOUNCE, rules.schema_json)
-                announcing[rules].add_done_callback(lambda f: f.cancelled() or f.exception())
+                announcing[rules] = queue.post(groups.ANNOUNCE, rules.schema_json)
+            state, home = node.final_state(), node.inner.replica.home
+            offer = groups.agreed_schema(state, rules.prefix) or rules.schema_json, awaited(state)
+            if offer[1] and home and home.seat is not None and offered.get(rules) != offer:
+                offered[rules] = offer
+                queue.post(groups.OFFER, offer[0])
+            before, failed[rules] = failed.get(rules), groups.failed_again(state, rules.prefix)
+            if before is not None and failed[rules] > before:
+                text = "%d calls of %s failed when they were run again after a merge or recovery"
+                log.warning(text, failed[rules] - before, rules.machine.__name__)
         await asyncio.sleep(WATCH_S)
         halted = node.inner.halted
         trouble = f"the ledger is halted: {halted}" if halted else differing_commands(node)

@@ -11,10 +11,10 @@ from p2pmed.mesh.seats import nodes_of
 from p2pmed.node.core.home_ledger import other_result
 
 if TYPE_CHECKING:
-    from p2pmed.node.ports import Operator
+    from p2pmed.node.ports import Machine, Operator
 
 
-def names_of(node: Operator, devices: Iterable[bytes]) -> str:
+def names_of(node: Machine, devices: Iterable[bytes]) -> str:
     """The devices' names, or the beginnings of their keys."""
     state = node.final_state()
     return ", ".join(m.name if (m := member(state, each)) else each.hex()[:8] for each in devices)

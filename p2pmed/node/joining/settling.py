@@ -35,7 +35,10 @@ from p2pmed.mesh.seat_changes import MeshChange, MeshJoin
 from p2pmed.mesh.seats import STANDING, nodes_of, refused_seat
 from p2pmed.node.admin import merges
 from p2pmed.node.core.county import COUNTY_ROLES
+from p2pmed.node.core.findings import Finding
 from p2pmed.node.home.config import Config, read_config, write_config
+from p2pmed.node.joining.merge_types import OfferedTypes
+from p2pmed.sentences import say
 from p2pmed.storage.files import read_file, replace_file
 from p2pmed.storage.home import HomeFile, read_home, write_home
 from p2pmed.values import replace
@@ -118,6 +121,7 @@ class Settler:
         self._village = village
         self._now = asyncio.get_running_loop().time
         self._own = self._village_of(self._replica.identity.chain)
+        self._types = OfferedTypes()
         self._is_ours: dict[bytes, bool] = {}
         self._not_admitted: dict[bytes, tuple[int, float, float]] = {}
         """By ledger: its height, when to look again, and the pause before that."""
@@ -260,7 +264,12 @@ class Settler:
             return merges.admission(replica, other, closes=True) if other else None
         if expected or home.epoch.liars:  # any member can found a ledger that looks older
             return None
-        return next((MeshClose(into=e) for e in better if self._has_admitted(e, home)), None)
+        into = next((each for each in better if self._has_admitted(each, home)), b"")
+        fits = self._types.fits(replica, home.chain.state, self._seats(into)) if into else None
+        says = say("this mesh waits to merge: the other one's state machines have other types")
+        waits = Finding("mesh", "mesh_waits", "warn", says, say("update the application on both"))
+        self._node.findings.report("merge", waits if fits is False else None)
+        return MeshClose(into=into) if fits else None
 
     def _could_merge(self, home: HomeLedger, ledger: bytes) -> bool:
         if ledger == home.ledger or not self._is_in_sight(ledger):

@@ -237,7 +237,7 @@ async def test_a_key_outlives_a_change_of_its_commands_types(tmp_path):
     """A new field is no other call, and a result that no longer fits says that it ran."""
 
     def admitting(row, version=1):
-        def admit(self, bed: row) -> row:
+        def admit(self, bed: row, room: str = "1") -> row:
             return bed
 
         return ward(version=version, admit=p2pmed.command(admit))
@@ -247,8 +247,25 @@ async def test_a_key_outlives_a_change_of_its_commands_types(tmp_path):
         a = await net.start("a", admitting(NotedBed))
         await a.admit(NotedBed("Li", "fasting"))
         assert await a.once("k").admit(NotedBed("Wang")) == NotedBed("Wang")
+        with pytest.raises(p2pmed.CommandFailed, match="another call"):
+            await a.once("k").admit(NotedBed("Wang"), "9")
         with pytest.raises(p2pmed.LocalProtocolError, match="admit was run"):
             await (await net.start("a", admitting(int, 2))).once("k").admit(1)
+
+
+async def test_a_recovery_ends_the_wait_for_a_lost_seats_update(tmp_path, monkeypatch):
+    """The successor's only seat has the new class."""
+    monkeypatch.setattr(lost_quorum, "LISTEN_S", 0)
+    async with Network(tmp_path, engine="raft", seats=2) as net:
+        await (await net.start("a", ward())).put("1", "Wang")
+        await net.start("b", ward())
+        await net.seated()
+        a = await net.start("a", noted_ward())
+        await a.put("2", "Li")
+        await net.stop("b")
+        await until(lambda: not net.nodes["a"].neighbours.now(), "the loss")
+        await net.nodes["a"].mesh.recover()
+        assert await a.put("3", "Zhao", "fasting") == 3
 
 
 async def token_of(store):

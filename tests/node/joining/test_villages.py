@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import dataclasses
 from contextlib import AsyncExitStack
 from pathlib import Path
 from typing import Any
@@ -273,6 +274,40 @@ async def test_one_stick_serves_an_adopted_village_and_a_pack_given_twice_is_fou
         await county.service("drives").add()
         await county.service("drives").look()
         assert len(list(stick.glob("mu-*-daily-*"))) == 1
+
+
+async def test_a_merge_waits_for_new_fields_and_keeps_fenced_calls(caplog: Any) -> None:
+    """The younger ledger has the newer class. Of its calls only the one that conflicts fails."""
+
+    def ward(*more: Any) -> Any:
+        row = dataclasses.make_dataclass("Bed", [("who", str), *more])
+
+        class Ward(p2pmed.Machine[row]):
+            @p2pmed.command
+            def put(self, key: str, token: int, fields: list[str]) -> None:
+                if key in self.rows or self.leases.get("pen", 0) != token:
+                    raise p2pmed.CommandFailed("no")
+                self.rows[key] = row(*fields)
+
+        return Ward
+
+    invite("shan", "county", "shan")
+    text, old, new = invite("shan", "clinic", "shan/mu"), ward(), ward(("allergy", str, ""))
+    async with AsyncExitStack() as first:
+        east = await first.enter_async_context(joined("east", text, old))
+        await east.machine(old).put("1", 0, ["Wang"])
+        async with joined("west", text, new) as west:
+            async with west.machine(new).lease("pen", 60) as lease:
+                for key in "12":
+                    await west.machine(new).put(key, lease.token, ["Li", "penicillin"])
+            meet(west, east)
+            await until(lambda: "waits to merge" in caplog.text, "the finding", seconds=90)
+            await first.aclose()
+            async with joined("east", text, new, near=[west]) as east:
+                await until(lambda: west.ledger == east.ledger, "the merge", seconds=90)
+                rows = await east.machine(new).read()
+                assert (rows["1"].who, rows["2"].allergy) == ("Wang", "penicillin")
+                await until(lambda: "1 calls of Ward failed" in caplog.text, "the warning")
 
 
 async def test_an_adopted_home_that_cannot_run_does_not_stop_the_county() -> None:

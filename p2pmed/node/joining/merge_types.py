@@ -1,0 +1,53 @@
+"""Whether another ledger's machines can run this one's calls, which a merge runs again there.
+
+That ledger's state is not here. So while it awaits a merge its seats offer their agreed schemas in
+their logs (``machines.tend``), and this reads them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+import msgspec
+
+from p2pmed.ledger.state import Readable
+from p2pmed.ledger.transaction import LaneKey
+from p2pmed.limits import BATCH_ENTRIES_MAX
+from p2pmed.mesh.machines import groups
+from p2pmed.mesh.machines.schema import Schema, conflict, read_schema
+
+if TYPE_CHECKING:
+    from p2pmed.node.core.replica import Replica
+
+
+class OfferedTypes:
+    """The schemas that seats have offered last; their logs are read a stretch at each question."""
+
+    def __init__(self) -> None:
+        self._read: dict[LaneKey, int] = {}
+        self._offers: dict[tuple[bytes, str], Schema] = {}
+
+    def fits(self, replica: Replica, state: Readable, seats: Collection[bytes]) -> bool | None:
+        """Whether every machine of ``state`` fits what ``seats`` offer; ``None`` if not known."""
+        for kind in (each for each in replica.registry.skippable if each.endswith(".calls.group")):
+            if raw := groups.agreed_schema(state, f"x/{kind.partition('.')[0]}/".encode()):
+                own = read_schema(raw)
+                if not (offers := [o for seat in seats if (o := self._offer(replica, seat, kind))]):
+                    return None
+                if all(each.version != own.version or conflict(own, each) for each in offers):
+                    return False
+        return True
+
+    def _offer(self, replica: Replica, seat: bytes, kind: str) -> Schema | None:
+        for log in replica.logs.of_author(seat):
+            start = self._read.get(log.key, 0)
+            end = self._read[log.key] = min(log.durable_next, start + BATCH_ENTRIES_MAX)
+            for entry in replica.logs.entries(log.key, start, end):
+                if isinstance(body := replica.registry.body(entry), groups.Group):
+                    with suppress(ValueError, RecursionError, msgspec.MsgspecError):
+                        for name, raw, _ in groups.CALLS.decode(body.calls):
+                            if name == groups.OFFER:
+                                self._offers[seat, entry.kind] = read_schema(raw)
+        return self._offers.get((seat, kind))
