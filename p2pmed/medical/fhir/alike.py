@@ -46,6 +46,14 @@ def agreement(one: Mapping[str, Any], other: Mapping[str, Any]) -> Agreement:
     return ("same", "unclear", "other", "other")[sum(against)]
 
 
+def is_another(one: Mapping[str, Any], other: Mapping[str, Any]) -> bool:
+    """Whether two Patients differ in two of sex, birth and name, however the names are divided."""
+    first, second = name_words(one), name_words(other)
+    is_renamed = first and second and not any(a in b or b in a for a in first for b in second)
+    differs = agreement({**one, "name": []}, other) != "same"
+    return bool(is_renamed and differs) or agreement(one, other) == "other"
+
+
 def _are_called_otherwise(one: Mapping[str, Any], other: Mapping[str, Any]) -> bool:
     """By given names; where nobody says which these are, by more than a family's name."""
     first, second = (_words(_names(each), ("given",)) for each in (one, other))

@@ -99,7 +99,7 @@ async def test_a_sick_child_takes_twelve_taps(browser: Any, served: Any) -> None
     chart = await node.charts.read(child)
     assert (chart.weight.grams, chart.problems.items[0].name) == (12_000, "Malaria")
     assert chart.medicines.items[0].name.startswith("Paracetamol 500")
-    assert (await node.visits.today()).waiting[0].danger == ("Had fits",)
+    assert (await node.visits.today()).waiting[0].danger == ("Had fits, Temperature 39.1 °C",)
     assert "/refer?for=" in await browser.address()
 
 

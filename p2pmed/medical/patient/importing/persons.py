@@ -17,7 +17,7 @@ import msgspec
 from p2pmed.aio.threads import by_size
 from p2pmed.errors import InvalidTransaction
 from p2pmed.functions.local import put_rows
-from p2pmed.medical.fhir.alike import agreement, is_relative, name_words, who
+from p2pmed.medical.fhir.alike import agreement, is_another, is_relative, name_words, who
 from p2pmed.medical.fhir.json import canonical_json
 from p2pmed.medical.fhir.references import names_of, read_pointer
 from p2pmed.medical.fhir.subject import numbers_of
@@ -163,7 +163,7 @@ class Persons:
             set(numbers_of(known)) & set(person.numbers) and not self._answers.new
         ):
             return found
-        if agreement(patient, known) == "other":
+        if is_another(patient, known):
             return self._ask(document, person, [found], "has the address of")
         return found
 
@@ -174,7 +174,7 @@ class Persons:
         """
         known, new = await self.known(patient) or {}, await by_size(len(raw), json_of, raw)
         name, blanks = patient.hex()[:8], name_words(known) and not name_words(new)
-        if self._answers.patient == patient or not (blanks or agreement(new, known) == "other"):
+        if self._answers.patient == patient or not (blanks or is_another(new, known)):
             return True
         if self._answers.new:
             return False

@@ -6,7 +6,7 @@ were written. Pure.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import date, timedelta
 from fractions import Fraction
 from typing import Any, Final, TypeAlias
@@ -27,7 +27,7 @@ from p2pmed.medical.fhir.display.codes import codes_in, codings_of, concept_text
 from p2pmed.medical.fhir.display.no_allergy import ALL, TO_MEDICINES, none_of
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.standing import is_of_another, stands_in_summary
-from p2pmed.medical.fhir.reading import own_codes
+from p2pmed.medical.fhir.reading import own_codes, quantity_of
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart import ALLERGY, Age, Chart, Ended, Item, Source, State
 from p2pmed.medical.patient.chart.allergies import REACTION, suspects_of
@@ -48,7 +48,7 @@ CHILD_MONTHS: Final = 144
 """Under twelve years a dose needs a weight."""
 BELOW: Final = Fraction(999, 1_000)
 """What is less than a limit is not the limit."""
-_Tests: TypeAlias = Iterable[tuple[bytes, Mapping[str, Any], Result]]
+_Tests: TypeAlias = Sequence[tuple[bytes, Mapping[str, Any], Result]]
 
 
 class Allergy(Discreet, kw_only=True):
@@ -227,13 +227,21 @@ def _results(
     Of two on one day the worse counts: the lower eGFR, and the higher of any other.
     """
     since, found, uncoded = str(today - timedelta(RECENT_DAYS)), [], []
+    # A later result under a code that the catalogue lacks may be of any test.
+    foreign = [(e, it) for _, e, it in tests if it.codes and not it.row and quantity_of(e)]
+    latest = max([since, *(occurred_day(e) for e, _ in foreign if is_test(e))])
+    for members, result in foreign:
+        quantity = quantity_of(members) or {}
+        unit = plain(quantity.get("code") or quantity.get("unit")).casefold()
+        if unit.startswith("ml/min") and occurred_day(members) >= since:
+            uncoded.append(("egfr", f"{result.words} {result.said}"))
     for record, members, result in tests:
         day, is_other = occurred_day(members), bool(result.row and result.row.id == "other-test")
         test = result.row.id if result.row and not is_other else ""
         if result.value is not None:
             value = Fraction(result.value) * {"<": BELOW, ">": 1 / BELOW}.get(result.comparator, 1)
             worse, sign = (-value, "<") if test == "egfr" else (value, ">")
-            clears = day >= since and sign not in result.comparator
+            clears = day >= latest and sign not in result.comparator
             found.append((day, worse, record, test, Measured(value=value, day=day, clears=clears)))
         elif (result.waits or is_other) and (test or is_test(members)) and (day or since) >= since:
             uncoded.append((test, f"{result.words} {result.said}".strip()))

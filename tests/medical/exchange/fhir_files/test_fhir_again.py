@@ -442,7 +442,7 @@ async def test_it_asks_before_a_patient_becomes_another_or_nameless(
     """Though address and number are the same; both answers are obeyed."""
     card = {"identifier": [{"system": "urn:card", "value": "7"}]}
     await bring(_bundle(_person(**card)))
-    other = _person(name=[{"family": "Zhao", "given": ["Gang"]}], birthDate="1950", **card)
+    other = _person(name=[{"text": "Gang Zhao"}], birthDate="1950", **card)
     for newer, why in ((other, "another person"), (_resource("Patient", "1", **card), "the name")):
         assert why in (await bring(_bundle(newer)))["refused"][0]["why"]
         assert list(await told()) == ["Thida Aung"]

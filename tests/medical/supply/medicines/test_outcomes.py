@@ -142,6 +142,17 @@ def test_the_first_of_two_medicines_is_not_taken_alone() -> None:
     assert outcomes(gate("Warfarin", is_last=False))["interactions"] == "unknown"
 
 
+def test_a_later_result_under_a_foreign_code_lets_no_earlier_one_clear() -> None:
+    """One in the unit of a filtration rate asks."""
+    for unit, kidneys in (("mmol/L", "unknown"), ("mL/min", "found")):
+        later = result("", "", "2027-03-10") | {"valueQuantity": {"value": "20", "unit": unit}}
+        later["code"] = {"coding": [{"system": "http://loinc.org", "code": "99999-9"}]}
+        del later["valueString"]
+        told = outcomes(gate("Metformin", *WELL, later))
+        assert told["kidneys"] == kidneys
+        assert told["test results"] != "clear"
+
+
 def test_closed_records_leave_something_to_ask_about() -> None:
     """They may hold a medicine or an illness."""
     checked = gate("Ibuprofen", *WELL, closed=True)
