@@ -189,8 +189,10 @@ def main(arguments: Sequence[str] | None = None) -> int:
     """Run one command; its exit status."""
     if sys.platform == "win32" and arguments is None:
         from p2pmed.system.launcher import follow_link
+        from p2pmed.system.paths import as_typed
 
         follow_link()
+        arguments = list(map(as_typed, sys.argv[1:]))
     take_every_character()
     gc.set_threshold(OBJECTS_NEW, *gc.get_threshold()[1:])
     words = list(sys.argv[1:] if arguments is None else arguments)

@@ -160,7 +160,7 @@ def secret_in(path: Path) -> str:
     try:
         text = saved_text(raw, str(path))
     except ConfigError:  # in a code page of its own, which homes were locked with all the same
-        text = raw.decode("utf-8", "replace")
+        text = raw.decode("oem" if sys.platform == "win32" else "utf-8", "replace")
     return text.rstrip("\r\n")
 
 

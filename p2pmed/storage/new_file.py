@@ -20,12 +20,15 @@ from p2pmed.errors import ConfigError, StorageError
 from p2pmed.sentences import say
 from p2pmed.storage.files import temporary_name, writing
 from p2pmed.system.files import PartFile, drop_cache
+from p2pmed.system.paths import forbidden_in
 
 READ_BYTES: Final = 1024 * 1024
 
 
 def refuse_existing(path: Path, *, force: bool) -> None:
     """Raises ``ConfigError`` if ``path`` cannot become a new file: it is there, or a folder."""
+    if forbidden := forbidden_in(path.name):
+        raise ConfigError(say("{0}: a file's name cannot contain {1}", path, forbidden))
     if path.is_dir():
         raise ConfigError(f"{path} is a folder", hint="name a file in it")
     if path.exists() and not force:

@@ -2,6 +2,18 @@
 
 from __future__ import annotations
 
+import re
+import sys
 from os.path import basename, isabs
 
-__all__ = ["basename", "isabs"]
+__all__ = ["as_typed", "basename", "forbidden_in", "isabs"]
+
+
+def as_typed(word: str) -> str:
+    """Windows reads a backslash before a path's closing quote as a quote; this undoes it."""
+    return word[:-1] + "\\" if re.fullmatch(r'([A-Za-z]:|[^"]*\\)[^"]*"', word) else word
+
+
+def forbidden_in(name: str) -> str:
+    """The characters that this system allows in no file's name. A colon would hide the file."""
+    return " ".join(each for each in '<>:"|?*' if each in name and sys.platform == "win32")

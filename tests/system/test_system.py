@@ -18,12 +18,14 @@ from types import SimpleNamespace
 import pytest
 
 from p2pmed.aio.loop import run
+from p2pmed.cli.session import secret_in
+from p2pmed.errors import ConfigError
 from p2pmed.functions.columns import day, when
 from p2pmed.storage.files import make_folder, replace_file
 from p2pmed.storage.given import given_path, uploaded
 from p2pmed.storage.home import create_home, open_home
 from p2pmed.storage.new_file import write_new
-from p2pmed.system import advice, files, launcher, processes, sleep, sockets
+from p2pmed.system import advice, files, launcher, paths, processes, sleep, sockets
 from p2pmed.system.child import Child
 from p2pmed.system.local_time import local, utc_at
 from p2pmed.web.asking import SOCKET, is_served
@@ -207,3 +209,17 @@ def test_a_server_outlives_a_client_that_left_early(monkeypatch: pytest.MonkeyPa
 def test_advice_can_be_typed(tmp_path: Path) -> None:
     subprocess.run(f"mkdir {advice.quoted('木 A&B #1')}", shell=True, cwd=tmp_path, check=True)
     assert os.listdir(tmp_path) == ["木 A&B #1"]
+
+
+def test_a_backslash_before_the_closing_quote() -> None:
+    typed = ['F:\\my backups"', 'E:"', 'cut of 2"', 'C: "x"']
+    assert list(map(paths.as_typed, typed)) == ["F:\\my backups\\", "E:\\", *typed[2:]]
+
+
+@pytest.mark.skipif(sys.platform != "win32", reason="Windows' names and code pages")
+def test_what_windows_users_type(tmp_path: Path) -> None:
+    with pytest.raises(ConfigError, match="cannot contain :"):
+        write_new(tmp_path / "backup 10:30", b"")
+    raw = "芝麻 é".encode("oem", "ignore")
+    (tmp_path / "words").write_bytes(raw + b"\r\n")
+    assert secret_in(tmp_path / "words") == raw.decode("oem")

@@ -132,6 +132,7 @@ class Installation(Value):
         (pip,) = packages.glob("pip-*.whl")
         python, wanted = str(command_in(folder, "python")), f"p2pmed[{extras}]=={version}"
         words = ["install", "--no-index", "--only-binary=:all:", "--quiet", "--no-cache-dir"]
+        words += ["--no-compile"] * (sys.platform == "win32")  # each file is flushed by itself
         words += [f"--find-links={packages}", wanted]
         _run([python, "-m", "pip", *words], PYTHONPATH=str(pip))
         found = self.knows(version).version
