@@ -77,7 +77,9 @@ class Diagnosis(Discreet, kw_only=True):
     def concept(self, catalogue: Catalogue) -> dict[str, Any]:
         """The words and the code, as FHIR."""
         if not self.codes or (self.words and not self._own_code):
-            return catalogue.concept(self.row, self.words)
+            name = self.row.en if self.row and self.row.kind == "complaint" else ""
+            is_usual = name.casefold() == self.words.casefold()  # pages translate it so spelled
+            return catalogue.concept(self.row, name if is_usual else self.words)
         coding = {"coding": [{"system": ICD_10, "code": self._own_code or self.codes[0]}]}
         return coding | {"text": self.words} if self.words else coding
 
