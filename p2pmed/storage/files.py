@@ -26,7 +26,6 @@ from p2pmed.system.files import (
     is_private,
     lock,
     make_private,
-    reserve,
     when_free,
 )
 
@@ -195,12 +194,8 @@ class Ballast:
     def hold(self) -> bool:
         """Take the room if it is not held yet; ``False`` if the disk has none."""
         try:
-            flags = os.O_RDWR | os.O_CREAT | PRIVATELY
-            handle = os.open(self._path, flags, FILE_MODE)
-            try:
-                reserve(handle, self._size_bytes)
-            finally:
-                os.close(handle)
+            with closing(PartFile(self._path, os.O_CREAT)) as file:
+                file.reserve(self._size_bytes)
         except OSError:
             self.release()
             return False

@@ -35,7 +35,6 @@ from p2pmed.system.files import (
     read_at,
     remove,
     rename,
-    reserve,
     room,
     when_free,
 )
@@ -106,7 +105,7 @@ class Shelf:
         """
         path = self._path(file, PART)
         with writing(path), closing(PartFile(path, os.O_CREAT)) as part:
-            reserve(part.handle, stored_bytes(size))
+            part.reserve(stored_bytes(size))
             os.ftruncate(part.handle, stored_bytes(size))
             tail = read_at(part.handle, HASH_BYTES * chunk_count(size), size)
             if not is_tail(file, size, tail):

@@ -56,6 +56,17 @@ class PartFile:
         while rest:
             rest = rest[os.write(self.handle, rest) :]
 
+    def reserve(self, size: int) -> None:
+        """Take room on the disk, so that a full one says so now. The contents stay."""
+        if sys.platform == "linux":
+            os.posix_fallocate(self.handle, 0, size)
+            return
+        end = os.lseek(self.handle, 0, os.SEEK_END)
+        if size - end > room(self.path.parent):  # or it would fill the disk before it fails
+            raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
+        while end < size:
+            end += os.write(self.handle, ZEROS[: size - end])
+
     def keep_as(self, path: Path, once_flushed: Callable[[], object] = lambda: None) -> None:
         """Give it its name, unless ``once_flushed`` raises; durable on return."""
         try:
@@ -162,16 +173,6 @@ def drop_cache(handle: int) -> None:
     """Let the next read of a flushed file come from the medium; only Linux offers that."""
     if sys.platform == "linux":
         os.posix_fadvise(handle, 0, 0, os.POSIX_FADV_DONTNEED)
-
-
-def reserve(handle: int, size: int) -> None:
-    """Take room on the disk for a file, so that a full disk says so now. Its contents stay."""
-    if sys.platform == "linux":
-        os.posix_fallocate(handle, 0, size)
-    else:
-        end = os.lseek(handle, 0, os.SEEK_END)
-        while end < size:
-            end += os.write(handle, ZEROS[: size - end])
 
 
 def room(folder: Path) -> int:

@@ -45,8 +45,8 @@ def test_a_file_is_replaced_while_somebody_reads_it(tmp_path: Path) -> None:
 def test_room_is_taken_and_nothing_is_lost(tmp_path: Path) -> None:
     with closing(files.PartFile(tmp_path / "file")) as file:
         file.write(b"held", 3)
-        files.reserve(file.handle, 200_000)
-        files.reserve(file.handle, 5)
+        file.reserve(200_000)
+        file.reserve(5)
         assert os.fstat(file.handle).st_size == 200_000
         assert files.read_at(file.handle, 6, 2) == b"\0held\0"
 
