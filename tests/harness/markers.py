@@ -47,10 +47,11 @@ NEVER: Final = {
     ),
     "mesh.* pages.* updat* network.* laptops.* general.dial general.attempt general.online "
     "reports.send province.*": "would reach out of the machine",
+    "tables.*": "calls acts that are asked themselves; test_loads.py looks at what it keeps",
     "storage.* backup.* bundle.*": "is about a whole home: paths and secrets only",
 }
 """Acts that are not asked, and why."""
-CHOICES: Final = ("close", "leave_open", "died")
+CHOICES: Final = ("close", "leave_open", "died", "choose")
 """Arguments that would change what the other texts mean."""
 ENDS: Final = re.compile(
     r"\.(?:died|retract|withdraw|cancel|close|undo|drop|end|remove|return|revoke|discard|done"

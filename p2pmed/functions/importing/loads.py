@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Annotated, Final, TypeAlias, cast
 
 import msgspec
 
-from p2pmed.errors import Conflict, Invalid
+from p2pmed.errors import Conflict
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.importing.choices import Choices, Summary, fingerprint
 from p2pmed.functions.local import LocalTable
@@ -143,7 +143,7 @@ class Run:
         """Continue the load of the same file, if one stands and its ``reading`` was the same."""
         self._reading = fingerprint(reading)
         for each in self.standing():
-            if (each.file, each.source) == (self._file, self.choices.source):
+            if (each.file, each.source) == (self._file, fingerprint(self.choices.source)):
                 if each.reading != self._reading:
                     raise Conflict(
                         "this file is loaded already, and was read in another way",
@@ -155,17 +155,19 @@ class Run:
     async def writing(self, *, patient: bytes = b"", undo: bytes = b"") -> AsyncIterator[None]:
         """The load is on the disk before its first write, so half of one can be taken back."""
         assert self.summary is not None
+        self.choices.must_all_be_used()
         if not self.writes:
             raise Previewed
-        for key in (each for each in self.choices.chosen if each not in self.choices.made):
-            raise Invalid(say("table: nothing is called {0}", repr(key)))
-        desk, kept = self._desk, replace(self.summary, sums={}, told=(), rows=())
+        desk, kept = self._desk, Summary(lines=self.summary.lines)  # this row is not encrypted
+        if self.kind != "register":
+            into = self.summary.into if self.kind == "logger" else ""
+            kept = replace(kept, first=self.summary.first, last=self.summary.last, into=into)
         load = self._earlier or Load(
             id=self.id,
             kind=self.kind,
             at_ms=max([desk.now_ms(), *(each.at_ms + 1 for each in loads_at(desk))]),
-            summary=replace(kept, first="", last="") if self.kind == "register" else kept,  # births
-            source=self.choices.source,
+            summary=kept,
+            source=fingerprint(self.choices.source),
             patient=patient,
             file=self._file,
             reading=self._reading,

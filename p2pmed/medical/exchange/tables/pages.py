@@ -83,9 +83,11 @@ class _Work:
                 self.text, self.preview, self.given = "", None, {}
             elif self.text:
                 self.preview = await tables.preview(kind, self.text, **how)
-                if self.preview.ready or self.preview.fault:  # else later questions wait
-                    asked = {each.key for each in self.preview.choices}
+                asked = {each.key for each in self.preview.choices}
+                if self.preview.fault and not asked >= self.chosen.keys():  # answers to nothing now
                     self.chosen = {key: e for key, e in self.chosen.items() if key in asked}
+                    how["choose"] = tuple(map("=".join, self.chosen.items()))
+                    self.preview = await tables.preview(kind, self.text, **how)
         except P2pmedError as error:
             self.fault = error.with_hint
 

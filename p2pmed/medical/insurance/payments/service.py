@@ -17,7 +17,7 @@ from p2pmed.functions.asked import DeviceKey, Facility, Hidden, reason_code
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import built, find_one, own_place
 from p2pmed.functions.function import Says, act
-from p2pmed.functions.importing.choices import Choices
+from p2pmed.functions.importing.choices import Choices, fingerprint
 from p2pmed.functions.importing.loads import Choose, Load, Run, begin
 from p2pmed.functions.importing.mapping import table_in
 from p2pmed.functions.roles import ADMINISTRATOR
@@ -423,8 +423,8 @@ class Payments:
         if len(every) > 1 and not bank and run.choices.is_shown and not _is_xml(text):
             await self._desk.by_size(len(text), table_in, text, STATEMENT, run.choices)
             run.choices.left_out.clear()  # it is read again
-            had = {each.summary.into for each in run.standing() if each.head == run.choices.head}
-            bank = had.pop() if len(had) == 1 else ""
+            had = {each.source for each in run.standing() if each.head == run.choices.head}
+            bank = next((name for name, _ in every if had == {fingerprint(name)}), "")
         run.choices.source = bank.strip().casefold() or (every[0][0] if len(every) == 1 else "bank")
         known = [e for name, e in every if name == bank.strip().casefold()] or list(funds.keepers)
         return bank, known[0] if len(known) == 1 else ""

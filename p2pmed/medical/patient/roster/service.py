@@ -24,6 +24,7 @@ from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.stored import is_directory
 from p2pmed.medical.patient.roster import lines, words
 from p2pmed.medical.patient.roster.answers import RosterLine, RosterRead, RosterSaved
+from p2pmed.medical.record.access.medicine_names import secrets_used
 from p2pmed.medical.record.access.people import entries_in
 from p2pmed.medical.record.matching import (
     BLOCK_MAX,
@@ -131,7 +132,9 @@ class Roster:
     ) -> RosterRead:
         """Show who would be registered from a spreadsheet."""
         run = begin(self._node.desk, "register", table, how.get("choose") or ())
-        return (await self._read(table, how, run, report or run.report))[0]
+        read, _, _ = await self._read(table, how, run, report or run.report)
+        run.choices.must_all_be_used()
+        return read
 
     @act(
         DESK | ADMINISTRATOR,
@@ -168,7 +171,10 @@ class Roster:
             await node.views.refresh(lines.MARKS)
             for patient in going_with(node.desk, load, self._marked):
                 kinds = (each.kind for each in node.patients.about(patient))
-                if all(each.startswith(UNUSED) for each in kinds):
+                is_named = any(
+                    secrets_used(node, patient)
+                )  # bookings and packs hide whose they are
+                if not is_named and all(each.startswith(UNUSED) for each in kinds):
                     await node.patients.correct(patient, lines.WITHDRAWN, reason="wrong-file")
                     count += 1
                 else:

@@ -170,6 +170,7 @@ async def test_signs_and_dates_are_remembered_for_one_account(opened):
     await tables.load("statement", MARCH, choose=RIGHT, given=("currency=TZS", "bank=B"))
     shown = await tables.preview("statement", text + "04/04/2020,Weka,7\n")
     assert (shown.ready, shown.summary.into) == (True, "A")
+    assert not any(b'"a"' in raw.lower() for _, raw in LOADS.rows(tables._node.desk.disk))
     assert asked(await tables.preview("statement", text + "04/04/2020,Toa,7\n")) == ["Amount/sign"]
     assert asked(await tables.preview("statement", APRIL + "03/04/2020;x;Toa;5\n")) == ["/pending"]
 
