@@ -193,6 +193,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
 
         follow_link()
         arguments = list(map(as_typed, sys.argv[1:]))
+        if home := os.environ.get("P2PMED_HOME"):
+            os.environ["P2PMED_HOME"] = home.strip('" ')  # cmd's `set` keeps both
     take_every_character()
     gc.set_threshold(OBJECTS_NEW, *gc.get_threshold()[1:])
     words = list(sys.argv[1:] if arguments is None else arguments)

@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import Final
 
 from p2pmed.errors import ConfigError, DiskFull, InUse, P2pmedError, StorageError
+from p2pmed.system import advice
 from p2pmed.system.files import (
     FILE_MODE,
     FOLDER_MODE,
@@ -61,7 +62,7 @@ def disk_error(error: OSError, path: Path) -> P2pmedError:
             hint="FAT holds files of up to 4 GiB; format the stick as exFAT, or write less",
         )
     if error.errno in _FORBIDDEN:
-        return ConfigError(f"not allowed to write {path}", hint="check its owner and mount")
+        return ConfigError(f"not allowed to write {path}", hint=advice.MAY_NOT_WRITE)
     return StorageError(f"the disk failed at {path}: {error.strerror}")
 
 
