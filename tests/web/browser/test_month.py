@@ -49,7 +49,7 @@ async def test_a_nurse_closes_a_month_and_the_county_sees_it(browser, tmp_path):
         who = Demographics(patient=mu.patients.new_pseudonym(), names=names, birth_date="1990")
         patient, _ = await mu.patients.register(who)
         day = (mu.reports.period()[0].last - EPOCH).days
-        await mu.visits.record(patient, diagnoses=("Malaria",), at=mu.desk.days.clock_ms(day, 600))
+        await mu.visits.record(patient, confirmed=("Malaria",), at=mu.desk.days.clock_ms(day, 600))
         await mu.stock.item("net", "Bed net")
         await mu.stock.receive("net", "30", day=day)
         thumb = Thumb(browser)
