@@ -23,6 +23,7 @@ from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.display.codes import codings_of
 from p2pmed.medical.fhir.display.parts import objects
 from p2pmed.medical.fhir.display.sections import is_from_home
+from p2pmed.medical.fhir.json import Number
 from p2pmed.medical.fhir.labels import meta_of
 from p2pmed.medical.fhir.reading import status_of
 from p2pmed.medical.record.typed_fields import ICD_10
@@ -72,6 +73,7 @@ def coded(
         new = bare | said if test.answer or test.value is not None else dict(members)
         new["code"] = _joined(members.get("code"), said["code"] | {"text": before.words})
         if test.value is not None:
+            new["valueQuantity"]["value"] = Number(f"{test.value:f}")
             new["note"] = [*objects(members.get("note")), {"text": words}]
         if test.said and members.get("status") == "registered":
             new["status"] = "final"

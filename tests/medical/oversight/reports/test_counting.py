@@ -302,7 +302,7 @@ async def test_a_cure_is_dated_back_though_the_illness_has_lapsed_since(node):
     for day in ("2025-03-03", "2025-03-12"):
         await visit(node, mei, day, "Malaria")
     assert await totals(node, "malaria_s") == (1,)
-    await node.episodes.cure(mei, "malaria_s", at=days("2025-03-08") * 86_400_000 + 43_200_000)
+    await node.episodes.cure(mei, "malaria", at=days("2025-03-08") * 86_400_000 + 43_200_000)
     assert await totals(node, "malaria_s") == (2,)
 
 
