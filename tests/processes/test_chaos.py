@@ -98,9 +98,12 @@ class Hosts:
 
     async def told(self, host, what, since, **fields):
         def found():
+            nonlocal since  # each event is looked at once: the programs need the processor
             assert self.running[host][0].returncode is None, f"program {host} has ended"
             wanted = (fields | {"host": host, "what": what}).items()
-            return next((e for e in self.events[since:] if wanted <= e.items()), None)
+            while since < len(self.events) and not wanted <= self.events[since].items():
+                since += 1
+            return self.events[since] if since < len(self.events) else None
 
         await until(lambda: found() is not None, f"{what} at {host}", seconds=WAIT_S)
         return found()
