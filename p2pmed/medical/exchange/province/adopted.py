@@ -15,19 +15,24 @@ from p2pmed.medical.exchange.province.at_county import brought
 from p2pmed.medical.exchange.province.letters import Rows
 from p2pmed.mesh.discrepancies import DiscrepancyReport, discrepancy_id, find_discrepancy
 from p2pmed.node.ports import Operator
+from p2pmed.wire.codec import Count, Wire
+
+
+class _Compared(Wire):
+    height: Count
 
 
 async def compare_packs(homes: Mapping[bytes, Operator]) -> None:
     """Report, in both networks, the conflicts that new blocks bring. ``homes`` is by network."""
     for home in homes.values():
-        ledger, compared = home.ledger or b"", Rows(home.desk.disk, "compared", tuple[int])
-        (start,), top = compared.get(ledger) or (0,), home.desk.chains.height(ledger)
+        ledger, compared = home.ledger or b"", Rows(home.desk.disk, "compared", _Compared)
+        start, top = (compared.get(ledger) or _Compared(0)).height, home.desk.chains.height(ledger)
         for height in range(start + 1, top + 1):
             for entry in [e for e in brought(home, ledger, height) if e.kind in spends.HANDED]:
                 await _report(homes, entry)
             await give_way()
         if top > start:
-            compared.put((top,), ledger)
+            compared.put(_Compared(top), ledger)
             await home.desk.flush()
 
 
