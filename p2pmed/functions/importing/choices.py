@@ -117,8 +117,11 @@ class Choices:
             hint = say("one of {0}", ", ".join(options))
             raise Invalid(say("{0}: no such choice", key), hint=hint, code="no-such-choice")
         if holds_for != "file":
-            answer = answer or next((e for e in options if e == self.known(key, source)), "")
-            self.learn(key, answer or proposed * (len(options) == 1), source)
+            known = next((e for e in options if e == self.known(key, source)), "")
+            self.learn(
+                key, answer or proposed * (len(options) == 1) or known * (not source), source
+            )
+            answer = answer or known
         answer = answer or proposed or ("" if self.is_shown else usual)
         self.made[folded(key)] = Choice(key, question, options, answer)
         return answer

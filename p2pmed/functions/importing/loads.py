@@ -175,7 +175,12 @@ class Run:
         )
         for head, answers in self.choices.learnt.items() if self.choices.is_shown else ():
             before = msgspec.json.decode(LAYOUTS.get(desk.disk, head.encode()) or b"{}")
-            LAYOUTS.put(desk.disk, head.encode(), msgspec.json.encode(before | answers))
+            # What a county says is not copied, so that its correction counts here too.
+            row = PUBLISHED.get(desk.state(), head.encode())
+            own = {
+                k: e for k, e in (before | answers).items() if not row or (k, e) not in row.answers
+            }
+            LAYOUTS.put(desk.disk, head.encode(), msgspec.json.encode(own))
         UNDO.put(desk.disk, patient + load.id.encode(), undo)
         await load.store(desk, "interrupted")
         yield

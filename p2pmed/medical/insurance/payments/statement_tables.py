@@ -222,7 +222,8 @@ def _ask_sign(
     answer = choices.ask(
         key, question, ("in", "out"), known or proposed, usual=usual, holds_for="file"
     )
-    choices.learn(key, answer, source)
+    if choices.source:  # it belongs to one account, so a county does not publish it
+        choices.learn(key, answer, source)
     return answer
 
 

@@ -83,6 +83,12 @@ async def test_a_county_publishes_a_layout(opened, meet):
     await meet(county, fund)
     shown = await fund.tables.preview("statement", APRIL, given=KES)
     assert (shown.ready, shown.layout, shown.summary.last) == (True, "Benki", "2020-04-02")
+    await fund.tables.undo((await fund.tables.load("statement", APRIL, given=KES)).load)
+    corrected = ("Aina:Toa=in", "Salio=skip", "Tarehe/order=month-first")
+    await county.tables.publish("statement", MARCH, "Benki", choose=corrected)
+    await meet(county, fund)
+    summary = (await fund.tables.preview("statement", APRIL)).summary
+    assert (summary.sums["in"], summary.last) == (35_000, "2020-05-03")
     assert b"weka" not in b"".join(raw for _, raw in fund.state().scan(PUBLISHED.prefix)).lower()
 
 
