@@ -36,6 +36,9 @@ sys.path.append(str(Path(__file__).parent / "harness"))  # test folders are no p
 os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
 sys.dont_write_bytecode = False
 
+if sys.platform == "win32":  # Wine takes its code page from it, and commands their language
+    os.environ.pop("LC_ALL", None)
+
 # Argon2id is dear on purpose; of the same words and salt it is reckoned once in a process.
 bindings.crypto_pwhash_alg = lru_cache(maxsize=10_000)(bindings.crypto_pwhash_alg)
 

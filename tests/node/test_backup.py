@@ -459,6 +459,7 @@ async def _once(content: bytes) -> AsyncIterator[bytes]:
 # --- what a medium does ---------------------------------------------------------------------
 
 
+@pytest.mark.linux("resource limits")
 def test_a_backup_longer_than_its_file_system_allows(lived_in: Path, tmp_path: Path) -> None:
     """As FAT refuses more than 4 GiB: the advice is about the stick, not about a broken disk."""
     script = (

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from p2pmed.node.home.backup import back_up_stopped, restore_home
-from p2pmed.storage.home import read_disk
+from p2pmed.storage.sqlite import open_disk
 from p2pmed.testing.namespaces import Loopback
 from p2pmed.testing.processes import NotAsked, NotKnown, real_mesh, until
 from p2pmed.world import Space
@@ -51,8 +51,8 @@ def test_the_program_of_the_readme(laptop, tmp_path: Path) -> None:
     assert f"```text\n{said}```" in (ROOT / "README.md").read_text(encoding="utf-8")
 
 
-def lacking(home: Path, wanted: list[bytes]) -> list[bytes]:
-    with read_disk(home / "node.db") as disk:
+async def lacking(home: Path, wanted: list[bytes]) -> list[bytes]:
+    async with open_disk(home / "node.db", create=False) as disk:
         return [each for each in wanted if not disk.get(Space.ENTRY_ID, each)]
 
 
@@ -86,7 +86,7 @@ async def test_a_node_among_linux_nodes_is_killed_and_loses_nothing(laptop, tmp_
             await enough.wait()
             await windows.kill()
         assert len(stored) >= 50, windows.last_words()
-        assert not lacking(shutil.copytree(windows.home, tmp_path / "as it was left"), stored)
+        assert not await lacking(shutil.copytree(windows.home, tmp_path / "as it was left"), stored)
         await mesh.settle()
         await third.stop()
         await write()
@@ -96,4 +96,5 @@ async def test_a_node_among_linux_nodes_is_killed_and_loses_nothing(laptop, tmp_
     restore_home(tmp_path / "from windows", tmp_path / "on linux")
     back_up_stopped(linux.home, tmp_path / "from linux")
     laptop.run(laptop.python, "-m", "p2pmed", "restore", "from linux", "木 村", cwd=tmp_path)
-    assert lacking(tmp_path / "on linux", stored) == lacking(tmp_path / "木 村", stored) == []
+    for restored in ("on linux", "木 村"):
+        assert not await lacking(tmp_path / restored, stored)
