@@ -10,6 +10,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from fractions import Fraction
 from typing import Final
 
+from p2pmed.medical.catalogue import starter as starter_catalogue
 from p2pmed.medical.catalogue.results import unit_of
 from p2pmed.medical.supply.medicines import starter
 from p2pmed.medical.supply.medicines.alike import (
@@ -287,7 +288,7 @@ def _illnesses(codes: set[str], rules: Sequence[starter.Contraindication], known
 def _tests(codes: set[str], rules: Sequence[starter.Contraindication], known: Known) -> _Look:
     found, facts, lacking = list[Finding](), [], []
     for rule in rules:
-        row, result = known.catalogue.rows[rule.test], known.results.get(rule.test)
+        row, result = starter_catalogue().rows[rule.test], known.results.get(rule.test)
         name, unit = row.name(), unit_of(row)
         facts += [f"{name} {float(result.value):.4g} {unit} ({result.day})"] if result else []
         found += [_speaks_against(facts[-1], rule)] if result and result.value > rule.over else []

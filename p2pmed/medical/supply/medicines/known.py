@@ -161,7 +161,7 @@ def known_of(
     usable = weight.state is State.KNOWN or (age.is_known and age.may_be(0, CHILD_MONTHS))
     records = [e for e in records if stands_in_summary(e[1]) and not is_of_another(e[1])]
     tests = [
-        (*e, result_in(chart.catalogue, e[1]))
+        (*e, _result(chart.catalogue, e[1]))
         for e in records
         if e[1].get("resourceType") == "Observation"
     ]
@@ -219,6 +219,15 @@ def _undiagnosed(
             yield record, each
 
 
+def _result(catalogue: Catalogue, members: Mapping[str, Any]) -> Result:
+    """In the starter row's unit, which is that of the limits, whichever a county prefers."""
+    result = result_in(catalogue, members)
+    own = starter().rows.get(result.row.id) if result.row else None
+    if own and result.row and own.units[:1] != result.row.units[:1]:
+        return result_in(starter(), {**members, "code": starter().concept(own, result.words)})
+    return result
+
+
 def _results(
     tests: _Tests, today: date
 ) -> tuple[dict[str, Measured], list[tuple[str, str]], list[bytes]]:
@@ -227,8 +236,12 @@ def _results(
     Of two on one day the worse counts: the lower eGFR, and the higher of any other.
     """
     since, found, uncoded = str(today - timedelta(RECENT_DAYS)), [], []
-    # A later result under a code that the catalogue lacks may be of any test.
-    foreign = [(e, it) for _, e, it in tests if it.codes and not it.row and quantity_of(e)]
+    # A later result under a code that the starter rows lack may be of any test.
+    foreign = [
+        (e, it)
+        for _, e, it in tests
+        if (it.row.id not in starter().rows if it.row else it.codes) and quantity_of(e)
+    ]
     latest = max([since, *(occurred_day(e) for e, _ in foreign if is_test(e))])
     for members, result in foreign:
         quantity = quantity_of(members) or {}

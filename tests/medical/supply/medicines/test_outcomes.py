@@ -17,6 +17,7 @@ from p2pmed.medical.supply.medicines.checks import ASK_OTHERS, Checked, Order, c
 from p2pmed.medical.supply.medicines.known import known_of
 from p2pmed.medical.supply.medicines.names import all_allergens
 from p2pmed.medical.supply.medicines.tables import Level
+from p2pmed.values import replace
 
 TODAY, TABLES = date(2027, 3, 15), starter.substances()
 
@@ -151,6 +152,19 @@ def test_a_later_result_under_a_foreign_code_lets_no_earlier_one_clear() -> None
         told = outcomes(gate("Metformin", *WELL, later))
         assert told["kidneys"] == kidneys
         assert told["test results"] != "clear"
+
+
+def test_a_county_s_unit_does_not_move_a_limit() -> None:
+    """4.5 mg/dL are 398 µmol/L."""
+    own = catalogue.starter().extended(
+        [catalogue.Row(id="creatinine", kind="test", units=("mg/dL",))]
+    )
+    chart = replace(chart_of({}, [], TODAY), catalogue=own)
+    known = known_of(chart, [(b"1", result("Creatinine", "4.5 mg/dL"))], TODAY, closed=False)
+    assert (
+        "397.8 umol/L"
+        in check(Order(medicine="Metformin", daily=None), known, TABLES).found[0].text
+    )
 
 
 def test_closed_records_leave_something_to_ask_about() -> None:
