@@ -5,8 +5,10 @@ from __future__ import annotations
 import pytest
 
 from p2pmed.errors import ConfigError
+from p2pmed.functions.answers import plain
 from p2pmed.medical import AllergyIntolerance, Correction
 from p2pmed.medical.care.terminology.extending import SHEET
+from p2pmed.medical.care.terminology.words import rows as row_lines
 from p2pmed.medical.clinic_time import today
 from tests.medical.oversight.reports.test_counting import MONTH, person, totals, visit
 
@@ -96,6 +98,7 @@ async def test_a_county_and_a_clinic_extend_the_catalogue(opened_at, meet):
     assert (await signals(mu), await waiting(mu)) == ({("scrub-typhus", 0), ("cholera", 0)}, set())
     assert north.codes.catalogue().named("打摆子", ["illness"]).code == "B54"
     assert north.codes.catalogue().named("rice water", ["illness"]) is None
+    assert row_lines(plain(await mu.codes.rows("rice watter")))[0].startswith("cholera")
     await mu.codes.wording("Rice-water", "cholera", forget=True)
     assert await waiting(mu) == {("diagnosis", "rice water")}
     for old, new in (

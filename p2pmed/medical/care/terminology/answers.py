@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from typing import Any
+
 from p2pmed.errors import Invalid, NotFound
 from p2pmed.functions.answers import Written
 from p2pmed.functions.table_files import LeftOut
-from p2pmed.medical.catalogue import Row
 from p2pmed.values import Moment, Value
 
 __all__ = [
@@ -178,7 +180,8 @@ class Translated(Value, kw_only=True):
 class CatalogueRows(Value, kw_only=True):
     """Rows of the catalogue."""
 
-    rows: tuple[Row, ...]
+    rows: tuple[Mapping[str, Any], ...]
+    """Each by the columns of its spreadsheet."""
 
 
 class PublishedRows(Written, kw_only=True):

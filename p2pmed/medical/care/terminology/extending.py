@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Annotated, Final, get_args
 
+from msgspec.structs import asdict
+
 from p2pmed.errors import Invalid, NotFound
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import own_place
@@ -70,7 +72,8 @@ class LocalCatalogue:
     ) -> CatalogueRows:
         """List the catalogue's rows, or find those that some words may mean."""
         found, kinds = await self.searchable(), (kind,) if kind else KINDS
-        return CatalogueRows(rows=tuple(found.suggest(text, kinds) if text else found.of(*kinds)))
+        rows = found.suggest(text, kinds) if text else found.of(*kinds)
+        return CatalogueRows(rows=tuple(map(asdict, rows)))
 
     @act(ADMINISTRATOR, example="catalogue.csv", words=words.published)
     async def publish(
