@@ -7,8 +7,9 @@ import pytest
 from p2pmed.errors import ConfigError
 from p2pmed.functions.answers import plain
 from p2pmed.medical import AllergyIntolerance, Correction
-from p2pmed.medical.care.terminology.extending import SHEET
+from p2pmed.medical.care.terminology.extending import SHEET, read_rows
 from p2pmed.medical.care.terminology.words import rows as row_lines
+from p2pmed.medical.catalogue import starter
 from p2pmed.medical.clinic_time import today
 from tests.medical.oversight.reports.test_counting import MONTH, person, totals, visit
 
@@ -178,3 +179,10 @@ async def test_the_list_is_worked_through_on_its_page(clinic):
     form = {"act": "code", "kind": "test", "text": "Haemoglobin: 95"}
     assert (await clinic.post("/to-be-coded", **form, rows="gout"))[0] == 400
     assert "Nothing waits" in (await clinic.post("/to-be-coded", **form, rows="Hb: 95 g/L"))[2]
+
+
+@pytest.mark.parametrize("line", ["creatinine,test,,,mg/dL,us", "k,test,6298-4,Bedside K,,us"])
+def test_no_row_takes_a_test_from_the_medicine_checks(line):
+    """By another unit, or by a second row with its code."""
+    with pytest.raises(ConfigError, match="cannot be"):
+        read_rows(starter(), f"id,kind,code,en,units,source\n{line}\n")

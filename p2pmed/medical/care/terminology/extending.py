@@ -151,6 +151,13 @@ def _faults(held: Catalogue, whole: Catalogue, row: Row) -> Iterator[tuple[str, 
         yield "code", row.code
     if (row.notify or (row.code and row.kind == "illness")) and not is_icd:
         yield "code", code
+    # The limits of the medicine checks are for a starter test, in its first unit.
+    if row.units and shipped.units and row.units[0] != shipped.units[0]:
+        yield "units", row.units[0]
+    for each in (row.code, *row.also):
+        other = starter().by_code(each)
+        if other and other.kind == "test" and other.id != row.id:
+            yield "code", each
     if row.id not in whole.rows:
         yield "en", ""
     if not row.source:
