@@ -396,7 +396,7 @@ class Node(MedicalServices):
         """A durable stream of messages. Raises ``ConfigError`` if this node has no topics."""
         from p2pmed.node.joining.topics import Topic
 
-        return Topic(self, name, self._outbox)
+        return Topic(self, name, self._allowance, self._outbox)
 
     def machine(self, machine: type[M]) -> M:
         """The replicated state machine of this class, whose commands are awaited.

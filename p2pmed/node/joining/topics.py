@@ -16,6 +16,7 @@ from p2pmed.errors import ConfigError, InvalidTransaction
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.ledger.transaction import Entry
 from p2pmed.mesh.posts import MESSAGE_BYTES_MAX, NAME_CHARS_MAX, POST, POSTS, Post, Posts
+from p2pmed.node.joining.allowance import Allowance
 from p2pmed.node.joining.outbox import Outbox
 from p2pmed.node.unread import BEGINNING, Unread, read_cursor
 from p2pmed.sentences import say
@@ -25,7 +26,7 @@ from p2pmed.wire.hashing import digest
 from p2pmed.world import Space
 
 if TYPE_CHECKING:
-    from p2pmed.node.ports import Machine
+    from p2pmed.node.ports import Operator
 
 log = logging.getLogger("p2pmed.node")
 
@@ -53,7 +54,9 @@ class Message(Discreet, kw_only=True):
 class Topic:
     """A named stream of messages, which every member stores; made by ``Node.topic``."""
 
-    def __init__(self, node: Machine, name: str, outbox: Outbox) -> None:
+    def __init__(
+        self, node: Operator, name: str, allowance: Allowance, outbox: Outbox | None = None
+    ) -> None:
         if node.inner.replica.registry.find(POST.name, POST.version) is None:
             raise ConfigError(
                 "this medical node has no topics", hint="pass topics=True to join() on every node"
@@ -61,7 +64,7 @@ class Topic:
         if not 0 < len(name) <= NAME_CHARS_MAX:
             raise ConfigError(say("a topic's name has 1 to {0} characters", NAME_CHARS_MAX))
         self._node = node
-        self._outbox = outbox
+        self._outbox = outbox or Outbox(node, allowance)
         self.name = name
 
     async def publish(self, data: bytes) -> Receipt:
