@@ -53,7 +53,7 @@ from p2pmed.medical.care.terminology import packages
 from p2pmed.medical.care.terminology import resources as terminology
 from p2pmed.medical.care.traditional.typed import read_diagnosis, read_ingredients
 from p2pmed.medical.care.visits import growth, numbers, privacy, typed_words
-from p2pmed.medical.catalogue import spelling
+from p2pmed.medical.catalogue import spelling, typed_diagnosis
 from p2pmed.medical.catalogue import starter as starter_catalogue
 from p2pmed.medical.catalogue.choices import meaning_of
 from p2pmed.medical.exchange.couriers.labels import Label, Reach
@@ -78,7 +78,7 @@ from p2pmed.medical.insurance.payments.service import read_statements
 from p2pmed.medical.insurance.payments.statements import CHARS_MAX
 from p2pmed.medical.insurance.rebates.table_file import read_packs
 from p2pmed.medical.oversight.cases.file import CASE_BYTES_MAX
-from p2pmed.medical.oversight.reports import definitions, dhis2, diagnoses
+from p2pmed.medical.oversight.reports import definitions, dhis2
 from p2pmed.medical.oversight.reports.periods import period_named
 from p2pmed.medical.pages import photos
 from p2pmed.medical.patient.attachments import photographs, xrays
@@ -670,7 +670,7 @@ PARSERS: Final[dict[str, Parser]] = {
     ),
     "serials": typed(lambda text: packs_apart([text]), "A0001-A0009", "A1,A2"),
     "diagnosis for a report": typed(
-        lambda text: (diagnoses.codes_named(text), diagnoses.codes_denied(text)),
+        lambda text: typed_diagnosis(starter_catalogue(), text),
         "Severe malaria with anaemia, ruled out",
         limit=10_000,
     ),
