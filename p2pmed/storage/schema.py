@@ -179,8 +179,9 @@ def harden(connection: sqlite3.Connection, *, writer: bool, checkpoint_pages: in
     else:
         connection.execute("PRAGMA query_only = 1")
     for name, value, expected in _SETTINGS:
-        if writer or name != "journal_mode":
-            connection.execute(f"PRAGMA {name} = {value}")
+        if name == "journal_mode" and not writer:
+            continue  # a restored database has no WAL until its first start
+        connection.execute(f"PRAGMA {name} = {value}")
         found = connection.execute(f"PRAGMA {name}").fetchone()[0]
         if found != expected:
             raise StorageError(f"SQLite keeps {name} at {found!r}, not {expected!r}")

@@ -19,6 +19,7 @@ from p2pmed.cli import main
 from p2pmed.errors import ConfigError, DiskFull, LocalProtocolError, StorageError
 from p2pmed.medical import LogOpen, Recall
 from p2pmed.node.audit import audit_home
+from p2pmed.node.home.at_rest import status_at_rest
 from p2pmed.node.home.backup import back_up_stopped, copy_home, is_running, place_of, restore_home
 from p2pmed.node.home.config import Config
 from p2pmed.node.home.envelope import make_envelope, open_envelope
@@ -98,6 +99,11 @@ async def test_there_and_back(lived_in: Path, backup: Path, tmp_path: Path) -> N
         assert isinstance(opening, LogOpen)
         assert opening.previous == old.key.incarnation
         assert (opening.previous_seq, opening.previous_head) == (old.next_seq - 1, old.head)
+
+
+def test_a_restored_home_is_read_before_its_first_start(backup: Path, tmp_path: Path) -> None:
+    restore_home(backup, tmp_path / "again")
+    assert status_at_rest(tmp_path / "again")["height"] == 4
 
 
 async def test_while_the_node_runs(lived_in: Path, tmp_path: Path) -> None:
