@@ -103,7 +103,9 @@ async def test_there_and_back(lived_in: Path, backup: Path, tmp_path: Path) -> N
 
 def test_a_restored_home_is_read_before_its_first_start(backup: Path, tmp_path: Path) -> None:
     restore_home(backup, tmp_path / "again")
-    assert status_at_rest(tmp_path / "again")["height"] == 4
+    status = status_at_rest(tmp_path / "again")
+    assert status["height"] == 4
+    assert "not backed up since it was restored" in str(status["findings"])
 
 
 async def test_while_the_node_runs(lived_in: Path, tmp_path: Path) -> None:

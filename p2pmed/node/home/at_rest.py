@@ -124,6 +124,7 @@ def _findings(
         facts,
         network_ms=manifest.created_ms,
         damage=replace(facts.damage, rows=rows),
+        restored=facts.restored or status["muted"],
         recoverable=status["recoverable"] or not has_medicine(folder),
         reported=limit,
         **{name: status[name] for name in ("revoked", "halted", "muted", "discrepancies")},
