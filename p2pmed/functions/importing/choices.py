@@ -64,6 +64,8 @@ class Choices:
         self.chosen = {folded(key or answer): answer.strip() for key, _, answer in pairs}
         self.is_shown = is_shown
         """Whether a person sees a preview. If not, ``usual`` answers hold."""
+        self.is_sample = False
+        """Whether its layout is for others, and so without what holds for one source only."""
         self.without: set[str] = set()
         """Fields for which no column is proposed."""
         self.layouts: Mapping[str, tuple[str, Mapping[str, str]]] = {}
@@ -77,6 +79,7 @@ class Choices:
         self.labels: Mapping[str, str] = {}
         self.head = self.layout = ""
         self._shipped: dict[str, str] = {}
+        self._salt = ""
 
     def name_columns(self, columns: Iterable[str]) -> None:
         """Take columns that are given as ``FIELD=HEAD``; ``FIELD=`` is none."""
@@ -88,6 +91,8 @@ class Choices:
     def recognise(self, fields: Fields, head: Sequence[str]) -> None:
         """Look up the layouts for a head."""
         self.head, self.labels = fingerprint(fields.kind, *map(folded, head)), fields.labels
+        # A patient's line may be taken for the head: guessing one cell must not confirm it.
+        self._salt = fingerprint("keys", *map(folded, head))
         names = {folded(fields.parted(each)[0]) for each in head}
         found = next((e for e in fields.layouts if names >= set(map(folded, e.head))), None)
         self._shipped = {folded(key): e for key, e in found.answers.items()} if found else {}
@@ -97,8 +102,8 @@ class Choices:
     def known(self, key: str, source: str = "") -> str:
         """What a layout answers."""
         answers = self.layouts[self.head][1] if self.head in self.layouts else {}
-        own, common = (answers.get(fingerprint(each, folded(key))) for each in (source, ""))
-        return own or common or self._shipped.get(folded(key), "")
+        own = answers.get(fingerprint(self._salt, source, folded(key)))
+        return own or self._shipped.get(folded(key), "")
 
     def ask(
         self,
@@ -116,7 +121,7 @@ class Choices:
         if answer and options and answer not in options:
             hint = say("one of {0}", ", ".join(options))
             raise Invalid(say("{0}: no such choice", key), hint=hint, code="no-such-choice")
-        if holds_for != "file":
+        if holds_for == "head" or (holds_for == "source" and not self.is_sample):
             known = next((e for e in options if e == self.known(key, source)), "")
             self.learn(
                 key, answer or proposed * (len(options) == 1) or known * (not source), source
@@ -129,7 +134,7 @@ class Choices:
     def learn(self, key: str, answer: str, source: str = "") -> None:
         """Note an answer for the layout that a confirmation stores."""
         if answer:
-            self.learnt[self.head][fingerprint(source, folded(key))] = answer
+            self.learnt[self.head][fingerprint(self._salt, source, folded(key))] = answer
 
     def must_all_be_used(self) -> None:
         """Raise ``ConfigError`` for an answer to nothing: it is probably misspelt."""

@@ -249,6 +249,11 @@ class Tokens:
         """The ``id`` of the token for which this task works; empty if there is none."""
         return token.id if (token := _asking.get()) else ""
 
+    def require(self, operation: str) -> None:
+        """Raise ``Denied`` if this task works for a token that does not allow ``operation``."""
+        if (token := _asking.get()) and not token.allows(operation):
+            raise Denied(say("this token does not allow {0}", operation))
+
     def note_written(self, entries: Iterable[bytes]) -> None:
         """Remember that this task's program, if there is one, wrote these transactions."""
         if token := self.asking:

@@ -1,6 +1,6 @@
 """``node.tables``: preview, load and take back the file of any operation that reads a table.
 
-Each needs the staff roles of that operation.
+Each needs the staff roles of that operation, and a token must allow it too.
 """
 
 from __future__ import annotations
@@ -125,7 +125,7 @@ class Tables:
         found = []
         for each in loads_at(self._node.desk, patient or b""):
             with suppress(Denied):
-                self._node.desk.require(OPERATIONS.get(each.kind, each.kind))
+                self._require(OPERATIONS.get(each.kind, each.kind))
                 found.append(_shown(each))
         return TableLoads(tuple(found))
 
@@ -156,7 +156,7 @@ class Tables:
     ) -> Written:
         """Publish for all clinics how files like this one are read. No cell of it is published."""
         run = Run(self._node.desk, kind, file, choose)
-        run.choices.is_shown = True
+        run.choices.is_shown = run.choices.is_sample = True
         sheet = None if kind in READERS else self._kind(kind)[1].says.sheet
         read = sheet.mapped if sheet else load_hook(READERS[KINDS.get(kind, kind)])
         await self._node.desk.by_size(len(file), lambda: read(file, choices=run.choices))
@@ -172,8 +172,12 @@ class Tables:
         if (found := kinds.get(OPERATIONS.get(kind, kind))) is None:
             hint = say("one of {0}", ", ".join(KINDS.get(each, each) for each in kinds))
             raise NotFound(say("{0}: no such choice", "kind"), hint=hint)
-        self._node.desk.require(found[0].operation)
+        self._require(found[0].operation)
         return found
+
+    def _require(self, operation: str) -> None:
+        self._node.desk.require(operation)
+        self._node.tokens.require(operation)
 
     def _find(self, digits: str) -> Load:
         known = {bytes.fromhex(each.id): each for each in loads_at(self._node.desk)}

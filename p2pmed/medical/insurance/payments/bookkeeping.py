@@ -209,7 +209,8 @@ class Bookkeeper:
             "file, take that load back first",
             len(own),
         )
-        answer = choices.ask("/overlap", said, ("same", "new"), holds_for="file")
+        usual = "" if _corrects(file, [tag in self.books.sources for tag in lines], own) else "new"
+        answer = choices.ask("/overlap", said, ("same", "new"), usual=usual, holds_for="file")
         choices.settle()
         booked, kept = Counter((e.day, e.on(Account.BANK)) for e in own if answer == "same"), []
         for tag, line in new:
@@ -379,3 +380,20 @@ def _not_open(payment: Payment) -> ConfigError:
         say("payment {0} is not in a state for that", payment.reference),
         hint="see `p2pmed payments owed`",
     )
+
+
+def _corrects(file: Statement, booked: list[bool], lacking: Sequence[Posting]) -> bool:
+    """Whether a file looks like another version of an earlier one, and not like further lines.
+
+    ``booked`` says of each line whether the books have it.
+    """
+    days = {each.day for each in lacking}
+    if any(booked):  # an export may begin or end within a day
+        goes_on = days == {file.lines[0].day} and booked == sorted(booked, reverse=True)
+        leads_up = days == {file.lines[-1].day} and booked == sorted(booked)
+        return not (goes_on or leads_up)
+    numbered = {(each.id, each.amount > 0) for each in file.lines if each.id}
+    if numbered and all(each.detail for each in lacking):
+        return any((each.detail, each.on(Account.BANK) > 0) in numbered for each in lacking)
+    had = Counter((each.day, each.on(Account.BANK)) for each in lacking)
+    return len(days) > 1 and had <= Counter((each.day, each.amount) for each in file.lines)

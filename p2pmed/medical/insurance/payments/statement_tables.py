@@ -17,7 +17,7 @@ from p2pmed.errors import ConfigError, Invalid
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.columns import DECIMALS
 from p2pmed.functions.importing.choices import Choices
-from p2pmed.functions.importing.fields import Fields
+from p2pmed.functions.importing.fields import Fields, folded
 from p2pmed.functions.importing.mapping import NO_VALUE, Mapped, Row, table_in
 from p2pmed.functions.typed_dates import DateOrder
 from p2pmed.functions.typed_numbers import AMOUNT_MAX, decimal_mark, number_meanings
@@ -66,6 +66,7 @@ def read_statement_table(
     """Raises ``ConfigError``, also with the first open question."""
     table = table_in(text, STATEMENT, choices)
     table.read_columns(_doubt)
+    _confirm_balances(table)
     table.must_be_whole()
     table.read_words("status")
     table.read_dates(dates)
@@ -115,6 +116,21 @@ def _doubt(table: Mapped, at: int) -> str:
     is_whole = table.places["amount"] or (table.places["in"] and table.places["out"])
     is_clear = is_whole or table.shapes[at] != "number"
     return "" if is_clear else say("what is in the column {0}?", repr(table.keys[at]))
+
+
+def _confirm_balances(table: Mapped) -> None:
+    """A column that 0.3.0 read as text stays text until somebody confirms it as the balance.
+
+    Books that were kept without it have no opening balance, and name their lines by that text.
+    """
+    choices, places = table.choices, table.places
+    for key in [folded(table.keys[at]) for at in places["balance"]]:
+        if STATEMENT.finds("checked", key):
+            continue
+        if choices.is_shown or key in choices.chosen or choices.known(key):
+            choices.learn(key, "balance")
+        else:
+            places["text"], places["balance"] = sorted(places["text"] + places["balance"]), []
 
 
 def _is_balance(table: Mapped, row: Row) -> bool:
@@ -222,7 +238,7 @@ def _ask_sign(
     answer = choices.ask(
         key, question, ("in", "out"), known or proposed, usual=usual, holds_for="file"
     )
-    if choices.source:  # it belongs to one account, so a county does not publish it
+    if not choices.is_sample:
         choices.learn(key, answer, source)
     return answer
 

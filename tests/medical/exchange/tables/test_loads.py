@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import ConfigError, Denied
 from p2pmed.functions.finding import day_text
-from p2pmed.functions.importing.loads import LAYOUTS, LOADS, PUBLISHED
+from p2pmed.functions.importing.loads import LAYOUTS, LOADS, PUBLISHED, UNDO
 from p2pmed.medical.care.monitoring import service as monitoring
 from p2pmed.medical.insurance.payments.auditing import journal_findings
 from p2pmed.medical.insurance.payments.journal import balances_of
@@ -77,18 +77,20 @@ async def test_a_reworded_or_corrected_statement_doubles_nothing(opened):
 
 
 async def test_a_county_publishes_a_layout(opened, meet):
-    """It keeps no books, and tells no word of its sample."""
+    """It keeps no books, and tells no word of its sample. The order of dates is each account's."""
     county, fund = await opened("County", "county", "shan"), await opened("Fund", "insurer", "shan")
     await county.tables.publish("statement", MARCH, "Benki", choose=RIGHT)
     await meet(county, fund)
-    shown = await fund.tables.preview("statement", APRIL, given=KES)
+    assert asked(await fund.tables.preview("statement", APRIL, given=KES)) == ["Tarehe/order"]
+    own = {"given": KES, "choose": RIGHT[-1:]}
+    shown = await fund.tables.preview("statement", APRIL, **own)
     assert (shown.ready, shown.layout, shown.summary.last) == (True, "Benki", "2020-04-02")
-    await fund.tables.undo((await fund.tables.load("statement", APRIL, given=KES)).load)
+    await fund.tables.undo((await fund.tables.load("statement", APRIL, **own)).load)
     corrected = ("Aina:Toa=in", "Salio=skip", "Tarehe/order=month-first")
     await county.tables.publish("statement", MARCH, "Benki", choose=corrected)
     await meet(county, fund)
     summary = (await fund.tables.preview("statement", APRIL)).summary
-    assert (summary.sums["in"], summary.last) == (35_000, "2020-05-03")
+    assert (summary.sums["in"], summary.last) == (35_000, "2020-04-02")
     assert b"weka" not in b"".join(raw for _, raw in fund.state().scan(PUBLISHED.prefix)).lower()
 
 
@@ -193,3 +195,72 @@ async def test_what_two_files_have_goes_with_the_last_of_them(opened_at):
         loads = [await node.tables.load(kind, e, patient=ana) for e in (text, text.upper())]
         told = [(await node.tables.undo(each.load)).told for each in loads]
         assert told == [("taken back: 0",), ("taken back: 1",)]
+
+
+async def test_a_direct_call_adds_other_lines_of_the_same_days(opened):
+    """As in 0.3.0. Only what looks like a correction is a question."""
+    node, head = await opened("Fund", "insurer", "shan"), "Date,Text,Amount\n"
+    first = "2020-03-01,Ana,5\n2020-03-02,Bo,5\n2020-03-03,Cy,5\n"
+    await node.payments.reconcile(head + first, currency="KES")
+    for lines in (first.upper(), *(first.replace(f"{e},5", f"{e},6") for e in ("Ana", "Bo", "Cy"))):
+        with pytest.raises(ConfigError, match="that this file lacks"):
+            await node.payments.reconcile(head + lines)
+    for lines in (
+        "2020-03-03,Di,5\n",  # the rest of a day
+        "2020-03-03,Di,5\n2020-03-04,Ed,5\n",  # it begins within a day
+        "2020-03-01,Rent,-2\n2020-03-04,Tea,-1\n",  # money out is exported apart
+    ):
+        await node.payments.reconcile(head + lines)
+    assert (await balances(node))["bank"] == 2_200
+
+
+async def test_a_further_name_of_balances_counts_once_it_is_confirmed(opened):
+    """0.3.0 took such a column as text, and its books have no opening balance."""
+    node = await opened("Fund", "insurer", "shan")
+    for at, name in enumerate(("可用余额", "RunningBalance", "Balance KES"), 1):
+        text = f"Date,Amount,{name}\n2020-0{at}-01,5,90\n2020-0{at}-02,-2,70\n"
+        done = await node.payments.reconcile(text, currency="KES")
+        assert (done.checked, [each.text for each in done.open]) == (False, ["90", "70"])
+    text = "Date,Amount,账户余额\n2020-04-01,5,14\n2020-04-02,-2,12\n"
+    assert (await node.tables.load("statement", text)).answer["checked"]
+    done = await node.payments.reconcile(text + "2020-04-03,-2,10\n")
+    assert (done.checked, done.new) == (True, 1)
+
+
+async def test_a_token_needs_the_operation_of_the_kind_too(opened_at):
+    """To preview, load, list and take back."""
+    node, text = await opened_at("Mu"), "name,born\nAna,1970\n"
+    tables, tokens = node.tables, node.tokens
+    with tokens.using(tokens.create("desk", may=("tables.*", "roster.add")).token):
+        done = await tables.load("register", text)
+        assert tables.loads().loads
+    with tokens.using(tokens.create("fridge", may=("tables.*", "cold.load")).token):
+        for call, *given in (
+            (tables.load, "register", text),
+            (tables.preview, "roster.add", text),
+            (tables.undo, done.load),
+        ):
+            with pytest.raises(Denied, match=r"roster\.add"):
+                await call(*given)
+        assert not tables.loads().loads
+
+
+async def test_no_word_of_a_file_is_in_a_layout_or_a_clear_row(opened, opened_at):
+    """Not as a title, a column, a word or a typed answer, nor where a patient is taken as head."""
+    county, node = await opened("County", "county", "shan"), await opened_at("Mu")
+    await node.roster.add("name,born\nAna,1970\n")
+    [ana], day = node.patients.known(), day_text(node.desk.days.this_day() - 1)
+    for kind, text, *choose in (
+        ("register", "Zqx\nname,born,sex\nBo Zqx,1950,Zqx\n", "sex:Zqx=male"),
+        ("register", "Zqx,1960\nCy Oo,1990\n", "1=name", "2=birth_date"),
+        ("register", "Zqx,1961\nDi Win,1980\n", "1=name", "2=birth_date"),
+        ("meter", f"date,pulse,note\n{day},70,Zqx\n{day},Zqx,\n", "pulse@Zqx=80"),
+    ):
+        await node.tables.load(kind, text, patient=ana, choose=tuple(choose))
+        await county.tables.publish(kind, text, "Ours", choose=tuple(choose))
+    published = [row for _, row in PUBLISHED.scan(county.state())]
+    kept = [published, *([*each.rows(node.desk.disk)] for each in (LAYOUTS, LOADS, UNDO))]
+    assert [len(each) for each in kept] == [4, 4, 5, 5]
+    assert "zqx" not in repr([[e.answers for e in published], kept[1:]]).lower()
+    keys = [key for row in published for key, _ in row.answers]
+    assert len(set(keys)) == len(keys), "a name alone gives its hash"
