@@ -288,6 +288,9 @@ class Claiming:
         is_woman = {"female": True, "male": False}.get(plain(person.get("gender")))
         has_kinds = any(rate.visit for each in named for rate in each.rates)
         visit_kind: Any = kind or ("emergency" if seen.emergency else "ordinary")
+        waiting = [kind for _, each in seen.parts for kind, _ in waiting_in(catalogue, each)]
+        excluded = is_excluded(terms, seen, catalogue)
+        is_open = bool(terms.terms.excluded) and "diagnosis" in waiting and not excluded
         bill = Bill(
             member=keys.name,
             visit=keys.visit(self._first(seen) if visit else b""),
@@ -299,11 +302,11 @@ class Claiming:
             visit_kind=visit_kind if has_kinds or kind == "referral" else "ordinary",
             child=is_child(age, terms.terms) if any(map(asks_age, named)) else None,
             woman=is_woman if any(map(asks_sex, named)) else None,
-            excluded=is_excluded(terms, seen, catalogue),
+            # Programs from before the catalogue cannot read ``None``.
+            excluded=None if is_open and self._desk.knows("catalogue.define", 1) else excluded,
         )
         case = family.case(terms, place, bill, keys.tag_key)
         verdict, is_sure = promise(case, family.known())
-        waiting = [kind for _, each in seen.parts for kind, _ in waiting_in(catalogue, each)]
         quote = Quote(
             product=terms.id,
             day=day_text(seen.first_day),
@@ -311,7 +314,7 @@ class Claiming:
             lines=told_lines(case, verdict.lines),
             insurer_pays=verdict.use.total,
             patient_pays=sum(each.patient for each in verdict.lines),
-            certain=is_sure and not (terms.terms.excluded and "diagnosis" in waiting),
+            certain=is_sure and not is_open,
             unclaimed=tuple(unclaimed),
             uncoded=len(waiting),
         )

@@ -368,6 +368,7 @@ class Family:
             decision, use = decide(case, waiting.promised, [*settled, *before], 0)
             is_sure = is_ready(case, use, [*settled, *before], self.is_final)
         is_sure = is_sure or 0 < decision.owed == use.promised
+        is_sure &= case.bill.excluded is not None
         return decision, Status.CERTAIN if is_sure else Status.UNCERTAIN
 
     def _overrules(self, claim: bytes, at: int) -> bool:

@@ -51,7 +51,8 @@ class Status(StrEnum):
     """Where a claim stands."""
 
     UNCERTAIN = "uncertain"
-    """Not settled, and a place that is cut off may have used the same limit."""
+    """Not settled, and a place that is cut off may have used the same limit; or else an exclusion
+    depends on a diagnosis that was not coded."""
     CERTAIN = "certain"
     """Not settled, and the provider can count on the amount."""
     SETTLED = "settled"

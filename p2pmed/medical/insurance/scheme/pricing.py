@@ -67,8 +67,9 @@ class Bill(Wire):
     child: bool | None = None
     """``None`` if it is not known, or no line depends on it."""
     woman: bool | None = None
-    excluded: bool = False
-    """Whether one of the visit's diagnoses is excluded; which one is not told."""
+    excluded: bool | None = False
+    """Whether one of the visit's diagnoses is excluded; which one is not told. ``None`` if that
+    depends on one that waits to be coded."""
 
 
 class Cut(Wire):

@@ -558,7 +558,12 @@ class Scheme:
                 if family is None:
                     continue
                 waiting = _up_to(waiting, named)
-                done = list(steps(waiting, family.settled(), today, family.is_final))
+                due = (
+                    each
+                    for each in waiting
+                    if each.case.bill.excluded is not None or each.order or each.claim in named
+                )
+                done = list(steps(due, family.settled(), today, family.is_final))
                 currencies = {each.claim: each.case.product.currency for each in waiting}
                 for each in done:
                     decided.append(each.claim)

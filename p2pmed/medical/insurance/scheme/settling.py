@@ -104,6 +104,7 @@ def promise(case: Case, known: Sequence[Use]) -> tuple[Verdict, bool]:
     """What a provider tells the patient after all claims that it knows, and whether it is sure."""
     verdict = judge(case, known)
     is_sure = is_within_part(case, verdict.use, [e for e in known if e.place == case.place])
+    is_sure &= case.bill.excluded is not None
     use = replace(verdict.use, promised=verdict.use.total if is_sure else 0)
     return Verdict(lines=verdict.lines, use=use), is_sure
 

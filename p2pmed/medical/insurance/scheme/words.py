@@ -129,7 +129,12 @@ def decided(answer: Answer) -> list[str]:
     owed = ", ".join(money(amount, currency) for currency, amount in answer["owed"].items())
     lines = [say("Claims decided: {0}. Owed for them: {1}.", len(answer["claims"]), owed or "0")]
     if answer["waiting"]:
-        lines.append(say("Not certain yet: {0}. They wait for other places.", answer["waiting"]))
+        lines.append(
+            say(
+                "Not certain yet: {0}. They wait for other places, or for a diagnosis to be coded.",
+                answer["waiting"],
+            )
+        )
     if answer["closed"]:
         lines.append(say("Claims that cannot be read here: {0}.", answer["closed"]))
     return lines
@@ -156,6 +161,10 @@ def remarks(claim: Answer) -> list[str]:
     currency, lines = claim["currency"], []
     if claim["waits_for"]:
         lines.append(say("Not certain yet: it waits for {0}.", ", ".join(claim["waits_for"])))
+    elif claim["status"] == "uncertain":
+        lines.append(
+            say("An uncoded diagnosis may be excluded. The clinic codes it and claims again.")
+        )
     if claim["reserve"] and claim["status"] != "reversed":
         amount = money(claim["reserve"], currency)
         lines.append(say("The reserve pays {0}, as the clinic promised.", amount))
