@@ -9,9 +9,9 @@ from functools import cache
 from typing import Any, Final
 
 from p2pmed.medical.catalogue.lookup import Catalogue, standard_codes, starter, words_of
-from p2pmed.medical.catalogue.rows import ICD_CODE, PROBLEMS, Row, system_of
+from p2pmed.medical.catalogue.rows import ICD_CODE, OWN, PROBLEMS, Row, system_of
 from p2pmed.medical.catalogue.spelling import spelled
-from p2pmed.medical.fhir.display.codes import codings_of
+from p2pmed.medical.fhir.display.codes import codes_in, codings_of
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.reading import own_codes
 from p2pmed.medical.record.typed_fields import ICD_10, TERMINOLOGY
@@ -128,6 +128,9 @@ def diagnosis_in(catalogue: Catalogue, members: Mapping[str, Any]) -> Diagnosis:
     """What a stored Condition means; for any other concept, pass ``{"code": concept}``."""
     concept = members.get("code")
     row, codes = catalogue.row_in(concept, PROBLEMS), tuple(standard_codes(concept))
+    ids = (each.get("code") for each in codings_of(concept) if each.get("system") == OWN)
+    if row and row.code and row.code not in codes and row.id in ids:
+        codes = (row.code,)  # the row was chosen, and its code has been corrected since
     found = Diagnosis(words=words_of(concept), row=row, codes=codes)
     if (named := _named(catalogue, found.words)).row and named.row is row:
         found = replace(found, certainty=named.certainty)
@@ -152,6 +155,11 @@ def reasons_in(catalogue: Catalogue, members: Mapping[str, Any]) -> list[Diagnos
         concepts = [members.get("valueCodeableConcept") or {"text": members.get("valueString")}]
     found = (diagnosis_in(catalogue, {"code": each}) for each in concepts)
     return [each for each in found if each.waits or each.certainty is not Certainty.RULED_OUT]
+
+
+def is_cause_of_death(members: Mapping[str, Any]) -> bool:
+    """Whether a Condition was recorded as what the patient died of."""
+    return any(CAUSE_OF_DEATH in codes_in(each) for each in objects(members.get("category")))
 
 
 def _codes(row: Row | None) -> tuple[str, ...]:

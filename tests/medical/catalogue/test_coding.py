@@ -186,3 +186,76 @@ def test_no_row_takes_a_test_from_the_medicine_checks(line):
     """By another unit, or by a second row with its code."""
     with pytest.raises(ConfigError, match="cannot be"):
         read_rows(starter(), f"id,kind,code,en,units,source\n{line}\n")
+
+
+async def test_coming_to_give_birth_is_no_birth(opened_at):
+    """She may be sent on, or home, and is then still pregnant."""
+    node = await opened_at("Mu")
+    mei, month = await person(node), str(today(node))[:7]
+    for said, state, births in (
+        ({"diagnoses": ("Pregnancy",)}, "known", 0),
+        ({"reasons": ("Delivery",)}, "known", 0),
+        ({"reasons": ("Delivery",), "diagnoses": ("Delivery",)}, "none", 1),
+    ):
+        await node.visits.record(mei, **said)
+        assert (await node.charts.read(mei)).pregnancy.state == state
+        rows = (await node.reports.show(month)).rows
+        assert [each.total for each in rows if each.row == "delivered"] == [births]
+
+
+async def test_a_second_cause_of_death_replaces_the_first(opened_at):
+    """The case stays. To rule out one illness says nothing against another."""
+    node = await opened_at("Mu")
+    mei = await person(node)
+    await node.visits.record(mei, diagnoses=("Measles, confirmed",))
+    await node.patients.correct(mei, Correction(died=str(today(node))))
+    for cause, deaths in (("Measles", 1), ("Gout, ruled out", 1), ("Stroke", 0), ("Measles", 1)):
+        await node.episodes.death(mei, cause)
+        assert await signals(node) == {("measles", deaths)}
+
+
+async def test_a_notifiable_row_gives_its_own_signal(opened_at):
+    """Under a wider threshold, after its code is corrected, and by a test for its category."""
+    node, head = await opened_at("Mu"), "id,kind,code,en,notify,results,about,source\n"
+    await node.codes.publish(f"{head}orf,illness,J18.8,Orf,yes,,,us")
+    await node.visits.record(await person(node), diagnoses=("Orf",))
+    assert await signals(node) == {("orf", 0)}
+    await node.codes.publish(f"{head}orf,illness,B08.0,Orf,yes,,,us")
+    assert await signals(node) == {("orf", 0)}
+    assert not (await node.outbreaks.cases("pneumonia")).lines
+    await node.codes.publish(f"{head}pox,test,,Pox PCR,,negative positive,B08,us")
+    await node.visits.record(await person(node), tests=("Pox PCR: positive",))
+    assert await signals(node) == {("orf", 0), ("pox", 0)}
+
+
+@pytest.mark.parametrize("line", ["R50.9,Mystery fever,yes", "B05.9,Harmless rash,"])
+def test_rows_of_one_code_are_notified_alike(line):
+    """Signals go by the code, so the other row's cases would raise them."""
+    with pytest.raises(ConfigError, match="code cannot be"):
+        read_rows(starter(), f"id,kind,code,en,notify,source\nx,illness,{line},us\n")
+
+
+async def test_a_claim_waits_while_an_exclusion_cannot_be_judged(opened_at, meet):
+    """Until the clinic codes it and claims again, or the insurer settles it by its name."""
+    node, insurer = await opened_at("Mu"), await opened_at("Fund", "insurer", "shan/fund")
+    await insurer.scheme.publish(PRODUCT)
+    await meet(node, insurer)
+    await node.scheme.sign("family")
+    claims = []
+    for number, words in enumerate(("Gout", "odd knee", "sugar trouble")):
+        mei = await person(node)
+        await node.scheme.enrol("family", members=(mei,))
+        await node.scheme.pay(mei, "90.00", f"R-10020{number}")
+        await node.visits.record(mei, diagnoses=(words,))
+        claims.append((await node.scheme.claim(mei)).receipt.id)
+    await meet(node, insurer)
+    assert [insurer.scheme.show(e).status for e in claims] == ["certain", "uncertain", "uncertain"]
+    done = await insurer.scheme.settle()
+    assert (done.claims, done.waiting) == ((claims[0],), 2)
+    assert (await insurer.scheme.settle(claims=(claims[1],))).owed == {"CNY": 1000}
+    await node.reports.code("sugar trouble", ("T2DM",))
+    await node.scheme.withdraw(claims[2])
+    assert (await node.scheme.claim(mei)).quote.certain
+    await meet(node, insurer)
+    done = await insurer.scheme.settle()
+    assert (done.owed, done.waiting) == ({"CNY": 0}, 0)

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import Conflict, Invalid, NotFound, P2pmedError
 from p2pmed.functions.asked import Day, Patient, When
-from p2pmed.functions.finding import day_text
+from p2pmed.functions.finding import day_text, own_place
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import CARE
 from p2pmed.medical.care.certificates import check_birth, newborn_grams
@@ -25,7 +25,8 @@ from p2pmed.medical.care.prescriptions.fhir import REQUEST, SYSTEM
 from p2pmed.medical.care.visits.danger import find_danger
 from p2pmed.medical.care.visits.numbers import read_numbers
 from p2pmed.medical.care.visits.resources import About, numbers
-from p2pmed.medical.catalogue import diagnosis_in, typed_diagnosis
+from p2pmed.medical.catalogue import Certainty, diagnosis_in, typed_diagnosis
+from p2pmed.medical.catalogue.diagnoses import is_cause_of_death
 from p2pmed.medical.clinic_time import local_time, today
 from p2pmed.medical.fhir.display.parts import objects
 from p2pmed.medical.fhir.display.stored import describe_person
@@ -191,7 +192,8 @@ class Episodes:
     ) -> Receipt:
         """Record what a patient died of. Outbreaks count a death only by this."""
         charts, written = self._node.charts, Together(self._node, patient)
-        chart = await charts.read(patient)
+        desk, opened = self._node.desk, await charts.open(patient)
+        chart = await charts.build(opened)
         if not chart.died or not cause.strip():
             raise Invalid(
                 say("record the death first, and then name its cause"),
@@ -205,6 +207,13 @@ class Episodes:
         meant = next(known, typed_diagnosis(chart.catalogue, cause))
         day = day_text(await charts.lived_day(patient, None, or_last=True))
         written.add(fhir.cause_of_death(patient, day, meant, chart.catalogue))
+        for record, members in opened.records:
+            entry = desk.find(record) if is_cause_of_death(members) else None
+            if entry is None or desk.describe(entry.author).place != own_place(desk):
+                continue
+            is_same = diagnosis_in(chart.catalogue, members).codes == meant.codes
+            if is_same or meant.certainty is not Certainty.RULED_OUT:
+                written.withdraw(record, entry.envelope.subject, reason="corrected")
         return (await written.write())[0]
 
     def _moment(self, at_ms: int | None) -> str:

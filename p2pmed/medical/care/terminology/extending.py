@@ -133,9 +133,13 @@ def read_rows(held: Catalogue, text: str) -> tuple[list[Row], LeftOut]:
     if not rows:
         raise Invalid(say("the table has no rows"))
     whole = held.extended(row for _, row in rows.values())
+    notified = {(each.code, each.notify) for each in whole.of(*PROBLEMS) if each.code}
     for where, row in rows.values():
         for fault in _faults(held, whole, row):
             raise _wrong(where, *fault)
+        now = whole.rows[row.id]
+        if (row.code or row.notify) and (now.code, not now.notify) in notified:
+            raise _wrong(where, "code", now.code)  # signals go by the code, and would take both
         for name in (each for each in row.every_name if _is_taken(whole, row, each)):
             raise Invalid(say("{0}: {1} is a name of another row", where, repr(name)))
     return [row for _, row in rows.values()], table.left_out
@@ -163,6 +167,7 @@ def _faults(held: Catalogue, whole: Catalogue, row: Row) -> Iterator[tuple[str, 
     if not row.source:
         yield "source", ""
     yield from (("also", each) for each in row.also if not system_of(each))
+    yield from (("about", each) for each in row.about if each.startswith("-"))
     yield from (("results", e) for e in row.results if whole.rows.get(e, row).kind != "result")
     yield from (("units", each) for each in row.units[:1] if "=" in each)
 

@@ -22,7 +22,7 @@ from p2pmed.medical.catalogue import (
     result_in,
     starter,
 )
-from p2pmed.medical.catalogue.diagnoses import CAUSE_OF_DEATH, REASON
+from p2pmed.medical.catalogue.diagnoses import REASON, is_cause_of_death
 from p2pmed.medical.catalogue.rows import OWN
 from p2pmed.medical.catalogue.waiting import waiting_in
 from p2pmed.medical.fhir.display.codes import codes_in, concept_text
@@ -184,9 +184,7 @@ def _said(
             "row": meant.row.id if meant.row else "",
             "text": concept_text(members.get("code")),
             "mark": meant.certainty.value,
-            "is_fatal": any(
-                CAUSE_OF_DEATH in codes_in(e) for e in objects(members.get("category"))
-            ),
+            "is_fatal": is_cause_of_death(members),
             "dates": msgspec.json.encode(dates, enc_hook=str),
         }
     elif record.type == "Observation" and not is_from_home(members):

@@ -61,6 +61,7 @@ TOLD_IN: Final = frozenset(
 """Types of resources that can say something."""
 ANTENATAL_FORM: Final = "urn:p2pmed:form:antenatal"
 BIRTH_NOTICE: Final = "Notification of a birth"
+_CHILDBIRTH: Final = "Z37.9"
 _BORN: Final = re.compile(r"Born on (\d{4}-\d\d-\d\d)")
 
 LAST_PERIOD: Final = "8665-2"
@@ -103,7 +104,7 @@ def clues_in(
         return
     says, how, begun, day = None, "", 0, ""
     if kind == "Observation" and REASON in own_codes(members):
-        says, how = _said(catalogue, _value(members))
+        says, how = _said(catalogue, _value(members), came_for=True)
     elif kind == "Observation":
         says, begun = _observed(catalogue, members)
     elif kind == "Condition":
@@ -117,7 +118,8 @@ def clues_in(
             yield Clue(told, says, 0, 0, record, how)
     elif kind == "Encounter":
         concepts = (*objects(members.get("reasonCode")), *objects(members.get("type")))
-        says, how = _said(catalogue, *({"code": each} for each in concepts))
+        is_visit = any(each.get("code") == "AMB" for each in objects([members.get("class")]))
+        says, how = _said(catalogue, *({"code": each} for each in concepts), came_for=is_visit)
     elif kind == "Procedure":
         says, how = _said(catalogue, members)
     elif plain(members.get("questionnaire")).partition("|")[0] == ANTENATAL_FORM:
@@ -180,8 +182,13 @@ def _value(members: Mapping[str, Any]) -> dict[str, Any]:
     return {"code": members.get("valueCodeableConcept") or {"text": members.get("valueString")}}
 
 
-def _said(catalogue: Catalogue, *diagnoses: Mapping[str, Any]) -> tuple[Says | None, str]:
-    """With the outcome. Of several, the last in its course: a birth's reason is the pregnancy."""
+def _said(
+    catalogue: Catalogue, *diagnoses: Mapping[str, Any], came_for: bool = False
+) -> tuple[Says | None, str]:
+    """With the outcome. Of several, the last in its course: a birth's reason is the pregnancy.
+
+    A woman who ``came_for`` a childbirth may have left without one.
+    """
     found: list[tuple[Says, str]] = []
     for members in diagnoses:
         meant = diagnosis_in(catalogue, members)
@@ -191,7 +198,7 @@ def _said(catalogue: Catalogue, *diagnoses: Mapping[str, Any]) -> tuple[Says | N
             code, system = plain(coding.get("code")).upper(), plain(coding.get("system")).lower()
             for rows in (each for each in _tables(system) if _any_of(each).match(code)):
                 how = next((name for name, form in OUTCOMES.items() if form.match(code)), "")
-                if meant.certainty is Certainty.SUSPECTED:
+                if meant.certainty is Certainty.SUSPECTED or (came_for and code == _CHILDBIRTH):
                     found.append((Says.MAYBE, ""))  # a suspected miscarriage ends nothing
                 else:
                     found += [(says, how) for form, says in rows if re.match(form, code)]

@@ -14,7 +14,7 @@ from p2pmed.errors import ConfigError, Invalid
 from p2pmed.functions.sheet_tables import Sheet
 from p2pmed.functions.table_files import LeftOut
 from p2pmed.functions.typed_numbers import whole_number
-from p2pmed.medical.catalogue import Catalogue, Row
+from p2pmed.medical.catalogue import Catalogue, Row, starter
 from p2pmed.medical.oversight.reports.definitions import has_illness, months_of, must_be_understood
 from p2pmed.medical.oversight.reports.rules import Line, ReportDefine
 from p2pmed.medical.public_health.outbreaks.rules import THRESHOLDS_MAX, OutbreakDefine, Threshold
@@ -45,26 +45,31 @@ def shipped() -> OutbreakDefine:
 @lru_cache(maxsize=4)
 def with_notified(table: tuple[Threshold, ...], catalogue: Catalogue) -> tuple[Threshold, ...]:
     """A table, and a row for each notifiable illness, and each test for one, that it lacks."""
-    rows = list(table)
-    for illness in (each for each in catalogue.rows.values() if each.notify):
-        code, row = illness.code.replace(".", ""), one_case_of(illness)
-        counted = (each for each in rows if each.count == "cases")
-        if (
-            row
-            and row.illness not in illnesses_of(rows)
-            and not any(has_illness(each.codes, [code]) for each in counted)
-        ):
+    rows, notified = list(table), [each for each in catalogue.rows.values() if each.notify]
+    for illness in notified:
+        row, is_watched = one_case_of(illness), any(_watches(each, illness) for each in rows)
+        if row and row.illness not in illnesses_of(rows) and not is_watched:
             rows.append(row)
     for test in (each for each in catalogue.of("test") if each.about):
-        proven, names = (
-            catalogue.by_code(test.about[0].partition("-")[0]),
-            f"{test.id} {test.name()}".lower(),
-        )
+        wider = (catalogue.by_code(each.partition("-")[0]) for each in test.about)
+        within = (e for e in notified if has_illness(test.about, [e.code.replace(".", "")]))
+        proven = next((each for each in (*wider, *within) if each and each.notify), None)
+        names = f"{test.id} {test.name()}".lower()
         is_counted = any(word in names for e in rows if e.count == "tests" for word in e.codes)
-        if proven and proven.notify and not is_counted and (row := one_case_of(proven)):
+        if proven and not is_counted and (row := one_case_of(proven)):
             own = {"illness": test.id.replace(".", "_")[:24], "label": test.name()[:80]}
             rows.append(msgspec.structs.replace(row, **own, count="tests", codes=(test.id,)))
     return tuple(rows)
+
+
+def _watches(row: Threshold, illness: Row) -> bool:
+    """Whether a threshold stands for an illness. Of what a place made notifiable, it wants to hear
+    of every case.
+    """
+    usual = starter().by_code(illness.code)
+    takes_one = (row.rule, row.number) == ("cases", 1) and not (row.age or row.words)
+    has_it = row.count == "cases" and has_illness(row.codes, [illness.code.replace(".", "")])
+    return has_it and (takes_one or bool(usual and usual.notify))
 
 
 def one_case_of(illness: Row) -> Threshold | None:
