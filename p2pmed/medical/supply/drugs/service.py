@@ -471,7 +471,10 @@ class Drugs:
         code = read_code(self._desk, scan, needed=("serial",))
         asked = _Asked(drug, because, second, happened, encounter=encounter)
         handing, _, _, warning = await self._prepared(records, patient, code, asked)
-        self._is_expired(code.gtin, code.serial)
+        is_barred = self._is_expired(code.gtin, code.serial) and not happened
+        # After days switched off, the ledger keeps its old time until somebody confirms the date.
+        if is_barred and self._desk.held_back.verdict(handing.body, handing.subject).applied:
+            raise Conflict("the last day of this pack is over", hint="take another one")
         if not dispensed.hold_back(self._node, records, handing):
             receipt = await self._desk.submit(handing.body, patient=handing.subject)
             if not receipt.verdict.applied:
