@@ -24,6 +24,9 @@ NOT_DONE: Final = "not-done"
 """A result that every one of them may have."""
 NAME_CHARS_MAX: Final = 80
 """Of a name that no colon parts from its result."""
+AS_TYPED: Final = "http://hl7.org/fhir/StructureDefinition/originalText"
+UNIT_MATTERS: Final = frozenset({"creatinine"})
+"""The medicine checks compare these, and one number is plausible in several of their units."""
 _COLON: Final = re.compile(r"(?<!\d)[:：]|[:：](?!\d)|(?<![<>])=")
 """1:160 and 12:30 are one thing."""
 _CHOICE: Final = re.compile(r"(.*?) ?\(#([a-z0-9._-]+)\)")
@@ -47,6 +50,8 @@ class Result(Discreet, kw_only=True):
     """In the row's first unit."""
     comparator: str = ""
     """``<``, ``<=``, ``>=`` or ``>`` if the value is only a bound."""
+    is_bare: bool = False
+    """The number came without a unit, and the row's was assumed."""
 
     @property
     def waits(self) -> bool:
@@ -60,6 +65,14 @@ class Result(Discreet, kw_only=True):
     def was_done(self) -> bool:
         """False if its result says that it was not."""
         return self.answer is None or self.answer.id != NOT_DONE
+
+    def in_other_units(self) -> dict[str, Decimal]:
+        """The plausible values of a bare number, by the other unit that may have been meant."""
+        if not self.is_bare or self.row is None or self.value is None:
+            return {}
+        units = (each.partition("=") for each in self.row.units)
+        values = {name: self.value * Decimal(by) for name, _, by in units if by}
+        return {name: each for name, each in values.items() if _is_plausible(self.row, each)}
 
     def counts_as(self, language: str = "en") -> str:
         """Such as ``Haemoglobin: 9.5 g/dL``; empty while it waits."""
@@ -78,7 +91,9 @@ class Result(Discreet, kw_only=True):
         if self.row is None or self.value is None:
             return found | ({"valueString": self.said} if self.said else {})
         unit = {"unit": unit_of(self.row), "system": UCUM, "code": self.row.units[0]}
-        bound = {"comparator": self.comparator} if self.comparator else {}
+        bound: dict[str, Any] = {"comparator": self.comparator} if self.comparator else {}
+        if self.is_bare and self.row.id in UNIT_MATTERS:
+            bound["extension"] = [{"url": AS_TYPED, "valueString": self.said}]
         if f"{self.value:f}" not in self.said.replace(",", "."):  # converted from another unit
             found["note"] = [{"text": self.said}]
         return found | {"valueQuantity": {"value": self.value, **bound, **unit}}
@@ -126,7 +141,10 @@ def result_in(catalogue: Catalogue, members: Mapping[str, Any]) -> Result:
         number = f"{plain(quantity.get('comparator'))}{quantity.get('value')}"
         number += "000" if "." in number else ""  # a stored 1.200 has no thousands
         unit = plain(quantity.get("code") or quantity.get("unit"))
-        return replace(_result(catalogue, replace(found, said=f"{number} {unit}")), said=said)
+        found = _result(catalogue, replace(found, said=f"{number} {unit}"))
+        typed = (e for e in objects(quantity.get("extension")) if e.get("url") == AS_TYPED)
+        was_bare = any(plain(each.get("valueString"))[-1:].isdecimal() for each in typed)
+        return replace(found, said=said, is_bare=found.is_bare or was_bare)
     answer = catalogue.row_in(members.get("valueCodeableConcept"), ("result",))
     return _result(catalogue, replace(found, answer=answer))
 
@@ -152,14 +170,19 @@ def _result(catalogue: Catalogue, test: Result) -> Result:
         return test
     value, unit = Decimal(number[2].replace(",", ".")), _unit(number[3] or "")
     factors = {_unit(name): by or "1" for name, _, by in (e.partition("=") for e in row.units)}
-    least, _, most = row.range.partition("-")
-    if unit in factors or not (unit or (most and not Decimal(least) <= value <= Decimal(most))):
+    if unit in factors or (not unit and _is_plausible(row, value)):
         return replace(
             test,
             value=Decimal(f"{(value * Decimal(factors.get(unit, 1))).normalize():f}"),
             comparator=number[1] or "",
+            is_bare=not unit,
         )
     return test
+
+
+def _is_plausible(row: Row, value: Decimal) -> bool:
+    least, _, most = row.range.partition("-")
+    return not most or Decimal(least) <= value <= Decimal(most)
 
 
 def _unit(text: str) -> str:

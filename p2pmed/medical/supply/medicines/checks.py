@@ -20,7 +20,14 @@ from p2pmed.medical.supply.medicines.alike import (
     share_only_a_syllable,
 )
 from p2pmed.medical.supply.medicines.answers import CheckResult
-from p2pmed.medical.supply.medicines.known import CHILD_MONTHS, Allergy, Known, Taken
+from p2pmed.medical.supply.medicines.known import (
+    CHILD_MONTHS,
+    UNNAMED,
+    Allergy,
+    Known,
+    Measured,
+    Taken,
+)
 from p2pmed.medical.supply.medicines.names import allergens_in, found_in, is_resolved
 from p2pmed.medical.supply.medicines.quantities import spelled
 from p2pmed.medical.supply.medicines.tables import Dose, Level, Substance
@@ -265,7 +272,9 @@ def _live(order: Order, known: Known) -> _Look:
 
 
 def _illnesses(codes: set[str], rules: Sequence[starter.Contraindication], known: Known) -> _Look:
-    """An uncoded diagnosis asks if the medicine has contraindications, or is named in it."""
+    """An uncoded diagnosis clears nothing. It holds a medicine back if it names the medicine,
+    resembles a contraindication, or has a foreign code that may be one.
+    """
     found, uncoded = [], [each.words for each in known.illnesses if each.waits or not each.codes]
     for rule in rules:
         begins = tuple(code.replace(".", "") for code in rule.codes)
@@ -275,7 +284,10 @@ def _illnesses(codes: set[str], rules: Sequence[starter.Contraindication], known
             if any(c.replace(".", "").startswith(begins) for c in e.codes)
         )
         found += [_speaks_against(each.words, rule) for each in has]
-    asked = [e for e in uncoded if rules or _names(e, codes)]
+    barred = tuple(code for rule in rules for code in rule.codes)
+    asked = [e for e in uncoded if _names(e, codes)]
+    asked += [words for code, words in known.resembled if code.startswith(barred)]
+    asked += [e.words for e in known.illnesses if rules and e.waits and e.codes]
     listed = ", ".join(sorted({code for rule in rules for code in rule.codes}))
     return _Look(
         [*found, *_uncoded(asked)],
@@ -286,21 +298,31 @@ def _illnesses(codes: set[str], rules: Sequence[starter.Contraindication], known
 
 
 def _tests(codes: set[str], rules: Sequence[starter.Contraindication], known: Known) -> _Look:
-    found, facts, lacking = list[Finding](), [], []
+    found, facts, lacking, gaps = list[Finding](), [], [], list[str]()
     for rule in rules:
         row, result = starter_catalogue().rows[rule.test], known.results.get(rule.test)
         name, unit = row.name(), unit_of(row)
         facts += [f"{name} {float(result.value):.4g} {unit} ({result.day})"] if result else []
         found += [_speaks_against(facts[-1], rule)] if result and result.value > rule.over else []
         lacking += [] if result and result.clears else [name]
+        gaps += _unread(result, known)
+        others = result.in_other_units if result else ()
+        if units := [other for other, value in others if value > rule.over]:
+            gaps.append(say("{0}: {1}", name, say("in which unit? {0}", ", ".join([unit, *units]))))
     tests = {each for rule in rules for each in ("", rule.test)}
     if asked := _uncoded(
         [words for test, words in known.uncoded if test in tests or _names(words, codes)]
     ):
         return _Look(found + asked, [UNCODED])
     if lacking:
-        return _Look(found, fact=say("no recent {0}", ", ".join(lacking)))
-    return _Look(found, (), ", ".join(facts), ", ".join(f"≤ {rule.over:g}" for rule in rules))
+        return _Look(found, gaps, say("no recent {0}", ", ".join(lacking)))
+    return _Look(found, gaps, ", ".join(facts), ", ".join(f"≤ {rule.over:g}" for rule in rules))
+
+
+def _unread(result: Measured | None, known: Known) -> list[str]:
+    """The gap, if a result that nobody can read may be of the same test."""
+    is_unnamed = any(test == UNNAMED for test, _ in known.uncoded)
+    return [UNCODED] if is_unnamed or (result and result.may_be_outdated) else []
 
 
 def _names(words: str, codes: set[str]) -> bool:
@@ -663,9 +685,8 @@ def _kidneys(own: Sequence[Substance], known: Known) -> _Look:
         is_weak = measured and measured.value < WEAK_KIDNEYS
         return _Look(gaps=["kidneys: its table says nothing. Ask"] if is_weak else [])
     found = _uncoded([words for test, words in known.uncoded if test in ("", "egfr")])
-    gaps = (
-        [UNCODED] if found else [] if measured and measured.clears else ["kidneys: no recent eGFR"]
-    )
+    gaps: list[str] = [UNCODED] if found else _unread(measured, known)
+    gaps += [] if found or (measured and measured.clears) else ["kidneys: no recent eGFR"]
     if measured is None:
         return _Look(found, gaps)
     value, day = _round(measured.value), measured.day

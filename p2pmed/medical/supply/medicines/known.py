@@ -6,6 +6,7 @@ were written. Pure.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import date, timedelta
 from fractions import Fraction
@@ -23,10 +24,13 @@ from p2pmed.medical.catalogue import (
     starter,
     typed_diagnosis,
 )
+from p2pmed.medical.catalogue.rows import PROBLEMS, Row
+from p2pmed.medical.catalogue.spelling import words_in
 from p2pmed.medical.fhir.display.codes import codes_in, codings_of, concept_text
 from p2pmed.medical.fhir.display.no_allergy import ALL, TO_MEDICINES, none_of
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.standing import is_of_another, stands_in_summary
+from p2pmed.medical.fhir.display.values import choice_text
 from p2pmed.medical.fhir.reading import own_codes, quantity_of
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart import ALLERGY, Age, Chart, Ended, Item, Source, State
@@ -48,6 +52,9 @@ CHILD_MONTHS: Final = 144
 """Under twelve years a dose needs a weight."""
 BELOW: Final = Fraction(999, 1_000)
 """What is less than a limit is not the limit."""
+UNNAMED: Final = "?"
+"""In place of a test's id: its name is no row's. It clears nothing, and holds no medicine back."""
+_OF_A_LABORATORY: Final = re.compile(r"(?i)/.?l\b|ml/min|inr|ratio|^1$")
 _Tests: TypeAlias = Sequence[tuple[bytes, Mapping[str, Any], Result]]
 
 
@@ -94,6 +101,10 @@ class Measured(Discreet, kw_only=True):
     day: str
     clears: bool = True
     """It is recent, and no mere bound such as "under 60"."""
+    may_be_outdated: bool = False
+    """A result under an unknown code, which is no older, may be of the same test."""
+    in_other_units: tuple[tuple[str, float], ...] = ()
+    """If it came without a unit: each other one that may be meant, and the value then."""
 
 
 class Known(Discreet, kw_only=True):
@@ -110,6 +121,8 @@ class Known(Discreet, kw_only=True):
     """In grams; a doubted one only of a child who has no other, and is weighed again."""
     weigh_again: bool = False
     illnesses: tuple[Diagnosis, ...] = ()
+    resembled: tuple[tuple[str, str], ...] = ()
+    """Codes that uncoded illnesses may mean, each with the words."""
     results: Mapping[str, Measured] = field(default_factory=dict)
     """The newest of each test, by the id of its row."""
     uncoded: tuple[tuple[str, str], ...] = ()
@@ -183,6 +196,7 @@ def known_of(
         weight=Measured(value=weight.grams, day=weight.day) if weight.grams and usable else None,
         weigh_again=weight.again,
         illnesses=tuple(each for _, each in said),
+        resembled=tuple(_may_mean(each for _, each in said)),
         results=results,
         uncoded=tuple(uncoded),
         quoted=tuple(quoted),
@@ -194,6 +208,11 @@ def known_of(
         closed=closed,
         missing=missing,
     )
+
+
+def _may_mean(illnesses: Iterable[Diagnosis]) -> Iterator[tuple[str, str]]:
+    for words in dict.fromkeys(each.words for each in illnesses if not each.codes):
+        yield from ((row.code, words) for row in _resembled(words, PROBLEMS))
 
 
 def _undiagnosed(
@@ -235,32 +254,58 @@ def _results(
 
     Of two on one day the worse counts: the lower eGFR, and the higher of any other.
     """
-    since, found, uncoded = str(today - timedelta(RECENT_DAYS)), [], []
-    # A later result under a code that the starter rows lack may be of any test.
-    foreign = [
-        (e, it)
-        for _, e, it in tests
-        if (it.row.id not in starter().rows if it.row else it.codes) and quantity_of(e)
+    since, found = str(today - timedelta(RECENT_DAYS)), []
+    foreign = [*_foreign(tests, today)]
+    uncoded = [
+        ("egfr", words) for day, words in foreign if day >= since and "ml/min" in words.casefold()
     ]
-    latest = max([since, *(occurred_day(e) for e, _ in foreign if is_test(e))])
-    for members, result in foreign:
-        quantity = quantity_of(members) or {}
-        unit = plain(quantity.get("code") or quantity.get("unit")).casefold()
-        if unit.startswith("ml/min") and occurred_day(members) >= since:
-            uncoded.append(("egfr", f"{result.words} {result.said}"))
+    latest = max((day for day, _ in foreign), default="")
     for record, members, result in tests:
         day, is_other = occurred_day(members), bool(result.row and result.row.id == "other-test")
         test = result.row.id if result.row and not is_other else ""
         if result.value is not None:
             value = Fraction(result.value) * {"<": BELOW, ">": 1 / BELOW}.get(result.comparator, 1)
             worse, sign = (-value, "<") if test == "egfr" else (value, ">")
-            clears = day >= latest and sign not in result.comparator
-            found.append((day, worse, record, test, Measured(value=value, day=day, clears=clears)))
+            measured = Measured(
+                value=value,
+                day=day,
+                clears=day >= since and sign not in result.comparator,
+                may_be_outdated=bool(latest) and latest >= day,
+                in_other_units=tuple((u, float(e)) for u, e in result.in_other_units().items()),
+            )
+            found.append((day, worse, record, test, measured))
         elif (result.waits or is_other) and (test or is_test(members)) and (day or since) >= since:
-            uncoded.append((test, f"{result.words} {result.said}".strip()))
+            alike = (row.id for row in _resembled(result.words, ["test"]))
+            words = f"{result.words} {result.said}".strip()
+            uncoded += [(each, words) for each in ([test] if result.row else [UNNAMED, *alike])]
     found.sort(key=lambda each: each[:3])
     quoted = [record for _, _, record, test, _ in found if test == "egfr"][-1:]
     return {test: measured for *_, test, measured in found}, uncoded, quoted
+
+
+def _foreign(tests: _Tests, today: date) -> Iterator[tuple[str, str]]:
+    """The day and the words of each number that no starter row reads, and may be of any test.
+
+    Other programs often leave the category out, so only another category excludes one.
+    """
+    for _, members, result in tests:
+        is_read = result.row and result.row.id in starter().rows
+        if is_read or (members.get("category") and not is_test(members)):
+            continue
+        for part in (members, *objects(members.get("component"))):
+            quantity = quantity_of(part) or {}
+            unit = plain(quantity.get("code") or quantity.get("unit"))
+            said = f"{quantity.get('value')} {unit}" if quantity else choice_text(part, "value")
+            fits = is_test(members) or not unit or _OF_A_LABORATORY.search(unit)
+            if fits and any(map(str.isdecimal, said)):
+                yield occurred_day(members) or str(today), f"{result.words} {said}"
+
+
+def _resembled(words: str, kinds: Sequence[str]) -> list[Row]:
+    """The likeliest row for uncoded words, and those that they name. These only raise questions."""
+    rows, typed = starter().suggest(words, kinds), set(words_in(words))
+    named = (e for e in rows[1:] if any(typed.issuperset(words_in(n)) for n in e.every_name))
+    return [*rows[:1], *named]
 
 
 def _reaction(item: Item) -> Allergy:

@@ -596,7 +596,8 @@ class Medicines:
         if not node.desk.reads_records():  # a pharmacist learns that there is one, and not which
             illnesses = tuple(replace(each, words=AN_ENTRY) for each in whole.illnesses)
             uncoded = tuple((test, AN_ENTRY) for test, _ in whole.uncoded)
-            whole = replace(whole, illnesses=illnesses, uncoded=uncoded)
+            resembled = tuple((code, AN_ENTRY) for code, _ in whole.resembled)
+            whole = replace(whole, illnesses=illnesses, uncoded=uncoded, resembled=resembled)
         lists = chart.must_not_have, chart.medicines
         used = {item.record for each in lists for item in each.items}
         used |= {item.record for item in chart.medicines.past if item.ended is Ended.ALLERGY}

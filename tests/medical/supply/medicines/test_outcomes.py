@@ -55,7 +55,7 @@ def outcomes(checked: Checked) -> dict[str, str]:
     return {each.name: each.outcome for each in checked.checks}
 
 
-WELL = allergy("No known allergy"), result("eGFR", "90"), result("Creatinine", "70")
+WELL = allergy("No known allergy"), result("eGFR", "90"), result("Creatinine", "70 umol/L")
 
 
 @pytest.mark.parametrize(
@@ -73,6 +73,11 @@ WELL = allergy("No known allergy"), result("eGFR", "90"), result("Creatinine", "
         ("Enalapril", result("Potassium", "6.1"), "test results", Level.ASK),
         ("Ibuprofen", ill("Peptic ulcer"), "illnesses", Level.STOP),
         ("Ibuprofen", ill("a hole in the stomach"), "illnesses", Level.ASK),
+        ("Ibuprofen", ill("high blood pressure and asthma"), "illnesses", Level.ASK),
+        ("Ibuprofen", ill("慢性腰痛"), "illnesses", "unknown"),
+        ("Metformin", result("serum creat", "300"), "test results", Level.ASK),
+        ("Metformin", result("Creatinine", "40"), "test results", "unknown"),
+        ("Enalapril", result("Potassium", "4"), "test results", "clear"),
         ("Zinc", ill("a hole in the stomach"), "illnesses", "unknown"),
         ("Amoxicillin", ill("rash after penicillin"), "illnesses", Level.ASK),
         ("Amoxicillin", ill("Penicillin allergy"), "allergies", Level.STOP),
@@ -154,6 +159,26 @@ def test_a_later_result_under_a_foreign_code_lets_no_earlier_one_clear() -> None
         assert told["test results"] != "clear"
 
 
+@pytest.mark.parametrize("system", ["http://loinc.org", "urn:a-laboratory"])
+@pytest.mark.parametrize(
+    ("day", "value", "expected"),
+    [
+        ("2027-03-10", {"valueQuantity": {"value": "6.8", "unit": "mmol/L"}}, "unknown"),
+        ("2027-03-01", {"valueString": "6.8"}, "unknown"),
+        ("", {"component": [{"valueQuantity": {"value": "6.8"}}]}, "unknown"),
+        ("2027-02-01", {"valueString": "6.8"}, "clear"),
+        ("2027-03-10", {"valueQuantity": {"value": "68", "unit": "kg"}}, "clear"),
+    ],
+)
+def test_an_import_needs_no_category_to_cast_doubt(
+    system: str, day: str, value: Any, expected: str
+) -> None:
+    """Unless it is older, or no laboratory's number."""
+    code = {"coding": [{"system": system, "code": "99999-9"}]}
+    other = {"resourceType": "Observation", "code": code, "effectiveDateTime": day, **value}
+    assert outcomes(gate("Enalapril", result("Potassium", "4"), other))["test results"] == expected
+
+
 def test_a_county_s_unit_does_not_move_a_limit() -> None:
     """4.5 mg/dL are 398 µmol/L."""
     own = catalogue.starter().extended(
@@ -184,6 +209,30 @@ async def adult(opened_at: Any) -> tuple[Any, bytes]:
         Demographics(patient=patient, names=names, birth_date="1970", gender="male")
     )
     return node, patient
+
+
+@pytest.mark.parametrize(("said", "expected"), [("40", "unknown"), ("40 umol/L", "clear")])
+async def test_the_record_keeps_that_no_unit_was_typed(
+    adult: Any, said: str, expected: str
+) -> None:
+    """40 mg/L are 354 µmol/L."""
+    node, patient = adult
+    await node.visits.record(patient, tests=(f"Créatinine : {said}",))
+    told = await node.medicines.check(patient, "Metformin 500 mg", "1", times=1)
+    assert (outcomes(told)["test results"], told.against) == (expected, ())
+    assert ("umol/L, mg/L" in str(told.unchecked)) is (expected == "unknown")
+
+
+async def test_harmless_free_text_holds_no_medicine_back(adult: Any) -> None:
+    """A program is told what was not checked; a page shows that first."""
+    node, patient = adult
+    await node.visits.record(
+        patient, reasons=("fell off a bike",), diagnoses=("Sprained left ankle",), tests=("WBC: 7",)
+    )
+    assert (await node.visits.record(patient, gives=("Ibuprofen 400 mg",), note="a", seen=())).held
+    saved = await node.visits.record(patient, gives=("Ibuprofen 400 mg",))
+    assert not saved.held
+    assert "a diagnosis is not coded" in str(saved.unchecked)
 
 
 async def test_a_dose_is_understood_or_asked_about(adult: Any) -> None:
