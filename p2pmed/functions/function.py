@@ -157,18 +157,26 @@ def _checks(method: Callable[..., Any]) -> list[tuple[str, Callable[[Any], objec
     ]
 
 
-_admit: Final = ContextVar[list[Callable[[StaffRoles], None]]]("admit")
+class _Page(Value):
+    require: Callable[[StaffRoles], None]
+    changed: Callable[[], None]
+
+
+_admit: Final = ContextVar[list[_Page]]("admit")
 
 
 @contextmanager
-def admitting(*require: Callable[[StaffRoles], None]) -> Iterator[None]:
+def admitting(
+    require: Callable[[StaffRoles], None] | None = None, changed: Callable[[], None] = lambda: None
+) -> Iterator[None]:
     """Hold each changing operation that the block calls against its declared roles and limits.
 
     Pages run in it, so that one that calls a service cannot allow what the command refuses.
     ``require`` raises for whoever lacks the roles. What an operation calls in turn is its own
-    business, and tasks that outlive the block are free.
+    business, and tasks that outlive the block are free. ``changed`` hears when an application's
+    operation has changed something without a transaction.
     """
-    token = _admit.set(held := list(require))
+    token = _admit.set(held := [_Page(require, changed)] if require else [])
     try:
         yield
     finally:
@@ -189,8 +197,9 @@ def _checking(
     @contextmanager
     def checked(by_place: Sequence[Any], named: Mapping[str, Any]) -> Iterator[None]:
         admit = _admit.get(())
-        if admit and marked.roles is not None and (declared().changes or not is_built_in):
-            admit[0](marked.roles)
+        # The default roles of a change depend on its function, and the page's button checks them.
+        if admit and (marked.roles is not None if declared().changes else not is_built_in):
+            admit[0].require(declared().roles)
             given = _given(method, by_place, named)
             for each in declared().parameters:
                 each.check(given.get(each.argument))
@@ -200,6 +209,8 @@ def _checking(
         try:
             with admitting() if admit else nullcontext():
                 yield
+            if admit and not is_built_in and declared().does and not declared().writes:
+                admit[0].changed()
         except LocalProtocolError as error:
             error.field = declared().argument_at_fault(error) or error.field
             raise

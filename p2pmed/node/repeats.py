@@ -173,7 +173,7 @@ class Repeats:
         while running := self.running(key):
             await running[1].wait()
         if before := self.before(key, digest):
-            raise Repeated(say("this was done before, as {0}", before.last.hex()))
+            raise Repeated(say("this was done before, as {0}", (before.last or key).hex()))
         async with self.attempt(key, digest) as attempt:
             yield attempt
 

@@ -8,7 +8,7 @@ from homes import PASSPHRASE
 from p2pmed import open_node
 from p2pmed.cli import build_parser
 from p2pmed.errors import ConfigError, Denied, Invalid
-from p2pmed.functions import Function, LocalTable, act
+from p2pmed.functions import Function, LocalTable, Patient, act
 from p2pmed.functions.function import admitting
 from p2pmed.functions.roles import CARE
 from p2pmed.node.functions import act_named
@@ -37,6 +37,11 @@ class Kitchen:
     def count(self) -> Count:
         """Count the meals."""
         return Count(len(list(MEALS.rows(self.disk))))
+
+    @act(reads=True)
+    def peek(self, patient: Patient) -> Count:
+        """Count a patient's meals."""
+        return Count(0)
 
 
 class Silent(Kitchen):
@@ -78,6 +83,12 @@ async def test_a_change_is_made_once_and_a_page_needs_the_role_to_read(make_home
         assert node.service("kitchen").count().meals == 1
         with admitting(refuse), pytest.raises(Denied):
             node.service("kitchen").count()
+        with admitting(refuse), pytest.raises(Denied):
+            node.service("kitchen").peek(bytes(16))
+        changes = []
+        with admitting(lambda roles: None, lambda: changes.append("order")):
+            node.service("kitchen").order()
+        assert changes == ["order"]
 
 
 async def test_an_error_s_field_is_an_argument_of_the_operation(make_home):

@@ -32,6 +32,7 @@ from p2pmed.node.functions import functions, not_offered
 from p2pmed.node.home.envelope import as_printed
 from p2pmed.node.home.staff_files import ENVELOPE
 from p2pmed.node.node import Node
+from p2pmed.node.repeats import note_change
 from p2pmed.values import Value
 from p2pmed.web.guard import is_ours
 from p2pmed.web.pages.drafts import HEADER, Drafts, texts_sent
@@ -246,7 +247,7 @@ class Site:
                 await check_button(request, admit)
                 if list(access.buttons) == [""]:  # before a large file is read
                     admit("")
-            with admitting(require):
+            with admitting(require, lambda: note_change(self.node)):
                 return await page(request)
 
         return shown
