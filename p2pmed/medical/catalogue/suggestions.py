@@ -57,7 +57,7 @@ class Index:
             having = (n for e in meant for n in self._having[e] if self._names[n][1].kind in kinds)
             numbers.update(islice(having, NAMES_MAX))
         scored = []
-        for number in numbers:
+        for number in sorted(numbers):
             words = self._names[number][0]
             met = sum(self._weights[each] * fits[each] for each in words if each in fits)
             scored.append((-met * met / sum(map(self._weights.__getitem__, words)), number))
