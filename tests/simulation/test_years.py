@@ -24,3 +24,8 @@ def test_a_planted_fault_is_found(name):
     defect = DEFECTS[name]
     seeds = range(FIRST_SEED.get(name, 0), defect.found_within)
     assert any(defect.promise in play(seed, SeedOptions(planted=name)).promises for seed in seeds)
+
+
+def test_a_renewal_cut_short_by_the_countys_own_end_is_completed():
+    """The clinic writes nothing between that renewal and the county's own."""
+    assert play(532, SeedOptions()).violations == ()

@@ -50,7 +50,8 @@ RESUMED_MAX: Final = 8 * REFS_MAX
 """Lapsed acts named at once; the next ones follow when these are decided."""
 _OPEN: Final = "log.open"
 _WRITTEN: Final = b"renewed at"
-"""Row of ``Space.LOCAL``, before a device key: how many entries it had when it was renewed."""
+"""Row of ``Space.LOCAL``, before a device key: how many entries it had when it was renewed (8),
+and the end that it earned by that contact (8), which this device's own end may have cut short."""
 
 
 class Renewing:
@@ -124,11 +125,10 @@ class Renewing:
         state = self._ledgers.overlay.state()
         due = [renewal for device in near if (renewal := self._due(state, device, now))]
         with suppress(LocalProtocolError):  # a log that forked takes nothing more
-            for renewal in due:
+            for renewal, earned in due:
                 self._write(turn, (Draft(body=renewal),))
-                self._disk.stage(
-                    Space.LOCAL, _WRITTEN + renewal.device, self._written(renewal.device)
-                )
+                row = self._written(renewal.device) + earned.to_bytes(8, "big")
+                self._disk.stage(Space.LOCAL, _WRITTEN + renewal.device, row)
 
     def _is_near(self, state: Readable, device: bytes, now: int) -> bool:
         """Whether less than half of a credential's term is left."""
@@ -138,17 +138,20 @@ class Renewing:
         left = valid_until(state, device, known) - now
         return 2 * left < TERM_MS and 2 * left < self._term(device, known)
 
-    def _due(self, state: Readable, device: bytes, now: int) -> Renewal | None:
+    def _due(self, state: Readable, device: bytes, now: int) -> tuple[Renewal, int] | None:
         own, known = member(state, self._me), member(state, device)
         if own is None or known is None or not may_renew(self._me, own, device, known):
             return None
-        is_silent = self._disk.get(Space.LOCAL, _WRITTEN + device) == self._written(device)
-        if (is_silent and device not in self._links) or not self._is_near(state, device, now):
+        if not self._is_near(state, device, now):
             return None
-        until = min(now + self._term(device, known), valid_until(state, self._me, own))
+        earned = now + self._term(device, known)
+        last = self._disk.get(Space.LOCAL, _WRITTEN + device) or b""
+        if last[:8] == self._written(device) and device not in self._links:  # silent since
+            earned = min(earned, int.from_bytes(last[8:], "big"))
+        until = min(earned, valid_until(state, self._me, own))
         if until <= valid_until(state, device, known):
             return None
-        return Renewal(device, known.serial, until)
+        return Renewal(device, known.serial, until), earned
 
     def _written(self, device: bytes) -> bytes:
         return sum(log.next_seq for log in self._logs.of_author(device)).to_bytes(8, "big")
