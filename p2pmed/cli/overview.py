@@ -52,7 +52,7 @@ GROUPS: Final = {
     ),
     "exchange": Group(
         "files, USB drives and other programs",
-        "import export bundle courier codes epcis token",
+        "import tables export bundle courier codes epcis token",
     ),
     "setup": Group(
         "networks, laptops, staff, the county and the province",
