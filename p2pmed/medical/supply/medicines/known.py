@@ -45,7 +45,7 @@ GRAVE: Final = ("anaphyl", "angioedema", "swell", "swollen", "breath", "wheez", 
 RECENT_DAYS: Final = 365
 """An older result still warns, and clears nothing."""
 REASON_DAYS: Final = 28
-"""So long an uncoded reason for a visit is asked about."""
+"""So long a complaint or an uncoded reason for a visit counts."""
 DRUG_ALLERGY: Final = "Z88"
 """ICD-10."""
 CHILD_MONTHS: Final = 144
@@ -230,7 +230,8 @@ def _undiagnosed(
         diagnosis_in(catalogue, e.resource).codes: e.day for e in sorted(items, key=lambda e: e.day)
     }
     for record, members, each in found:
-        days = (each.row and each.row.days) or (RECENT_DAYS if each.codes else REASON_DAYS)
+        lasts = each.codes and not (each.row and each.row.kind == "complaint")
+        days = (each.row and each.row.days) or (RECENT_DAYS if lasts else REASON_DAYS)
         day, stays = occurred_day(members), any(e.startswith(DRUG_ALLERGY) for e in each.codes)
         if (stays or day >= str(today - timedelta(days))) and not (
             each.codes and judged.get(each.codes, "") >= day
