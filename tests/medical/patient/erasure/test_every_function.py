@@ -64,6 +64,8 @@ async def story(
     yield "care.visits"
     await node.episodes.cure(patient, f"{WORD} fever")
     yield "care.episodes"
+    await node.reports.code(f"{WORD} Condition", ("gout",), patient=patient)
+    yield "oversight.reports"
     dose = await node.vaccines.give(patient, "penta", lot="L42", because=WHY)
     await node.vaccines.reaction(dose.receipt.id, WHY)
     yield "care.vaccines"
