@@ -71,8 +71,9 @@ def test_antenatal_coverage_is_of_women_who_gave_birth():
             "numbers": (Says.PREGNANT, 0, date.fromisoformat(begun).toordinal()),
         }
         ended = {"numbers": (Says.ENDED, 0, 0)}
+        born = ended | {"mark": "birth"}
         seen = [("clue", f"2025-02-{day + 1:02}", pregnant) for day in range(contacts)]
-        return history(*seen, ("clue", "2025-03-10", ended), ("clue", "2025-03-17", ended))
+        return history(*seen, ("clue", "2025-03-10", born), ("clue", "2025-03-17", ended))
 
     people = 30 * [woman(4)] + 10 * [woman(3)] + 8 * [woman(0)] + [woman(4, "2024-12-20")]
     found = score("antenatal", counted(people))
