@@ -11,6 +11,7 @@ from p2pmed.medical import Demographics, PatientName, kinds
 from p2pmed.medical.care.vaccines.events import SeriousReaction
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.supply.coldchain import ColdOutside, Item
+from p2pmed.medical.supply.coldchain.rules import ColdWithdraw
 from p2pmed.medical.supply.drugs.alerting import CopyFinding
 from p2pmed.medical.supply.drugs.alerts import CallOutcome
 from p2pmed.medical.supply.equipment.service import find_device
@@ -131,6 +132,7 @@ async def use_up(clinic: Any, patient: bytes) -> None:
 async def keep(clinic: Any, county: Any, meet: Any) -> None:
     """Refrigerators, devices and waste."""
     await clinic.cold.read("fridge-1", 400)
+    await clinic.submit(ColdWithdraw("fridge-1", clinic.desk.now_ms(), (), None))
     kept = Item(GTIN, "L1")
     await clinic.submit(ColdOutside((kept,), team="A", since=1, until=2))
     held = await clinic.cold.hold(GTIN, "L1", "frozen")

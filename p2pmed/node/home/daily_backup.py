@@ -266,7 +266,9 @@ def _choose(home: Path, name: str) -> Path:
     every = [e for e in dict.fromkeys(sticks()) if e.is_dir() and not share_a_disk(e, home)]
     mounts = [each for each in every if os.access(each, os.W_OK)]
     for each in every:
-        if each not in mounts and (name in (each.name, str(each)) or not mounts):
+        # What an administrator has mounted read-only under /mnt is seldom a locked USB drive.
+        is_meant = name in (each.name, str(each)) or not (mounts or each.is_relative_to("/mnt"))
+        if each not in mounts and is_meant:
             raise ConfigError(
                 say("the drive {0} cannot be written", each.name),
                 hint="unlock its switch and plug it in again, or take another",
