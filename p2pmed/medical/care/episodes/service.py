@@ -120,7 +120,7 @@ class Episodes:
         raw = fhir.taken(patient, to, moment, note if judged.against else "")
         written.add(raw, about=found[0].record if is_same else b"")
         stopped = await self._stopped(written, opened, list(ends))
-        return replace(stopped, takes=to, unchecked=judged.unchecked)
+        return replace(stopped, takes=to, unchecked=judged.whole.unchecked)
 
     async def preview(self, patient: bytes, medicine: str, to: str) -> Judged:
         """Run the medicine safety checks for a ``change``, without writing anything."""

@@ -270,7 +270,7 @@ def _told(name: str, judged: Sequence[Judged]) -> FormulaCheck:
             grave=each.grave,
             notes=each.notes,
             checked=each.whole.checked,
-            unchecked=each.unchecked,
+            unchecked=each.whole.unchecked,
         )
         for each in judged
     )

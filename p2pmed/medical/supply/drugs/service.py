@@ -547,7 +547,7 @@ class Drugs:
             return ()
         if next(medicine_keys(self._node, patient), None) is None:
             return (CLOSED,)
-        return judged.unchecked if named else (NAMELESS,)
+        return judged.whole.unchecked if named else (NAMELESS,)
 
     def _is_expired(self, gtin: str, serial: str) -> bool:
         """Whether a pack is past its date by now. The ledger judges by the time of its blocks,

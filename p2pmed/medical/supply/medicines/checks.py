@@ -174,6 +174,8 @@ def check(order: Order, known: Known, tables: Mapping[str, Substance]) -> Checke
     gaps = [gap for name, e in looks.items() if name != "allergies" for gap in e.gaps]
     gaps = [*looks["allergies"].gaps, *hidden, *unsure, *(gaps if own or order.is_vaccine else ())]
     unconfirmed = _codes(each for each in own if not each.confirmed_by)
+    caveats = (f"the table of {unconfirmed} is confirmed by nobody",) if unconfirmed else ()
+    gaps += () if order.is_vaccine else caveats
     return Checked(
         found=_gravest_first((*found, *(each for look in looks.values() for each in look.found))),
         checked=tuple(
@@ -181,7 +183,7 @@ def check(order: Order, known: Known, tables: Mapping[str, Substance]) -> Checke
         ),
         unchecked=tuple(dict.fromkeys(map(str, gaps))),
         checks=checks,
-        caveats=(f"the table of {unconfirmed} is confirmed by nobody",) if unconfirmed else (),
+        caveats=caveats,
     )
 
 

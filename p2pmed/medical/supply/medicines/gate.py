@@ -75,8 +75,10 @@ class Judged(Discreet, kw_only=True):
 
     @property
     def unchecked(self) -> tuple[str, ...]:
-        """What could not be checked, and what to ask."""
-        return self.whole.unchecked
+        """What could not be checked, and what to ask. Answers give ``whole.unchecked``, which
+        has the caveats too; pages say those once, elsewhere.
+        """
+        return tuple(each for each in self.whole.unchecked if each not in self.whole.caveats)
 
     def passes(self, because: str, *, seconded: bool) -> bool:
         """Whether all that was found is answered."""
@@ -107,7 +109,7 @@ class Giving(Discreet, kw_only=True):
     @property
     def unchecked(self) -> tuple[str, ...]:
         """What could not be checked of what was given, each once."""
-        return tuple(dict.fromkeys(gap for each in self.given for gap in each.unchecked))
+        return tuple(dict.fromkeys(gap for each in self.given for gap in each.whole.unchecked))
 
 
 def sentences(found: Iterable[Finding]) -> tuple[str, ...]:

@@ -864,7 +864,7 @@ def _told(judged: Judged) -> MedicineCheck:
         grave=judged.grave,
         notes=judged.notes,
         checked=judged.whole.checked,
-        unchecked=judged.unchecked,
+        unchecked=judged.whole.unchecked,
         checks=judged.whole.checks,
         caveats=judged.whole.caveats,
     )

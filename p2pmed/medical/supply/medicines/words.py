@@ -47,11 +47,12 @@ def checked(answer: Mapping[str, Any]) -> list[str]:
 
 def _found(answer: Mapping[str, Any]) -> list[str]:
     lots = [say("lot {0}", lot) for lot in answer["lots"] if lot]
+    gaps = [each for each in answer["unchecked"] if each not in answer.get("caveats", ())]
     return [
         *(say_check("CAREFUL: {0}", each) for each in answer["against"]),
         *filter(None, (answer["medicine"], answer["quantity"], *lots)),
         *answer["notes"],
-        *(say("not checked: {0}", each) for each in answer["unchecked"]),
+        *(say("not checked: {0}", each) for each in gaps),
     ]
 
 

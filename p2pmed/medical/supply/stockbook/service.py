@@ -271,7 +271,7 @@ class Stockbook:
             target="a patient",
             left=counted(goods.item, left) if left >= 0 else "",
             warnings=(*judged.against, *judged.notes, *behind),
-            unchecked=judged.unchecked,
+            unchecked=judged.whole.unchecked,
         )
 
     async def _goods(self, text: str, lot: str = "", expiry: str = "") -> Goods:

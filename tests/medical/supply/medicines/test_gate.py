@@ -225,7 +225,9 @@ async def test_a_clinic_that_starts_alone(opened_at: Any, monkeypatch: Any) -> N
     lines = (await node.vaccines.show(baby)).lines
     assert [each.vaccine for each in lines if each.doses] == ["ipv", "penta"]
     assert not (await node.cold.read("fridge", 450)).unjudged
-    assert "confirmed by nobody" in " ".join((await node.medicines.check(baby, ZINC)).caveats)
+    zinc = await node.medicines.check(baby, ZINC)
+    assert "confirmed by nobody" in " ".join(zinc.caveats)
+    assert set(zinc.caveats) <= set(zinc.unchecked)  # where released programs read it
     await node.medicines.confirm(StarterPart.MEDICINES, "Dr Hla")
     await node.medicines.adopt()
     assert all(each.confirmed for each in node.medicines.find().medicines)
