@@ -123,7 +123,7 @@ class Renewing:
         if not near:
             return  # the usual case, which needs no provisional state
         state = self._ledgers.overlay.state()
-        due = [renewal for device in near if (renewal := self._due(state, device, now))]
+        due = [found for device in near if (found := self._due(state, device, now))]
         with suppress(LocalProtocolError):  # a log that forked takes nothing more
             for renewal, earned in due:
                 self._write(turn, (Draft(body=renewal),))

@@ -16,7 +16,8 @@ if TYPE_CHECKING:
 
 def names_of(node: Machine, devices: Iterable[bytes]) -> str:
     """The devices' names, or the beginnings of their keys."""
-    state = node.final_state()
+    replica = node.inner.replica
+    state = replica.home.chain.state if replica.home else replica.empty
     return ", ".join(m.name if (m := member(state, each)) else each.hex()[:8] for each in devices)
 
 
