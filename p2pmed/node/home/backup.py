@@ -61,6 +61,7 @@ from p2pmed.node.home.backup_files import TABLE, Choice, add_files, choose_files
 from p2pmed.node.home.kinds import has_medicine
 from p2pmed.node.home.setup import RETIRED_FILE
 from p2pmed.node.home.staff_files import ENVELOPE, every_staff, pack_staff, unpack_staff
+from p2pmed.node.joining.folders import SITE, delete, is_vacant
 from p2pmed.sentences import say
 from p2pmed.storage.files import (
     FILE_BYTES_MAX,
@@ -362,10 +363,13 @@ def restore_home(source: Path, home: Path, *, end_tokens: bool = False) -> dict[
             error.hint = _COPY_AGAIN
         raise
     _refuse_if_short(home.absolute().parent, source.stat().st_size)
+    if (home / SITE).is_dir() and is_vacant(home):  # a power cut ended an earlier try
+        delete(home)
     make_folder(home)
     try:
+        make_folder(home / SITE)
         for name, content in files.items():
-            if name != STAFF:
+            if name not in (STAFF, HomeFile.KEYSTORE):
                 replace_file(home / name, content)
         unpack_staff(home, files[STAFF])
         ended = _end_rights(home, end_tokens=end_tokens)
@@ -378,6 +382,8 @@ def restore_home(source: Path, home: Path, *, end_tokens: bool = False) -> dict[
             None if loaded in ("", "{}") else load(f"{LOADED_WORKS}:unpack_works")(home, loaded)
         )
         flush_file(database)
+        replace_file(home / HomeFile.KEYSTORE, files[HomeFile.KEYSTORE])  # now it is a home
+        (home / SITE).rmdir()
         flush_folder(home)
     except BaseException as error:
         shutil.rmtree(home, ignore_errors=True)
