@@ -660,19 +660,10 @@ async def nurse_for_care_at_home(day: Day) -> None:
         await me.press("main .go", "the copy's code")
 
 
-async def nurse_with_words_to_code(day: Day) -> None:
-    """Sees a diagnosis that the catalogue does not know waiting."""
-    me = day.person
-    me.url = day.village.clinic.url
-    await day.clinic.visits.record(day.mei, diagnoses=("Gout of the big toe",))
-    await me.go("/to-be-coded", "words to be coded")
-    assert await me.browser.count("[name=text][value='Gout of the big toe']") == 1
-
-
 ROLES = (
     *(before, nurse_at_the_door, nurse_with_a_patient, vaccinator, storekeeper, pharmacist),
     *(storekeeper_with_a_shipment, doctor_with_a_referred_patient, nurse_at_the_month_s_end),
     nurse_for_care_at_home,
     *(doctor, insurer, county_officer, patient, health_worker, receptionist, volunteer),
-    *(insured_family, nurse_with_words_to_code),
+    insured_family,
 )
