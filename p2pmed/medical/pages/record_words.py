@@ -17,6 +17,7 @@ from markupsafe import Markup
 from p2pmed.medical import stored_english
 from p2pmed.medical.care.visits.danger import THIN
 from p2pmed.medical.care.visits.usual import usual
+from p2pmed.medical.catalogue import starter
 from p2pmed.medical.fhir.display.elements import spaced
 from p2pmed.medical.supply.medicines.quantities import Unit
 from p2pmed.sentences import ErrorText, in_words, say, sentence_of
@@ -139,6 +140,14 @@ class ClinicLanguage(Language):
         """A line of somebody's record, with its days as the clinic writes them."""
         return stored_english.PRINTED_DAY.sub(lambda found: self.day(found[0]), line)
 
+    def illness(self, label: str) -> str:
+        """The name of an illness or test, by the catalogue where the pages have no translation."""
+        said = self.gettext(label)
+        if said == label and self.is_translated:
+            named = (row for row in starter().rows.values() if row.name() == label)
+            return next((row.name(self.code) for row in named), said)
+        return said
+
     def asked(self, question: str) -> str:
         """What a number is asked about, with its name."""
         said = self.told(question)
@@ -240,6 +249,7 @@ class ClinicLanguage(Language):
     def filters(self) -> Iterator[tuple[str, Any]]:
         yield from super().filters()
         yield "spaced", spaced
+        yield "illness", self.illness
         names = "asked complaint dated dose paper printed recorded reported suggested value warning"
         for name in names.split():
             yield name, getattr(self, name)

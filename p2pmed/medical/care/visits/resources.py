@@ -17,7 +17,7 @@ from p2pmed.medical.care.visits.privacy import flag_text, is_secret_sign
 from p2pmed.medical.care.visits.typed_words import each_reason
 from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.catalogue import Catalogue, starter, typed_diagnosis, typed_result
-from p2pmed.medical.catalogue.diagnoses import REASON
+from p2pmed.medical.catalogue.diagnoses import REASON, Diagnosis
 from p2pmed.medical.fhir.display.codes import concept_text
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.json import Number, decimal_of
@@ -29,6 +29,7 @@ from p2pmed.medical.record.typed_fields import (
     TERMINOLOGY,
     Coding,
     Quantity,
+    check_text,
     concept,
     fhir_json,
     measured,
@@ -83,11 +84,19 @@ def codes_of(text: str, catalogue: Catalogue | None = None) -> list[str]:
     return [] if meant.certainty == "ruled-out" else list(meant.codes)
 
 
+def _problem(catalogue: Catalogue, text: str) -> Diagnosis:
+    """A reason or diagnosis to record. Raises for words that a typed record cannot hold."""
+    meant = typed_diagnosis(catalogue, text)
+    if meant.waits and meant.words:
+        check_text(meant.words, "reason")
+    return meant
+
+
 def _public_reasons(about: About, reasons: Sequence[str]) -> list[dict[str, Any]]:
     """The reasons that every reader may see; each of the others is a ``secret_reason``."""
     catalogue = about.catalogue
     public = each_reason(catalogue, (e for e in reasons if e.strip() and not about.secret_of(e)))
-    return [typed_diagnosis(catalogue, each).as_reason(catalogue) for each in public]
+    return [_problem(catalogue, each).as_reason(catalogue) for each in public]
 
 
 def secret_reason(about: About, text: str) -> bytes:
@@ -205,7 +214,7 @@ def about_of(members: Mapping[str, Any], patient: bytes) -> About:
 
 def condition(about: About, text: str) -> bytes:
     """A diagnosis, or what is suspected."""
-    meant = typed_diagnosis(about.catalogue, text)
+    meant = _problem(about.catalogue, text)
     return fhir_json(
         resourceType="Condition",
         meta=_labelled(about, text, None),

@@ -155,9 +155,8 @@ def known_of(
     allergies, taken = list[Allergy](), list[Taken]()
     # Nobody has recorded yet that these were stopped, so they may still be taken.
     unsure = (each for each in chart.medicines.past if each.ended is Ended.ALLERGY)
-    for item in sorted(
-        (*barred.items, *chart.medicines.items, *unsure), key=lambda each: each.record
-    ):
+    items = (*barred.items, *chart.medicines.items, *unsure)
+    for item in sorted(items, key=lambda each: each.record):
         kind = item.resource.get("resourceType")
         if kind == ALLERGY:
             allergies.append(_allergy(item.name, item.resource, chart.catalogue))
