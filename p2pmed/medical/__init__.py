@@ -33,6 +33,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.care.visits.asked import CallResult
     from p2pmed.medical.care.visits.asked import Ended as DangerHandled
     from p2pmed.medical.care.visits.asked import Then as AfterResult
+    from p2pmed.medical.catalogue.diagnoses import Certainty
     from p2pmed.medical.insurance.arbitration.rules import Side as DisputeSide
     from p2pmed.medical.insurance.cashier.rules import Method as PaymentMethod
     from p2pmed.medical.insurance.claims.adjudication import (
@@ -140,6 +141,7 @@ __all__ = [
     "CallResult",
     "CarePlan",
     "Category",
+    "Certainty",
     "ClaimAdjudicate",
     "ClaimCondition",
     "ClaimLine",

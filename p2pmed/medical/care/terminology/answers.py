@@ -11,6 +11,7 @@ from p2pmed.functions.table_files import LeftOut
 from p2pmed.values import Moment, Value
 
 __all__ = [
+    "CatalogueRows",
     "Code",
     "Expanded",
     "Fact",
@@ -20,6 +21,7 @@ __all__ = [
     "LoadedWork",
     "LookedUp",
     "Named",
+    "PublishedRows",
     "Shelf",
     "Shelved",
     "TooCostly",
