@@ -21,7 +21,6 @@ from p2pmed.node.operations import carry_out
 from p2pmed.testing.homes import PASSPHRASE, LocalNetwork
 from p2pmed.web.kept import Kept
 from p2pmed.web.kept import Lasting as Told
-from p2pmed.world import Space
 
 ITEM = {"linkId": "a", "text": "Cough?", "type": "boolean"}
 ACTION = {"id": "a", "title": "HbA1c", "code": [{"coding": [{"system": "urn:x", "code": "1"}]}]}
@@ -66,7 +65,7 @@ async def test_every_table_comes_back_and_subscriptions_are_named(tmp_path: Path
 
     def answers(node: Any) -> list[Any]:
         rows = [row for row in node.state().scan(b"") if row[0] not in own]
-        return [rows, node.desk.disk.get(Space.LOCAL, GROWTH), node.medicines.starter()]
+        return [rows, GROWTH.get(node.desk.disk), node.medicines.starter()]
 
     roles, home = ["clinic", "hospital", "county", "insurer"], tmp_path / "home"
     create_network(tmp_path / "authority", "Shan", PASSPHRASE, cheap=True)
@@ -90,7 +89,7 @@ async def test_every_table_comes_back_and_subscriptions_are_named(tmp_path: Path
                     loaded.add(act.operation)
         assert loaded >= {"medicines.publish", "reports.publish", "vaccines.schedule"}
         await node.medicines.adopt()
-        node.desk.disk.stage(Space.LOCAL, GROWTH, b"the tables, as `visits growth` keeps them")
+        GROWTH.put(node.desk.disk, b"", b"the tables, as `visits growth` keeps them")
         await node.desk.flush()
         await Kept(node, "fhir", Told).keep("one", Told(reader="program"))
         before = answers(node)
