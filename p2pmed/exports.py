@@ -5,9 +5,10 @@ from __future__ import annotations
 import gc
 import sys
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from functools import cache
 from importlib import import_module
+from types import ModuleType
 from typing import Any, Final
 
 MANY_MODULES: Final = 50
@@ -30,6 +31,12 @@ def loading() -> Iterator[None]:
                 gc.freeze()
                 gc.unfreeze()
             gc.enable()
+
+
+def imported(name: str) -> ModuleType:
+    """Import a module, without garbage collection if it is not loaded yet."""
+    with nullcontext() if name in sys.modules else loading():
+        return import_module(name)
 
 
 def on_demand(package: dict[str, Any]) -> Callable[[str], Any]:

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from importlib import import_module
 from typing import TYPE_CHECKING, Any
+
+from p2pmed.exports import imported
 
 __all__ = ["aiohttp", "web"]
 
@@ -17,7 +18,7 @@ class _AtFirstUse:
     def __getattr__(self, name: str) -> Any:
         if name.startswith("_"):  # tools that inspect objects ask for such names
             raise AttributeError(name)
-        return getattr(import_module(self._module), name)
+        return getattr(imported(self._module), name)
 
 
 if TYPE_CHECKING:

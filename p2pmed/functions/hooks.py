@@ -6,9 +6,9 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Sequence
-from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
+from p2pmed.exports import imported
 from p2pmed.values import Discreet, Value
 
 if TYPE_CHECKING:
@@ -117,4 +117,4 @@ class Erased(Discreet, kw_only=True):
 def load(name: str) -> Any:
     """The object that ``package.module:name`` names."""
     module, _, attribute = name.partition(":")
-    return getattr(import_module(module), attribute)
+    return getattr(imported(module), attribute)

@@ -35,6 +35,13 @@ def _has_long_rows(space: Space, first: bytes, last: bytes) -> bool:
     return first[:32] != last[:32] or first[32:34] <= LONG_ROWS <= last[32:34]
 
 
+def _union(columns: str, places: Iterable[str], condition: str) -> str:
+    return " UNION ALL ".join(
+        f"SELECT {columns} FROM {place} AND {condition}"  # noqa: S608 (our constants)
+        for place in places
+    )
+
+
 class Reader:
     """Committed rows of a database of either schema; ``get`` and ``scan`` check each checksum.
 
@@ -102,10 +109,7 @@ class Reader:
         return [*in_runs, f"{self.tables[0]} WHERE {of_space}", *(bulk if with_long else ())]
 
     def _select(self, columns: str, space: Space, condition: str, *, with_long: bool) -> str:
-        return " UNION ALL ".join(
-            f"SELECT {columns} FROM {place} AND {condition}"  # noqa: S608 (our constants)
-            for place in self.places(space, with_long=with_long)
-        )
+        return _union(columns, self.places(space, with_long=with_long), condition)
 
     def close(self) -> None:
         """Close the connection: who still asks did not see that the node was closed."""
@@ -151,11 +155,8 @@ class Reader:
         """The values of those of ``keys``, all of one length, that have one. Raises as ``get``."""
         if not keys:
             return {}
-        with_long = _has_long_rows(space, min(keys), max(keys))
-        select = self._select("key, value, sum", space, "key IN wanted", with_long=with_long)
-        statement = f"{_OFFSETS}, wanted AS (SELECT substr(?1, at, ?2) FROM offsets) {select}"  # noqa: S608
         try:
-            rows = self._connection.execute(statement, (b"".join(keys), len(keys[0]))).fetchall()
+            rows = self._get_all_sorted(space, keys)
         except sqlite3.Error as error:
             raise self._why(error) from error
         recent = self.recent[space].rows
@@ -165,6 +166,22 @@ class Reader:
             if value is not None and checksum(space, key, value) != expected:
                 raise RottenRow(space.name, key)
         return {key: value for key, value, _ in rows if value is not None}
+
+    def _get_all_sorted(self, space: Space, keys: Sequence[bytes]) -> list[Any]:
+        if not (places := self._places_between(space, min(keys), max(keys))):
+            return []
+        select = _union("key, value, sum", places, "key IN wanted")
+        statement = f"{_OFFSETS}, wanted AS (SELECT substr(?1, at, ?2) FROM offsets) {select}"  # noqa: S608
+        return self._connection.execute(statement, (b"".join(keys), len(keys[0]))).fetchall()
+
+    def _places_between(self, space: Space, first: bytes, last: bytes) -> list[str]:
+        """The sorted places that have a key with a prefix from ``first`` to ``last``.
+
+        Most runs have none, and each place costs a look-up for every key that is wanted.
+        """
+        places = self.places(space, with_long=_has_long_rows(space, first, last + b"\xff" * 34))
+        lowest = ((place, self.sorted_keys(place, first, 1)) for place in places)
+        return [place for place, keys in lowest if keys and keys[0][: len(last)] <= last]
 
     def get_unchecked(self, space: Space, key: bytes) -> tuple[Any, ...] | None:
         """Value (``None``: deleted) and checksum, or ``None``. Raises ``sqlite3.Error``."""
@@ -232,15 +249,10 @@ class Reader:
         """Those of ``prefixes``, all of one length, that a sorted place has. Raises as ``get``."""
         size, ordered = len(prefixes[0]), sorted(prefixes)
         try:
-            # Most runs have no key among them, and each place costs a look-up for each prefix.
-            with_long = _has_long_rows(space, ordered[0], ordered[-1] + b"\xff" * 34)
-            places = self.places(space, with_long=with_long)
-            firsts = ((place, self.sorted_keys(place, ordered[0], 1)) for place in places)
             has = " OR ".join(
                 f"(SELECT substr(key, 1, ?2) FROM {place} AND key >= prefix ORDER BY key LIMIT 1)"  # noqa: S608
                 " = prefix"
-                for place, first in firsts
-                if first and first[0][:size] <= ordered[-1]
+                for place in self._places_between(space, ordered[0], ordered[-1])
             )
             statement = f"""{_OFFSETS}
                 SELECT prefix FROM (SELECT substr(?1, at, ?2) AS prefix FROM offsets)

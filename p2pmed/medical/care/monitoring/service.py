@@ -96,7 +96,7 @@ TREND_DAYS: Final = 14
 AT_ONCE: Final = 16
 """Patients before other tasks get their turn."""
 LINES_AT_ONCE: Final = 4
-PREVIEWED_AT_ONCE: Final = 32
+PREVIEWED_AT_ONCE: Final = 64
 """Most lines of a preview repeat a value, and cost less than a turn of the event loop."""
 WRITTEN_MAX: Final = 250
 """Readings in one commit, which the loop makes in one step."""
@@ -271,11 +271,11 @@ class Monitoring:
                 read = Preview(read, history, self._node.desk.now_ms(), jin=jin).read
             for number, line in enumerate(lines, 1):
                 for raw, taken in read(line):
-                    if line.at_ms is not None and taken.identity in there:
-                        known.append(there[taken.identity])
+                    if (identity := taken.identity) in there and line.at_ms is not None:
+                        known.append(there[identity])
                         continue
                     history.learn(taken)
-                    there[taken.identity] = b""
+                    there[identity] = b""
                     if new and len(new) % WRITTEN_MAX == 0:
                         parts.append(Together(self._node, patient))
                     new.append(taken)
@@ -640,10 +640,10 @@ def _summary(lines: Sequence[Line], new: Sequence[Taken], known: int) -> Summary
 
 def _refuse_a_missing_unit(readings: Sequence[Taken], history: History) -> None:
     """Else each line of a file in mg/dL would be an alarm to correct by hand."""
-    for measure in Measure:
-        every = [each for each in readings if each.measure is measure]
-        unread = [each for each in every if not each.values]
-        if len(unread) > max(UNREAD_MAX, len(every) // 2):
+    valueless = [each for each in readings if not each.values]
+    for measure in Measure if valueless else ():
+        unread = [each for each in valueless if each.measure is measure]
+        if len(unread) > max(UNREAD_MAX, sum(each.measure is measure for each in readings) // 2):
             raise Invalid(
                 say("{0}: {1}", measure.label, _question(unread[0], history)),
                 hint="write each unit in its column’s name, as in Glucose (mg/dL)",

@@ -273,11 +273,13 @@ def _judge(
     pregnant woman hold.
     """
     expects = said.pregnant or pregnancy.alarms or PREGNANT in now.told
-    catalogue, is_grave = now.about.catalogue, node.medicines.tables.is_grave
+    catalogue, signs = now.about.catalogue, tuple(said.signs)
     tests = [typed_result(catalogue, each) for each in said.tests]
     reasons = [typed_diagnosis(catalogue, each) for each in said.reasons]
     readings = [*readings, *measured_by(catalogue, tests)]
-    signs = (*said.signs, *signs_of(catalogue, tests, is_grave, now.age, pregnant=expects))
+    if tests:  # only they need the medicine rules, which are slow to load
+        is_grave = node.medicines.tables.is_grave
+        signs = (*signs, *signs_of(catalogue, tests, is_grave, now.age, pregnant=expects))
     signs += (*signs_in((each.counts_as() for each in reasons), now.age, pregnant=expects),)
     now = replace(now, came_for=(*now.came_for, *(e.row.name() for e in reasons if e.row)))
     danger = danger_of(now, pregnancy, signs, readings, pregnant=said.pregnant)

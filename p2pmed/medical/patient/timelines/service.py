@@ -13,7 +13,7 @@ from __future__ import annotations
 import dataclasses
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from contextlib import nullcontext
-from itertools import compress, islice
+from itertools import islice
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
 from p2pmed.aio.threads import MANY, by_count, by_size
@@ -538,23 +538,28 @@ class _Items:
             bool(row and row.superseded_by and rivals_of(self._state, name)) and not corrects
         )
         withdrawal = (result.withdrawal if result else None) or self._story.withdrawals.get(name)
-        marks = {
-            Mark.PROVISIONAL: not final and not forked,
-            Mark.LATE: is_late(occurred, recorded) and kind != "Patient",
-            Mark.AHEAD: resource is not None
+        retracted = bool(withdrawal or (row and row.retracted))
+        marks = (
+            not final and not forked and Mark.PROVISIONAL,
+            is_late(occurred, recorded) and kind != "Patient" and Mark.LATE,
+            resource is not None
             and is_ahead(occurred, min(recorded, self._now_ms))
-            and has_happened(resource),
-            Mark.RETRACTED: bool(withdrawal or (row and row.retracted)),
-            Mark.SUPERSEDED: superseded,
-            Mark.CONFLICT: name in rivals and len(rivals) > 1,
-            Mark.DISPUTED: name in self._open,
-            Mark.CONTESTED: refusal == Rejection.AUTHOR_REVOKED or node.desk.is_doubtful(entry),
-            Mark.ELSEWHERE: refusal == Rejection.CARRIED,
-            Mark.REFUSED: refusal not in NO_REFUSAL,
-            Mark.UNQUALIFIED: flag is not None,
-            Mark.FORKED: forked,
-            Mark.ERASED: (resource is None or result is not None) and is_erased(node.desk, entry),
-        }
+            and has_happened(resource)
+            and Mark.AHEAD,
+            retracted and Mark.RETRACTED,
+            superseded and Mark.SUPERSEDED,
+            name in rivals and len(rivals) > 1 and Mark.CONFLICT,
+            name in self._open and Mark.DISPUTED,
+            (refusal == Rejection.AUTHOR_REVOKED or node.desk.is_doubtful(entry))
+            and Mark.CONTESTED,
+            refusal == Rejection.CARRIED and Mark.ELSEWHERE,
+            refusal not in NO_REFUSAL and Mark.REFUSED,
+            flag is not None and Mark.UNQUALIFIED,
+            forked and Mark.FORKED,
+            (resource is None or result is not None)
+            and is_erased(node.desk, entry)
+            and Mark.ERASED,
+        )
         return TimelineItem(
             id=name,
             patient=self._patient,
@@ -564,10 +569,10 @@ class _Items:
             recorded_ms=recorded,
             author=entry.author,
             final=final,
-            retracted=marks[Mark.RETRACTED],
+            retracted=retracted,
             superseded=superseded,
             supersedes=target,
-            marks=tuple(compress(marks, marks.values())),
+            marks=tuple(each for each in marks if each),
             rivals=tuple(each for each in rivals if each != name) if len(rivals) > 1 else (),
             disputes=tuple(self._disputes.get(name, ())),
             refusal=refusal or (flag.reason if flag is not None else ""),

@@ -90,12 +90,11 @@ def medicines_at(state: Readable, place: str) -> dict[str, Medicine]:
             row = msgspec.structs.replace(alike, code=code, gtins=gtins)
         found[code] = row
     coded = {gtin for each in found.values() for gtin in each.gtins}
+    unlisted = [each for each, certain in products(state) if certain and each.gtin not in coded]
     by_name: dict[str, list[Medicine]] = {}
-    for row in found.values():
+    for row in found.values() if unlisted else ():
         by_name.setdefault(_bare_name(row.name), []).append(row)
-    for product, certain in products(state):
-        if not certain or product.gtin in coded:
-            continue
+    for product in unlisted:
         unit = _unit(product.name, product.unit)
         same = [row for row in by_name.get(_bare_name(product.name), ()) if row.unit is unit]
         if len(same) == 1:

@@ -536,6 +536,8 @@ class Medicines:
         judged = await self.judge(
             patient, wishes, extra=extra, day=day, source=source, opened=opened, returned=returned
         )
+        if not judged:
+            return Giving(given=(), stopped=())
         held = [e for e in judged if not (happened or e.passes(because, seconded=bool(second)))]
         given, stopped, codes = list[Judged](), with_whole_infusions(held, judged), self.resolver()
         bags = {n: self._node.desk.entropy.token(4) for e in judged if (n := e.wish.infusion)}

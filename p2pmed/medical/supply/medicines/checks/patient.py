@@ -205,7 +205,8 @@ def has_high_creatinine(known: Known, book: RuleBook) -> bool:
 def check_illnesses(rules: Rules, known: Known) -> Look:
     """The coded illnesses. One that no rule names is harmless only if the rules are complete."""
     rows = rules.of(RuleKind.ILLNESS)
-    coded = [(each.words, code.replace(".", "")) for each in known.illnesses for code in each.codes]
+    once = dict.fromkeys((each.words, code) for each in known.illnesses for code in each.codes)
+    coded = [(words, code.replace(".", "")) for words, code in once]
     found = [
         _speaks_against(words, rule)
         for rule in rows
