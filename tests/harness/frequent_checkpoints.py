@@ -2,7 +2,9 @@
 
 from p2pmed.ledger import stored
 from p2pmed.ledger.packed import log, pages, reading
+from p2pmed.storage.sqlite import open_disk
 from p2pmed.testing.planting import set_to
+from p2pmed.world import Space
 
 FREQUENT = (
     set_to(log, "PIECE_BYTES", 200),
@@ -16,3 +18,10 @@ FREQUENT = (
     set_to(reading, "SCANNED_KEYS", 3),
     set_to(stored, "LONG_READ_MAX", 2),
 )
+
+
+async def checkpoint_pages(home):
+    """How many pages of packed rows a stopped node has; only a checkpoint writes them."""
+    async with open_disk(home / "node.db", create=False) as disk:
+        rows = disk.scan(Space.STATE, b"", b"\xff" * 33, limit=1_000_000)
+    return sum(key[32:].startswith(pages.PAGES) for key, _ in rows)

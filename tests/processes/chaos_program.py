@@ -1,4 +1,4 @@
-"""One program of ``test_chaos.py``. It uses only public names, and prints all that it does."""
+"""One program of ``test_chaos.py``. It calls only public names, and prints all that it does."""
 
 import asyncio
 import dataclasses
@@ -11,6 +11,7 @@ import time
 from contextlib import suppress
 
 import p2pmed
+from p2pmed.ledger.packed import log as write_log
 
 GIVEN = json.loads(sys.argv[1])
 PATIENCE_S = 3
@@ -20,6 +21,9 @@ time.time = lambda true=time.time: true() + WRONG_S[0]
 time.time_ns = lambda true=time.time_ns: true() + WRONG_S[0] * 10**9
 FIELDS = [("value", str), ("token", int), *([("note", str, "")] if GIVEN["updated"] else [])]
 Item = dataclasses.make_dataclass("Item", FIELDS)
+
+# A checkpoint is nearly always under way, so every fault meets one.
+write_log.LOG_WEIGHT_MIN, write_log.LOG_TO_PAGES, write_log.PACE = 16_384, 0, 1
 
 
 class Log(p2pmed.Machine[Item]):

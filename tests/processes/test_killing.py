@@ -22,6 +22,7 @@ from pathlib import Path
 from random import Random
 
 import pytest
+from frequent_checkpoints import checkpoint_pages
 from histories import prefix_faults
 from parts import Parts
 
@@ -126,6 +127,7 @@ async def judge(mesh: RealMesh, clients: Sequence[Client]) -> dict[str, int]:
     """End all processes and count what their homes hold."""
     await mesh.settle(SETTLE_S)
     await mesh.close()
+    assert await checkpoint_pages(mesh.nodes[0].home), "no checkpoint"
     wanted = [name for client in clients for name in client.acknowledged]
     census = await take_census({node.name: node.home for node in mesh.nodes}, mesh.network)
     return {
@@ -139,7 +141,7 @@ async def judge(mesh: RealMesh, clients: Sequence[Client]) -> dict[str, int]:
 
 async def play(engine: str, kills: int, folder: Path, dice: Random) -> dict[str, int]:
     """Found a mesh, kill its nodes so often, and count what came of it."""
-    environment = {"PYTHONPATH": str(APPLICATION)}
+    environment = {"PYTHONPATH": str(APPLICATION), "ALWAYS_IN_A_CHECKPOINT": "1"}
     hosts = Loopback(NODES[engine])
     async with real_mesh(folder, hosts, engine, environment=environment, forked=True) as mesh:
         clients = [Client(node) for node in mesh.nodes]

@@ -3,19 +3,19 @@
 from __future__ import annotations
 
 import asyncio
-import io
 import json
 import os
+import random
 import re
 import shutil
 import subprocess
 import sys
-import tarfile
 from contextlib import AsyncExitStack, asynccontextmanager
 from functools import cache, partial
 from pathlib import Path
 
 import pytest
+from frequent_checkpoints import checkpoint_pages
 
 from p2pmed import medical, open_node
 from p2pmed.testing.homes import PASSPHRASE
@@ -53,8 +53,7 @@ def environment(tmp_path_factory):
         if release:
             command = ["git", "-C", ROOT, "archive", RELEASES[release]]
             packed = subprocess.run(command, capture_output=True, check=True).stdout
-            with tarfile.open(fileobj=io.BytesIO(packed)) as archive:
-                archive.extractall(source, filter="data")
+            subprocess.run(["tar", "-x", "-C", source], input=packed, check=True)
             pip = [sys.executable, "-m", "pip", "install", "-q", "--no-deps", "--no-compile"]
             subprocess.run([*pip, "--no-build-isolation", "--target", site, source], check=True)
         secrets = {"P2PMED_PASSPHRASE": PASSPHRASE, "P2PMED_CHEAP_KEYSTORE": "1"}
@@ -170,7 +169,7 @@ class Member:
         await self.stop()
         peers = [f"127.0.0.1:{each.port}" for each in others if each.port and each is not self]
         command = sys.executable, PROGRAMS / "member.py", *self.words, str(self.port), *peers
-        pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
+        pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "limit": 2**24}
         self.process = await asyncio.create_subprocess_exec(*command, env=environment, **pipes)
         self.port = await self.ask("")
 
@@ -244,3 +243,32 @@ async def test_a_mesh_is_updated_in_any_order(environment, tmp_path, release, or
         # The types of a mesh without medicine need not change with each release.
         assert release != "0.3.0" or (await members[2].ask("show"))[0] != before
         assert await members[2].ask("add") == count + 1
+
+
+@pytest.mark.parametrize("order", [(0, 1, 2), (2, 0, 1)], ids=["seats first", "follower first"])
+async def test_a_mixed_mesh_keeps_its_rows_until_and_after_they_are_packed(
+    environment, tmp_path, order
+):
+    """Each burst is longer than a group of 0.5.0, and the later ones cause checkpoints."""
+    old, new = (without_passphrase(environment(e)) | {"WITH_TABLE": "1"} for e in ("0.5.0", ""))
+    dice, rows = random.Random(1), {}
+
+    async def burst_at_each():
+        for each in members:
+            keys = map(str, dice.sample(range(900), 300))
+            texts = {key: dice.randbytes(dice.choice([0, 200, 200])).hex() for key in keys}
+            rows.update({key: text and rows.get(key, "") + text for key, text in texts.items()})
+            assert await each.ask(json.dumps(texts)) == {k: e for k, e in rows.items() if e}
+
+    async with mesh_of(old, tmp_path) as members:
+        for number in order:
+            await burst_at_each()
+            await members[number].start(new, members)
+        for each in members:
+            await each.until(lambda _, __, knows_newer: not knows_newer)
+        for each in members:
+            await burst_at_each()
+            await each.start(new, members)
+        await burst_at_each()
+    for number in order:
+        assert await checkpoint_pages(tmp_path / str(number))

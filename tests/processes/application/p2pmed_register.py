@@ -2,8 +2,14 @@
 
 from __future__ import annotations
 
+import os
+
 from p2pmed import View, Wire
+from p2pmed.ledger.packed import log
 from p2pmed.medical import Act, Kind, Rejection
+
+if os.environ.get("ALWAYS_IN_A_CHECKPOINT"):  # each block merges one key
+    log.LOG_WEIGHT_MIN, log.PACE = 3 * log.RECORD_WEIGHT, 0
 
 
 class RegisterSet(Wire, frozen=True, array_like=True, forbid_unknown_fields=True):
