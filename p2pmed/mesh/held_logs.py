@@ -24,7 +24,7 @@ class LogHeld(Wire):
 
     device: Bytes32
     revocation: OptionalId
-    """Id of the revocation that was heard; empty: the next entry of this log."""
+    """Id of the revocation that was heard; empty: this log's next one of the device."""
 
     def __post_init__(self) -> None:
         check_optional_id("revocation", self.revocation)

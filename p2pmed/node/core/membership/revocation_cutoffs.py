@@ -205,16 +205,25 @@ class RevocationCutoffs:
 
     def _held(self, device: bytes, revocation: Entry, asked: frozenset[bytes]) -> Iterator[Entry]:
         """What those say that held a device's logs when they heard of its revocation."""
+        own = self._statement_before(revocation, device)
         for author, found in self._found.items():
             for entry in found if author != device else ():
                 body = _read(entry, LogHeld)
                 if body is None or body.device != device:
                     continue
-                before = entry.lane == revocation.lane and entry.seq + 1 == revocation.seq
-                if body.revocation != revocation.id and (body.revocation or not before):
-                    continue
-                if not self._is_late(entry, asked):
+                is_about = entry is own or body.revocation == revocation.id
+                if is_about and not self._is_late(entry, asked):
                     yield entry
+
+    def _statement_before(self, revocation: Entry, device: bytes) -> Entry | None:
+        """Find the ``log.held`` in which a revocation's author said what it held of ``device``.
+
+        It need not be the previous entry: revocations that are written together follow all theirs.
+        """
+        own = LogHeld(device=device, revocation=b"")
+        in_log = (e for e in self._found.get(revocation.author, ()) if e.lane == revocation.lane)
+        earlier = (e for e in in_log if e.seq < revocation.seq and _read(e, LogHeld) == own)
+        return max(earlier, key=lambda each: each.seq, default=None)
 
     def _is_late(self, entry: Entry, asked: frozenset[bytes]) -> bool:
         """Whether its author was revoked itself before: two laptops may be stolen together."""
@@ -252,13 +261,11 @@ class RevocationCutoffs:
 
     def _is_beyond(self, entry: Entry, revocation: Entry) -> bool:
         """Whether the statement that goes before a revocation ends before ``entry``."""
-        for said in self._found.get(revocation.author, ()):
-            body = _read(said, LogHeld) if said.lane == revocation.lane else None
-            if body is not None and body.device == entry.author and said.seq + 1 == revocation.seq:
-                places = [self._logs.place(ref) for ref in said.envelope.refs]
-                ends = [place[1] for place in places if place and place[0] == entry.lane]
-                return entry.seq > max(ends, default=-1)
-        return False
+        if (said := self._statement_before(revocation, entry.author)) is None:
+            return False
+        places = [self._logs.place(ref) for ref in said.envelope.refs]
+        ends = [place[1] for place in places if place and place[0] == entry.lane]
+        return entry.seq > max(ends, default=-1)
 
     # --- what this node says itself -----------------------------------------------------------
 

@@ -147,7 +147,8 @@ async def test_what_this_device_may_not_open_is_shown_closed(opened_at: Any, mee
     assert [(item.kind, item.resource) for item in items] == [("", None), ("", None)]
 
 
-async def test_what_a_thief_may_have_written_says_so(opened_at: Any, meet: Any) -> None:
+@pytest.mark.parametrize("kits", [0, 1], ids=["alone", "revoked with its kit"])
+async def test_what_a_thief_may_have_written_says_so(opened_at: Any, meet: Any, kits) -> None:
     """Whoever reported the laptop stolen did not have the second visit; others do."""
     stolen, near = await opened_at("stolen"), await opened_at("near")
     office = await opened_at("office", "county", "shan")
@@ -157,7 +158,8 @@ async def test_what_a_thief_may_have_written_says_so(opened_at: Any, meet: Any) 
     doubtful = await stolen.patients.add(visit(patient, "2026-05-02"))
     await meet(stolen, near)
     body = Revocation(stolen.key, EVERY_SERIAL, RevocationReason.KEY_COMPROMISED, text="")
-    theft = await office.submit(body)
+    kit = msgspec.structs.replace(body, subject=b"k" * 32)
+    theft, *_ = await office.submit_drafts([Draft(body=each) for each in [body, *[kit] * kits]])
     await meet(near, office)
     await near.submit(LogHeld(stolen.key, theft.id), refs=(doubtful.id,))  # as it does on a LAN
     await meet(near, office)
