@@ -39,6 +39,8 @@ WRITTEN_FOR = {
     "0.4.0": ["packs", "stock", "tables", "directions"],
     "0.5.0": ["cashier"],
 }
+CORRECTED = {"tables": [("[0][1].summary.rows[1][5]", "31/03/2040", "2040-03-31")]}
+"""By program, the old and new values that Upgrading announces."""
 _OF_ONE_RUN = re.compile(r"[0-9a-f]{8,}|\d{4}-\d\d-\d\dT[\d:.+Z-]+")
 """Ids and times."""
 
@@ -87,7 +89,7 @@ def test_a_releases_program_gets_the_same_answers(environment, tmp_path, release
         command = [sys.executable, PROGRAMS / f"{program}.py"]
         subprocess.run(command, cwd=folder, env=environment(version), check=True)
         answers.append(json.loads((folder / "answers.json").read_text()))
-    assert not list(differences(*answers))
+    assert list(differences(*answers)) == CORRECTED.get(program, [])
 
 
 @pytest.mark.parametrize("release", ["0.2.0", "0.3.0", "0.4.0"])
