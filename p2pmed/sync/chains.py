@@ -541,7 +541,7 @@ class Chains:
             case HeadsSeen():
                 return self._on_heads(event, now)
             case FromPeer(peer, ChainAsk() as ask):
-                return self._answer(peer, ask)
+                return self._answer(peer, ask) + self._ask_back(peer, ask, now)
             case FromPeer(peer, ChainBlocks() as blocks):
                 return self._on_blocks(peer, blocks, now)
             case PeerGone(peer):
@@ -581,6 +581,12 @@ class Chains:
         blocks = block_page(rows, ANSWER_BYTES_MAX, len, _is_certified)
         founding = codec.encode(known.founding) if ask.height == 0 else b""
         return [SendChain(peer, ChainBlocks(ledger=ask.ledger, founding=founding, blocks=blocks))]
+
+    def _ask_back(self, peer: bytes, ask: ChainAsk, now: Instant) -> list[ChainEffect]:
+        """Treat a request from above the home ledger's height as the peer's claim to have more."""
+        if ask.ledger != self.home or ask.height <= self.height(ask.ledger):
+            return []
+        return self._on_heads(HeadsSeen(peer, ((ask.ledger, ask.height),)), now)
 
     def _rows_above(self, ledger: bytes, height: int) -> Iterator[bytes]:
         while raw := self._disk.get(Space.BLOCK, ledger + (height + 1).to_bytes(8, "big")):

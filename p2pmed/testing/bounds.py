@@ -115,6 +115,7 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
         gossip.antientropy.AntiEntropy _asks _talks mirrors
         gossip.broadcast.Broadcast _behind _pushed
         gossip.duty.Duty _merits
+        node.core.network.blocks.BlockExchange _unannounced
         node.core.ordering.ledgers.Ledgers clock_offsets versions
         node.core.ordering.proposals.Proposals _links
         gossip.membership.Membership _peers _resting

@@ -10,6 +10,7 @@ from collections import Counter
 from contextlib import AsyncExitStack, aclosing, closing
 
 import pytest
+import skipping_time
 
 import p2pmed
 from p2pmed.mesh.machines import history
@@ -484,3 +485,26 @@ async def test_commands_run_without_a_node():
     with pytest.raises(p2pmed.CommandFailed, match="KeyError"):
         await store.take("m")
     assert store.rows == await store.read() == {"n": 5}
+
+
+@pytest.mark.parametrize(("engine", "seats"), [("raft", 1), ("raft", 2), ("bft", 2)])
+def test_a_followers_calls_do_not_wait_for_pings(tmp_path, engine, seats):
+    """The clock is simulated, so only timers take time. There are more calls than a peer's budget
+    has requests for blocks.
+    """
+
+    async def longest_wait(_):
+        async with Network(tmp_path, engine=engine, seats=seats) as net:
+            for name in "ab"[:seats]:
+                await net.start(name, Store)
+            await net.seated()
+            store, now = await net.start("follower", Store), asyncio.get_running_loop().time
+            await store.add("first")
+            await asyncio.sleep(10)
+            ends = [now()]
+            for count in range(1, 700 if seats == 1 else 20):
+                assert await store.add("n") == count
+                ends.append(now())
+            return max(end - start for start, end in itertools.pairwise(ends))
+
+    assert skipping_time.run(longest_wait, 0) < 0.1

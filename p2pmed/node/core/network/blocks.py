@@ -1,19 +1,26 @@
 """Exchange the certified blocks of every known ledger with peers.
 
 ``sync/chains.py`` decides whom to ask for what; ``ordering/ledgers.py`` acts on what arrives.
+
+Pings tell of new blocks about once a second. A follower that has written waits for its block, so
+validators announce that one at once, by asking the follower for the blocks above it.
 """
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
-from p2pmed.engine import DeadlineReached, Instant
+from p2pmed.engine import DeadlineReached, Instant, earliest
+from p2pmed.node.core import events
 from p2pmed.node.core.component import Component, Message
 from p2pmed.node.core.step import Turn
 from p2pmed.sync.chains import ChainAsk, ChainBlocks, FromPeer, PeerGone
 
 if TYPE_CHECKING:
     from p2pmed.node.core.replica import Replica
+
+ANNOUNCE_MS: Final = 5
+"""The least time between announcements: a peer's budget admits 256 requests for blocks a second."""
 
 
 class BlockExchange(Component):
@@ -26,16 +33,42 @@ class BlockExchange(Component):
 
     def __init__(self, node: Replica) -> None:
         self._node = node
+        self._unannounced: dict[bytes, None] = {}
+        """Connected followers whose entries have become final since the last announcement."""
+        self._announce_at = Instant(0)
+        node.ledgers.finalized = self.on_final
 
     @property
     def deadline(self) -> Instant | None:
-        """When a request for blocks times out."""
-        return self._node.chains.deadline
+        """When a request for blocks times out, or an announcement is due."""
+        return earliest(
+            self._node.chains.deadline, self._announce_at if self._unannounced else None
+        )
 
     def on_deadline(self, turn: Turn) -> None:
-        """Ask another peer."""
-        if turn.due(self.deadline):
+        """Ask another peer, and send the announcements that are due."""
+        if turn.due(self._node.chains.deadline):
             self._node.ledgers.hear(turn, DeadlineReached())
+        self._announce(turn)
+
+    def on_final(self, turn: Turn, final: events.Final) -> None:
+        """As a validator, announce a durable block to the followers that wrote its entries."""
+        home = self._node.home
+        if home is None or home.seat is None:
+            return
+        authors = (each.author for each in final.entries if each.envelope.ledger == home.ledger)
+        for author in dict.fromkeys(authors):
+            if author in self._node.links and home.epoch.index_of(author) is None:
+                self._unannounced[author] = None
+        self._announce(turn)
+
+    def _announce(self, turn: Turn) -> None:
+        if not self._unannounced or turn.now < self._announce_at:
+            return
+        if (home := self._node.home) is not None:
+            for peer in self._unannounced:
+                turn.send(peer, ChainAsk(home.ledger, home.durable_height), control=False)
+        self._unannounced, self._announce_at = {}, Instant(turn.now + ANNOUNCE_MS)
 
     def serve(self, turn: Turn, peer: bytes, ask: ChainAsk) -> None:
         """Send blocks; a village with a filter gets only the genesis of a county's ledger."""
@@ -49,4 +82,5 @@ class BlockExchange(Component):
 
     def peer_down(self, turn: Turn, peer: bytes) -> None:
         """Ask others for what was asked of this peer."""
+        self._unannounced.pop(peer, None)
         self._node.ledgers.hear(turn, PeerGone(peer))

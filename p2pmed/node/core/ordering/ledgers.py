@@ -89,6 +89,8 @@ class Ledgers(Component):
     carried: Callable[[Turn, bytes, Sequence[StoredBlock]], None]
     decided: Callable[[Turn, Decided], None]
     """Called with new blocks of another ledger, and of the home; set by who serves villages."""
+    finalized: Callable[[Turn, events.Final], None]
+    """Called when a block of the home is durable."""
     contradicted: Callable[[Turn, Sequence[tuple[bytes, ...]]], None]
     """Called with the pairs of entries that a block of the home finds in contradiction."""
 
@@ -536,6 +538,7 @@ class Ledgers(Component):
             home.durable_height = final.height
             home.runner.release_readers(later)
             later.notify(final)
+            self.finalized(later, final)
             if any(entry.kind in (ANCHOR, RESUME) for entry in final.entries):
                 later.notify(events.AnchorsMoved(final.ledger, final.height))
             self._anchoring.announce_proven(later, final.ledger, final.height)
