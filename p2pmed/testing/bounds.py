@@ -66,6 +66,7 @@ from p2pmed.node.core.maintenance.scrubbing import AWAITED_MAX
 from p2pmed.node.core.membership.log_sources import RUNS_MAX
 from p2pmed.node.core.membership.revocation_cutoffs import ENTRIES_MAX
 from p2pmed.node.core.network import urgent
+from p2pmed.node.core.network.dispatch import DELAYED_MAX
 from p2pmed.node.core.network.reconciliation import SLICE_ROWS
 from p2pmed.node.core.ordering.catch_up import WAITING_BLOCKS_MAX
 from p2pmed.node.core.ordering.deferred_entries import NAMED_MAX, WAITING_MAX
@@ -115,7 +116,8 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
         gossip.antientropy.AntiEntropy _asks _talks mirrors
         gossip.broadcast.Broadcast _behind _pushed
         gossip.duty.Duty _merits
-        node.core.network.blocks.BlockExchange _unannounced
+        node.core.network.blocks.BlockExchange _followers
+        node.core.network.dispatch.Dispatcher _delayed
         node.core.ordering.ledgers.Ledgers clock_offsets versions
         node.core.ordering.proposals.Proposals _links
         gossip.membership.Membership _peers _resting
@@ -371,6 +373,7 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
     (ROUND_VILLAGES_MAX, "node.core.anchors.rounds.Anchoring _written"),
     (READERS_MAX, "consensus.reads.ReadBarriers _asked _waiting"),
     (PEERS_MAX, "node.core.ordering.rule_outlines.RuleOutlines _asks _awaited _halted"),
+    (DELAYED_MAX, "node.core.network.dispatch.Dispatcher _delayed[]"),
     (HALTED_PEERS_MAX, "node.core.ordering.rule_outlines.RuleOutlines _lacking"),
     (COMMANDS_MAX, "node.core.ordering.rule_outlines.RuleOutlines _missing _told"),
     (LANES_MAX, "node.core.network.reconciliation.Reconciliation _due"),

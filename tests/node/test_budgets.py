@@ -11,6 +11,7 @@ from p2pmed.gossip.messages import GossipMessage, Ping
 from p2pmed.gossip.overlay_messages import OverlayMessage
 from p2pmed.node.core import events
 from p2pmed.node.core.components import COMPONENTS
+from p2pmed.node.core.network.dispatch import DELAYED_MAX
 from p2pmed.node.core.network.messages import table_of
 from p2pmed.node.core.network.urgent import UrgentEntry, UrgentNames
 from p2pmed.storage.scratch import Scratch
@@ -66,6 +67,9 @@ def test_a_flood_of_costly_questions_is_forgotten_unread(pair) -> None:
         answers += sum(isinstance(each, events.SendFrame) for each in effects)
     assert 0 < answers <= UNITS_BURST_MAX // PRICES[OutlineAsk]
     assert PRICES[Outline] == 0
+    assert len(one.replica.dispatcher._delayed[other.key]) == DELAYED_MAX
+    simulation.run_for(5_000)
+    assert one.replica.dispatcher.deadline is None
 
 
 def test_urgent_entries_that_nobody_asked_for_cost_no_signature_check(pair) -> None:

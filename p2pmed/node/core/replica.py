@@ -426,7 +426,8 @@ class Replica:
         return [name for name, deadline in deadlines if deadline is not None and deadline <= now]
 
     def _others_deadline(self) -> Instant | None:
-        return earliest(self.flushes.deadline, *[each.deadline for each in self._rare])
+        rare = [each.deadline for each in self._rare]
+        return earliest(self.flushes.deadline, self.dispatcher.deadline, *rare)
 
     def step(self, event: NodeEvent, now: Instant) -> list[NodeEffect]:
         """Take one event; return effects, to be carried out in this order."""
@@ -442,6 +443,7 @@ class Replica:
                 turn.is_frequent = True
                 self.admission.on_checked(turn, token, good)
             case DeadlineReached():
+                self.dispatcher.on_deadline(turn)
                 for component in self._components.values():
                     component.on_deadline(turn)
             case events.LinkUp():
@@ -508,5 +510,6 @@ class Replica:
         if self.links.pop(peer, None) is None:
             return
         del self.ledgers.versions[peer]
+        self.dispatcher.peer_down(peer)
         for component in self._components.values():
             component.peer_down(turn, peer)

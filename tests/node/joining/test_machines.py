@@ -13,6 +13,8 @@ import pytest
 import skipping_time
 
 import p2pmed
+from p2pmed.ledger import parts
+from p2pmed.ledger.packed import log
 from p2pmed.mesh.machines import history
 from p2pmed.mesh.machines.schema import conflict
 from p2pmed.mesh.own_machine import rules_of
@@ -488,23 +490,41 @@ async def test_commands_run_without_a_node():
 
 
 @pytest.mark.parametrize(("engine", "seats"), [("raft", 1), ("raft", 2), ("bft", 2)])
-def test_a_followers_calls_do_not_wait_for_pings(tmp_path, engine, seats):
-    """The clock is simulated, so only timers take time. There are more calls than a peer's budget
-    has requests for blocks.
-    """
+def test_a_followers_calls_and_watches_do_not_wait_for_pings(tmp_path, engine, seats):
+    """The clock is simulated, so only timers take time."""
 
-    async def longest_wait(_):
+    async def waits(_):
         async with Network(tmp_path, engine=engine, seats=seats) as net:
-            for name in "ab"[:seats]:
-                await net.start(name, Store)
+            validator, *_ = [await net.start(name, Store) for name in "ab"[:seats]]
             await net.seated()
-            store, now = await net.start("follower", Store), asyncio.get_running_loop().time
-            await store.add("first")
+            follower, now = await net.start("follower", Store), asyncio.get_running_loop().time
+            rows = await follower.read()
             await asyncio.sleep(10)
             ends = [now()]
-            for count in range(1, 700 if seats == 1 else 20):
-                assert await store.add("n") == count
-                ends.append(now())
-            return max(end - start for start, end in itertools.pairwise(ends))
+            async with aclosing(follower.watch(after=rows.revision)) as changes:
+                for count, caller in enumerate([validator, follower] * 10, 1):
+                    assert await caller.add("n") == count
+                    await anext(changes)
+                    ends.append(now())
+            return [end - start for start, end in itertools.pairwise(ends)]
 
-    assert skipping_time.run(longest_wait, 0) < 0.1
+    found = skipping_time.run(waits, 0)
+    assert max(found) < 0.1
+    assert sum(found) > 0.08, "announcements are paced"
+
+
+def test_a_snapshot_beyond_the_givers_budget_comes_without_a_timeout(tmp_path, monkeypatch):
+    """A part for each row is as many requests as 60 MB of rows need. The clock is simulated."""
+    monkeypatch.setattr(parts, "ROWS_A_PART", 1)
+    monkeypatch.setattr(log, "PIECE_BYTES", 50)
+
+    async def time_to_join(_):
+        async with Network(tmp_path, engine="raft", seats=1) as net:
+            store, now = await net.start("a", Store), asyncio.get_running_loop().time
+            for _ in range(20):
+                await store.pad(3_000)
+            began = now()
+            assert await (await net.start("b", Store)).read() == {"pads": 20}
+            return now() - began
+
+    assert 2 < skipping_time.run(time_to_join, 0) < 20

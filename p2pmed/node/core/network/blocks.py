@@ -2,8 +2,8 @@
 
 ``sync/chains.py`` decides whom to ask for what; ``ordering/ledgers.py`` acts on what arrives.
 
-Pings tell of new blocks about once a second. A follower that has written waits for its block, so
-validators announce that one at once, by asking the follower for the blocks above it.
+Pings tell of new blocks about once a second. A follower's calls, watches and leases wait for them,
+so validators announce each at once, by asking the follower for the blocks above it.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from p2pmed.node.core.replica import Replica
 
 ANNOUNCE_MS: Final = 5
-"""The least time between announcements: a peer's budget admits 256 requests for blocks a second."""
+"""The pause after an announcement, for each follower: many followers get blocks in batches."""
 
 
 class BlockExchange(Component):
@@ -33,17 +33,16 @@ class BlockExchange(Component):
 
     def __init__(self, node: Replica) -> None:
         self._node = node
-        self._unannounced: dict[bytes, None] = {}
-        """Connected followers whose entries have become final since the last announcement."""
+        self._followers: dict[bytes, None] = {}
+        """Peers without a vote that have written to the home ledger since they connected."""
+        self._has_news = False
         self._announce_at = Instant(0)
         node.ledgers.finalized = self.on_final
 
     @property
     def deadline(self) -> Instant | None:
         """When a request for blocks times out, or an announcement is due."""
-        return earliest(
-            self._node.chains.deadline, self._announce_at if self._unannounced else None
-        )
+        return earliest(self._node.chains.deadline, self._announce_at if self._has_news else None)
 
     def on_deadline(self, turn: Turn) -> None:
         """Ask another peer, and send the announcements that are due."""
@@ -52,23 +51,23 @@ class BlockExchange(Component):
         self._announce(turn)
 
     def on_final(self, turn: Turn, final: events.Final) -> None:
-        """As a validator, announce a durable block to the followers that wrote its entries."""
-        home = self._node.home
+        """As a validator, announce a durable block to the followers."""
+        home, links = self._node.home, self._node.links
         if home is None or home.seat is None:
             return
         authors = (each.author for each in final.entries if each.envelope.ledger == home.ledger)
-        for author in dict.fromkeys(authors):
-            if author in self._node.links and home.epoch.index_of(author) is None:
-                self._unannounced[author] = None
+        peers = (each for each in self._followers | dict.fromkeys(authors) if each in links)
+        self._followers = {each: None for each in peers if home.epoch.index_of(each) is None}
+        self._has_news = bool(self._followers)
         self._announce(turn)
 
     def _announce(self, turn: Turn) -> None:
-        if not self._unannounced or turn.now < self._announce_at:
-            return
-        if (home := self._node.home) is not None:
-            for peer in self._unannounced:
-                turn.send(peer, ChainAsk(home.ledger, home.durable_height), control=False)
-        self._unannounced, self._announce_at = {}, Instant(turn.now + ANNOUNCE_MS)
+        if self._has_news and turn.due(self._announce_at) and (home := self._node.home):
+            ask = ChainAsk(home.ledger, home.durable_height)
+            for peer in self._followers:
+                turn.send(peer, ask, control=False)
+            self._has_news = False
+            self._announce_at = Instant(turn.now + ANNOUNCE_MS * len(self._followers))
 
     def serve(self, turn: Turn, peer: bytes, ask: ChainAsk) -> None:
         """Send blocks; a village with a filter gets only the genesis of a county's ledger."""
@@ -82,5 +81,5 @@ class BlockExchange(Component):
 
     def peer_down(self, turn: Turn, peer: bytes) -> None:
         """Ask others for what was asked of this peer."""
-        self._unannounced.pop(peer, None)
+        self._followers.pop(peer, None)
         self._node.ledgers.hear(turn, PeerGone(peer))

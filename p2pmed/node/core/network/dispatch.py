@@ -1,16 +1,20 @@
 """Decode a peer's message, and dispatch it to the component that declared it.
 
-Rule: a message that does not decode drops the channel. One from a peer without a link is ignored,
-and so is a request beyond the peer's budget: its sender asks again, or asks another. Any message of
-a validator shows that it is alive.
+Rule: a message that does not decode drops the channel. One from a peer without a link is ignored.
+Any message of a validator shows that it is alive.
+
+A short request beyond the peer's budget waits until the budget has paid for it, so a peer that
+fetches piece after piece is slowed down and meets no timeout. Further ones, and long ones, are
+ignored: their sender asks again, or asks another.
 """
 
 from __future__ import annotations
 
 import inspect
 from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
+from p2pmed.engine import Instant
 from p2pmed.errors import DecodeError, InvariantError, OutOfReach, RottenRow
 from p2pmed.gossip.admission import Budgets
 from p2pmed.node.core.component import Component
@@ -21,6 +25,10 @@ from p2pmed.wire.codec import Wire
 
 if TYPE_CHECKING:
     from p2pmed.node.core.replica import Replica
+
+DELAYED_MAX: Final = 8
+"""Requests of one peer that wait for its budget. Each kind of transfer has one open at a time."""
+DELAYED_BYTES_MAX: Final = 1_024
 
 
 class Dispatcher:
@@ -39,6 +47,27 @@ class Dispatcher:
         }
         self.budgets = Budgets(self._table.price)
         """What peers may ask beside gossip, which has budgets of its own."""
+        self._delayed: dict[bytes, list[tuple[Instant, Wire]]] = {}
+        """By connected peer, its requests in order, each with the time when it is paid for."""
+
+    @property
+    def deadline(self) -> Instant | None:
+        """When the next delayed request is due."""
+        return min((queue[0][0] for queue in self._delayed.values()), default=None)
+
+    def on_deadline(self, turn: Turn) -> None:
+        """Handle each peer's next delayed request, if it is due."""
+        for peer in [each for each, queue in self._delayed.items() if turn.due(queue[0][0])]:
+            _, message = self._delayed[peer].pop(0)
+            if not self._delayed[peer]:
+                del self._delayed[peer]
+            turn.cause = peer  # who is blamed if it fails
+            self._handle(turn, peer, message)
+            turn.cause = None
+
+    def peer_down(self, peer: bytes) -> None:
+        """Forget the delayed requests of a peer whose channel has closed."""
+        self._delayed.pop(peer, None)
 
     def can_send(self, peer: bytes, message: type[Wire]) -> bool:
         """Whether the channel to ``peer`` has this type; an unknown type would close it."""
@@ -49,8 +78,7 @@ class Dispatcher:
 
     def receive(self, turn: Turn, peer: bytes, raw: bytes) -> None:
         """Hand a message of ``peer`` to its component."""
-        node = self._node
-        if peer not in node.links:
+        if peer not in self._node.links:
             return
         try:
             message = self._table.decode(raw)
@@ -59,8 +87,15 @@ class Dispatcher:
             return
         declared = self._table.declared[type(message)]
         turn.is_frequent = declared.is_frequent
-        if declared.price and not self.budgets.admits(peer, message, turn.now):
-            return
+        is_next = peer not in self._delayed
+        if not declared.price or (is_next and self.budgets.admits(peer, message, turn.now)):
+            self._handle(turn, peer, message)
+        elif len(raw) <= DELAYED_BYTES_MAX and len(self._delayed.get(peer, ())) < DELAYED_MAX:
+            due = Instant(turn.now + self.budgets.owes_ms(peer, message, turn.now))
+            self._delayed.setdefault(peer, []).append((due, message))
+
+    def _handle(self, turn: Turn, peer: bytes, message: Wire) -> None:
+        node, declared = self._node, self._table.declared[type(message)]
         if node.filter_client.passes_over(turn, peer, message):
             return
         try:
