@@ -538,27 +538,23 @@ class _Items:
             bool(row and row.superseded_by and rivals_of(self._state, name)) and not corrects
         )
         withdrawal = (result.withdrawal if result else None) or self._story.withdrawals.get(name)
-        retracted = bool(withdrawal or (row and row.retracted))
+        ahead = resource is not None and is_ahead(occurred, min(recorded, self._now_ms))
+        erased = (resource is None or result is not None) and is_erased(node.desk, entry)
+        contested = refusal == Rejection.AUTHOR_REVOKED or node.desk.is_doubtful(entry)
         marks = (
             not final and not forked and Mark.PROVISIONAL,
             is_late(occurred, recorded) and kind != "Patient" and Mark.LATE,
-            resource is not None
-            and is_ahead(occurred, min(recorded, self._now_ms))
-            and has_happened(resource)
-            and Mark.AHEAD,
-            retracted and Mark.RETRACTED,
+            ahead and has_happened(resource or b"") and Mark.AHEAD,
+            (retracted := bool(withdrawal or (row and row.retracted))) and Mark.RETRACTED,
             superseded and Mark.SUPERSEDED,
             name in rivals and len(rivals) > 1 and Mark.CONFLICT,
             name in self._open and Mark.DISPUTED,
-            (refusal == Rejection.AUTHOR_REVOKED or node.desk.is_doubtful(entry))
-            and Mark.CONTESTED,
+            contested and Mark.CONTESTED,
             refusal == Rejection.CARRIED and Mark.ELSEWHERE,
             refusal not in NO_REFUSAL and Mark.REFUSED,
             flag is not None and Mark.UNQUALIFIED,
             forked and Mark.FORKED,
-            (resource is None or result is not None)
-            and is_erased(node.desk, entry)
-            and Mark.ERASED,
+            erased and Mark.ERASED,
         )
         return TimelineItem(
             id=name,

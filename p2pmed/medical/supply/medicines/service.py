@@ -546,10 +546,9 @@ class Medicines:
             why = because + self.seconded(second, each) if passes and each.grave else because
             number = self._node.desk.entropy.token(NUMBER_BYTES) if each.lots else b""
             written.local += regimens.counted(self._node.desk.disk, each)
-            stored = each if passes else replace(each, marks=())
             written.offer(
                 fhir.dispense_json(
-                    stored,
+                    each if passes else replace(each, marks=()),
                     patient,
                     codes,
                     at=at,
