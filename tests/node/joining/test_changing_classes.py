@@ -157,6 +157,7 @@ async def test_ledgers_that_began_apart_merge_though_one_has_dropped_a_class(nam
         await clinic.check(Log)
         assert {"east", "west"} <= (await west.machine(Log).read()).keys()
         if names[0] == "west":  # the ledger that goes on has never had the class
+            await until(lambda: not any(e.mesh.status().moves_to for e in (east, west)), "the move")
             assert [waits_of(east), waits_of(west)] == [[CALLS_WAIT]] * 2
             for name in names:
                 back = await clinic.start(name, Beds, Log)
