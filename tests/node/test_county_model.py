@@ -36,6 +36,11 @@ def test_a_guardians_blocked_card_closes_the_record_at_a_visited_clinic(holds):
     assert not "\n".join(faults_of(GUARDIAN_SEEDS[holds], only="a_days_visit"))
 
 
+@pytest.mark.timeout(600)
+def test_laptops_that_began_apart_go_on_when_their_validator_is_stolen():
+    assert not "\n".join(faults_of(176, only="a_theft"))
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(FIRST, END))
 def test_many_seeds(seed):

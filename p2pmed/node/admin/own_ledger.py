@@ -1,7 +1,8 @@
 """A ledger belongs to its place: a new device there continues it once its validators are revoked.
 
 The device follows the place's present ledger, executes all of it, and then recovers it as
-``mesh recover`` would. So stock and all else that was final stay as they were.
+``mesh recover`` would. So stock and all else that was final stay as they were. Where any
+device may found the ledger, one that already follows it does the same.
 
 Blocks of the lost validator may turn up later, by a mislaid drive or on a colleague's laptop. A
 device that has executed them cannot go on there, so it rewinds to the successor.
@@ -15,7 +16,7 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.errors import LocalProtocolError
 from p2pmed.mesh.seats import nodes_of
 from p2pmed.node.core.events import FollowLedger
-from p2pmed.node.joining.settling import own_replacement, own_village
+from p2pmed.node.joining.settling import ANYBODY, own_replacement, own_village
 
 if TYPE_CHECKING:
     from p2pmed.node.ports import Operator
@@ -29,11 +30,12 @@ CATCH_UP_S: Final = 15
 async def keep_own_ledger(node: Operator) -> None:
     """Background task of a village's device."""
     named = own_replacement(node.sessions.folder).ledger
-    has_village = own_village(node.sessions.folder) is not None
+    village = own_village(node.sessions.folder)
+    may_found = village is not None and village.founder == ANYBODY
     await asyncio.sleep(LOOK_S)  # peers that are in reach connect meanwhile
     async for _ in node.inner.changes.rounds(LOOK_S):
-        may_recover = bool(named or node.inner.core.policy.follow)
-        if not (node.inner.core.scope.is_village and (may_recover or has_village)):
+        may_recover = bool(named or node.inner.core.policy.follow or (may_found and node.ledger))
+        if not (node.inner.core.scope.is_village and (may_recover or village)):
             return
         try:
             await _continue(node, named, may_recover=may_recover)
