@@ -120,6 +120,18 @@ async def test_the_page_confirms_the_ticked_rule_as_it_was_shown(clinic):
         assert (await answer.read())[:2] == b"PK"
 
 
+async def test_the_starter_page_leads_to_the_limits_as_they_apply(clinic):
+    """A limit below a milligram is not rounded to 0, and limits on results are shown."""
+    await clinic.post("/starter/country", act="country", country="cn")
+    await clinic.node.medicines.adopt()
+    assert 'href="/rules"' in await clinic.get("/starter")
+    pages = [await clinic.get(f"/rules?q={name}") for name in ("digoxin", "aminoglycoside")]
+    doses, results = (re.sub("<[^>]+>", "", page) for page in pages)
+    limits = [float(each) for each in re.findall(r"no more than ([\d.]+) m", doses)]
+    assert min(limits) > 0
+    assert "Creatinine &gt; 130 umol/L" in results
+
+
 async def test_a_child_s_dose_without_a_rule_asks_on_the_page_and_not_in_a_call(clinic):
     """The call tells it as a note."""
     node = clinic.node
