@@ -184,6 +184,9 @@ def test_histories_are_linearizable_and_a_topic_loses_nothing(engine: str, seed:
 @pytest.mark.slow
 def test_the_checker_notices_reads_without_a_barrier() -> None:
     """So the histories above do contain the moments in which a node is behind."""
-    _, clients = play(0, "raft", careless=True)
-    history = [each for client in clients for each in client.history]
-    assert check(history, Register()).linearizable is False
+    noticed = []
+    for seed in range(10):
+        _, clients = play(seed, "raft", careless=True)
+        history = [each for client in clients for each in client.history]
+        noticed.append(check(history, Register()).linearizable is False)
+    assert sum(noticed) >= 5
