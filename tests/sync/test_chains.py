@@ -172,6 +172,14 @@ def test_an_ask_for_an_unknown_ledger_gets_no_answer() -> None:
     assert new_chains().step(FromPeer(PEER, ChainAsk(ledger=LEDGER, height=0)), NOW) == []
 
 
+def test_an_ask_from_above_the_home_ledger_announces_blocks() -> None:
+    """Of a ledger that is only carried it does not: a village's filter decides about those."""
+    chains, ask = knowing(village(2)), FromPeer(PEER, ChainAsk(ledger=LEDGER, height=5))
+    assert sends(chains.step(ask, NOW)) == []
+    chains.home = LEDGER
+    assert sends(chains.step(ask, NOW)) == [(PEER, 2)]
+
+
 def test_an_ancestor_is_proven_by_its_descendant() -> None:
     """A block without a certificate counts when a certified one names it, directly or not."""
     blocks = village(4, bare=(1, 2, 4))

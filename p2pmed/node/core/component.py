@@ -12,7 +12,7 @@ from p2pmed.values import Value
 
 if TYPE_CHECKING:
     from p2pmed.engine import Instant
-    from p2pmed.node.core.events import LinkUp
+    from p2pmed.node.core.events import Final, LinkUp
     from p2pmed.node.core.step import Turn
 
 
@@ -60,6 +60,9 @@ class Component:
 
     def on_deadline(self, turn: Turn) -> None:
         """Do what is due. Called at every component's deadline, so ask ``turn.due`` first."""
+
+    def on_final(self, turn: Turn, final: Final) -> None:
+        """A block of the home ledger is decided and durable."""
 
     def peer_up(self, turn: Turn, up: LinkUp) -> None:
         """A channel to a peer has opened."""

@@ -226,6 +226,11 @@ class Replica:
         self._frequent = tuple(each for each in self._components.values() if each.is_frequent)
         self._rare = tuple(each for each in self._components.values() if not each.is_frequent)
         self.dispatcher = Dispatcher(self, self._components)
+        self.ledgers.finalized = self._on_final
+
+    def _on_final(self, turn: Turn, final: events.Final) -> None:
+        for component in self._components.values():
+            component.on_final(turn, final)
 
     def _make_ledgers(
         self, identity: Identity, verify: Verify, engines: dict[str, Any] | None

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from p2pmed import MeshPolicy
 from p2pmed.functions.answers import plain
 from p2pmed.functions.as_of import AbsentDevice, AsOf, NewsGap
 from p2pmed.functions.calendars import Calendar
@@ -19,6 +20,7 @@ from p2pmed.node.core.partial import answers
 from p2pmed.node.core.partial.answers import News, Question
 from p2pmed.node.core.partial.device_news import LINE_MS, RENEW_MS, LostPeriod
 from p2pmed.node.core.partial.log_ends import LOG_ENDS, REPEAT_MS, LogEnds
+from p2pmed.testing.simulation import Simulation
 from p2pmed.values import Moment, replace
 from p2pmed.web.pages.site import templates_in
 from tests.node.partial.simulated_county import PATIENT
@@ -187,3 +189,14 @@ def test_news_of_an_unknown_date_is_a_caution_on_pages_and_in_commands():
         assert "with a trustworthy date has come from" in text
         assert "computer bag since an unknown date" in text
         assert "1970" not in text
+
+
+def test_a_village_that_connected_before_the_founding_is_soon_known_to_both_validators():
+    sim, policy = Simulation(1), MeshPolicy(auto=True, size=16, roles=(), follow=False)
+    offices = [sim.add_node(e, roles=("county",), place="county", policy=policy) for e in "ab"]
+    village = sim.add_node("village", policy=MeshPolicy(follow=False))
+    sim.run_for(3_000)
+    sim.found(offices[0], offices)
+    sim.run_for(10_000)
+    rows = [DEVICE_NEWS.get(each.home.chain.state, village.key) or NewsRow() for each in offices]
+    assert {row.linked_to for row in rows} < {each.key for each in offices}

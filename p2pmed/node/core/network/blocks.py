@@ -37,7 +37,6 @@ class BlockExchange(Component):
         """Peers without a vote that have written to the home ledger since they connected."""
         self._has_news = False
         self._announce_at = Instant(0)
-        node.ledgers.finalized = self.on_final
 
     @property
     def deadline(self) -> Instant | None:

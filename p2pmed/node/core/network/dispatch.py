@@ -119,6 +119,6 @@ def _check_hooks(component: Component) -> None:
     has_timer = "deadline" in vars(component) or kind.deadline is not None
     if has_timer and kind.on_deadline is Component.on_deadline:
         raise InvariantError(say("{0} has a deadline and no on_deadline", kind.__name__))
-    for hook in (kind.on_deadline, kind.peer_up, kind.peer_down):
+    for hook in (kind.on_deadline, kind.on_final, kind.peer_up, kind.peer_down):
         if inspect.iscoroutinefunction(hook):
             raise InvariantError(say("{0} must not be async", hook.__qualname__))

@@ -50,7 +50,7 @@ from p2pmed.wire.codec import Text, TimeMs, Wire
 from p2pmed.world import Disk, Space, World, rows_under
 
 if TYPE_CHECKING:
-    from p2pmed.node.core.events import LinkUp
+    from p2pmed.node.core import events
     from p2pmed.node.core.replica import Replica
 
 LINE_MS: Final = 60_000
@@ -114,6 +114,8 @@ class DeviceNews(Component):
         self._node, self._disk, self._clock = node, world.disk, world.clock
         self.deadline: Instant | None = None
         self._looked_ms = 0
+        self._epoch = b"", 0
+        """The ledger and epoch of the last final block that had several validators."""
         self._offset_ms = self._clock.wall_ms() - self._clock.now()
         """The wall clock less the monotonic one, which stands still while the machine sleeps."""
         self._woke = Instant(0), 0
@@ -297,7 +299,14 @@ class DeviceNews(Component):
         if self.is_county:
             self.deadline = self.deadline or Instant(turn.now + SOON_MS)
 
-    def peer_up(self, turn: Turn, up: LinkUp) -> None:
+    def on_final(self, turn: Turn, final: events.Final) -> None:
+        """Schedule an update of the rows if a connected device, or a validator, may be new."""
+        if (home := self._node.home) and len(home.epoch.validators) > 1:
+            before, self._epoch = self._epoch, (home.ledger, home.epoch.number)
+            if before != self._epoch or any(each.seq == 0 for each in final.entries):
+                self._soon(turn)
+
+    def peer_up(self, turn: Turn, up: events.LinkUp) -> None:
         """Schedule an update of the device status rows, so other validators see the connection."""
         self._soon(turn)
 
