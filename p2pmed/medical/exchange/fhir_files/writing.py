@@ -11,10 +11,12 @@ from __future__ import annotations
 import asyncio
 from collections import deque
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.aio.turns import give_way
+from p2pmed.errors import Denied
 from p2pmed.ledger.drafts import Draft, LocalRows
 from p2pmed.medical.exchange.fhir_files.sources import FoundFile
 from p2pmed.medical.fhir.resources import Resource
@@ -154,6 +156,8 @@ class Writer:
                 found.setdefault(plan.subjects[at], []).append(arriving)
         async for patient, some in self._node.desk.paced(found.items(), 16):
             filed = await self._node.closing.with_record(patient, some)
+            with suppress(Denied):  # without keys, its results go back under a referral's
+                plan.rings[patient] = self._node.opener.ring(patient)  # they may just have changed
             for each, resource in zip(some, filed, strict=True):
                 plan.resources[each.place] = resource
 

@@ -8,8 +8,10 @@ does. A facility's key is renewed first. Implements ``spec/records.md``, clauses
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Iterable
 from contextlib import suppress
+from contextvars import Context
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import P2pmedError
@@ -43,6 +45,7 @@ class Turning:
         """Patients somebody left since we looked; ``None``: any, as after a start."""
         self._lost = LostKeys()
         """The keys whose patients have been looked for."""
+        self._rotating = asyncio.Lock()
         self.upkeep = Upkeep(node, *REVOCATIONS, *_OF_DEVICES, "log.open")
 
     def heard(self, entries: Iterable[Entry]) -> None:
@@ -94,8 +97,34 @@ class Turning:
         secrets = hand or getattr(node.consent.own_place.hand(patient), "secrets", None)
         return bool(secrets and keys and secrets.sign_key == keys[-1].sign_key)
 
+    async def before_writing(self, patient: bytes) -> None:
+        """Rotate a patient's keys now if that is due here, so a former reader gets no new entry.
+
+        The background job waits for a pause in the news, which can take a minute.
+        """
+        state = self._node.state()
+        if not patient or patient_row(state, patient) is None:
+            return
+        lost = lost_keys(state)
+        if (lost.exposed or rotation_due(state, patient, lost)) and self._is_ours(patient):
+            # As background work: it is no part of the writer's request, and needs no role.
+            await asyncio.create_task(self._renew_and_turn(patient), context=Context())
+
+    async def _renew_and_turn(self, patient: bytes) -> None:
+        await self._renew()
+        await self.turn(patient)
+
+    async def _renew(self) -> None:
+        async with self._rotating:
+            with suppress(P2pmedError):  # locked, or a full disk: another time
+                await self._renew_facility_key()
+
     async def turn(self, patient: bytes) -> bool:
         """Rotate one patient's keys, if that is due and possible here; whether it was done."""
+        async with self._rotating:
+            return await self._turn(patient)
+
+    async def _turn(self, patient: bytes) -> bool:
         await self._node.catch_up()
         if not rotation_due(self._node.state(), patient):
             return False
@@ -126,8 +155,7 @@ class Turning:
     async def run(self) -> int:
         """Turn what is due; how many patients' keys. May be cancelled between patients."""
         await self._node.catch_up()
-        with suppress(P2pmedError):
-            await self._renew_facility_key()
+        await self._renew()
         return sum([await self.turn(patient) for patient in self.due()])
 
     async def keep(self, *, pause_s: float = PAUSE_S) -> None:

@@ -74,8 +74,10 @@ async def decide_each(
 ) -> list[Resource]:
     """Assign the final access category to each resource in pairs of patient and resource.
 
-    A resource that is already decided keeps its category.
+    A resource that is already decided keeps its category. Keys that are due are rotated first.
     """
+    async for who in node.desk.paced(dict.fromkeys(who for who, _ in written), 16):
+        await node.consent.turning.before_writing(who)
     undecided = [(who, each) for who, each in written if not isinstance(each, DecidedResource)]
     patients = dict.fromkeys(who for who, each in undecided if not _is_exempt(each))
     words = dict[bytes, RestrictedWords]()
@@ -124,6 +126,7 @@ async def decide_entry(
     restricted words in force. ``inherited`` is asked only if neither restricts the entry.
     ``patient`` is empty if the writer does not know whom it is about.
     """
+    await node.consent.turning.before_writing(patient)
     words = await node.restricted.for_writer(patient) if patient else RestrictedWords()
     with words.in_force():
         by_typed = typed(contents)

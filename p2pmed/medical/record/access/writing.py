@@ -22,6 +22,7 @@ from p2pmed.medical.record.access.dates import check_dates
 from p2pmed.medical.record.access.refiled import as_refiled, kept_in
 from p2pmed.medical.record.access.restricting import as_chosen, by_words, decide, record_sealer
 from p2pmed.medical.record.access.sent_back import correction, result_drafts, sent_back
+from p2pmed.medical.record.consent import EPOCHS
 from p2pmed.medical.record.drafts import record_drafts
 from p2pmed.medical.record.links import person_of
 from p2pmed.medical.record.lived import dates_in
@@ -76,6 +77,8 @@ class Together:
         """The inputs from which the drafts were made, in order."""
         self._dates: list[tuple[str, bytes]] = []
         """Each with the record that its resource corrects or is about, if any."""
+        self._epoch = EPOCHS.get(node.state(), patient)
+        """Of the patient's keys, before anything was sealed."""
         self._ends: list[int] = []
         """Which drafts are records; those before them are their parts."""
         self.resources: list[bytes] = []
@@ -133,11 +136,11 @@ class Together:
         )
 
     async def _decide(self) -> None:
-        """Give each resource its final category, and seal again if that changes any."""
+        """Give each resource its final category, and seal again if that or the keys changed."""
         sealed = [each.resource for each in self._steps if isinstance(each, _Sealing)]
         given = [Resource(**asdict(each)) for each in sealed]
         self.filed = await decide(self._node, self._patient, given)
-        if self.filed == sealed:
+        if self.filed == sealed and EPOCHS.get(self._node.state(), self._patient) == self._epoch:
             return
         decided, self._drafts, self._ends = iter(self.filed), [], []
         for step in self._steps:

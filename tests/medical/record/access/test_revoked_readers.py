@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import json
+
 import pytest
 
 from p2pmed.errors import Denied
@@ -10,7 +12,7 @@ from p2pmed.medical.patient.consent import service
 from p2pmed.medical.record.consent import current_epoch, rotation_due
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.scopes import seal_told
-from tests.medical.record.access.patients import add, register
+from tests.medical.record.access.patients import add, observation, register
 from tests.node.test_county_model import ask
 
 
@@ -52,6 +54,42 @@ async def test_a_revocation_ends_a_devices_grants_and_a_theft_what_it_passed_on(
     assert await mu.consent.turning.run() == 1
     assert [current_epoch(mu.state(), each) for each in (patient, other)] == [1, 0]
     assert (rotation_due(mu.state(), patient), await mu.consent.turning.run()) == (False, 0)
+
+
+@pytest.mark.parametrize("way", ["record", "visit", "file"])
+async def test_the_first_entry_after_a_theft_has_new_keys(opened_at, meet, tmp_path, way):
+    """The background job has not run yet."""
+    mu, county = await opened_at("mu"), await opened_at("county", "county", "shan")
+    tam = await opened_at("tam", "clinic", "shan/tam")
+    await meet(mu, county, tam)
+
+    async def import_file(text):
+        who = {"resourceType": "Patient", "id": "1", "name": [{"text": "Htun"}]}
+        who |= {"birthDate": "1980-01-02", "identifier": [{"system": "urn:x:n", "value": "7"}]}
+        seen = json.loads(observation(text, subject={"reference": "Patient/1"}))
+        bundle = {"resourceType": "Bundle", "type": "collection"}
+        bundle["entry"] = [{"resource": who}, {"resource": seen}]
+        (file := tmp_path / f"{text}.json").write_text(json.dumps(bundle))
+        await ask(mu, "import.fhir", paths=[str(file)])
+
+    def keys():
+        records = (each for each in mu.desk.about(patient) if each.kind == "record.add")
+        return {each.id: mu.body(each).sealed.key_id for each in records}
+
+    await import_file("Cough")
+    [patient] = mu.patients.known()
+    await mu.visits.record(patient, weight="60")
+    await mu.consent.grant(patient, tam.keys.box_public)
+    await county.submit(Revocation(tam.key, EVERY_SERIAL, RevocationReason.KEY_COMPROMISED, ""))
+    await meet(mu, county)
+    old = keys()
+    if way == "visit":
+        await mu.visits.record(patient, weight="61")
+    else:
+        await (add(mu, patient) if way == "record" else import_file("Rash"))
+    new = {key for name, key in keys().items() if name not in old}
+    assert new
+    assert new.isdisjoint(old.values())
 
 
 async def test_passed_on_access_gets_new_keys_of_no_more_than_its_giver_had(
