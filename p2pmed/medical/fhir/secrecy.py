@@ -21,6 +21,7 @@ from typing import Any, Final
 
 from p2pmed.medical.fhir import secrecy_lists as lists
 from p2pmed.medical.fhir.category import Category
+from p2pmed.medical.fhir.display.sections import is_certificate
 from p2pmed.medical.fhir.labels import NARROWEST, labelled_category, labels_in
 from p2pmed.request import changed, current
 from p2pmed.values import Discreet
@@ -219,6 +220,8 @@ def secret_in(members: Mapping[str, Any]) -> Category | None:
     kind, code = str(members.get("resourceType")), members.get("code")
     if kind == "RelatedPerson":
         members = {"relationship": members.get("relationship")}
+    elif kind == "DocumentReference" and is_certificate(dict(members)):
+        members = {**members, "content": None}  # its signed code can spell a word by chance
     elif kind in STAY_OPEN or kind in _PEOPLE_AND_PLACES:
         return None
     if kind in ("Flag", "Observation") and any(each in str(code) for each in _DANGER_SYSTEMS):

@@ -8,6 +8,7 @@ import random
 
 import pytest
 
+from p2pmed.medical.fhir.display.sections import CERTIFICATES
 from p2pmed.medical.fhir.secrecy import (
     WINDOW,
     hints_at,
@@ -182,3 +183,12 @@ def test_inflected_words_for_rape_and_abortion_close() -> None:
     said = ("elle a été violée", "fue violada", "fausses couches", "أجهضت أمس", "做过人流")
     assert {secret_of(each) for each in said} == {Category.REPRODUCTIVE}
     assert not any(map(secret_of, ("lèvres violettes", "病人流鼻血", "老人流感")))
+
+
+def test_a_certificate_is_judged_by_its_words_and_not_by_its_signed_code():
+    code = {"contentType": "text/plain", "data": base64.b64encode(b"P2PC1:4P6+HIV*0WO").decode()}
+    document = {"resourceType": "DocumentReference", "content": [{"attachment": code}]}
+    certificate = document | {"identifier": [{"system": CERTIFICATES}], "description": "Fit"}
+    assert secret_in(certificate) is None
+    assert secret_in(certificate | {"description": "HIV"}) is Category.HIV_STI
+    assert secret_in(document) is Category.HIV_STI
