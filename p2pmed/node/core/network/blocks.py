@@ -44,7 +44,7 @@ class BlockExchange(Component):
         return earliest(self._node.chains.deadline, self._announce_at if self._has_news else None)
 
     def on_deadline(self, turn: Turn) -> None:
-        """Ask another peer, and send the announcements that are due."""
+        """Repeat a timed-out request for blocks at another peer, and announce new blocks."""
         if turn.due(self._node.chains.deadline):
             self._node.ledgers.hear(turn, DeadlineReached())
         self._announce(turn)

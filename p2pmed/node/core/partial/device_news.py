@@ -300,7 +300,7 @@ class DeviceNews(Component):
             self.deadline = self.deadline or Instant(turn.now + SOON_MS)
 
     def on_final(self, turn: Turn, final: events.Final) -> None:
-        """Schedule an update of the rows if a connected device, or a validator, may be new."""
+        """Schedule an update of the device status rows if a device or validator may be new."""
         if (home := self._node.home) and len(home.epoch.validators) > 1:
             before, self._epoch = self._epoch, (home.ledger, home.epoch.number)
             if before != self._epoch or any(each.seq == 0 for each in final.entries):
