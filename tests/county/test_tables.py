@@ -131,7 +131,7 @@ async def test_another_seat_takes_the_views_over(county, monkeypatch, tmp_path):
     seats.remove(gone)
     await (await packs(village, "B", 2)).anchored(timeout=60)
     await county.close(village)
-    await county.caught_up(seats[0])
+    await county.caught_up(*seats)
     views = await all_views(county.database)
     assert len(views["packs"]) == 7
     assert sorted(row[0] for row in views["transactions"]) == sorted(ids_of(seats[0]))

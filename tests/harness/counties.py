@@ -129,20 +129,33 @@ class County:
     async def ids(self) -> set[bytes]:
         return {row[0] for row in await self.database.rows("SELECT id FROM county.transactions")}
 
-    async def caught_up(self, seat: Node) -> None:
-        """Until the seat has nothing more to order, and the database has all that it has."""
+    async def caught_up(self, *seats: Node) -> None:
+        """Until the seats have nothing more to write or order, and the database has all of it."""
 
         async def is_equal() -> bool:
             [row] = await self.database.rows(
                 """SELECT transactions, blocks, views_height,
                 (SELECT coalesce(sum(anchored), 0) FROM county.villages) FROM county.progress"""
             )
-            status, villages = seat.status(), seat.inner.replica.anchoring.village_progress()
-            heights = sum(status["ledgers"].values()), status["height"]
-            own = (status["entries"], *heights, sum(each["executed"] for each in villages))
-            return row == own and not status["pending"] and not any(v["due"] for v in villages)
+            return all(self._is_at_rest(seat) and row == _progress(seat) for seat in seats)
 
         await eventually(is_equal, "the database equal to the seat")
+
+    def _is_at_rest(self, seat: Node) -> bool:
+        """A seat records in the ledger, a second later, that a village has come or gone."""
+        core = seat.inner.replica
+        closed = {e.key for e in self.homes if isinstance(e, Node)}
+        closed -= {e.key for e in self.stacks if isinstance(e, Node)}
+        has_news = core.news.deadline is not None or not closed.isdisjoint(core.links)
+        is_due = any(each["due"] for each in core.anchoring.village_progress())
+        return not (has_news or is_due or seat.status()["pending"])
+
+
+def _progress(seat: Node) -> tuple[int, ...]:
+    """The seat's counts, as ``county.progress`` and ``county.villages`` give them."""
+    status, villages = seat.status(), seat.inner.replica.anchoring.village_progress()
+    heights = sum(status["ledgers"].values()), status["height"]
+    return status["entries"], *heights, sum(each["executed"] for each in villages)
 
 
 async def packs(village: Node, prefix: str, count: int = 1):
