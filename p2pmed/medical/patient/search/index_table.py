@@ -106,11 +106,11 @@ class IndexTable:
                         pass_over()
                         await self._read_ahead(lane.key, at, end)
                         break
-                    count += until - at
+                    flushes, count = count // FLUSH_EVERY, count + until - at
                     at = until
                     CURSOR.put(self._disk, key, at.to_bytes(8, "big"))
                     await give_way()
-                    if count % FLUSH_EVERY < SLICE:
+                    if count // FLUSH_EVERY > flushes:
                         await self._flush()
             if count >= SLICE:  # fewer go with the next commit, so that no search waits for them
                 await self._flush()

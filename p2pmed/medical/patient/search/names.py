@@ -114,7 +114,9 @@ def beginning_so(views: Views, asked: tuple[str, ...]) -> Iterator[bytes]:
     count = f"""SELECT count(*) FROM (SELECT 1 FROM {_KEYS} key BETWEEN ? AND ?
         LIMIT {COUNTED_MAX})"""
     starts = [f"^{each.strip()}" for each in asked]
-    rarest = min(starts, key=lambda key: views.query(NAMES, count, (key, key + LAST)), default="")
+    if starts[1:]:
+        starts.sort(key=lambda key: views.query(NAMES, count, (key, key + LAST)))
+    rarest = starts[0] if starts else ""
     page = f"""SELECT key, patient, written FROM (SELECT key, patient
         FROM {_KEYS} (key, patient) > (?, ?) AND key < ? ORDER BY key, patient LIMIT {PAGE})
         CROSS JOIN name_written USING (patient) ORDER BY key, patient"""

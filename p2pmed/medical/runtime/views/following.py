@@ -214,8 +214,10 @@ class Follower:
         placing = node.inner.core.is_placing
         now = me.place if me else "", placing, node.ledger or b"", sorted(node.opener.secrets())
         raw = msgspec.msgpack.encode(now)
-        before = store.mark(b"device") or raw
-        place, was_placing, ledger, keys = msgspec.msgpack.decode(before)
+        before = store.mark(b"device")
+        if before == raw and not self._is_lost:
+            return
+        place, was_placing, ledger, keys = msgspec.msgpack.decode(before or raw)
         same = b"", now[2], *node.desk.chains.restarted_from(now[2])
         has_moved = (place, was_placing) != now[:2] or ledger not in same
         if self._is_lost or has_moved or set(keys) - {*now[3]}:
@@ -223,8 +225,7 @@ class Follower:
         elif keys != now[3]:
             closed = self.store.sql.execute("SELECT DISTINCT patient FROM closed").fetchall()
             self.reset(patient for (patient,) in closed)
-        if store.mark(b"device") != raw:
-            store.note(b"device", raw)
+        store.note(b"device", raw)
 
     def _check_places(self) -> None:
         state = self._node.state()

@@ -405,3 +405,21 @@ async def test_single_words_are_found_in_the_view_as_by_their_tokens(monkeypatch
         by_tokens = [await one.search.patients(name=each) for each in asked]
         assert [each.patients for each in by_tokens] == [each.patients for each in by_view]
         assert [each.closed for each in by_tokens] == [0, 1, 0, 0, 1]
+
+
+async def test_the_index_flushes_only_after_many_entries(monkeypatch):
+    """A search follows the audit entry of the last one, and must not wait for the disk for that."""
+    async with local_network("clinic") as network:
+        (node,) = network.nodes
+        table, flushes = node.search.table, []
+
+        async def flush():
+            flushes.append(None)
+
+        await table.refresh()
+        monkeypatch.setattr(table, "_flush", flush)
+        await register(node, "Wang", "Xiaoming", "1985-03-12")
+        assert (await table.refresh() > 0, len(flushes)) == (True, 0)
+        monkeypatch.setattr(index_table, "FLUSH_EVERY", 1)
+        await register(node, "Ivanova", "Maria", "1990-01-31")
+        assert (await table.refresh() > 0, len(flushes) > 0) == (True, True)
