@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from functools import wraps
-from typing import Any, Final, ParamSpec, TypeVar, cast
+from typing import Any, Final, ParamSpec, TypeVar
 
 import msgspec
 
@@ -17,6 +17,7 @@ P = ParamSpec("P")
 T = TypeVar("T")
 
 _ANSWERS: Final = ContextVar[dict[object, Any] | None]("answers", default=None)
+_UNKNOWN: Final = object()
 _encode: Final = msgspec.json.Encoder(enc_hook=lambda other: {repr(type(other)): str(other)}).encode
 
 
@@ -43,8 +44,9 @@ def remembered(function: Callable[P, T]) -> Callable[P, T]:
             key = function, given[0], given[1:] and _encode(given[1:])
         except (ValueError, TypeError, RecursionError):  # such as half a surrogate pair
             return function(*given, **named)
-        if key not in answers:
-            answers[key] = function(*given, **named)
-        return cast("T", answers[key])
+        answer: T = answers.get(key, _UNKNOWN)
+        if answer is _UNKNOWN:
+            answer = answers[key] = function(*given, **named)
+        return answer
 
     return once

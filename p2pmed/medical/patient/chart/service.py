@@ -162,9 +162,10 @@ class Charts:
             if items is None:
                 items = await node.timelines.of(patient, person=True, bundles=True)
             said = await said_of(node, items, today(node).isoformat())
+            registration, died = await node.people.details_and_death(patient)
             return Opened(
-                registration=await node.people.details(patient) or b"{}",
-                died=await self.died(patient),
+                registration=registration or b"{}",
+                died=died,
                 items=tuple(items),
                 missing=node.timelines.missing(patient),
                 awaited=node.timelines.is_awaited(patient, items),

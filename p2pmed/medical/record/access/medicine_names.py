@@ -19,6 +19,7 @@ from p2pmed.medical.record.decided_entries import cannot_restrict
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.referrals import REFERRALS
 from p2pmed.medical.record.telling import Use, names_for, secrets_for
+from p2pmed.world import many_reads
 
 if TYPE_CHECKING:
     from contextlib import AbstractContextManager
@@ -100,10 +101,11 @@ def named(
     for _ in range(LOOK_ROUNDS_MAX):
         some = names(key, patient, first)
         first += len(some)
-        found = [
-            (name, [*node.desk.about(name), *(e for e in held if e.envelope.subject == name)])
-            for name in some
-        ]
+        with many_reads(node.desk.disk, len(some)):
+            found = [
+                (name, [*node.desk.about(name), *(e for e in held if e.envelope.subject == name)])
+                for name in some
+            ]
         yield from found
         if not any(entries or name in taken for name, entries in found):
             return

@@ -179,6 +179,14 @@ class People:
         async with self._node.reader.reading(entry for _, entry in life):
             return await self.brief(life)
 
+    async def details_and_death(self, patient: bytes) -> tuple[bytes | None, str]:
+        """Internal: what ``details`` and ``died`` give, with the registration decrypted once."""
+        raw = await self.details(patient)
+        others = [each for each in person_of(self._node.state(), patient) if each != patient]
+        if others:
+            return raw, await self.died(patient)
+        return raw, describe_person(raw or b"{}")["died"]
+
     @reads_to("list")
     async def listed(self, patients: Iterable[bytes]) -> dict[bytes, bytes | None]:
         """As ``details``, for the lines of a list: the audit entry names none of them."""

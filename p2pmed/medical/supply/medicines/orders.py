@@ -170,8 +170,11 @@ class MedicineOrder(Discreet, kw_only=True):
 
     @property
     def _used_a_day(self) -> Fraction | None:
-        used = [self.product.uses(each) for each in self.doses]
-        return sum(filter(None, used), Fraction()) if used and all(used) else None
+        if self.dose is None or not (first := self.product.uses(self.dose)):
+            return None
+        if not self.evening:
+            return first * self.times or None
+        return first + second if (second := self.product.uses(self.evening)) else None
 
     @property
     def proposed(self) -> int:

@@ -220,8 +220,12 @@ def times_in(words: str) -> int:
 
 def bare_name(line: str) -> str:
     """A typed line without its strength, form, dose and amount."""
-    name = _STRENGTH.sub("", read_line(Wish(medicine=in_symbols(line))).medicine)
-    return re.sub("|".join(FORMS.values()), "", name, flags=re.IGNORECASE)
+    return _without_form(read_line(Wish(medicine=in_symbols(line))).medicine)
+
+
+def _without_form(name: str) -> str:
+    """A medicine's name without its strength and form."""
+    return re.sub("|".join(FORMS.values()), "", _STRENGTH.sub("", name), flags=re.IGNORECASE)
 
 
 def parts_of(line: str) -> tuple[str, str, str]:
@@ -240,7 +244,8 @@ def parts_of(line: str) -> tuple[str, str, str]:
         much, head = volume[0].replace(" ", "").casefold(), head.replace(volume[0], "")
     unit, other = unit_in(_STRENGTH.sub("", in_symbols(head))), NO_TABLET.search(head)
     form = other[0].casefold() if other else "" if unit in SWALLOWED else unit
-    return much, NO_TABLET.sub("", bare_name(head), 1).strip(", ") or head, form or ""
+    bare = _without_form(named) if head == line else bare_name(head)
+    return much, NO_TABLET.sub("", bare, 1).strip(", ") or head, form or ""
 
 
 def counts_in(line: str, unit: Unit) -> bool:
