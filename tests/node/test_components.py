@@ -12,7 +12,7 @@ from p2pmed._moved import RENAMED
 from p2pmed.errors import InvariantError
 from p2pmed.medical import Demographics, PatientName
 from p2pmed.node.core import events
-from p2pmed.node.core.component import Component, Message
+from p2pmed.node.core.component import Component, Message, overriding
 from p2pmed.node.core.components import COMPONENTS
 from p2pmed.node.core.network import messages
 from p2pmed.node.core.network.messages import table_of
@@ -215,3 +215,16 @@ def test_only_its_drivers_hold_the_replica():
         if re.search(r"inner\.replica\b", path.read_text("utf-8"))
     }
     assert {each for each in reaching if not each.startswith(("testing/", "node/life/"))} == set()
+
+
+def test_a_hook_reaches_the_components_that_override_or_inherit_it_in_their_order():
+    class Timed(Component):
+        def on_deadline(self, turn): ...
+
+    class Following(Timed):
+        def on_final(self, turn, final): ...
+
+    following, plain, timed = components = Following(), Component(), Timed()
+    assert overriding(components, "on_deadline") == (following, timed)
+    assert overriding(components, "on_final") == (following,)
+    assert overriding([plain], "on_final") == ()

@@ -6,6 +6,7 @@ Rule: the replica knows a component only by this class and by its row in ``compo
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from p2pmed.values import Value
@@ -69,3 +70,9 @@ class Component:
 
     def peer_down(self, turn: Turn, peer: bytes) -> None:
         """The channel to a peer has closed."""
+
+
+def overriding(components: Iterable[Component], hook: str) -> tuple[Component, ...]:
+    """Select the components whose class overrides the method ``hook``, in their order."""
+    empty = getattr(Component, hook)
+    return tuple(each for each in components if getattr(type(each), hook) is not empty)

@@ -47,6 +47,7 @@ from p2pmed.node.core import events
 from p2pmed.node.core.anchors.proofs import AnchorProofClient, AnchorProofServer
 from p2pmed.node.core.anchors.rounds import Anchoring
 from p2pmed.node.core.commands import carry_out
+from p2pmed.node.core.component import overriding
 from p2pmed.node.core.components import COMPONENTS, ComponentTable
 from p2pmed.node.core.events import Draft, NodeEffect, NodeEvent
 from p2pmed.node.core.identity import MUTED, Identity
@@ -223,13 +224,15 @@ class Replica:
         self.succession, self.gaps = self.ledgers.succession, self.snapshots.gaps
         self.branches, self.formation = self.admission.branches, self.bootstrap.formation
         self._components = {each: get(self) for each, get in self.component_table.items()}
-        self._frequent = tuple(each for each in self._components.values() if each.is_frequent)
-        self._rare = tuple(each for each in self._components.values() if not each.is_frequent)
+        self._timed = overriding(self._components.values(), "on_deadline")
+        self._frequent = tuple(each for each in self._timed if each.is_frequent)
+        self._rare = tuple(each for each in self._timed if not each.is_frequent)
+        self._following = overriding(self._components.values(), "on_final")
         self.dispatcher = Dispatcher(self, self._components)
         self.ledgers.finalized = self._on_final
 
     def _on_final(self, turn: Turn, final: events.Final) -> None:
-        for component in self._components.values():
+        for component in self._following:
             component.on_final(turn, final)
 
     def _make_ledgers(
@@ -449,7 +452,7 @@ class Replica:
                 self.admission.on_checked(turn, token, good)
             case DeadlineReached():
                 self.dispatcher.on_deadline(turn)
-                for component in self._components.values():
+                for component in self._timed:
                     component.on_deadline(turn)
             case events.LinkUp():
                 self._on_link_up(turn, event)

@@ -161,7 +161,7 @@ class AttachmentEngine:
             self._giving.deadline,
             self.fetching.deadline,
             self.releasing.deadline,
-            *(until for _, until in self._for_room.values()),
+            min(until for _, until in self._for_room.values()) if self._for_room else None,
         )
 
     # --- the core ---------------------------------------------------------------------------

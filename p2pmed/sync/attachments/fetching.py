@@ -119,6 +119,8 @@ class Fetching:
     @property
     def deadline(self) -> Instant | None:
         """When an answer is overdue, a peer may be asked again, or waiting ends."""
+        if not self._asks and not self._fetches:
+            return None
         overdue = [Instant(ask.at + TIMEOUT_MS) for ask in self._asks.values()]
         rested = self._tired.values() if self._fetches else ()
         alone = [Instant(fetch.since + NOBODY_MS) for fetch in self._fetches.values()]

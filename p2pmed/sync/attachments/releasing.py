@@ -22,7 +22,7 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from typing import Any, Final
 
-from p2pmed.engine import Entropy, Instant, earliest
+from p2pmed.engine import Entropy, Instant
 from p2pmed.sync.attachments.messages import AskKeep, Keep
 from p2pmed.sync.attachments.placement import rank
 from p2pmed.sync.attachments.step import Jobs, Step
@@ -88,7 +88,7 @@ class Releasing:
     @property
     def deadline(self) -> Instant | None:
         """When an attempt has had its time."""
-        return earliest(*(attempt.until for attempt in self._attempts.values()))
+        return min(each.until for each in self._attempts.values()) if self._attempts else None
 
     # --- asking -------------------------------------------------------------------------------
 

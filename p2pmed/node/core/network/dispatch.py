@@ -53,7 +53,7 @@ class Dispatcher:
     @property
     def deadline(self) -> Instant | None:
         """When the next delayed request is due."""
-        return min((queue[0][0] for queue in self._delayed.values()), default=None)
+        return min(queue[0][0] for queue in self._delayed.values()) if self._delayed else None
 
     def on_deadline(self, turn: Turn) -> None:
         """Handle each peer's next delayed request, if it is due."""
