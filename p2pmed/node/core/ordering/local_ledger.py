@@ -179,6 +179,8 @@ class LocalLedger:
         """Height up to which calls may be answered; a block may wait for its flush there."""
         self.runner: EngineRunner[Turn, int] = EngineRunner(self, self.chain.epochs.begun_at)
         self.epoch = self.chain.epoch
+        self._intact: Epoch | None = None
+        """The epoch whose stored rows are known not to say that votes were forgotten."""
         self.seat = self.proven.seat_of(self._me)
         self._start_engine(world.clock.now())
 
@@ -237,8 +239,12 @@ class LocalLedger:
     @property
     def has_forgotten(self) -> bool:
         """Whether its Raft engine found that rows of this epoch are gone (raft.md, 8.1)."""
-        row = row_key(self.epoch, lost_key(self.epoch.number))
-        return self._world.disk.get(Space.CONSENSUS, row) is not None
+        if self._intact is not self.epoch:  # asked after every block, so the disk is read once
+            row = row_key(self.epoch, lost_key(self.epoch.number))
+            if self._world.disk.get(Space.CONSENSUS, row) is not None:
+                return True
+            self._intact = self.epoch
+        return False
 
     def is_voting_soon(self, lanes: Iterable[LaneKey]) -> bool:
         """Whether another seat is about to propose what was just staged of these logs."""
@@ -274,9 +280,11 @@ class LocalLedger:
 
     def store_records(self, records: Sequence[Record]) -> None:
         """Stage the consensus engine's persistent records for writing, under the current epoch."""
-        stage = self._world.disk.stage
+        stage, lost = self._world.disk.stage, lost_key(self.epoch.number)
         for record in records:
             stage(Space.CONSENSUS, row_key(self.epoch, record.key), record.value)
+            if record.key == lost:
+                self._intact = None
 
     def send(self, turn: Turn, seat: int | None, message: bytes) -> None:
         """Send a consensus message to one validator, or to all the others."""
