@@ -12,6 +12,8 @@ from p2pmed.ledger.lane import place_of
 from p2pmed.ledger.stubs import Why, make_stub
 from p2pmed.medical import Demographics, PatientName
 from p2pmed.mesh.files import AttachmentAdd
+from p2pmed.node.core.maintenance import scrubbing
+from p2pmed.node.core.step import Turn
 from p2pmed.node.home.config import Config
 from p2pmed.node.node import open_node
 from p2pmed.sync.attachments.placement import AttachmentPolicy
@@ -111,3 +113,31 @@ def test_an_entry_that_lacks_and_that_nobody_asks_for_is_found() -> None:
     logs.forget(entry.id)
     assert logs.entry(lane.key, 2) is None
     assert simulation.run_until(lambda: logs.entry(lane.key, 2) is not None, 120_000)
+
+
+@pytest.mark.parametrize(
+    ("share", "goes"), [(1, [[1, 2, 3, 4, 5, 6]]), (1 / 2, [[1, 2, 3], [4, 5, 6]])]
+)
+def test_long_entries_are_read_in_more_goes(monkeypatch, share: float, goes: list) -> None:
+    """An entry of ``ENTRY_BYTES`` or more counts for several, and each is still read once."""
+    simulation = Simulation(3)
+    node = simulation.add_node("clinic")
+    for _ in range(6):
+        simulation.submit(node, Draft(body=AttachmentAdd(file=b"f" * 32, size=1, copies=1)))
+    simulation.run_for(1_000)
+    [lane] = node.core.logs
+    size = len(node.disk.get(Space.ENTRY, place_of(lane.number, 6)))
+    monkeypatch.setattr(scrubbing, "ENTRIES", 6)
+    monkeypatch.setattr(scrubbing, "ENTRY_BYTES", int(1.5 * size * share))
+    scrubber = scrubbing.Scrubbing(node.core, node.disk, active=True)
+    scrubber._lanes, scrubber._seq, look, read = [lane], 1, scrubber._look, []
+
+    def noted(turn, lane, seq):
+        read[-1].append(seq)
+        return look(turn, lane, seq)
+
+    monkeypatch.setattr(scrubber, "_look", noted)
+    while scrubber._lanes:
+        read.append([])
+        scrubber.on_deadline(Turn(scrubber.deadline))
+    assert read == goes

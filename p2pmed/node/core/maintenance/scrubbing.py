@@ -65,6 +65,8 @@ AWAITED_MAX: Final = 1_024
 """Rotten blocks that are asked for at once; a later round finds the others."""
 ENTRIES: Final = 256
 """Read in one go: two milliseconds."""
+ENTRY_BYTES: Final = 4_096
+"""An entry counts once more for each so many of its bytes, so a go reads about a megabyte."""
 FIRST_MS: Final = 100
 LATER_MS: Final = 10_000
 """Between two goes, in the first round and later: a million entries in seven minutes, then in
@@ -114,14 +116,12 @@ class Scrubbing(Component):
             if self._key:  # a whole page; the ends of spaces are short
                 break
         left = ENTRIES
-        while self._lanes and left:
+        while self._lanes and left > 0:
             lane = self._lanes[0]
-            end = min(lane.durable_next, self._seq + left)
-            for seq in range(self._seq, end):
-                self._look(turn, lane, seq)
-            left -= max(0, end - self._seq)
-            self._seq = end
-            if end >= lane.durable_next:
+            if self._seq < lane.durable_next:
+                left -= 1 + self._look(turn, lane, self._seq) // ENTRY_BYTES
+                self._seq += 1
+            if self._seq >= lane.durable_next:
                 self._lanes.pop(0)
                 self._seq = 0
         pause_ms = self._pace_ms
@@ -149,24 +149,26 @@ class Scrubbing(Component):
         if not self._key:
             self._parts.pop(0)
 
-    def _look(self, turn: Turn, lane: Lane, seq: int) -> None:
+    def _look(self, turn: Turn, lane: Lane, seq: int) -> int:
+        """Check one entry, and return how many bytes were read."""
         place = place_of(lane.number, seq)
         try:
             raw = self._near.get(Space.ENTRY, place)
             if raw is None and holding(self._near, Space.ENTRY, place):
-                return
+                return 0
         except RottenRow as rotten:
             if rotten.space == Space.HISTORY.name:  # the sweep tells of it
-                return
+                return 0
             raw = None
         if raw is None:
             self.quarantine(turn, RottenRow(Space.ENTRY.name, place))
-            return
+            return 0
         snapshots = self._replica.snapshots
         start, end = snapshots.gaps.holes.get(lane.key, (0, 0))
         if stub_id(raw) and stub_why(raw) is Why.AWAITED and not start <= seq < end:
             snapshots.gaps.open_hole(lane.key, seq, seq + 1)  # it lacks, and nobody asks for it
             turn.when_durable(snapshots.missing.fill)
+        return len(raw)
 
     def quarantine(self, turn: Turn, rotten: RottenRow) -> bool:
         """Ask for a rotten entry again; ``False`` if it is a row that nothing goes on without."""
