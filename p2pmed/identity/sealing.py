@@ -41,6 +41,7 @@ except ImportError:  # the module is private, and a later PyNaCl may lack it
     ffi = lib = None
 
 if TYPE_CHECKING:
+    from cryptography.hazmat.primitives.asymmetric.x25519 import X25519PrivateKey, X25519PublicKey
     from cryptography.hazmat.primitives.hpke import Suite
     from cryptography.hazmat.primitives.kdf.hkdf import HKDF
 
@@ -72,9 +73,8 @@ class HpkeWrapper:
 
     def wrap(self, recipient: bytes, plaintext: bytes, info: bytes) -> bytes:
         """See ``Wrapper.wrap``."""
-        from cryptography.hazmat.primitives.asymmetric.x25519 import X25519PublicKey
-
-        return _suite().encrypt(plaintext, X25519PublicKey.from_public_bytes(recipient), info)
+        public_key, _ = _key_loaders()
+        return _suite().encrypt(plaintext, public_key(recipient), info)
 
 
 HPKE: Final[Wrapper] = HpkeWrapper()
@@ -97,6 +97,23 @@ def _suite() -> Suite:
     from cryptography.hazmat.primitives import hpke
 
     return hpke.Suite(hpke.KEM.X25519, hpke.KDF.HKDF_SHA256, hpke.AEAD.CHACHA20_POLY1305)
+
+
+@cache
+def _key_loaders() -> tuple[
+    Callable[[bytes], X25519PublicKey], Callable[[bytes], X25519PrivateKey]
+]:
+    """The functions that make a public and a private X25519 key from its bytes.
+
+    The documented methods load OpenSSL's whole C interface (1.5 MB) before they call these.
+    """
+    from cryptography.hazmat.primitives.asymmetric.x25519 import X25519PrivateKey, X25519PublicKey
+
+    with suppress(ImportError, AttributeError):  # the module is private, and may change
+        from cryptography.hazmat.bindings._rust import openssl
+
+        return openssl.x25519.from_public_bytes, openssl.x25519.from_private_bytes
+    return X25519PublicKey.from_public_bytes, X25519PrivateKey.from_private_bytes
 
 
 def box_public(secret: bytes | BoxSecret) -> bytes:
@@ -158,17 +175,15 @@ def unwrap(
     to another key, under another context, or has been altered: the three look alike.
     """
     from cryptography.exceptions import InvalidTag
-    from cryptography.hazmat.primitives.asymmetric.x25519 import X25519PrivateKey
 
     if not isinstance(secret, bytes):
         return secret.unwrap(wrapped, domain=domain, context=context)
     if len(wrapped) < WRAP_BYTES:
         raise DecodeError(say("a wrapped key of {0} bytes", len(wrapped)))
     check_suite(wrapped[0])
+    _, private_key = _key_loaders()
     try:
-        return _suite().decrypt(
-            wrapped[1:], X25519PrivateKey.from_private_bytes(secret), info_of(domain, context)
-        )
+        return _suite().decrypt(wrapped[1:], private_key(secret), info_of(domain, context))
     except (InvalidTag, ValueError):
         raise Denied(
             "these keys are not wrapped to this reader",

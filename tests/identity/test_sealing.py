@@ -177,3 +177,19 @@ def test_sealing_works_without_pynacls_private_module(monkeypatch) -> None:
     for wrong in (sealed[:15], sealed[::-1]):
         with pytest.raises(DecodeError):
             sealing.open_sealed(SECRET, bytes(24), wrong, b"bound")
+
+
+def test_wraps_are_the_same_without_the_private_module_of_cryptography(monkeypatch) -> None:
+    """Keys are then made by the documented methods."""
+    from cryptography.hazmat.primitives.asymmetric.x25519 import X25519PrivateKey
+
+    before = _wrap(b"before")
+    monkeypatch.delattr("cryptography.hazmat.bindings._rust.openssl")
+    loaders = sealing._key_loaders.__wrapped__()
+    monkeypatch.undo()
+    assert loaders[1] == X25519PrivateKey.from_private_bytes
+    with monkeypatch.context() as patch:
+        patch.setattr(sealing, "_key_loaders", lambda: loaders)
+        assert sealing.unwrap(SECRET, before, domain="keys", context=CONTEXT) == b"before"
+        after = _wrap(b"after")
+    assert sealing.unwrap(SECRET, after, domain="keys", context=CONTEXT) == b"after"
