@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, nullcontext
 from functools import cache
 from importlib import import_module
+from itertools import chain
 from types import ModuleType
 from typing import Any, Final
 
@@ -51,9 +52,10 @@ def on_demand(package: dict[str, Any]) -> Callable[[str], Any]:
         import ast
 
         source = package["__loader__"].get_source(package["__name__"])
+        guarded = (each.body for each in ast.parse(source).body if isinstance(each, ast.If))
         return {
             alias.asname or alias.name: (node.module or "", alias.name)
-            for node in ast.walk(ast.parse(source))
+            for node in chain.from_iterable(guarded)
             if isinstance(node, ast.ImportFrom)
             for alias in node.names
         }
@@ -62,7 +64,7 @@ def on_demand(package: dict[str, Any]) -> Callable[[str], Any]:
         if name not in package["__all__"]:
             raise AttributeError(f"module {package['__name__']!r} has no attribute {name!r}")
         module, own = origins()[name]
-        package[name] = getattr(import_module(module), own)
+        package[name] = getattr(imported(module), own)
         return package[name]
 
     return get

@@ -13,6 +13,7 @@ kinds altogether; that is the application's edition 0.
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterator, Sequence
 from itertools import islice, product
 from typing import TYPE_CHECKING, Any, Final
@@ -27,12 +28,15 @@ _OURS: Final = __name__.partition(".")[0]
 
 def editions_of(kinds: Sequence[Kind[Any]]) -> Iterator[tuple[Kind[Any], ...]]:
     """Every set of kinds that a ledger of today or before may name, the newest first."""
-    makers = sorted({_maker(kind) for kind in kinds})
-    steps = [_editions(maker, kinds) for maker in makers]
+    made = [(kind, _maker(kind)) for kind in kinds]
+    makers = sorted({maker for _, maker in made})
+    steps = [_editions(maker, [kind for kind, by in made if by == maker]) for maker in makers]
     for choice in islice(product(*steps), EDITIONS_MAX):
         edition = dict(zip(makers, choice, strict=True))
-        carried = (kind for kind in kinds if kind.needs <= edition.get(_OURS, kind.needs))
-        standing = tuple(kind for kind in carried if _stands(kind, edition[_maker(kind)]))
+        ours = edition.get(_OURS, math.inf)
+        standing = tuple(
+            kind for kind, maker in made if kind.needs <= ours and _stands(kind, edition[maker])
+        )
         yield standing
         if any(kind.optional for kind in standing):
             yield tuple(kind for kind in standing if not kind.optional)
@@ -40,7 +44,7 @@ def editions_of(kinds: Sequence[Kind[Any]]) -> Iterator[tuple[Kind[Any], ...]]:
 
 def own_edition(kinds: Sequence[Kind[Any]]) -> int:
     """The newest edition of p2pmed's own rules among ``kinds``; 0 if there are none."""
-    return max(_editions(_OURS, kinds), default=0)
+    return max(_editions(_OURS, [kind for kind in kinds if _maker(kind) == _OURS]), default=0)
 
 
 def is_applications(kind: Kind[Any]) -> bool:
@@ -53,9 +57,8 @@ def _maker(kind: Kind[Any]) -> str:
     return kind.body.__module__.partition(".")[0]
 
 
-def _editions(maker: str, kinds: Sequence[Kind[Any]]) -> list[int]:
-    """The editions of one package, newest first."""
-    own = [kind for kind in kinds if _maker(kind) == maker]
+def _editions(maker: str, own: Sequence[Kind[Any]]) -> list[int]:
+    """The editions of the package that defines the kinds ``own``, newest first."""
     changes = {kind.since for kind in own} | {kind.until for kind in own if kind.until}
     return sorted(changes if maker == _OURS else {0, *changes}, reverse=True)
 

@@ -13,7 +13,8 @@ WORDS_MAX: Final = 4 * 1024 * 1024
 KEYS_A_WORD: Final = 8
 """When it is full, about one new key in thirty is taken for an old one."""
 
-_PAIRS: Final = tuple(1 << (bits & 63) | 1 << (bits >> 6) for bits in range(4_096))
+_BITS: Final = [1 << place for place in range(64)]
+_PAIRS: Final = array("Q", (high | low for high in _BITS for low in _BITS))
 
 
 class KeyFilter:

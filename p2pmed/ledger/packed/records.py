@@ -58,7 +58,9 @@ def decode_record(record: bytes) -> Writes:
     writes: Writes = {}
     for raw in lists.values():
         writes.update(_stated_rows(raw))
-    return {**writes, **lists, **rest}
+    writes.update(lists)
+    writes.update(rest)
+    return writes
 
 
 def _stated_rows(raw: bytes) -> dict[bytes, bytes]:
