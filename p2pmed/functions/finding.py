@@ -16,7 +16,6 @@ from p2pmed.errors import Invalid, InvalidTransaction, NotFound
 from p2pmed.functions.calendars import EPOCH, occurred_ms, typed_date
 from p2pmed.functions.columns import moment_text
 from p2pmed.functions.desk import Days, Desk
-from p2pmed.functions.typed_dates import read_stamp
 from p2pmed.kinds.fields import DAY_MS, check_body
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable
@@ -112,6 +111,8 @@ def moment_ms(days: Days, text: str, name: str, *, end_of_day: bool = False) -> 
     A day begins and ends at the clinic's midnight, and a time without a zone is that of its clocks;
     without a date it is today's. Raises ``ConfigError``.
     """
+    from p2pmed.functions.typed_dates import read_stamp
+
     stamp = read_stamp(text.strip())
     if stamp is not None and stamp.zone_s is None and stamp.second < HOURS * MINUTES * 60:
         day = calendar_day(days, stamp.date, name) if stamp.date else days.this_day()

@@ -66,7 +66,6 @@ from p2pmed.storage.mark import Mark, Traces, drop_other_marks, look_at, make_ma
 from p2pmed.storage.memory import MemoryDisk
 from p2pmed.storage.mending import ALWAYS_BYTES_MAX, MARK, Row, damaged_rows
 from p2pmed.storage.reader import Reader
-from p2pmed.storage.rescue import rescue, take_place
 from p2pmed.storage.schema import SCHEMA_VERSION, DamagedPages, storage_error
 from p2pmed.storage.sqlite import SqliteDisk, open_disk
 from p2pmed.system.drives import must_keep_a_home
@@ -325,6 +324,8 @@ async def _open_database(home: Path) -> AsyncIterator[SqliteDisk]:
             opening = open_disk(database, create=True, mending=_is_checked(home))
             disk = await stack.enter_async_context(opening)
         except DamagedPages as error:
+            from p2pmed.storage.rescue import rescue, take_place
+
             if (new := await asyncio.to_thread(rescue, database)) is None:
                 error.hint = say("rename this home's folder, start again, and restore a backup")
                 raise

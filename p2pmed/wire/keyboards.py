@@ -14,7 +14,6 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from functools import cache
-from importlib.resources import files
 from typing import Final
 from unicodedata import category, decimal, normalize
 
@@ -112,6 +111,8 @@ LIGATURES: Final = {normalize("NFKC", char): char for char in "ﻻﻷﻹﻵ"}
 @cache
 def _layouts() -> tuple[tuple[dict[str, str], dict[str, str]], ...]:
     """By layout: the key for each character; and that while its caps lock shifts all keys."""
+    from importlib.resources import files
+
     text = files("p2pmed.wire").joinpath("keyboards.txt").read_text("utf-8")
     rows = [line.partition("\t")[2] for line in text.split("\n") if line]
     pressed = rows[0]

@@ -48,12 +48,15 @@ print(*sys.modules)
 """
 NEEDLESS_IN_ANY = {
     "p2pmed.consensus.raft.engine",
+    "p2pmed.mesh.machines.groups",
     "p2pmed.node.admin.meshes",
     "p2pmed.node.home.daily_backup",
     "p2pmed.node.home.repair",
     "p2pmed.node.joining.machines",
+    "p2pmed.storage.rescue",
 }
 NEEDLESS_IN_A_CLINIC = {
+    "cryptography.hazmat.backends.openssl",
     "p2pmed.functions.sheet_tables",
     "p2pmed.medical.care.messages.resources",
     "p2pmed.medical.catalogue.suggestions",
@@ -61,6 +64,7 @@ NEEDLESS_IN_A_CLINIC = {
     "p2pmed.medical.exchange.province.service",
     "p2pmed.medical.oversight.reports.facts",
     "p2pmed.medical.patient.chart.pregnancy",
+    "p2pmed.medical.patient.search.naming",
     "p2pmed.medical.public_health.feedback.service",
     "p2pmed.medical.public_health.reactions.service",
     "p2pmed.medical.record.naming",

@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING
 from p2pmed.errors import Invalid, InvalidArgument, Locked
 from p2pmed.functions.finding import find_one
 from p2pmed.ledger.drafts import Draft
-from p2pmed.medical.patient.search.naming import named_patient
 from p2pmed.medical.record.access import visiting
 from p2pmed.medical.record.access.dates import check_dates
 from p2pmed.medical.record.access.refiled import is_closed_now
@@ -43,6 +42,8 @@ class MedicalDesk(NodeDesk):
         return self._node.opener.secrets()
 
     async def patient(self, text: str) -> bytes:
+        from p2pmed.medical.patient.search.naming import named_patient
+
         patient = visiting.visit_named(self._node, text) or await named_patient(self._node, text)
         await visiting.refresh(self._node, patient)
         return patient

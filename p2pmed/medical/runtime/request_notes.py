@@ -11,7 +11,6 @@ from p2pmed.functions.answers import notes_of
 from p2pmed.functions.as_of import AsOf
 from p2pmed.functions.notes import has_field
 from p2pmed.functions.roles import ANYBODY
-from p2pmed.medical.patient.search.naming import telling_whom
 from p2pmed.request import OperationCall, running_call, way_in
 
 if TYPE_CHECKING:
@@ -21,6 +20,8 @@ if TYPE_CHECKING:
 @contextmanager
 def noting(node: Any, act: Act | None, call: OperationCall) -> Iterator[None]:
     """Audit an operation's reads, and add a note to its result if the record may be incomplete."""
+    from p2pmed.medical.patient.search.naming import telling_whom
+
     way, desk, opened = way_in(), node.desk, dict[bytes, None]()
 
     def note_opened(patient: bytes) -> None:

@@ -41,7 +41,6 @@ from p2pmed.node.access.security_log import Event, SecurityLog
 from p2pmed.node.access.staff_roles import allowed, roles_at
 from p2pmed.node.access.tokens import ended_with
 from p2pmed.node.home import staff_files as files
-from p2pmed.node.home.backup import backed_up
 from p2pmed.request import changed
 from p2pmed.sentences import say
 from p2pmed.system.memory import trim
@@ -442,6 +441,8 @@ class Sessions:
     @property
     def backed_up(self) -> str | None:
         """When the node's data was last backed up, in ISO 8601."""
+        from p2pmed.node.home.backup import backed_up
+
         return backed_up(self.home) if self.home else None
 
     # --- beginning and ending ---------------------------------------------------------------

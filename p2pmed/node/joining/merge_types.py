@@ -15,10 +15,9 @@ import msgspec
 from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import LaneKey
 from p2pmed.limits import BATCH_ENTRIES_MAX
-from p2pmed.mesh.machines import groups
-from p2pmed.mesh.machines.schema import Schema, conflict, read_schema
 
 if TYPE_CHECKING:
+    from p2pmed.mesh.machines.schema import Schema
     from p2pmed.node.core.interface import Core
 
 
@@ -35,6 +34,9 @@ class OfferedTypes:
         """Whether this program's machines fit what ``seats`` offer; ``None`` if not known."""
         self.is_behind = False
         for kind in (each.name for each in core.registry if each.name.endswith(".calls.group")):
+            from p2pmed.mesh.machines import groups
+            from p2pmed.mesh.machines.schema import conflict, read_schema
+
             if raw := groups.agreed_schema(state, f"x/{kind.partition('.')[0]}/".encode()):
                 own = read_schema(raw)
                 if not (offers := [o for seat in seats if (o := self._offer(core, seat, kind))]):
@@ -44,6 +46,9 @@ class OfferedTypes:
         return True
 
     def _offer(self, core: Core, seat: bytes, kind: str) -> Schema | None:
+        from p2pmed.mesh.machines import groups
+        from p2pmed.mesh.machines.schema import read_schema
+
         for log in core.logs.of_author(seat):
             start = self._read.get(log.key, 0)
             end = self._read[log.key] = min(log.durable_next, start + BATCH_ENTRIES_MAX)

@@ -20,7 +20,6 @@ from p2pmed.kinds.registry import Act, Kind
 from p2pmed.kinds.roles import CARERS, SUPERVISORS
 from p2pmed.kinds.tables import Newest, Table, put_newest
 from p2pmed.ledger.state import Readable, View
-from p2pmed.medical.care.referrals.exams import DEFAULT_DAYS, WINDOW_DAYS
 from p2pmed.wire.codec import Wire
 from p2pmed.wire.hashing import digest
 
@@ -60,6 +59,8 @@ def windows_at(view: Readable, place: str) -> tuple[Mapping[str, int], int]:
         if row is not None:
             return dict(row.rows), row.others
         if not place:
+            from p2pmed.medical.care.referrals.exams import DEFAULT_DAYS, WINDOW_DAYS
+
             return WINDOW_DAYS, DEFAULT_DAYS
         place = place.rpartition("/")[0]
 

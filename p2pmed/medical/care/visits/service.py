@@ -23,7 +23,6 @@ from p2pmed.functions.roles import ADMINISTRATOR, CARE, DESK
 from p2pmed.medical.care.visits import resources as fhir
 from p2pmed.medical.care.visits import saving, unsigned, words
 from p2pmed.medical.care.visits.agenda import Agenda
-from p2pmed.medical.care.visits.amending import VisitCorrection
 from p2pmed.medical.care.visits.answers import (
     Amended,
     BeforeVisit,
@@ -116,6 +115,7 @@ from p2pmed.system.local_time import utc_at
 from p2pmed.values import asdict, replace
 
 if TYPE_CHECKING:
+    from p2pmed.medical.care.visits.amending import VisitCorrection
     from p2pmed.medical.ports import Records
 
 
@@ -507,6 +507,8 @@ class Visits:
     async def _correction(
         self, record: bytes, visit: ClinicVisit, *, sure: bool
     ) -> VisitCorrection:
+        from p2pmed.medical.care.visits.amending import VisitCorrection
+
         opened = await self._whole.record_of(record)
         whole = self.whole(opened, self._whole.newest(opened, record, must_be_it=True))
         stored = read_visit(self._node, opened, whole)

@@ -21,7 +21,6 @@ from p2pmed.functions.local import put_rows
 from p2pmed.functions.purposes import reads_to
 from p2pmed.medical.care.prescriptions import Line, State, VisitOrder
 from p2pmed.medical.care.visits.resources import About
-from p2pmed.medical.care.visits.sheet import own_visits
 from p2pmed.medical.care.visits.signed import signed_row
 from p2pmed.medical.supply.medicines.wishes import Wish
 from p2pmed.sentences import say
@@ -93,6 +92,8 @@ def kept(node: Records, patient: bytes) -> tuple[list[Unsigned], list[Unsigned]]
 
 def waiting(node: Records, patient: bytes, opened: Opened) -> tuple[list[Unsigned], list[Unsigned]]:
     """Of ``kept``, those whose visit stands."""
+    from p2pmed.medical.care.visits.sheet import own_visits
+
     to_sign, to_stop = kept(node, patient)
     standing = own_visits(node, opened) if to_sign or to_stop else []
     visits = {opened.said.members[each.id].get("id") for each in standing}

@@ -35,7 +35,6 @@ from p2pmed.identity.joint import deal
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.asked import Categories, Patient, People
-from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.patient.emergencies.answers import (
     Admitted,
     AskRow,
@@ -608,6 +607,8 @@ class Emergencies:
         return Asks(tuple([await self._asking(each) for each in self.asks.waiting()]))
 
     async def _asking(self, each: Asked) -> AskRow:
+        from p2pmed.medical.fhir.display.stored import describe_person
+
         known = await self._node.people.details(each.patient)
         return AskRow(
             ask=each.ask,

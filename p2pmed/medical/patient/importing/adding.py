@@ -15,7 +15,6 @@ from p2pmed.errors import InvalidTransaction
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.fhir.resources import Resource
 from p2pmed.medical.patient.closing.findings import Arriving
-from p2pmed.medical.patient.importing.documents import read_document
 from p2pmed.medical.patient.importing.file_record import FileName, file_record
 from p2pmed.medical.patient.importing.subjects import Sure, check_entries
 from p2pmed.medical.record.access.restricting import as_chosen, record_sealer
@@ -44,6 +43,8 @@ async def add_bundle(
     ``category`` keeps all of them under its keys. Raises ``InvalidTransaction`` if one is about
     somebody else, or the bundle is empty; nothing is written then.
     """
+    from p2pmed.medical.patient.importing.documents import read_document
+
     bundle = await by_size(len(raw), lambda: read_document(raw).bundle)
     if not bundle.entries:
         raise InvalidTransaction.of("entry", "the bundle holds no resource")

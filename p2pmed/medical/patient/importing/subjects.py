@@ -18,7 +18,6 @@ from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.references import names_of
 from p2pmed.medical.fhir.subject import numbers_of
 from p2pmed.medical.patient.importing.journal import Journal, journal_key
-from p2pmed.medical.patient.importing.persons import Answers, Persons
 from p2pmed.medical.record.access.dates import check_dates
 from p2pmed.medical.record.lived import AFTER_BIRTH, SKEW_MS, dates_in
 from p2pmed.medical.record.patients import PATIENTS
@@ -139,6 +138,8 @@ async def _numbered(node: Records, patient: bytes, subject: Subject, known: byte
     if not numbers or set(numbers) & set(numbers_of(parse(known, "Patient"))):
         return None
     journal = Journal(node.desk.disk, journal_key(node.keys.signing_seed))
+    from p2pmed.medical.patient.importing.persons import Answers, Persons
+
     people = await Persons(node, journal, Answers()).numbered(numbers)
     return (
         None if not people or {patient, *node.linking.person(patient)} & set(people) else people[0]

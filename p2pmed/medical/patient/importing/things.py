@@ -9,14 +9,16 @@ What has an address at a server with a name may also come later.
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 import msgspec
 
 from p2pmed.medical.fhir.references import is_everywhere, read_pointer
-from p2pmed.medical.patient.importing.documents import Document
 from p2pmed.medical.patient.importing.journal import Journal, Row
-from p2pmed.medical.patient.importing.plan import Plan
+
+if TYPE_CHECKING:
+    from p2pmed.medical.patient.importing.documents import Document
+    from p2pmed.medical.patient.importing.plan import Plan
 
 THINGS: Final = frozenset({"Medication", "Device"})
 POINTERS: Final = ("medicationReference", "device")

@@ -22,7 +22,6 @@ from p2pmed.medical.fhir.json import members_of
 from p2pmed.medical.fhir.resources import SKELETON_TYPE
 from p2pmed.medical.patient.importing.shared_drugs import with_shared_drugs
 from p2pmed.medical.patient.importing.things import POINTERS
-from p2pmed.medical.patient.summaries import skeleton_head
 from p2pmed.values import Discreet
 
 if TYPE_CHECKING:
@@ -66,6 +65,8 @@ def came_with(items: Iterable[TimelineItem]) -> dict[bytes, Origin]:
     found: dict[bytes, Origin] = {}
     for item in items:
         if item.kind == SKELETON_TYPE and item.resource is not None:
+            from p2pmed.medical.patient.summaries import skeleton_head
+
             with contextlib.suppress(InvalidTransaction):  # another version's
                 urls, identifier = skeleton_head(item.resource)
                 for record, url in urls.items():

@@ -16,7 +16,6 @@ from p2pmed.aio.threads import LONG_BYTES, by_size
 from p2pmed.errors import Conflict, LocalProtocolError
 from p2pmed.functions.purposes import reads_to
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.fhir.resources import without_files
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.opening import parsed
@@ -213,6 +212,8 @@ class People:
 
     async def deaths(self, patients: Iterable[bytes], *, unnamed: bool = True) -> dict[bytes, str]:
         """As ``died``, for those of ``patients`` who are dead; the most exact date counts."""
+        from p2pmed.medical.fhir.display.stored import describe_person
+
         node = self._node
         linked = {each: dict.fromkeys((each, *person_of(node.state(), each))) for each in patients}
         lives = self.lives(one for some in linked.values() for one in some)

@@ -17,7 +17,6 @@ from p2pmed.functions.hooks import Erased
 from p2pmed.functions.local import LocalTable
 from p2pmed.functions.purposes import reads_to
 from p2pmed.medical.fhir.display.parts import objects, plain
-from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.record.access.ended import has_ended
 from p2pmed.medical.record.envelope import Envelope
@@ -73,6 +72,8 @@ async def keep_contact(node: Records, patient: bytes) -> None:
     audit = node.reader.searches_of([(patient, Category.GENERAL)])
     if details is None or not audit:
         return
+    from p2pmed.medical.fhir.display.stored import describe_person
+
     person, place = describe_person(details), own_place(node.desk)
     if person["died"]:
         return

@@ -38,7 +38,6 @@ from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.limits import REFS_MAX
 from p2pmed.mesh.county import closed_into
 from p2pmed.mesh.machine import registry_under
-from p2pmed.mesh.machines import answers
 from p2pmed.mesh.membership import all_revocations
 from p2pmed.mesh.merging import admissions
 from p2pmed.mesh.outcomes import outcome_of
@@ -293,7 +292,11 @@ class Restart(Component):
         """Whether it is a successor that runs the machines' calls which the recovery lost."""
         genesis = home.founding.genesis
         first = genesis.predecessor and registry_under(self._anchoring.registry, genesis.rules)
-        return bool(first and first.skippable and first.edition >= answers.SINCE)
+        if not first or not first.skippable:
+            return False
+        from p2pmed.mesh.machines import answers
+
+        return first.edition >= answers.SINCE
 
     def _lost_devices(self, home: LocalLedger, rules: Registry) -> set[bytes]:
         """The revoked devices of this place, if this one is a validator of a successor."""
