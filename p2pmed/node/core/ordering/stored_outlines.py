@@ -35,10 +35,12 @@ class StoredOutline(Wire):
 
 def store_outline(disk: Disk, rules: Registry) -> None:
     """Stage the outline of ``rules``, unless it is stored or empty."""
+    key = _ROWS + rules_name(rules.rules_hash)
+    if disk.get(Space.LOCAL, key):
+        return
     commands = outlines.outline_of(rules)[: outlines.COMMANDS_MAX]
     row = StoredOutline(rules.edition, commands, outlines.application_types(rules))
-    key = _ROWS + rules_name(rules.rules_hash)
-    if (row.commands or row.types) and not disk.get(Space.LOCAL, key):
+    if row.commands or row.types:
         disk.stage(Space.LOCAL, key, codec.encode(row))
 
 
