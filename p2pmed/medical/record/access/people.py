@@ -180,9 +180,10 @@ class People:
 
     async def details_and_death(self, patient: bytes) -> tuple[bytes | None, str]:
         """Internal: what ``details`` and ``died`` give, with the registration decrypted once."""
+        from p2pmed.medical.fhir.display.stored import describe_person
+
         raw = await self.details(patient)
-        others = [each for each in person_of(self._node.state(), patient) if each != patient]
-        if others:
+        if person_of(self._node.state(), patient) != (patient,):
             return raw, await self.died(patient)
         return raw, describe_person(raw or b"{}")["died"]
 
