@@ -38,8 +38,9 @@ def is_whole_report(members: Mapping[str, Any]) -> bool:
 
 def has_unread_fields(members: Mapping[str, Any]) -> bool:
     """Whether a result has a modifier extension for uninterpreted fields, so checks skip it."""
-    given = objects(members["modifierExtension"]) if "modifierExtension" in members else ()
-    return any(each.get("url") == UNREAD_FIELDS for each in given)
+    if "modifierExtension" not in members:
+        return False
+    return any(each.get("url") == UNREAD_FIELDS for each in objects(members["modifierExtension"]))
 
 
 def report_lines(members: Mapping[str, Any]) -> list[tuple[str, str]]:

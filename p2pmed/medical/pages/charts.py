@@ -7,7 +7,7 @@ charts, nothing is converted, and a table tells the digits as they were written.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from datetime import date
 from typing import Any, Final
 
@@ -79,10 +79,12 @@ def charts(records: Iterable[tuple[int, Mapping[str, Any]]], *, birth_date: str)
     found: dict[tuple[str, str], dict[int, dict[int, tuple[str, float]]]] = {}
     days: dict[int, str] = {}
     for moment_ms, members in records:
-        for name, line, unit, text, number in _values(members):
+        code = next(filter(CODES.__contains__, measured_codes(members)), "")
+        if code and (number := number_in(members)) and not number.comparator:
+            (name, line), unit = CODES[code], number.text.partition(" ")[2]
             days[moment_ms] = days.get(moment_ms) or occurred_day(members)
-            by_moment = found.setdefault((name, unit), {})
-            by_moment.setdefault(moment_ms, {})[line] = (text, number)
+            by_moment = found.setdefault((name, SPELLED.get(unit, unit)), {})
+            by_moment.setdefault(moment_ms, {})[line] = number.digits, float(number.value)
     order = list(dict.fromkeys(name for name, _ in CODES.values()))
     chosen = sorted(found, key=lambda key: (order.index(key[0]), key[1]))
     return [
@@ -99,14 +101,6 @@ def _is_told(name: str, first_day: str, birth_date: str) -> bool:
     days = days_of(first_day)
     age = age_of(birth_date if days else "", days[0] if days else date.min)
     return age.is_known and age.may_be(0, 12 * GROWN_YEARS)
-
-
-def _values(members: Mapping[str, Any]) -> Iterator[tuple[str, int, str, str, float]]:
-    """Chart, line, unit, the value as written, and where it lies."""
-    code = next(filter(CODES.__contains__, measured_codes(members)), "")
-    if code and (number := number_in(members)) and not number.comparator:
-        unit = number.text.partition(" ")[2]
-        yield *CODES[code], SPELLED.get(unit, unit), number.digits, float(number.value)
 
 
 def chart(

@@ -78,9 +78,9 @@ def add_record(site: Site) -> None:
 
 async def _page(site: Site, request: web.Request, person: Person) -> web.StreamResponse:
     wanted = request.query.get("show", "")
-    items = told(person)
-    asides = sum(map(is_aside, items))
-    items = [item for item in items if is_aside(item) is (wanted == "aside")]
+    every = told(person)
+    items = [item for item in every if is_aside(item) is (wanted == "aside")]
+    asides = len(items) if wanted == "aside" else len(every) - len(items)
     days = await history(site.node, person, items, None if wanted else SHOWN)
     held, lines = await _now_and_charts(person)
     referrals = [
@@ -119,12 +119,12 @@ async def _page(site: Site, request: web.Request, person: Person) -> web.StreamR
 
 
 async def _now_and_charts(person: Person) -> tuple[Now, list[Chart]]:
-    standing = sorted(person.records(), key=lambda pair: moment_of(pair[0]))
+    moments = {item.id: moment_of(item) for item in person.items}
+    standing = sorted(person.records(), key=lambda pair: moments[pair[0].id])
     listed = [pair for pair in standing if pair[1].get("resourceType") not in NEVER_LISTED]
     held = await by_count(len(listed), now, person.current(listed), person.chart)
     await give_way()
-    moments = {item.id: moment_of(item) for item, _ in standing}
-    place = {record: at for at, record in enumerate(moments)}
+    place = {item.id: at for at, (item, _) in enumerate(standing)}
     observations = sorted(person.chart.observations, key=lambda each: place[each[0]])
     measured = [(moments[record], members) for record, members in observations]
     return held, await by_count(

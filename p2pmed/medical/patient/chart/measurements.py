@@ -33,7 +33,7 @@ def measured_codes(observation: Mapping[str, Any]) -> Iterator[str]:
         return iter(())
     if "specimen" in observation and specimen_kind(specimen_of(observation)) is SpecimenKind.OTHER:
         return iter(())
-    return iter(dict.fromkeys(SAME.get(each, each) for each in own_codes(observation)))
+    return iter({SAME.get(each, each): None for each in own_codes(observation)})
 
 
 def latest_of(observations: Iterable[Source], today: date) -> dict[str, list[Source]]:
