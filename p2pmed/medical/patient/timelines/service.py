@@ -568,7 +568,7 @@ class _Items:
             retracted=retracted,
             superseded=superseded,
             supersedes=target,
-            marks=tuple(filter(None, marks)),
+            marks=tuple(each for each in marks if each),
             rivals=tuple(each for each in rivals if each != name) if len(rivals) > 1 else (),
             disputes=tuple(self._disputes.get(name, ())),
             refusal=refusal or (flag.reason if flag is not None else ""),
