@@ -41,6 +41,11 @@ def test_laptops_that_began_apart_go_on_when_their_validator_is_stolen():
     assert not "\n".join(faults_of(176, only="a_theft"))
 
 
+@pytest.mark.timeout(600)
+def test_a_restored_follower_goes_on_when_its_validator_is_stolen():
+    assert not "\n".join(faults_of(783))
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(FIRST, END))
 def test_many_seeds(seed):

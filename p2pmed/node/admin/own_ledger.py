@@ -14,7 +14,6 @@ import asyncio
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import LocalProtocolError
-from p2pmed.mesh.seats import nodes_of
 from p2pmed.node.core.events import FollowLedger
 from p2pmed.node.joining.settling import ANYBODY, own_replacement, own_village
 
@@ -43,16 +42,11 @@ async def keep_own_ledger(node: Operator) -> None:
             node.inner.changes.announce()  # so it is tried again
 
 
-def _is_orphaned(node: Operator, ledger: bytes) -> bool:
-    """Whether all validators of a ledger are revoked."""
-    core = node.inner.core
-    epoch = core.chains.epoch(ledger)
-    return epoch is not None and all(map(core.trust.is_revoked, nodes_of(epoch)))
-
-
 async def _continue(node: Operator, named: bytes, *, may_recover: bool) -> None:
     core = node.inner.core
-    if not core.watches or (node.ledger is not None and not _is_orphaned(node, node.ledger)):
+    if not core.watches or (
+        node.ledger is not None and not core.succession.is_orphaned(node.ledger)
+    ):
         return
     await node.catch_up()
     if successor := _overrun_successor(node, is_replacement=bool(named)):
@@ -68,14 +62,14 @@ def _overrun_successor(node: Operator, *, is_replacement: bool) -> bytes:
     whose validators are revoked.
     """
     core = node.inner.core
-    if core.home is None or not _is_orphaned(node, core.home.ledger):
+    if core.home is None or not core.succession.is_orphaned(core.home.ledger):
         return b""
     ledgers, places = core.succession.present_ledgers(), core.succession.places_of
     for ledger in filter(
         None, map(ledgers.get, (core.scope.own_place, *places(core.home.founding)))
     ):
         founding = core.chains.founding(ledger)
-        if founding and (is_replacement or not _is_orphaned(node, ledger)):
+        if founding and (is_replacement or not core.succession.is_orphaned(ledger)):
             end = dict(core.succession.elders(founding)).get(core.home.ledger)
             if (
                 end is not None
@@ -96,7 +90,7 @@ async def _follow_or_recover(node: Operator, named: bytes) -> None:
         return
     line = [present, *(ledger for ledger, _ in core.succession.elders(founding))]
     if node.ledger != present:
-        if node.ledger in line or (node.ledger is None and _is_orphaned(node, line[-1])):
+        if node.ledger in line or (node.ledger is None and core.succession.is_orphaned(line[-1])):
             await node.inner.ask(lambda request: FollowLedger(request, present, with_elders=True))
     elif core.home and core.home.chain.height >= core.chains.height(present) and _is_first(node):
         from p2pmed.node.admin.meshes import recover

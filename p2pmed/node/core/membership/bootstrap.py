@@ -245,6 +245,8 @@ class Bootstrap(Component):
 
         Raises ``LocalProtocolError`` if this node may not found, or does so already.
         """
+        if self._ledgers.identity.muted and self._continues_orphan(word):
+            self._ledgers.recovered(turn)
         if self._ledgers.identity.muted:
             raise LocalProtocolError(
                 "this home was restored from a backup and may not found or vote",
@@ -255,6 +257,15 @@ class Bootstrap(Component):
         self._look(turn)
         self._form(turn, word)  # raises if one is under way, which stays awaited
         self._request = request
+
+    def _continues_orphan(self, word: formation.Propose | formation.Accept) -> bool:
+        """Whether this node alone is to succeed a ledger whose validators are all revoked.
+
+        A restored node may: no vote that it has forgotten is for a ledger with a new nonce.
+        """
+        home = self._ledgers.home
+        is_alone = isinstance(word, formation.Propose) and word.successor and not word.members
+        return is_alone and home is not None and self._ledgers.succession.is_orphaned(home.ledger)
 
     def _form(self, turn: Turn, event: formation.FormationEvent) -> None:
         if self._ledgers.identity.muted:  # it may have signed a genesis that it does not remember

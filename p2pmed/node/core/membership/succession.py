@@ -139,10 +139,14 @@ class Succession:
                 and not closed_into(epoch)
                 and not self._chains.successors(ledger)
             ):
-                is_alive = not all(map(self._is_revoked, nodes_of(epoch)))
-                created = founding.genesis.created
+                is_alive, created = not self.is_orphaned(ledger), founding.genesis.created
                 found += [(is_alive, created, ledger, at) for at in self.places_of(founding)]
         return {place: ledger for *_, ledger, place in sorted(found)}
+
+    def is_orphaned(self, ledger: bytes) -> bool:
+        """Whether all validators of a ledger are revoked."""
+        epoch = self._chains.epoch(ledger)
+        return epoch is not None and all(map(self._is_revoked, nodes_of(epoch)))
 
     def _has_county(self) -> bool:
         """Whether a device of a county or hospital is connected."""
