@@ -81,7 +81,7 @@ class Doctor:
     async def pay(self, name: str, *prices: str) -> None:
         await self.me.look(f"{name}, sheet")
         for price in prices:
-            empty = "[...document.querySelectorAll('.bill [inputmode]')].find(e => !e.value).name"
+            empty = "[...document.querySelectorAll('.bill [name^=price]')].find(e => !e.value).name"
             await self.write(f"[name={await self.browser.run(f'return {empty}')}]", price)
         await self.me.press("#pay .go", f"{name}, paid")
 
