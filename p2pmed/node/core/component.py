@@ -73,6 +73,6 @@ class Component:
 
 
 def overriding(components: Iterable[Component], hook: str) -> tuple[Component, ...]:
-    """Select the components whose class overrides the method ``hook``, in their order."""
+    """Select the node components that implement an optional callback, such as ``on_final``."""
     empty = getattr(Component, hook)
     return tuple(each for each in components if getattr(type(each), hook) is not empty)

@@ -179,7 +179,10 @@ class People:
             return await self.brief(life)
 
     async def details_and_death(self, patient: bytes) -> tuple[bytes | None, str]:
-        """Internal: what ``details`` and ``died`` give, with the registration decrypted once."""
+        """Internal: audit and read a patient's FHIR Patient and date of death together.
+
+        The results are those of ``details`` and ``died``.
+        """
         from p2pmed.medical.fhir.display.stored import describe_person
 
         raw = await self.details(patient)

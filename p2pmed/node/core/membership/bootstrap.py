@@ -259,7 +259,7 @@ class Bootstrap(Component):
         self._request = request
 
     def _continues_orphan(self, word: formation.Propose | formation.Accept) -> bool:
-        """Whether this node alone is to succeed a ledger whose validators are all revoked.
+        """Whether a request is to continue, alone, a ledger whose validators are all revoked.
 
         A restored node may: no vote that it has forgotten is for a ledger with a new nonce.
         """

@@ -300,7 +300,7 @@ class DeviceNews(Component):
             self.deadline = self.deadline or Instant(turn.now + SOON_MS)
 
     def on_final(self, turn: Turn, final: events.Final) -> None:
-        """Schedule an update of the device status rows if a device or validator may be new."""
+        """Record soon which devices are connected, if a block has a new device or validator."""
         if (home := self._node.home) and len(home.epoch.validators) > 1:
             before, self._epoch = self._epoch, (home.ledger, home.epoch.number)
             if before != self._epoch or any(each.seq == 0 for each in final.entries):
