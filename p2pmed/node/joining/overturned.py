@@ -43,8 +43,9 @@ from p2pmed.world import Space, rows_under
 if TYPE_CHECKING:
     from p2pmed.node.ports import Operator
 
-AT_ONCE: Final = 64
-"""Notes that are looked at without a pause."""
+FORGET_NOTES_MAX: Final = 256
+FORGET_BYTES_MAX: Final = 512 * 1024
+"""One step of ``forget_deleted`` ends after so many notes, or so many bytes of their groups."""
 STATE_S: Final = 5.0
 """Between a village's statements, so that one covers many groups."""
 COUNTY_S: Final = 10.0
@@ -165,16 +166,20 @@ class FirstAnswers:
         if entry and is_new and entry.envelope.ledger == node.ledger:
             self.note(group, outcomes)
 
-    async def forget_deleted(self) -> None:
-        """Delete the notes of groups that retention has deleted."""
-        node, disk = self._node, self._node.desk.disk
+    def forget_deleted(self) -> Iterator[None]:
+        """Delete the saved answers of calls that retention has deleted; yields between steps."""
+        desk, count, size = self._node.desk, 0, 0
         for prefix in (self._unstated, self._stated):
-            for count, (group, _) in enumerate(rows_under(disk, Space.LOCAL, prefix), 1):
-                if node.find(group) is None:
-                    disk.stage(Space.LOCAL, prefix + group, None)
+            for group, _ in rows_under(desk.disk, Space.LOCAL, prefix):
+                if entry := self._node.find(group):
+                    size += len(entry.raw)
+                elif not ((place := desk.logs.place(group)) and desk.gaps.awaits(*place)):
+                    desk.disk.stage(Space.LOCAL, prefix + group, None)
                     self._is_dirty = True
-                if count % AT_ONCE == 0:
-                    await asyncio.sleep(0)
+                count += 1
+                if count >= FORGET_NOTES_MAX or size >= FORGET_BYTES_MAX:
+                    yield
+                    count = size = 0
 
 
 def _read_note(raw: bytes | None) -> tuple[tuple[bytes, ...] | None, conflicts.Trace]:

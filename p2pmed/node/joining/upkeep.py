@@ -30,6 +30,7 @@ log = logging.getLogger("p2pmed.node")
 
 PAUSE_S: Final = 0.25
 """Between two looks, however fast the node changes."""
+FORGET_FIRST_S: Final = 60.0
 FORGET_S: Final = 6 * 3_600.0
 
 
@@ -63,7 +64,8 @@ class _Upkeep:
         self._overturned = OverturnedCalls(node, queue.rules)
         self._leases: dict[tuple[bytes, bytes], float] = {}
         """By name and row: when a lease that has not been renewed since will end."""
-        self._forget_at = self._now() + 60
+        self._forget_at = self._now() + FORGET_FIRST_S
+        self._forgetting = queue.answers.forget_deleted()
         queue.answers.note_last()
 
     async def look(self) -> None:
@@ -73,10 +75,15 @@ class _Upkeep:
         await self._report_fit()
         await self._queue.answers.state_due()
         await tell_villages(self._node, self._rules)
+        self._forget_deleted()
+
+    def _forget_deleted(self) -> None:
+        """Delete old answers one step in each look, so that neither calls nor leases wait."""
         if self._changes.is_past(self._forget_at):
-            self._forget_at = self._now() + FORGET_S
-            await self._queue.answers.forget_deleted()
-            self._changes.announce()  # the next look flushes that
+            if next(self._forgetting, True):
+                self._forgetting = self._queue.answers.forget_deleted()
+                self._forget_at = self._now() + FORGET_S
+            self._changes.announce()  # the next look flushes that, and goes on
 
     def _announce(self) -> None:
         queue, rules, state = self._queue, self._rules, self._node.final_state()
