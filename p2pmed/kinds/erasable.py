@@ -71,20 +71,26 @@ def _found(body: Any, kind: type) -> list[tuple[list[Any], int]]:
 
 def _walk(value: Any, path: Path, found: list[tuple[list[Any], int]]) -> None:
     """Add to ``found`` what is at ``path``; no generator, for each transaction goes through it."""
-    if type(value) not in _ARRAYS:
-        return
-    first, rest = path[0], path[1:]
-    for at in range(len(value)) if first == EACH else (first,):
+    for depth, at in enumerate(path, 1):
+        if type(value) not in _ARRAYS:
+            return
+        if at == EACH:
+            for each in range(len(value)):
+                _walk(value, (each, *path[depth:]), found)
+            return
         if at >= len(value):
             return
-        if rest:
-            _walk(value[at], rest, found)
-        elif type(value[at]) is bytes:
+        if depth == len(path) and type(value[at]) is bytes:
             found.append((value, at))
+        value = value[at]
 
 
 def _copied(value: list[Any]) -> list[Any]:
-    return [_copied(item) if type(item) in _ARRAYS else item for item in value]
+    copy = [*value]
+    for at, item in enumerate(copy):
+        if type(item) in _ARRAYS:
+            copy[at] = _copied(item) if item else []
+    return copy
 
 
 @lru_cache(maxsize=1_024)

@@ -234,13 +234,15 @@ class Layer:
 
     def scan(self, prefix: bytes) -> Iterator[tuple[bytes, bytes]]:
         """Merge of this layer and what lies below, in key order."""
-        rows = dict(self.below.scan(prefix))
-        for key in self._keys(prefix):
-            value = self.writes[key]
-            if value is None:
-                rows.pop(key, None)
-            else:
-                rows[key] = value
+        bottom, layers = layers_of(self)
+        rows = dict(bottom.scan(prefix))
+        for layer in layers:
+            for key in layer._keys(prefix):
+                value = layer.writes[key]
+                if value is None:
+                    rows.pop(key, None)
+                else:
+                    rows[key] = value
         yield from sorted(rows.items())
 
     def _keys(self, prefix: bytes) -> Iterator[bytes]:
@@ -261,3 +263,13 @@ class Layer:
         for key in islice(reversed(self.writes), newer):
             if key.startswith(prefix):
                 yield key
+
+
+def layers_of(state: Readable) -> tuple[Readable, list[Layer]]:
+    """Split a state into its base and the layers that write over it, the lowest first."""
+    layers = []
+    while isinstance(state, Layer):
+        if state.writes:
+            layers.append(state)
+        state = state.below
+    return state, layers[::-1]

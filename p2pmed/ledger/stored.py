@@ -133,12 +133,13 @@ class StoredRows:
             return value
 
     def load(self, keys: Iterable[bytes]) -> None:
-        """Read rows with keys of one length together, for a reader who will ``get`` each."""
+        """Read short rows with keys of one length together, for a reader who will ``get`` each."""
+        if len(self._cache) >= ROWS_CACHED_MAX:
+            self._cache.clear()
         new = [key for key in keys if key not in self._cache]
         with suppress(RottenRow):  # the reader meets that itself
             values = get_all(self._disk, Space.STATE, [self._ledger + key for key in new])
-            for key, value in zip(new, values, strict=True):
-                self._keep(key, value)
+            self._cache.update(zip(new, values, strict=True))
 
     def scan(self, prefix: bytes) -> Iterator[tuple[bytes, bytes]]:
         """Rows under ``prefix``, in key order, a page at a time."""

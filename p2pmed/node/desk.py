@@ -33,7 +33,7 @@ from p2pmed.kinds.tables import RowT, Table
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.gaps import Gaps
 from p2pmed.ledger.logs import Logs
-from p2pmed.ledger.state import Layer, Readable, Verdict, VerdictStatus
+from p2pmed.ledger.state import Layer, Readable, Verdict, VerdictStatus, layers_of
 from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.mesh.county import continued_in
 from p2pmed.mesh.invited import is_invited
@@ -141,8 +141,11 @@ class NodeDesk:
         keys = [table.prefix + entry.id for entry in entries]
         if (home := self._node.inner.core.home) is not None:
             home.chain.state.stored.load(keys)
-        raws = map(self._node.state().get, keys)
-        return [None if raw is None else table.read(raw) for raw in raws]
+        state = self._node.state()
+        base, layers = layers_of(state)
+        if all(each.writes.keys().isdisjoint(keys) for each in layers):
+            state = base
+        return [None if raw is None else table.read(raw) for raw in map(state.get, keys)]
 
     @property
     def own_log(self) -> LaneKey:

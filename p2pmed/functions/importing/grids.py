@@ -22,6 +22,7 @@ NO_HOUR: Final = -1
 _NUMBER: Final = re.compile(r"(?:[A-Z]{3} )?[^\w#*]{0,4}\d[\d.,'٫ ]{0,14}\W{0,2}[A-Za-z/元]{0,6}")
 _COMPACT_DATE: Final = re.compile(r"((?:19|20)\d\d)([01]\d)([0-3]\d)\b")
 _COMPACT_TIME: Final = re.compile(r" (?<=\d )(\d\d)\.?(\d\d)\.?(\d\d)$")
+_LETTER: Final = re.compile(r"[^\W\d]")
 _DIGIT: Final = re.compile(r"\d")
 _THOUSANDS: Final = re.compile(r"\d+[., ]\d{3}[.,]\d+")
 
@@ -137,7 +138,8 @@ def _above_dates(
     middle, heads = dated[len(dated) // 2], []
     first = next(at for at, each in cells.items() if date_at(each) == date_at(cells[middle]))
     for at, each in cells.items():
-        if at < middle and len(each) > 1 and "date" not in map(shape_of, each[:COLUMNS_MAX]):
+        is_above = at < first or (at < middle and _LETTER.search("".join(each)))
+        if is_above and len(each) > 1 and "date" not in map(shape_of, each[:COLUMNS_MAX]):
             known, is_wide = fields(each), 2 * len(each) > len(cells[middle])
             if known & {"date", "time"} and (is_wide or len(known) > 1):
                 heads.append((min(len(known), 2), 0, at))

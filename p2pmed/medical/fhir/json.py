@@ -13,7 +13,6 @@ import json
 import math
 import re
 import zlib
-from contextlib import suppress
 from decimal import Decimal, InvalidOperation
 from json.encoder import encode_basestring
 from typing import Any, Final, NoReturn, TypeVar
@@ -266,11 +265,13 @@ def _without_repeated_keys(raw: bytes) -> Any:
 
     A key that stands twice is dropped with its colon, so the value is then spelled with fewer.
     """
-    if b"\\u003" not in raw:  # a colon that is escaped would make up for it
-        with suppress(ValueError, RecursionError):
-            value = _LENIENT.decode(raw.decode("utf-8"))
-            return value if _encode(value).count(b":") == raw.count(b":") else None
-    return None
+    if b"\\u003" in raw:  # a colon that is escaped would make up for it
+        return None
+    try:
+        value, end = _LENIENT.raw_decode(text := raw.decode("utf-8").strip(" \t\r\n"))
+        return value if end == len(text) and _encode(value).count(b":") == raw.count(b":") else None
+    except (ValueError, RecursionError):
+        return None
 
 
 def objects(value: Any) -> list[dict[str, Any]]:

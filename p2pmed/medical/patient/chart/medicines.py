@@ -391,12 +391,9 @@ def _with_supplied_days(items: Sequence[Item]) -> list[Item]:
     Typed lines that differ may be other doses or not, so the longer counts.
     """
     ends, covered = dict[str, tuple[date, str, str]](), dict[int, tuple[date, date]]()
-    for at, item in sorted(enumerate(items), key=lambda each: _supply_order(each[1])):
-        days, given, dose = (
-            supply_days(item.resource),
-            first_day(max(item.day, start_of(item.resource))),
-            dose_text(item.resource),
-        )
+    for (*_, dose), at in sorted((_supply_order(each), at) for at, each in enumerate(items)):
+        item = items[at]
+        days, given = supply_days(item.resource), first_day(max(item.day, start_of(item.resource)))
         if days is None or given is None or not _was_handed_out(item.resource):
             continue
         end, last_dose, last_name = ends.get(item.product.code, (given, dose, item.name))

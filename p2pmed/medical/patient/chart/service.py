@@ -88,7 +88,7 @@ class Opened(Discreet, kw_only=True):
     @property
     def has_closed(self) -> bool:
         """Whether something is closed to this reader."""
-        return any(each.resource is None and Mark.ERASED not in each.marks for each in self.items)
+        return any(Mark.ERASED not in each.marks for each in self.items if each.resource is None)
 
     @property
     def records(self) -> list[Source]:

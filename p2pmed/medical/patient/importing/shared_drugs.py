@@ -28,6 +28,8 @@ async def with_shared_drugs(
     """The members of ``records``, each reference to a drug in this node's directory with its name
     beside it.
     """
+    if not records:
+        return {}
     journal = Journal(node.desk.disk, journal_key(node.keys.signing_seed))
     wanted: dict[bytes, Entry] = {}
     for record, members in records.items():

@@ -14,7 +14,7 @@ import dataclasses
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from contextlib import nullcontext
 from itertools import islice
-from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
+from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias, cast
 
 from p2pmed.aio.threads import MANY, by_count, by_size
 from p2pmed.aio.turns import give_way
@@ -568,7 +568,7 @@ class _Items:
             retracted=retracted,
             superseded=superseded,
             supersedes=target,
-            marks=tuple(each for each in marks if each),
+            marks=cast("tuple[Mark, ...]", tuple(filter(None, marks))),
             rivals=tuple(each for each in rivals if each != name) if len(rivals) > 1 else (),
             disputes=tuple(self._disputes.get(name, ())),
             refusal=refusal or (flag.reason if flag is not None else ""),

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
 from datetime import date, timedelta
+from functools import cached_property
 from typing import Final
 
 from p2pmed.medical.catalogue import (
@@ -36,9 +37,11 @@ from p2pmed.medical.patient.chart.medicines import (
 )
 from p2pmed.medical.patient.chart.results import RECENT_DAYS, UNNAMED, Measured
 from p2pmed.medical.patient.chart.sources import first_day
+from p2pmed.medical.supply.medicines.names import Resolver
 from p2pmed.medical.supply.medicines.orders import Frequency, Intake
 from p2pmed.medical.supply.medicines.rulebook.rule import AFTER_DAYS_MAX
 from p2pmed.medical.supply.medicines.stored import StoredMedicine, order_in
+from p2pmed.medical.supply.medicines.tables import Substance
 from p2pmed.medical.supply.medicines.wishes import Wish
 from p2pmed.values import Discreet, field, replace
 
@@ -93,8 +96,8 @@ class PastSupply(Discreet, kw_only=True):
     was_stopped: bool
 
 
-class Known(Discreet, kw_only=True):
-    """All of it."""
+class Known(Discreet, kw_only=True, dict=True):
+    """The facts of a patient's chart with which a medicine is compared."""
 
     allergies: tuple[Allergy, ...] = ()
     asked: bool = False
@@ -155,6 +158,16 @@ class Known(Discreet, kw_only=True):
     def filtration(self) -> Measured | None:
         """The newest eGFR."""
         return self.results.get("egfr")
+
+    def resolver(self, tables: Mapping[str, Substance]) -> Resolver:
+        """Return a reader of medicine names, which remembers them as long as the chart is kept."""
+        if not self._resolver or self._resolver[0].tables is not tables:
+            self._resolver[:] = [Resolver(tables, self.catalogue)]
+        return self._resolver[0]
+
+    @cached_property
+    def _resolver(self) -> list[Resolver]:
+        return []
 
 
 @remembering()

@@ -79,8 +79,10 @@ def listed(state: Readable, place: str) -> dict[str, Medicine]:
 def medicines_at(state: Readable, place: str) -> dict[str, Medicine]:
     """The whole list, by code."""
     found, stocked = listed(state, place), {item.item: item for item in items(state)}
-    tables = known_substances(state, place) if stocked.keys() - found.keys() else {}
-    unstocked = {(_bare_name(e.name), e.unit): e for e in found.values() if e.code not in stocked}
+    is_wider = not stocked.keys() <= found.keys()
+    tables = known_substances(state, place) if is_wider else {}
+    others = (each for each in found.values() if each.code not in stocked) if is_wider else ()
+    unstocked = {(_bare_name(each.name), each.unit): each for each in others}
     for code, item in stocked.items():
         if code in found or (row := _of_item(item, tables)) is None:
             continue

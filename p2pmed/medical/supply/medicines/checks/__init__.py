@@ -62,7 +62,7 @@ NO_TABLES: Final = "{0}: no table of medicines is published here"
 def check(order: Order, known: Known, book: RuleBook) -> Checked:
     """Everything that ``book`` and the record say of ``order``."""
     tables = {**starter.substances(), **book} if order.is_vaccine else book
-    codes = Resolver(tables, known.catalogue)
+    codes = known.resolver(tables)
     product = codes.product(order.medicine, order.substances, further_names(order))
     own = rows_in(product, tables)
     found = [
