@@ -8,7 +8,7 @@ next epoch would bear one number). Byte-exact: ``spec/block.md``, sections 8 and
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property
 from heapq import merge
@@ -132,9 +132,9 @@ class StoredRows:
             self._keep(key, value)
             return value
 
-    def load(self, keys: Iterable[bytes]) -> None:
+    def load(self, keys: Sequence[bytes]) -> None:
         """Read short rows with keys of one length together, for a reader who will ``get`` each."""
-        if len(self._cache) >= ROWS_CACHED_MAX:
+        if len(self._cache) + len(keys) > ROWS_CACHED_MAX:
             self._cache.clear()
         new = [key for key in keys if key not in self._cache]
         with suppress(RottenRow):  # the reader meets that itself
