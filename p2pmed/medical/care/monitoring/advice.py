@@ -139,7 +139,7 @@ def needs_asking(chart: Chart, records: Sequence[Source]) -> bool:
     kidneys, since = chart.results.latest.get("egfr"), str(chart.day - timedelta(OPERATED_DAYS))
     done = (e for _, e in records if e.get("resourceType") == "Procedure")
     is_operated = any(status_of(e) == "completed" and occurred_day(e) >= since for e in done)
-    has_weak_kidneys = kidneys is not None and kidneys.value < FILTRATION
+    has_weak_kidneys = kidneys is not None and min((kidneys.value, *kidneys.undated)) < FILTRATION
     return is_operated or has_weak_kidneys or is_unwell(chart, records, HEART)
 
 
@@ -296,7 +296,7 @@ def _has_bad_result(chart: Chart) -> bool:
     high, low = latest.get("potassium"), latest.get("haemoglobin")
     unread = (each for each in chart.results.unread if each.day >= since)
     return (
-        bool(high and (high.value >= POTASSIUM or ">" in high.comparator))
-        or bool(low and (low.value < HAEMOGLOBIN or "<" in low.comparator))
+        bool(high and (max((high.value, *high.undated)) >= POTASSIUM or ">" in high.comparator))
+        or bool(low and (min((low.value, *low.undated)) < HAEMOGLOBIN or "<" in low.comparator))
         or any(e.test not in latest or latest[e.test].day <= e.day for e in unread)
     )

@@ -51,6 +51,8 @@ class Measured(Discreet, kw_only=True):
     comparator: str = ""
     moment_ms: int = 0
     """When it was measured; 0 if only the day is known."""
+    undated: tuple[Fraction, ...] = ()
+    """Other results that may be newer: they have no date, or only this one's month or year."""
 
     @property
     def as_written(self) -> Fraction:
@@ -193,6 +195,7 @@ def _latest(test: str, samples: Sequence[_Sample], today: date) -> tuple[bytes, 
         in_other_units=tuple((u, float(e)) for u, e in worst.result.in_other_units().items()),
         comparator=worst.result.comparator,
         moment_ms=moment_of(worst.observation),
+        undated=tuple(_value(e.result) for e in samples if e.day < day and day.startswith(e.day)),
     )
 
 

@@ -438,6 +438,38 @@ async def test_every_reader_goes_by_the_latest_result_of_the_blood(clinic, tmp_p
     assert not wrong, "\n".join(map(str, wrong))
 
 
+@pytest.mark.parametrize(
+    ("medicine", "name", "test", "good", "bad"),
+    [
+        ("Metformin 500 mg", "kidneys", EGFR, 85, 12),
+        ("Spironolactone 25 mg", "test results", ("2823-3", "Potassium", "mmol/L"), 4, 7),
+    ],
+)
+async def test_a_bad_result_that_may_be_newer_clears_nothing(
+    opened_at, medicine, name, test, good, bad
+):
+    node = await opened_at("mu")
+    await node.medicines.adopt()
+    day = str(today(node) - timedelta(5))
+    for number, dated, is_doubt in (
+        (bad, "", True),
+        (bad, day[:4], True),
+        (bad, day[:7], True),
+        (bad, "2019", False),
+        (good, "", False),
+    ):
+        case = await Case(node).register()
+        await case.add(observation(value(test, good), day))
+        await case.add(observation(value(test, number), dated))
+        answer = await case.check(medicine)
+        assert ("without an exact date" in str(answer.unchecked)) is is_doubt
+        [outcome] = [each.outcome for each in answer.checks if each.name == name]
+        assert outcome == "unknown" or not is_doubt
+        assert not answer.against
+        advice = str([each.text for each in (await node.monitoring.advice(case.patient)).lines])
+        assert ("before you change what you eat" in advice) is is_doubt
+
+
 @pytest.mark.parametrize(("years", "is_grave"), [(4, True), (40, False)])
 async def test_a_result_is_grave_by_age_whoever_sent_it(opened_at, meet, years, is_grave):
     mu, county = await opened_at("mu"), await opened_at("county", "hospital", "shan")

@@ -41,6 +41,7 @@ WEAK_KIDNEYS: Final = 60
 KIDNEY_FAILURE: Final = ("N17", "N18", "N19")
 """ICD-10."""
 COULD_BE: Final = "Could the patient be pregnant?"
+UNDATED: Final = say("a result without an exact date is beyond a limit: read it first")
 UNCODED: Final = say("a test result is not coded")
 UNINTERPRETED: Final = say("a test result came with details that no check can read")
 
@@ -162,10 +163,12 @@ def check_kidneys(rules: Rules, known: Known) -> Look:
         silent = [gap("kidneys", "its table says nothing. Ask")]
         is_shown = is_at_risk and not is_local(rules.order)
         return Look(gaps=silent * is_weak, to_check=silent * is_shown)
-    found, gaps = _uncoded("egfr", known), _unread("egfr", known)
+    found, doubts = _uncoded("egfr", known), _unread("egfr", known)
+    if measured and any(e < r.egfr_under <= measured.value for e in measured.undated for r in rows):
+        doubts.append(UNDATED)
     is_current = measured and measured.clears and not has_high_creatinine(known, rules.book)
-    gaps += [] if found or is_current else [gap("kidneys", "no recent eGFR")]
-    shown = gaps if is_at_risk else _unread("egfr", known)
+    gaps = doubts if found or is_current else [*doubts, gap("kidneys", "no recent eGFR")]
+    shown = gaps if is_at_risk else doubts
     if measured is None:
         return Look(found, gaps, to_check=shown)
     value, day = measured.comparator + rounded(measured.as_written), measured.day
@@ -244,6 +247,8 @@ def check_results(rules: Rules, known: Known) -> Look:
         lacking += [] if result and result.clears else [name]
         found += _uncoded(test, known)
         gaps += _unread(test, known)
+        if result and any(_is_beyond(each, rule) for each in result.undated):
+            gaps.append(UNDATED)
         others = result.in_other_units if result else ()
         if units := [other for other, value in others if _is_beyond(value, rule)]:
             gaps.append(say("{0}: {1}", name, say("in which unit? {0}", ", ".join([unit, *units]))))
