@@ -142,7 +142,8 @@ def _findings(
         recoverable=status["recoverable"] or not has_medicine(folder),
         has_medicine=has_medicine(folder),
         reported=limit,
-        **{name: status[name] for name in ("revoked", "halted", "muted", "discrepancies")},
+        muted=status["muted"] and (ledger is None or status["seat"] is not None),
+        **{name: status[name] for name in ("revoked", "halted", "discrepancies")},
     )
     return judge(with_machine(facts, folder, practice=manifest.is_practice))
 

@@ -147,7 +147,7 @@ def facts_of(core: Core, world: World) -> Facts:
         revoked=core.trust.is_revoked(core.me),
         halted=halted and (core.component(RuleOutlines).advice() or halted),
         assumes_rules=bool(home and home.assumes_rules),
-        muted=identity.muted,
+        muted=identity.muted and (home is None or home.seat is not None),
         county_heard_ms=None if sees_county else facts.county_heard_ms,
     )
 
