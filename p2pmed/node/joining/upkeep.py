@@ -15,6 +15,7 @@ import msgspec
 from p2pmed.errors import DiskFull, LocalProtocolError
 from p2pmed.ledger.epochs import epoch_of
 from p2pmed.mesh.machines import groups, leases, villages
+from p2pmed.mesh.membership import member
 from p2pmed.mesh.merging import awaited
 from p2pmed.node.core import events
 from p2pmed.node.core.maintenance.findings import Finding
@@ -42,7 +43,7 @@ async def tend(node: Operator, queues: list[CallQueue]) -> None:
     chores, told = [_Upkeep(node, queue) for queue in queues], ""
     async for _ in node.inner.changes.rounds(PAUSE_S):
         is_explained = node.inner.halted or any(queue.fit.fault() for queue in queues)
-        trouble = "" if is_explained else differing_commands(node)
+        trouble = "" if is_explained or _is_replaying(node) else differing_commands(node)
         if trouble and trouble != told:
             log.error("%s", trouble)
             node.inner.news.on_notice(events.Alarm("other_result", (), trouble))
@@ -52,6 +53,12 @@ async def tend(node: Operator, queues: list[CallQueue]) -> None:
                 await each.look()
             except (LocalProtocolError, DiskFull):
                 node.inner.changes.announce()  # so it is tried again
+
+
+def _is_replaying(node: Operator) -> bool:
+    """Whether a newcomer executes blocks from before it joined, perhaps of an older class."""
+    home = node.inner.core.home
+    return home is not None and home.is_astray and member(home.chain.state, node.key) is None
 
 
 class _Upkeep:

@@ -107,6 +107,8 @@ class Snapshots(Component):
         """Executed height, and since when it is that."""
         self._again_at = Instant(0)
         """Until when all is left to blocks: the next attempt would end as the last one did."""
+        self._vain_until = Instant(0)
+        """After no peer had a state: until when blocks are executed, as long as they can be."""
         self._look_at: Instant | None = None
         """Where entries expire: when to look at the next block, which comes after its height."""
         self._litter = bool(disk.scan(Space.PART, b"", b"\xff" * 33, limit=1))
@@ -215,9 +217,10 @@ class Snapshots(Component):
         if self.joining is not None:
             self._look_further(turn, home)
             return
-        if turn.now < self._again_at:
+        again_at = self._again_at if home.is_astray else max(self._again_at, self._vain_until)
+        if turn.now < again_at:
             if self.expiry.days is not None:
-                self._look_at = self._again_at
+                self._look_at = again_at
             return
         self._again_at = Instant(turn.now + LOOK_MS)
         if getattr(self._disk, "low", False):
@@ -297,7 +300,8 @@ class Snapshots(Component):
         more = self._chains.claimed(home.ledger) > self._chains.height(home.ledger)
         if joining.is_vain and not (more and self._ledgers.succession.is_open(home)):
             self._give_up(turn)
-            self._again_at = Instant(turn.now + (4 * LOOK_MS if home.is_astray else HOLD_MS))
+            self._again_at = Instant(turn.now + 4 * LOOK_MS)
+            self._vain_until = Instant(0 if home.is_astray else turn.now + HOLD_MS)
             return
         try:
             total = joining.proven()
