@@ -12,9 +12,11 @@ entry point group ``p2pmed.transactions``. The registry's ``rules_hash`` names t
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from functools import cached_property
+from itertools import islice
 from typing import Any, Final, Generic, TypeVar
 
 from p2pmed.errors import ConfigError, DecodeError
@@ -251,8 +253,7 @@ class Registry:
     def editions(self) -> Mapping[bytes, Registry]:
         """This registry and those of older versions, keyed by ``rules_hash``, newest first."""
         found = {self.rules_hash: self}
-        for kinds in editions_of(self._all):
-            older = Registry(replace(kind, until=0) if kind.until else kind for kind in kinds)
+        for older in _older_registries(self._all):
             found.setdefault(older.rules_hash, older)
         return found
 
@@ -277,7 +278,8 @@ class Registry:
     @cached_property
     def _meanings(self) -> Mapping[str, str]:
         families: list[type[RefusalReason]] = [Rejection, *(kind.refusals for kind in self._all)]
-        return {reason.value: reason.meaning for family in families for reason in family}
+        once = reversed(dict.fromkeys(reversed(families)))  # a code's last meaning counts
+        return {reason.value: reason.meaning for family in once for reason in family}
 
     @cached_property
     def scopes(self) -> Mapping[str, str]:
@@ -375,3 +377,20 @@ class Registry:
             for kind in self
         ]
         return digest("rules", cbor.encode_trusted(described))
+
+
+_recent: Final = deque[tuple[tuple[Kind[Any], ...], list[Registry]]](maxlen=4)
+"""Not an ``lru_cache``: an application's rule may be an object without a hash."""
+
+
+def _older_registries(every: tuple[Kind[Any], ...]) -> list[Registry]:
+    """Build a registry for each earlier edition of these types, once for all nodes of a process."""
+    for known, registries in tuple(_recent):
+        if known == every:
+            return registries
+    registries = [
+        Registry(replace(kind, until=0) if kind.until else kind for kind in kinds)
+        for kinds in islice(editions_of(every), 1, None)
+    ]
+    _recent.append((every, registries))
+    return registries

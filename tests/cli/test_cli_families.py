@@ -144,9 +144,10 @@ def test_every_command_of_these_families_has_a_help_with_an_example(
         "claim": "product approve policy submit adjudicate show",
     }
     lines = [f"{group} {verb}" for group, names in verbs.items() for verb in names.split()]
+    parser = build_parser()
     for line in [*lines, "trace"]:
         with pytest.raises(SystemExit):
-            build_parser().parse_args([*line.split(), "--help"])
+            parser.parse_args([*line.split(), "--help"])
         assert f"  p2pmed {line} --home " in capsys.readouterr().out
 
 

@@ -154,6 +154,8 @@ def _bare(name: str) -> str:
     return _FORM.sub("", plainly(re.sub(r"(?<=\d)[.,](?=\d)", "p", name))).replace(" ", "")
 
 
+_initials: Final = lru_cache(maxsize=16_384)(initials)
+"""Only for names on the list, which are public: a bill compares each of its lines with all."""
 _bare_name: Final = lru_cache(maxsize=8_192)(_bare)
 """For the list's own names, which are public."""
 
@@ -212,8 +214,8 @@ def _other_names(row: Medicine, tables: Mapping[str, Substance]) -> tuple[str, .
 def also_called(row: Medicine, language: str, tables: Mapping[str, Substance]) -> str:
     """For a row that is shown in Chinese characters, their initials and its other such names."""
     shown = name_in(row, language)
-    others = (each for each in _other_names(row, tables) if initials(each) and each not in shown)
-    return " ".join((initials(shown), *others)) if initials(shown) else ""
+    others = (each for each in _other_names(row, tables) if _initials(each) and each not in shown)
+    return " ".join((_initials(shown), *others)) if _initials(shown) else ""
 
 
 def fitting(
@@ -224,7 +226,7 @@ def fitting(
 
     def words(row: Medicine) -> str:
         names = (*names_of(row), *_other_names(row, tables or {}))
-        return plainly(" ".join((*names, *map(initials, names), *row.ingredients, *row.gtins)))
+        return plainly(" ".join((*names, *map(_initials, names), *row.ingredients, *row.gtins)))
 
     return [row for row in rows if not wanted or all(word in words(row) for word in wanted)]
 
@@ -232,7 +234,7 @@ def fitting(
 def spelled_out(rows: Iterable[Medicine], text: str) -> str:
     """The name of which ``text`` is all the pinyin initials, if there is only one; else itself."""
     names = (name for row in rows for name in names_of(row) if not name.isascii())
-    found = {name for name in names if text in initials(name).split()} if text.isascii() else ()
+    found = {name for name in names if text in _initials(name).split()} if text.isascii() else ()
     return next(iter(found)) if len(found) == 1 else text
 
 
@@ -242,7 +244,7 @@ def unlisted(
     """The error for a text that names no row, with the rows that it fits."""
     typed = plainly(text)
     names = (
-        next((e for e in names_of(row) if typed in f"{plainly(e)} {initials(e)}"), row.name)
+        next((e for e in names_of(row) if typed in f"{plainly(e)} {_initials(e)}"), row.name)
         for row in fitting(rows, text, tables)[:NAMES_MAX]
     )
     if like := ", ".join(names):

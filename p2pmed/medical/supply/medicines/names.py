@@ -218,9 +218,14 @@ def named_in(text: str, tables: Mapping[str, Substance]) -> tuple[Substance, ...
 def found_in(words: Iterable[str], tables: Mapping[str, Substance]) -> Iterator[Substance]:
     """The substances whose names stand anywhere in ``words``."""
     text = "|".join(f" {spaced(each)} " for each in words)
+    candidates: Iterable[Substance] = tables.values()
+    if isinstance(tables, RuleBook):
+        known = tables.by_spelling
+        named = {code for name in known if name in text for code in known[name]}
+        candidates = [each for each in candidates if each.code in named]
     found = {
         each.code: (each, hits)
-        for each in tables.values()
+        for each in candidates
         if (hits := [name for name in spellings(each.code, each.names) if name in text])
     }
     groups = {group for each, _ in found.values() for group in each.groups}
