@@ -98,8 +98,12 @@ def newest_time_ms(disk: Disk, ledger: bytes, height: int = 2**64 - 1) -> int:
         return 0
     if not rows:
         return 0
-    block = codec.decode(rows[0][1], StoredBlock, limit=STORED_BYTES_MAX).block
-    return decode_body(block.content, limit=BLOCK_CONTENT_BYTES_MAX).summary.time
+    return block_time_ms(codec.decode(rows[0][1], StoredBlock, limit=STORED_BYTES_MAX))
+
+
+def block_time_ms(stored: StoredBlock) -> int:
+    """The ledger's time at a stored block. Raises ``DecodeError``."""
+    return decode_body(stored.block.content, limit=BLOCK_CONTENT_BYTES_MAX).summary.time
 
 
 class StoredRows:

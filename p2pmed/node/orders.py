@@ -29,6 +29,8 @@ if TYPE_CHECKING:
     from p2pmed.node.life.inner import Inner
 
 BARRIER_TRY_S = 5
+BARRIER_PAUSE_S = 0.05
+"""After a failed try: a validator that may not vote refuses at once."""
 """One question to the engine; engines answer sooner, so nothing is heard only when one is gone."""
 
 
@@ -122,6 +124,7 @@ class Orders(Protocol):
             while True:
                 with suppress(Unconfirmed, _TryAgain):
                     return await self._confirmed_height()
+                await asyncio.sleep(BARRIER_PAUSE_S)
 
     async def _confirmed_height(self) -> int:
         """One try: a new epoch or a restored voice forgets its readers."""

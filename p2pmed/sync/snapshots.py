@@ -18,7 +18,7 @@ Byte-exact: ``spec/snapshot.md``.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from typing import Annotated, Final, TypeAlias
 
 import msgspec
@@ -157,6 +157,8 @@ class Standing(Value):
     state: StoredRows
     elders: Mapping[bytes, int] = field(default_factory=dict)
     """The ledgers that it follows, each with its last height that counts."""
+    is_closed: bool = False
+    """Whether this node has left it after a merge."""
 
     def last_of(self, ledger: bytes) -> int:
         """Up to which height ``ledger`` led to this state; 0 if it did not."""
@@ -164,12 +166,22 @@ class Standing(Value):
 
 
 class Giving:
-    """Answers questions from what this node has. ``home()`` is the ledger executed here."""
+    """Answers questions from what this node has. ``home()`` is the ledger executed here.
 
-    def __init__(self, *, disk: Disk, logs: Logs, home: Callable[[], Standing | None]) -> None:
+    ``closed()`` gives those that it has executed to their end, whose states no longer change.
+    """
+
+    def __init__(
+        self,
+        *,
+        disk: Disk,
+        logs: Logs,
+        home: Callable[[], Standing | None],
+        closed: Callable[[], Iterable[Standing]] = tuple,
+    ) -> None:
         self._disk = disk
         self._logs = logs
-        self._home = home
+        self._home, self._closed = home, closed
         self._holds = SnapshotHolds[bytes, HeldState](HOLD_MS, PEERS_MAX)
 
     @property
@@ -197,6 +209,12 @@ class Giving:
             read = self._holds.states
             home.state.held = [each for each in home.state.held if each in read]
 
+    def _standing(self, ledger: bytes) -> Standing | None:
+        """The state here that ``ledger`` has led to."""
+        if (home := self._home()) is not None and home.last_of(ledger):
+            return home
+        return next((each for each in self._closed() if each.last_of(ledger)), None)
+
     def _held_for(self, home: Standing, reader: bytes) -> HeldState | None:
         held = self._holds.get(reader)
         return held if held in home.state.held else None
@@ -216,11 +234,13 @@ class Giving:
         return states[-1]
 
     def _outline(self, ask: OutlineAsk, now: Instant, reader: bytes) -> Outline:
-        home = self._home()
-        if home is None or home.ledger != ask.ledger or home.height == 0:
+        home = self._standing(ask.ledger)
+        if home is None or home.ledger != ask.ledger:
             return Outline(ledger=ask.ledger, height=0, start=b"", parts=(), following=b"")
         held = self._held_for(home, reader)
-        if held is None or (not ask.start and held.height <= ask.height < home.height):
+        if home.is_closed:
+            held = HeldState(home.state.rows, home.height)
+        elif held is None or (not ask.start and held.height <= ask.height < home.height):
             held = self._hold(home, reader, now)  # or it has that state, and cannot execute on
         elif ask.height == held.height:
             self._prolong(reader, held, now)
@@ -240,7 +260,7 @@ class Giving:
         )
 
     def _part(self, ask: PartAsk, now: Instant, reader: bytes) -> PartRows:
-        home = self._home()
+        home = self._standing(ask.ledger)
         if home is not None and home.ledger == ask.ledger:
             reads: list[Read] = [home.state.rows]
             if (held := self._held_for(home, reader)) is not None:
@@ -253,7 +273,7 @@ class Giving:
         return PartRows(hash=ask.part.hash, part=b"")
 
     def _orders(self, ask: OrderAsk) -> Orders:
-        home = self._home()
+        home = self._standing(ask.ledger)
         orders: list[Ordering] = []
         count = 0
         height = ask.height + 1

@@ -21,6 +21,7 @@ _BY_CODE: Final = {
     "ledger_ahead": say("its clock is behind its ledger"),
     "halted": say("its ledger is halted"),
     "rules_assumed": say("its program lacks a class of the ledger, so it does not vote"),
+    "class_changed": say("its ledger is halted"),
     "not_voting": say("it was restored, and does not vote yet"),
     "discrepancies": say("contradictions wait for a decision"),
     "no_ledger": say("it has no ledger"),

@@ -11,6 +11,7 @@ from p2pmed.mesh.membership import device_names
 from p2pmed.mesh.rule_changes import rules_told
 from p2pmed.mesh.seats import nodes_of
 from p2pmed.node.admin.merges import name_of
+from p2pmed.node.core.maintenance.findings import EARLIER_CLASS
 from p2pmed.node.core.maintenance.snapshots import Snapshots
 from p2pmed.node.core.ordering.ledgers import Ledgers
 from p2pmed.node.core.ordering.local_ledger import other_result
@@ -38,7 +39,8 @@ def differing_commands(node: Operator) -> str:
         return ""
     if proposer := core.home.chain.omitted_by:
         return unfit_validator(node, proposer, ", ".join(e.partition(".")[0] for e in own))
-    return other_result(own)
+    lacks_class = len(own) < len(core.registry.skippable.intersection(kinds))
+    return "" if lacks_class else other_result(own)
 
 
 def unfit_validator(node: Operator, device: bytes, machine: str) -> str:
@@ -133,6 +135,8 @@ def ledger_obstacle(node: Operator, unfit: str = "") -> str:
         return f"its ledger is halted: {halted}"
     if core.is_placing or core.component(Snapshots).joining is not None:
         return unfit or "this node is fetching a snapshot"
+    if home.needs_earlier_class:
+        return f"{EARLIER_CLASS.says}: {EARLIER_CLASS.do}"
     if home.seat is not None and core.identity.muted:
         return (
             "this folder is a copy (it was moved or restored), so its seat does not vote: if the "

@@ -14,8 +14,8 @@ import msgspec
 
 from p2pmed.errors import DiskFull, LocalProtocolError
 from p2pmed.ledger.epochs import epoch_of
+from p2pmed.ledger.stored import block_time_ms
 from p2pmed.mesh.machines import groups, leases, villages
-from p2pmed.mesh.membership import member
 from p2pmed.mesh.merging import awaited
 from p2pmed.node.core import events
 from p2pmed.node.core.maintenance.findings import Finding
@@ -41,9 +41,11 @@ async def tend(node: Operator, queues: list[CallQueue]) -> None:
     A validator refuses such a block without halting, so without the alarm calls would only wait.
     """
     chores, told = [_Upkeep(node, queue) for queue in queues], ""
+    started_ms = node.desk.now_ms()
     async for _ in node.inner.changes.rounds(PAUSE_S):
         is_explained = node.inner.halted or any(queue.fit.fault() for queue in queues)
-        trouble = "" if is_explained or _is_replaying(node) else differing_commands(node)
+        is_explained = is_explained or _is_replaying(node, started_ms)
+        trouble = "" if is_explained else differing_commands(node)
         if trouble and trouble != told:
             log.error("%s", trouble)
             node.inner.news.on_notice(events.Alarm("other_result", (), trouble))
@@ -55,10 +57,11 @@ async def tend(node: Operator, queues: list[CallQueue]) -> None:
                 node.inner.changes.announce()  # so it is tried again
 
 
-def _is_replaying(node: Operator) -> bool:
-    """Whether a newcomer executes blocks from before it joined, perhaps of an older class."""
+def _is_replaying(node: Operator, started_ms: int) -> bool:
+    """Whether the node is stuck at a block from before its start, perhaps of an older class."""
     home = node.inner.core.home
-    return home is not None and home.is_astray and member(home.chain.state, node.key) is None
+    block = home.proven.following() if home is not None and home.is_astray else None
+    return block is not None and block_time_ms(block) < started_ms
 
 
 class _Upkeep:

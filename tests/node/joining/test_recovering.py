@@ -4,13 +4,11 @@ import asyncio
 import json
 import shutil
 
-import p2pmed
 from p2pmed.cli import main, session
 from p2pmed.mesh.machine import registry_under
 from p2pmed.node.admin import meshes
 from p2pmed.node.home.backup import back_up_stopped, restore_home
 from p2pmed.node.home.config import Config, write_config
-from p2pmed.sync.chains import BLOCKS_PER_ANSWER_MAX
 from p2pmed.testing import until
 from tests.node.joining.test_machines import Network, Store
 from tests.node.joining.test_villages import quick  # noqa: F401
@@ -78,42 +76,11 @@ async def test_two_successors_are_reported_and_one_can_give_way(tmp_path):
         await until(lambda: not any(map(splits, nodes)), "its end")
 
 
-class Sums(p2pmed.Machine[int]):
-    @p2pmed.command
-    def add(self, key: str, amount: int = 1) -> None:
-        self.rows[key] = self.rows.get(key, 0) + amount
-
-
-class Lists(p2pmed.Machine[list[int]], stored_as="Sums", version=2):
-    @classmethod
-    def migrate_row(cls, row, version):
-        return [row]
-
-    @p2pmed.command
-    def add(self, key: str, amount: int = 1) -> None:
-        self.rows[key] = [*self.rows.get(key, ()), amount]
-
-
 async def restore(net, name):
     await net.stop(name)
     back_up_stopped(home := net.folder / name, file := net.folder / "backup")
     shutil.rmtree(home)
     restore_home(file, home)
-
-
-async def test_a_newcomer_joins_after_a_restore_and_a_migration(tmp_path, caplog):
-    """Nobody has the old ledger's state, and the newcomer's class cannot execute its blocks."""
-    count = BLOCKS_PER_ANSWER_MAX + 10
-    async with Network(tmp_path, engine="raft") as net:
-        store = await net.start("a", Sums)
-        for _ in range(count):
-            await store.add("n")
-        await restore(net, "a")
-        await (await net.start("a", Sums)).add("n")
-        await (await net.start("a", Lists)).add("n", 2)
-        async with asyncio.timeout(60):
-            assert await (await net.start("b", Lists)).get("n") == [count + 1, 2]
-    assert "another result" not in caplog.text
 
 
 async def test_a_restored_follower_is_not_told_to_wait_for_its_vote(tmp_path, capsys):

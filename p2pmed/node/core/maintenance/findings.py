@@ -94,6 +94,7 @@ class Facts(Value, kw_only=True):
     """What the county's last drive said, if it refuses this device."""
     halted: str = ""
     assumes_rules: bool = False
+    needs_earlier_class: bool = False
     muted: bool = False
     restored: bool = False
     discrepancies: int = 0
@@ -147,6 +148,7 @@ def facts_of(core: Core, world: World) -> Facts:
         revoked=core.trust.is_revoked(core.me),
         halted=halted and (core.component(RuleOutlines).advice() or halted),
         assumes_rules=bool(home and home.assumes_rules),
+        needs_earlier_class=bool(home and home.needs_earlier_class),
         muted=identity.muted and (home is None or home.seat is not None),
         county_heard_ms=None if sees_county else facts.county_heard_ms,
     )
@@ -209,6 +211,15 @@ def refusal_finding(row: bytes, device: bytes) -> Finding | None:
     return Finding("node", "kit_revoked", "fail", says, do)
 
 
+EARLIER_CLASS: Final = Finding(
+    "node",
+    "class_changed",
+    "fail",
+    say("its state must be rebuilt, and this version of the application cannot run the old calls"),
+    say("connect another member, start the earlier versions in their order, or restore a backup"),
+)
+
+
 def _node(facts: Facts) -> Iterator[Finding]:
     if refusal := _REVOKED if facts.revoked else facts.refusal:
         yield refusal
@@ -220,6 +231,8 @@ def _node(facts: Facts) -> Iterator[Finding]:
         says = say("this computer follows without a vote: its program lacks a class of the ledger")
         do = say("pass the class again, or start the other laptops with this version")
         yield Finding("node", "rules_assumed", "warn", says, do)
+    elif facts.needs_earlier_class:
+        yield EARLIER_CLASS
     elif facts.muted:
         says = say("this computer was restored from a backup and does not vote yet")
         do = say("keep it running, near the others of its mesh if there are any")

@@ -32,7 +32,7 @@ from p2pmed.ledger.block import decode_body
 from p2pmed.ledger.gaps import Gaps
 from p2pmed.ledger.lane import Lane
 from p2pmed.ledger.ordering import ordering_of
-from p2pmed.ledger.stored import StoredBlock
+from p2pmed.ledger.stored import StoredBlock, block_time_ms
 from p2pmed.ledger.thinning import spare_proofs
 from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.limits import BATCH_ENTRIES_MAX, BLOCK_CONTENT_BYTES_MAX
@@ -63,10 +63,6 @@ def keepers(epoch: Epoch, entry_id: bytes, copies: int) -> list[bytes]:
     ]
 
 
-def _time_of(stored: StoredBlock) -> int:
-    return decode_body(stored.block.content, limit=BLOCK_CONTENT_BYTES_MAX).summary.time
-
-
 class Expiry:
     """Tells what is so old that it may be on no node any more."""
 
@@ -79,7 +75,7 @@ class Expiry:
         """Whether the entries of this block may have expired."""
         if self.days is None or stored is None:
             return False
-        return _time_of(stored) + self.days * DAY_MS <= self._ledgers.time.wall_ms()
+        return block_time_ms(stored) + self.days * DAY_MS <= self._ledgers.time.wall_ms()
 
     def has_entry_passed(self, lane: LaneKey, seq: int) -> bool:
         """Whether the entry in this place may have expired."""
@@ -248,7 +244,7 @@ class Pruning(Component):
         if place not in work.times:
             stored = self._chains.block_at(*place)
             assert stored is not None  # it was decided here, or came with a snapshot
-            work.times[place] = _time_of(stored)
+            work.times[place] = block_time_ms(stored)
         return work.now_ms - work.times[place]
 
     def _is_due(self, entry: Entry, age_ms: int, work: _Pass, home: LocalLedger) -> bool:

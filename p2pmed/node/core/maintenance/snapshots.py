@@ -24,14 +24,16 @@ has a later state, blocks are executed one by one, and after ``HOLD_MS`` it is l
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.engine import Instant, earliest
 from p2pmed.gossip.events import Grew
 from p2pmed.ledger import lthash
 from p2pmed.ledger.gaps import Gaps
-from p2pmed.ledger.stored import carried_height
+from p2pmed.ledger.stored import STATE_SUM, StoredRows, carried_height
 from p2pmed.ledger.transaction import LaneKey
+from p2pmed.mesh.county import closed_into
 from p2pmed.node.core import events
 from p2pmed.node.core.component import Component, Message
 from p2pmed.node.core.events import LinkUp
@@ -94,7 +96,7 @@ class Snapshots(Component):
         self._trust = replica.trust
         self._ledgers = replica.ledgers
         self._links = replica.links
-        self.giving = Giving(disk=disk, logs=replica.logs, home=self._standing)
+        self.giving = Giving(disk=disk, logs=replica.logs, home=self._standing, closed=self._closed)
         self.expiry = Expiry(replica)
         self.missing: Backfill = Backfill(
             replica, disk=disk, gaps=self.gaps, verify=verify, expiry=self.expiry
@@ -120,6 +122,20 @@ class Snapshots(Component):
             return None
         elders = dict(self._ledgers.succession.elders(home.founding))
         return Standing(home.ledger, home.chain.height, home.chain.state.stored, elders)
+
+    def _closed(self) -> Iterator[Standing]:
+        """The last states of the ledgers that this node has left in merges.
+
+        A device that was off meanwhile needs one if its class can no longer run their blocks.
+        """
+        for ledger in self._chains.ledgers if self._has_machines else ():
+            founding, height = self._chains.founding(ledger), self._chains.height(ledger)
+            if founding and closed_into(self._chains.epoch(ledger)):
+                total = self._disk.get(Space.META, STATE_SUM + ledger) or b""
+                if int.from_bytes(total[-8:]) == height:
+                    elders = dict(self._ledgers.succession.elders(founding))
+                    state = StoredRows(self._disk, ledger)
+                    yield Standing(ledger, height, state, elders, is_closed=True)
 
     @property
     def deadline(self) -> Instant | None:
@@ -403,4 +419,5 @@ class Snapshots(Component):
         turn.work = True
         self.missing.wake(turn)
         self._ledgers.restoring.soon(turn)  # in a successor, calls wait until it has looked
+        self._ledgers.moving.soon(turn)  # the state may be the last of a merged ledger
         self._trust.review(turn, self._links)  # revocations came with the state

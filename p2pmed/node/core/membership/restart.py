@@ -157,7 +157,9 @@ class Restart(Component):
         is_behind = self._chains.claimed(home.ledger) > height or home.proven.following()
         is_due = turn.now - self._waiting[2] >= (CATCH_UP_MS if is_behind else LISTEN_MS)
         awaited = (space in SIGNED and not note for space, _, note in open_notes(self._disk))
-        if home.halted or (is_due and not (is_behind and any(awaited))):
+        # A restart would give up final blocks that a copy, or the earlier class, can still save.
+        may_be_saved = home.is_astray or (is_behind and any(awaited))
+        if home.halted or (is_due and not may_be_saved):
             self.restart(turn, home)
         else:
             self.soon(turn)

@@ -44,6 +44,7 @@ from p2pmed.mesh.county import ANCHOR
 from p2pmed.mesh.merging import IMPORT
 from p2pmed.mesh.outcomes import RESUME
 from p2pmed.mesh.reclaiming import RECLAIM
+from p2pmed.mesh.seats import nodes_of
 from p2pmed.node.core import events
 from p2pmed.node.core.membership.vote_keys import VoteKeys
 from p2pmed.node.core.ordering.catch_up import ENTRIES_A_TURN, ProvenBlocks
@@ -402,6 +403,11 @@ class LocalLedger:
         Only a snapshot leads on (``node/core/maintenance/snapshots.py``).
         """
         return self._astray_at > self.chain.height
+
+    @property
+    def needs_earlier_class(self) -> bool:
+        """Whether the only validator has lost its state, and its class cannot run its blocks."""
+        return self.is_astray and self.muted and nodes_of(self.epoch) == [self._me]
 
     @property
     def rests(self) -> bool:
