@@ -21,6 +21,7 @@ from p2pmed.transport.channel import NOT_ACCEPTED
 
 if TYPE_CHECKING:
     from p2pmed.node.core.interface import Core
+    from p2pmed.node.core.ordering.local_ledger import LocalLedger
     from p2pmed.node.ports import Machine, Operator
 
 
@@ -122,6 +123,23 @@ def _recovered_at(node: Operator, seats: Iterable[bytes]) -> str:
     )
 
 
+def _own_obstacle(node: Operator, home: LocalLedger) -> str:
+    """What keeps this device from voting or writing, whatever its peers do; else empty."""
+    core = node.inner.core
+    if home.needs_earlier_class:
+        return f"{EARLIER_CLASS.says}: {EARLIER_CLASS.do}"
+    if home.seat is not None and core.identity.muted:
+        return (
+            "this folder is a copy (it was moved or restored), so its seat does not vote: if the "
+            "original will never run again, call `await node.mesh.resume()`"
+        )
+    if core.trust.is_revoked(node.key):
+        return "this device was revoked: join with a new folder"
+    if getattr(node.inner.world.disk, "low", False):
+        return "this node's disk is full, so it takes no transactions: free some room"
+    return ""
+
+
 def ledger_obstacle(node: Operator, unfit: str = "") -> str:
     """The cause and the way out; empty if nothing is known to be wrong.
 
@@ -135,17 +153,8 @@ def ledger_obstacle(node: Operator, unfit: str = "") -> str:
         return f"its ledger is halted: {halted}"
     if core.is_placing or core.component(Snapshots).joining is not None:
         return unfit or "this node is fetching a snapshot"
-    if home.needs_earlier_class:
-        return f"{EARLIER_CLASS.says}: {EARLIER_CLASS.do}"
-    if home.seat is not None and core.identity.muted:
-        return (
-            "this folder is a copy (it was moved or restored), so its seat does not vote: if the "
-            "original will never run again, call `await node.mesh.resume()`"
-        )
-    if core.trust.is_revoked(node.key):
-        return "this device was revoked: join with a new folder"
-    if getattr(node.inner.world.disk, "low", False):
-        return "this node's disk is full, so it takes no transactions: free some room"
+    if own := _own_obstacle(node, home):
+        return own
     if closed_into(home.epoch):
         return (
             "this node's ledger has merged into another: keep it running near the mesh "
