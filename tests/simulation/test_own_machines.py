@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from random import Random
 from typing import Any
 
@@ -21,6 +22,7 @@ from p2pmed.testing import SimNode, Simulation
 from p2pmed.testing.homes import ACCEPTS
 from p2pmed.testing.planting import patched
 
+SEEDS = int(os.environ.get("P2PMED_MACHINE_SEEDS", "10"))
 TICK_MS = 40
 PATIENCE_MS = 6_000
 
@@ -156,7 +158,7 @@ def play(seed: int, engine: str, *, careless: bool = False) -> tuple[Simulation,
 
 
 @pytest.mark.parametrize(
-    "seed", [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(1, 10))]
+    "seed", [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(1, SEEDS))]
 )
 @pytest.mark.parametrize("engine", ["raft", "bft"])
 def test_histories_are_linearizable_and_a_topic_loses_nothing(engine: str, seed: int) -> None:
