@@ -7,7 +7,8 @@ PYTHON ?= python3
 VENV   := .venv
 BIN    := $(VENV)/bin
 PIP    := $(BIN)/python -m pip install --quiet --constraint constraints.txt
-JOBS   ?= 2
+# One more than two cores: a quarter of the tests' time is spent waiting for timers.
+JOBS   ?= 3
 DEMO   ?=
 FOLDER ?= p2pmed-stick
 

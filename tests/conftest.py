@@ -21,6 +21,7 @@ from collections.abc import Callable, Iterator
 from functools import lru_cache
 from itertools import count
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -28,6 +29,7 @@ from hypothesis import settings
 from nacl import bindings
 
 from p2pmed.aio.loop import GARBAGE_AFTER
+from p2pmed.node.access import sessions
 from p2pmed.node.home import setup
 
 sys.path.append(str(Path(__file__).parent / "harness"))  # test folders are no packages
@@ -41,6 +43,13 @@ if sys.platform == "win32":  # Wine takes its code page from it, and commands th
 
 # Argon2id is dear on purpose; of the same words and salt it is reckoned once in a process.
 bindings.crypto_pwhash_alg = lru_cache(maxsize=10_000)(bindings.crypto_pwhash_alg)
+# Nodes that share a process check the same keys and signatures. A failure is never remembered.
+for _name in ("crypto_sign_open", "crypto_core_ed25519_is_valid_point"):
+    setattr(bindings, _name, lru_cache(maxsize=512)(getattr(bindings, _name)))
+
+# A session that locks collects all garbage, so that no secret stays in it. Here it takes only the
+# young: tests/e2e/test_canaries.py searches the memory of a process of its own.
+sessions.gc = SimpleNamespace(collect=lambda: gc.collect(1))
 
 
 class _OneSalt:
@@ -110,10 +119,7 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
 
 
 def pytest_collection_finish() -> None:
-    """Leave the thousands of tests themselves out of each collection of garbage from here on.
-
-    A session that locks collects everything, and so does each node that closes.
-    """
+    """Leave the thousands of tests themselves out of each collection of garbage from here on."""
     gc.collect()
     gc.freeze()
 

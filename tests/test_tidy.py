@@ -102,6 +102,8 @@ def collects_no_garbage() -> Iterator[None]:
     """Millions of nodes of trees stay, and looking through them takes as long as reading them."""
     gc.disable()
     yield
+    walk.cache_clear()
+    tree_of.cache_clear()
     gc.enable()
 
 
@@ -112,6 +114,11 @@ def name_of(path: Path) -> str:
 @cache
 def tree_of(path: Path) -> ast.Module:
     return ast.parse(path.read_text(encoding="utf-8"))
+
+
+@cache
+def walk(tree: ast.AST) -> tuple[ast.AST, ...]:
+    return tuple(ast.walk(tree))
 
 
 def package_of(path: Path) -> str:
@@ -142,7 +149,7 @@ def services() -> frozenset[str]:
         for name, path in inside.items()
         if any(
             isinstance(node, ast.ImportFrom) and node.module == "p2pmed.medical.ports"
-            for node in ast.walk(tree_of(path))
+            for node in walk(tree_of(path))
         )
     }
     while more := {
@@ -212,7 +219,7 @@ def _imports(path: Path) -> Iterator[str]:
 
 
 def functions(path: Path) -> Iterator[ast.FunctionDef | ast.AsyncFunctionDef]:
-    for node in ast.walk(tree_of(path)):
+    for node in walk(tree_of(path)):
         if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef):
             yield node
 
@@ -270,7 +277,7 @@ def test_rules_know_no_service(path: Path) -> None:
     if module_of(path) in services():
         types = {
             ast.unparse(each.annotation)
-            for each in ast.walk(tree_of(path))
+            for each in walk(tree_of(path))
             if isinstance(each, ast.AnnAssign)
         }
         assert not any("Kind[" in each for each in types), "it declares transaction types"
@@ -319,7 +326,7 @@ def test_services_take_a_port(path: Path) -> None:
         return
     if name_of(path) in {"medical/application.py", *(f"node/{each}.py" for each in WHOLE)}:
         return
-    for node in ast.walk(tree_of(path)):
+    for node in walk(tree_of(path)):
         if isinstance(node, ast.ImportFrom) and node.module == "p2pmed.node.node":
             assert "Node" not in {alias.name for alias in node.names}, "it imports Node"
         elif isinstance(node, ast.Attribute) and layer_of(path) != "node":
@@ -487,8 +494,8 @@ def test_errors_carry_their_sentence_and_values(path: Path) -> None:
     """An error takes ``say("lot {0}", lot)``: an f-string loses the template that is translated."""
     if package_of(path) not in SPEAKING:
         return
-    raised = {node.exc for node in ast.walk(tree_of(path)) if isinstance(node, ast.Raise)}
-    for call in ast.walk(tree_of(path)):
+    raised = {node.exc for node in walk(tree_of(path)) if isinstance(node, ast.Raise)}
+    for call in walk(tree_of(path)):
         name = getattr(call.func, "id", "") if isinstance(call, ast.Call) else ""
         said = slice(1)
         if isinstance(call, ast.Call) and getattr(call.func, "attr", "") == "of":
@@ -531,7 +538,7 @@ def says_set(hint: ast.expr | None) -> bool:
 def set_names(tree: ast.AST) -> frozenset[str]:
     """Names and attributes that are annotated or first assigned as sets."""
     found = set()
-    for node in ast.walk(tree):
+    for node in walk(tree):
         if isinstance(node, ast.AnnAssign) and says_set(node.annotation):
             found.add(ast.unparse(node.target))
         elif isinstance(node, ast.arg) and says_set(node.annotation):
@@ -555,12 +562,12 @@ def test_cores_never_iterate_sets(path: Path) -> None:
     tree = tree_of(path)
     free = {
         id(node.args[0])
-        for node in ast.walk(tree)
+        for node in walk(tree)
         if isinstance(node, ast.Call) and called(node) in ORDERLESS and node.args
     }
     for scope in [tree, *functions(path)]:
         known = set_names(scope)
-        for node in ast.walk(scope):
+        for node in walk(scope):
             loops: list[ast.expr] = []
             if isinstance(node, ast.For):
                 loops = [node.iter]
@@ -647,7 +654,7 @@ def test_only_the_command_line_prints(path: Path) -> None:
     """A library has no standard output."""
     if package_of(path) in PRINTS:
         return
-    for node in ast.walk(tree_of(path)):
+    for node in walk(tree_of(path)):
         if isinstance(node, ast.Call) and isinstance(node.func, ast.Name):
             assert node.func.id not in ("print", "breakpoint")
 
@@ -789,7 +796,7 @@ SLEEPING_LOOPS = {
     """,
     "it repeats what failed": """
         medical/exchange/fhir_server/subscriptions:_call node/life/running:_outlasting
-        county/store_keeping:_repeat
+        county/store_keeping:_repeat node/orders:read_barrier
     """,
     "a job by the clock, for which nobody waits": """
         medical/care/messages/service:keep medical/care/prescriptions/service:keep
@@ -821,7 +828,7 @@ def test_nothing_waits_by_polling() -> None:
         if not name_of(path).startswith(("bench/", "testing/", "cli/demo/"))
         and "sleep(" in path.read_text(encoding="utf-8")
         for function in functions(path)
-        for loop in ast.walk(function)
+        for loop in walk(function)
         if isinstance(loop, ast.While | ast.For | ast.AsyncFor) and sleeps(loop)
     }
     assert found == {name for names in SLEEPING_LOOPS.values() for name in names.split()}, sorted(

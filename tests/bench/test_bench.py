@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 from itertools import pairwise
-from pathlib import Path
 
 import pytest
 
@@ -20,6 +19,8 @@ from p2pmed.wire import cose
 TINY = Size(
     commands=(10, 600),
     years=2,
+    claims=100,
+    packs=1_000,
     seconds=0.01,
     load_s=0.3,
     entries=64,
@@ -89,8 +90,11 @@ LONG = (
         for name in sorted(BENCHES)
     ],
 )
-async def test_a_bench_gives_figures_with_names_and_units(name: str, tmp_path: Path) -> None:
+async def test_a_bench_gives_figures_with_names_and_units(name, tmp_path, monkeypatch):
     """Each bench runs on real nodes and leaves nothing behind in the folder."""
+    sizes = {"hl7.FEW": 5, "claims.FEW": 20, "claims.BATCH": 20, "claims.SAMPLES": 2}
+    for constant, size in sizes.items():
+        monkeypatch.setattr(f"p2pmed.bench.{constant}", size)
     report = await run_benches([name], TINY, folder=tmp_path)
     results = report.results[name]
     assert results

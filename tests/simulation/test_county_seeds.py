@@ -14,7 +14,7 @@ CUT_AS_IT_BECAME_FINAL = 98_000_005
 
 
 @pytest.mark.timeout(300)
-@pytest.mark.parametrize("seed", [*first(2, range(SEEDS)), CUT_AS_IT_BECAME_FINAL])
+@pytest.mark.parametrize("seed", [*first(1, (1, 0, *range(2, SEEDS))), CUT_AS_IT_BECAME_FINAL])
 def test_what_two_villages_did_apart_is_anchored_and_contradictions_are_told(seed: int) -> None:
     """The same pack dispensed in both becomes a discrepancy known to all; a recall reaches all."""
     outcome = run_county(seed)

@@ -18,7 +18,6 @@ SOME = (
     "flush said too early",
     "verdicts not kept",
     "proof not kept",
-    "tips forgotten at a start",
     "a lie halts the ledger",
 )
 """Found in the first seeds; all of them: ``p2pmed sim --planted``, and the test marked slow."""

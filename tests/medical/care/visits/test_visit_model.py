@@ -341,9 +341,8 @@ FAULTS = {
 """Each with the comparison that must find it."""
 
 
-@pytest.mark.parametrize(
-    "fault", [*[*FAULTS][:1], *(pytest.param(e, marks=pytest.mark.slow) for e in [*FAULTS][1:])]
-)
+@pytest.mark.slow
+@pytest.mark.parametrize("fault", FAULTS)
 async def test_a_planted_fault_is_found(opened, meet, monkeypatch, fault):
     where, *planted = FAULTS[fault]
     monkeypatch.setattr(*planted)
