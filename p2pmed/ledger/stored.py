@@ -137,7 +137,7 @@ class StoredRows:
             return value
 
     def load(self, keys: Sequence[bytes]) -> None:
-        """Read short rows with keys of one length together, for a reader who will ``get`` each."""
+        """Prefetch short state rows into the cache; all keys must have the same length."""
         if len(self._cache) + len(keys) > ROWS_CACHED_MAX:
             self._cache.clear()
         new = [key for key in keys if key not in self._cache]

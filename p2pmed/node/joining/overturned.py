@@ -167,7 +167,7 @@ class FirstAnswers:
             self.note(group, outcomes)
 
     def forget_deleted(self) -> Iterator[None]:
-        """Delete the saved answers of calls that retention has deleted; yields between steps."""
+        """Delete the saved answers of expired state machine calls, yielding between steps."""
         desk, count, size = self._node.desk, 0, 0
         for prefix in (self._unstated, self._stated):
             for group, _ in rows_under(desk.disk, Space.LOCAL, prefix):

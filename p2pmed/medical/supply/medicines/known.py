@@ -160,7 +160,7 @@ class Known(Discreet, kw_only=True, dict=True):
         return self.results.get("egfr")
 
     def resolver(self, tables: Mapping[str, Substance]) -> Resolver:
-        """Return a reader of medicine names, which remembers them as long as the chart is kept."""
+        """Return a lookup of medicine names whose results are cached with the chart."""
         if not self._resolver or self._resolver[0].tables is not tables:
             self._resolver[:] = [Resolver(tables, self.catalogue)]
         return self._resolver[0]

@@ -406,7 +406,7 @@ class LocalLedger:
 
     @property
     def needs_earlier_class(self) -> bool:
-        """Whether the only validator has lost its state, and its class cannot run its blocks."""
+        """Whether a lone validator needs an older state machine class to rebuild lost state."""
         return self.is_astray and self.muted and nodes_of(self.epoch) == [self._me]
 
     @property
