@@ -91,7 +91,7 @@ def _share_work(patch):
         patch.setattr(bindings, name, cache(getattr(bindings, name)))
     derive_all = cache(sealing.derive_all)
     patch.setattr(sealing, "derive_all", lambda key, uses: [*derive_all(key, tuple(uses))])
-    patch.setattr(gc, "collect", lambda: 0)
+    patch.setattr(gc, "collect", lambda generation=2: 0)
 
 
 def run(main, seed):
