@@ -29,9 +29,9 @@ if TYPE_CHECKING:
     from p2pmed.node.life.inner import Inner
 
 BARRIER_TRY_S = 5
+"""One question to the engine; engines answer sooner, so nothing is heard only when one is gone."""
 BARRIER_PAUSE_S = 0.05
 """After a failed try: a validator that may not vote refuses at once."""
-"""One question to the engine; engines answer sooner, so nothing is heard only when one is gone."""
 
 
 class _TryAgain(Exception):
