@@ -26,7 +26,7 @@ from p2pmed.ledger.merkle import merkle_root
 from p2pmed.ledger.state import APPLIED, BlockContext, Layer, Readable, Verdict, View
 from p2pmed.ledger.tombstones import was_lost
 from p2pmed.ledger.transaction import Entry, LaneKey
-from p2pmed.mesh import outcomes, postponing
+from p2pmed.mesh import nested_imports, outcomes, postponing
 from p2pmed.mesh.county import (
     ANCHOR,
     Anchor,
@@ -332,6 +332,8 @@ class LateMachine:
                 continue
             there = replace(context, ledger=ledger, height=block.height, time_ms=block.time_ms)
             for entry, verdict in zip(block.entries, verdicts, strict=True):
+                if entry.kind == IMPORT and verdict.applied:
+                    self._note_nested(entry, view, context)
                 if (inner := self._imported(entry, verdict, view, context.ledger)) is not None:
                     self._execute_blocks(inner.ledger, self._judged(inner) or [], by, view, context)
                 elif entry.kind == RECLAIM and verdict.applied:
@@ -345,6 +347,13 @@ class LateMachine:
                         self._medical, entry, view, there, by=by, witnessed=True
                     )
             note_executed(view, ledger, block)
+
+    def _note_nested(self, entry: Entry, view: View, context: BlockContext) -> None:
+        body = self._registry.body(entry)
+        if isinstance(body, MeshImport) and self.edition >= nested_imports.SINCE:
+            is_own = body.ledger == context.ledger
+            done = body.height if is_own else anchored_height(view, body.ledger)
+            nested_imports.note_nested(view, context, body.ledger, body.height, done)
 
     def _importing(self, ledger: bytes, context: BlockContext) -> BlockContext:
         """The context for entries that ``ledger`` has decided."""

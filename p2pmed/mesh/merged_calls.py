@@ -14,6 +14,7 @@ from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import BlockContext, Readable, View
 from p2pmed.ledger.tombstones import without_lost
 from p2pmed.ledger.transaction import Entry
+from p2pmed.mesh import nested_imports
 from p2pmed.values import replace
 from p2pmed.wire.codec import Count, Wire
 
@@ -101,6 +102,9 @@ class MergedCalls:
     def _take_in(self, told: MeshImport, view: View, context: BlockContext) -> None:
         into = context.line[0]
         row = _IMPORTED.get(view, told.ledger, into) or _Imported(0, 0)
+        if self._registry.edition >= nested_imports.SINCE:
+            done = told.height if told.ledger in context.line else row.height
+            nested_imports.note_nested(view, context, told.ledger, told.height, done)
         if told.ledger not in context.line and told.start <= row.height < told.height:
             _IMPORTED.put(view, _Imported(row.done, told.height), told.ledger, into)
             self._run_again(told.ledger, told.start, view, context)

@@ -15,7 +15,7 @@ import pytest
 
 from p2pmed.ledger.epochs import begin
 from p2pmed.ledger.state import BlockContext, Effects, EmptyState, Layer
-from p2pmed.mesh import county, discrepancies
+from p2pmed.mesh import county, discrepancies, nested_imports
 from p2pmed.mesh.machines import answers, conflicts, groups, rows, shadows
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.mesh.own_machine import rules_of
@@ -185,6 +185,58 @@ def test_each_answered_write_is_kept_replaced_knowingly_or_reported(seeds):
             play(seed)
         except AssertionError as error:
             raise AssertionError(f"seed {seed}") from error
+
+
+def play_two_ways(seed):
+    """The youngest ledger reaches the oldest directly, and then again through the middle one."""
+    dice, judge, devices = random.Random(seed), Judge(), [new_id(), new_id()]
+    oldest, middle, youngest = (Ledger(judge) for _ in range(3))
+    for each in oldest, youngest:
+        each.work(dice, [new_id()], "abc")
+    middle.work(dice, devices, "abc")
+    before = SimpleNamespace(log=list(middle.log))
+    middle.take_in(youngest)
+    later = middle.work(dice, devices, "abc")
+    oldest.take_in(youngest)
+    oldest.take_in(before)
+    context = SimpleNamespace(line=(), imported=(middle.line,))
+    for state in oldest.states:
+        nested_imports.note_nested(state, context, youngest.line[0], 1, 1)
+    for sent in later:
+        oldest.execute(sent, (middle.line,))
+    return oldest
+
+
+def test_a_ledger_that_comes_two_ways_gives_no_wrong_first_run():
+    for seed in range(40):
+        host = play_two_ways(seed)
+        for call in host.reports():
+            first = host.judge.runs[call.arguments["name"]][0]
+            told = call.first.value if call.first.what == "returned" else call.first.what
+            assert told in (first.outcome, "unknown"), "a wrong value"
+            for row in call.rows:
+                assert row.first is None or row.first.value == first.left(row.key), "a wrong value"
+
+
+def test_a_replay_that_is_trusted_despite_its_gap_is_noticed(monkeypatch):
+    monkeypatch.setattr(conflicts, "has_gap", lambda *_: False)
+    with pytest.raises(AssertionError, match="a wrong value"):
+        test_a_ledger_that_comes_two_ways_gives_no_wrong_first_run()
+
+
+@pytest.mark.parametrize(
+    ("inner", "imports", "has_gap"),
+    [
+        (b"a", [(3, 0), (5, 3), (4, 5), (5, 9)], False),
+        (b"a", [(3, 0), (5, 4), (7, 5)], True),
+        (b"b", [(3, 3)], False),
+    ],
+)
+def test_only_blocks_that_came_another_way_make_a_gap(inner, imports, has_gap):
+    state, context = Layer(EmptyState()), SimpleNamespace(line=(), imported=((b"b" * 32,),))
+    for height, done in imports:
+        nested_imports.note_nested(state, context, inner * 32, height, done)
+    assert nested_imports.has_gap(state, context) == has_gap
 
 
 def blind(key, seen, other, first, now, by_first_run, real=conflicts._written_row):

@@ -33,6 +33,7 @@ from p2pmed.mesh.machines.history import History
 from p2pmed.mesh.machines.rows import KEY_BYTES_MAX, Writes, last_write, stamped, time_of, unstamped
 from p2pmed.mesh.machines.shadows import SETTLED_REPORTS
 from p2pmed.mesh.membership import is_revoked
+from p2pmed.mesh.nested_imports import has_gap
 from p2pmed.values import Discreet, Value, replace
 from p2pmed.wire.codec import Bytes32, Count, Wire
 from p2pmed.wire.hashing import digest
@@ -250,8 +251,14 @@ def _read_row(key: bytes, first: bytes, other: bytes, was_read: bool | None) -> 
 def report_merged(act: Act[Any], view: View, prefix: bytes, found: list[Comparison]) -> None:
     """Report a conflict for each call whose results changed when a ledger merge re-executed it.
 
-    The caller's later statement of its first run then skips these calls.
+    The caller's later statement of its first run then skips these calls. If the shadow has a gap,
+    only rows are reported, without first values, and that statement reports the outcomes.
     """
+    if has_gap(view, act.context):
+        for each in found:
+            rows = [replace(row, first=None, seen=None) for row in each.rows]
+            _report(act, view, prefix, replace(each.report, first=None), rows, False)
+        return
     positions = []
     for each in found:
         report, is_overturned = each.report, each.report.first != each.report.now

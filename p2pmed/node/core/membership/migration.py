@@ -11,7 +11,7 @@ settling       it gives up all vote keys that it published before, and asks for 
 
 One row keeps the step, so a power cut repeats at most an import, which does no harm. Every device
 imports for itself: any one of them completes a merge. A device that was off during further merges
-goes straight to the ledger that is open now.
+goes straight to the ledger that is open now, and lets its blocks arrive there through those merges.
 """
 
 from __future__ import annotations
@@ -32,7 +32,13 @@ from p2pmed.ledger.state import APPLIED, Verdict
 from p2pmed.ledger.stored import STATE_SUM, DurableState
 from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX, REFS_MAX
-from p2pmed.mesh.county import BLOCKS_PER_ANCHOR_MAX, anchored_height, closed_into, open_ledger
+from p2pmed.mesh.county import (
+    BLOCKS_PER_ANCHOR_MAX,
+    anchored_height,
+    closed_into,
+    is_closed,
+    open_ledger,
+)
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.merging import MeshImport, admissions
 from p2pmed.mesh.outcomes import is_spend, outcome_of
@@ -229,7 +235,7 @@ class Migration(Component):
             if height is None or home.seat is not None:
                 return
             move = replace(move, height=height)
-        if self._import(turn, move):
+        if self._import(turn, move, self._first_host(move)):
             return
         founding = self._ledgers.chains.founding(move.target)
         last = self._logs.find(move.last)
@@ -254,7 +260,16 @@ class Migration(Component):
                     last = max(last, at)
         return last
 
-    def _import(self, turn: Turn, move: Move) -> bool:
+    def _first_host(self, move: Move) -> bytes:
+        """The ledger that took the source in; it may have merged into the target since.
+
+        The target must get the source's blocks in that ledger's order, to replay its calls exactly.
+        """
+        chains = self._ledgers.chains
+        host = closed_into(chains.epoch(move.source))
+        return host if host and open_ledger(chains, host) == move.target else move.target
+
+    def _import(self, turn: Turn, move: Move, into: bytes) -> bool:
         """Write the next import; whether one was due."""
         founding = self._ledgers.chains.founding(move.source)
         assert founding is not None  # this node has lived in it
@@ -263,7 +278,7 @@ class Migration(Component):
         for ledger, end in line[names.index(move.ledger) if move.ledger in names else 0 :]:
             start = move.written if ledger == move.ledger else 0
             if start < end:
-                draft, height = self._draft(move.target, ledger, start, end)
+                draft, height = self._draft(into, ledger, start, end)
                 if draft is not None:
                     last = self._write(turn, (draft,))[-1].id
                     self._keep(turn, replace(move, ledger=ledger, written=height, last=last))
@@ -321,6 +336,8 @@ class Migration(Component):
         """Go on from where the target stands: it refused imports that came too early."""
         state, founding = home.chain.state, self._ledgers.chains.founding(move.source)
         assert founding is not None  # this node has lived in it
+        if (host := self._first_host(move)) != move.target and not is_closed(state, host):
+            return
         line = [
             (name, anchored_height(state, name), end) for name, end in self._line(founding, move)
         ]
@@ -328,7 +345,7 @@ class Migration(Component):
         if move.source in admissions(state) and done != self._repeated:
             self._repeated = done
             ledger, height, _ = next(each for each in line if each[1] < each[2])
-            self._import(turn, replace(move, ledger=ledger, written=height))
+            self._import(turn, replace(move, ledger=ledger, written=height), move.target)
 
     def _renew_keys(self, turn: Turn, home: LocalLedger, move: Move) -> None:
         """Give up the vote keys that it published: it may have signed with them elsewhere."""
