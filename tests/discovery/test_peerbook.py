@@ -341,6 +341,9 @@ def test_the_book_is_bounded_and_hints_evict_nothing_better() -> None:
     other.hint(typed[1])
     other.step(Connected(PEER, typed[1]))
     other.step(Disconnected(PEER))
+    for address in typed[:2]:  # an advertisement does not lower an address's rank
+        other.hint(address)
+        other.step(DialEnded(address))
     for number in range(3_000):
         other.hint(f"10.2.{number // 250}.{number % 250}:2")
     assert len(other.core) <= DISCOVERED_MAX + 2

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from p2pmed.errors import Denied
+from p2pmed.identity.stretching import CHEAP
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.keyring import Category, KeyRing
 from p2pmed.medical.record.pseudonyms import PURPOSES, mixed, purpose_pseudonym
@@ -15,6 +16,25 @@ PATIENT = b"p" * 16
 
 def ring(seed: bytes = b"ring") -> KeyRing:
     return KeyRing.generate(PATIENT, SimEntropy(seed))
+
+
+@pytest.mark.promise("privacy.md", "Of each patient, every device")
+async def test_the_pseudonym_of_a_registration_is_random(opened_at, monkeypatch) -> None:
+    """All of it is drawn from the node's entropy, with or without a card."""
+    node = await opened_at("mu")
+    source, drawn = type(node.desk.entropy), []
+    token = source.token
+
+    def recorded(self, size):
+        drawn.append(value := token(self, size))
+        return value
+
+    monkeypatch.setattr(source, "token", recorded)
+    who = b'{"resourceType": "Patient", "name": [{"text": "Htun"}]}'
+    plain, _ = await node.patients.register(who)
+    enrolled = await node.cards.enrol(who, cost=CHEAP)
+    assert plain != enrolled.patient
+    assert {plain, enrolled.patient} <= set(drawn)
 
 
 def test_every_purpose_and_audience_has_its_own() -> None:

@@ -12,6 +12,7 @@ from p2pmed.sync.attachments.messages import AskKeep, FileBytes, Keep
 from p2pmed.sync.attachments.placement import rank
 from p2pmed.sync.attachments.shares import Wish
 from p2pmed.testing.bounds import tables
+from p2pmed.wire.chunks import CHUNK_BYTES
 from p2pmed.wire.fragments import NUMBER_BYTES
 
 from .shelves import Shelves
@@ -39,6 +40,27 @@ def test_rot_is_found_in_time_and_mended(files: int, size: int, minutes: int) ->
         held[name][1][size - 1] ^= 1
     world.run(minutes * 60_000 + 30_000)
     assert [name for name in names if held[name][1] != sound[name]] == []
+
+
+@pytest.mark.promise("attachments.md", "Each minute")
+def test_a_minute_checks_at_most_four_mebibytes_and_one_file_in_sixty(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    world = Shelves(1, 1)
+    (node,) = world.nodes
+    for size in [100] * 119 + [8 << 20]:
+        world.put(node, size, copies=1)
+    checked: dict[int, list[int]] = {}
+
+    def check(file: bytes, size: int, first: int, count: int) -> bool:
+        length = min(size - first * CHUNK_BYTES, count * CHUNK_BYTES)
+        checked.setdefault(world.agenda.now // 60_000, []).append(length)
+        return True
+
+    monkeypatch.setattr(node.files, "check", check)
+    world.run(65 * 60_000)
+    assert max(map(sum, checked.values())) == 4 << 20
+    assert max(map(len, checked.values())) == 2
 
 
 @pytest.mark.promise("attachments.md", "A node takes no copy")

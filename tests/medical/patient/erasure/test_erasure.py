@@ -293,6 +293,18 @@ async def test_a_backup_and_a_stick_from_before_erase_when_they_come_back(
         await until(lambda: not is_open(again), "the restored home erased it too")
 
 
+@pytest.mark.promise("threats.md", "one person, or one card, that erases")
+async def test_one_person_who_signs_twice_erases_nothing(opened_at: Any) -> None:
+    """The ledger's rule refuses it, without the checks that commands make first."""
+    node = await opened_at("clinic")
+    patient, _ = await node.patients.register(person(node, "Wang"))
+    record = await node.patients.add(condition(DIAGNOSIS), patient=patient)
+    nurse = PersonKeys.generate(node.desk.entropy)
+    with pytest.raises(Denied, match="signer_repeated"):
+        await node.erasure.shred(patient, reason=ShredReason.UNLAWFUL, staff=[nurse, nurse])
+    assert record.id in await node.reader.read([node.find(record.id)])
+
+
 async def test_a_guardian_has_a_child_s_record_erased(opened_at: Any) -> None:
     """A guardian's card alone says it, while the delegation stands; a neighbour's does not."""
     node = await opened_at("clinic")

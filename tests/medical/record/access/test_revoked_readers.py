@@ -57,6 +57,7 @@ async def test_a_revocation_ends_a_devices_grants_and_a_theft_what_it_passed_on(
 
 
 @pytest.mark.parametrize("way", ["record", "visit", "file"])
+@pytest.mark.promise("privacy.md", "If a reader ends its own grant")
 async def test_the_first_entry_after_a_theft_has_new_keys(opened_at, meet, tmp_path, way):
     """The background job has not run yet."""
     mu, county = await opened_at("mu"), await opened_at("county", "county", "shan")
