@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from types import SimpleNamespace
 
 import pytest
 
@@ -10,6 +11,7 @@ from p2pmed import Config, Wire, open_node
 from p2pmed.errors import ConfigError, LocalProtocolError
 from p2pmed.identity.revocation import EVERY_SERIAL, Revocation, RevocationReason
 from p2pmed.medical import Commission, Kind, Pack, Receive, Ship, verify_unit
+from p2pmed.mesh.nested_imports import has_gap
 from p2pmed.testing import local_network, until
 from p2pmed.testing.homes import PASSPHRASE
 
@@ -43,7 +45,7 @@ async def founded_apart(network, role, place, near):
     node = await network.open(network.home(role, place=place), connect=False)
     await node.found_mesh(name=role)
     node.dial(f"127.0.0.1:{near.port}")
-    await until(lambda: len(node.status()["ledgers"]) == len(near.status()["ledgers"]) == 2, "news")
+    await until(lambda: len(node.status()["ledgers"]) == len(near.status()["ledgers"]) > 1, "news")
     return node
 
 
@@ -91,6 +93,45 @@ async def test_a_device_moves_and_its_mesh_goes_on():
         assert pack(shop) == pack(host) == "dispensed"
         assert receipt.verdict.code == "applied"
         assert (await (await maker.mesh.ballot()).final(timeout=30)).ledger == old
+
+
+async def test_a_device_that_moves_back_leaves_a_gap_in_the_replay_of_the_visited_mesh():
+    async with local_network() as network:
+        maker, shop = await stocked(network)
+        host = await founded_apart(network, "clinic", "shan/tam", shop)
+        for target in host, maker:
+            visited = SimpleNamespace(line=(), imported=((shop.ledger,),))
+            await admitted(target, shop, devices_only=True)
+            await shop.mesh.move(target.ledger.hex()[:8])
+            assert has_gap(shop.final_state(), visited) == (target is maker)
+
+
+async def test_a_laptop_that_missed_two_merges_imports_nothing_past_the_middle_ledger():
+    """The last ledger has admitted the laptop's too, and would take its blocks out of order."""
+    async with local_network() as network:
+        first = await network.open(network.home("clinic", place="shan/mu"))
+        home = network.home("clinic", place="shan/mu")
+        async with local_network() as for_a_while:
+            bag = await for_a_while.open(home)
+            bag.dial(f"127.0.0.1:{first.port}")
+            await network.found_mesh(first, bag)
+            await bag.mesh.leave()
+            await until(lambda: len(first.mesh.status()["seats"]) == 1, "one seat")
+        hosts = [await founded_apart(network, e, "shan/mu", first) for e in ("clinic", "pharmacy")]
+        await admitted(hosts[1], first, devices_only=True)
+        old, middle = first.ledger, hosts[0].ledger
+        for guest, host in zip((first, hosts[0]), hosts, strict=True):
+            await admitted(host, guest)
+            await guest.mesh.merge(host.ledger.hex()[:8])
+        bag = await network.open(home)
+        await until(lambda: bag.ledger == hosts[1].ledger, "the open ledger", seconds=60)
+        await until(lambda: bag.inner.replica.ledgers.moving.move is None, "the move's end")
+        logs = bag.desk.logs
+        own = [
+            logs.entry(e.key, n) for e in logs if e.key.author == bag.key for n in range(e.next_seq)
+        ]
+        imports = [bag.body(entry) for entry in own if entry.kind == "mesh.import"]
+        assert {each.into for each in imports if each.ledger == old} == {middle}
 
 
 async def test_two_meshes_do_not_merge_into_each_other():
