@@ -82,7 +82,9 @@ class P2pmedError(Exception):
     """
 
     category = "failed"
+    """The sort of fault, such as ``invalid`` or ``not-found``."""
     code = ""
+    """The cause, such as ``too-long``; the category if nothing finer is known."""
 
     def __init__(
         self,

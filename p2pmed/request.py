@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 
 class WayIn(Value, kw_only=True):
-    """An interface by which requests reach a node, such as a page, with the rules that it adds."""
+    """An interface through which requests arrive, such as the web pages, and its extra checks."""
 
     name: str
     checks_roles: bool = False

@@ -56,7 +56,7 @@ class Changes:
         self.announce()
 
     async def after(self, seen: int) -> None:
-        """Wait for the next ``announce`` call, unless ``count`` already differs from ``seen``."""
+        """Wait for the next state change, unless the change counter is already past ``seen``."""
         if self.count == seen:
             future = self._loop.create_future()
             self._waiting[future] = None

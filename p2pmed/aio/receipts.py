@@ -29,8 +29,11 @@ class FinalPlace(Value):
     """The ledger and block in which a transaction became final, with its verdict."""
 
     ledger: bytes
+    """The ledger's id."""
     height: int
+    """The height of the block that ordered the transaction."""
     verdict: Verdict
+    """Whether the transaction was applied, refused, or left to another ledger."""
 
 
 class _Wait(Value):

@@ -31,7 +31,7 @@ RESTART_SHARE: Final = 5
 
 
 class BenchSide(Value, kw_only=True):
-    """One of the two things that a part compares."""
+    """One side of a benchmark comparison: this version of p2pmed, or its baseline."""
 
     package: Path
     """The folder that has the package ``p2pmed``."""
@@ -41,7 +41,7 @@ class BenchSide(Value, kw_only=True):
     is_other: bool
 
     async def run(self, script: str, *arguments: object) -> Any:
-        """Run a benchmark script against this contender's package, and return its output."""
+        """Run a benchmark script against the p2pmed version under test, and return its output."""
         path = Path(__file__).with_name(script)
         return await printed_by("-P", str(path), *map(str, arguments), package=self.package)
 

@@ -73,7 +73,7 @@ async def _loaded(processes: list[Process], **load: Any) -> dict[str, float]:
 
 
 async def peer_round(folder: Path, size: Size) -> dict[str, float]:
-    """Benchmark a new three-node PySyncObj cluster on counting calls and on storing calls.
+    """Benchmark a new three-node PySyncObj cluster on counter increments and key-value writes.
 
     Each of the two workloads makes ``size.calls`` calls.
     The peer's rows are a dict that it never writes, so its one storing run serves every table.

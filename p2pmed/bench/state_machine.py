@@ -190,7 +190,7 @@ async def _called(
 
 
 async def machine_round(folder: Path, size: Size) -> dict[str, float]:
-    """Benchmark three new Raft nodes on counting, storing, and filling a large table.
+    """Benchmark three new Raft nodes on counter increments, row writes and a large table.
 
     Each of the three workloads makes ``size.calls`` calls.
     """

@@ -84,7 +84,7 @@ class ReadBarriers(Generic[ReaderT]):
         return self.reached(height)
 
     def reached(self, height: int) -> list[tuple[ReaderT, ReadResult]]:
-        """Complete and return the pending reads that durable blocks up to ``height`` settle."""
+        """Finish and return the reads whose read index is now durable, or whose epoch has ended."""
         ended = []
         for token, (reader, wanted, epoch) in list(self._waiting.items()):
             begun = self._begun_at(epoch + 1)

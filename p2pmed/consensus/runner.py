@@ -126,7 +126,7 @@ class EngineHost(Protocol[_StepT_contra, _ReaderT_contra]):
         """Stage a validated block as the log's next, and return whether it ends the epoch."""
 
     def end_epoch(self) -> None:
-        """Stage the deletion of the engine's rows, and move ``epoch`` to the next one."""
+        """Stage the deletion of the consensus engine's stored state, and go to the next epoch."""
 
     def start_engine(self, step: _StepT_contra) -> None:
         """Call ``EngineRunner.start``, if this host may vote in the new epoch."""
@@ -171,7 +171,10 @@ class EngineRunner(Generic[StepT, ReaderT]):
         now: Instant,
         **options: Any,
     ) -> None:
-        """Start the engine of the host's epoch above ``tip``; ``options`` are that engine's own."""
+        """Start the current epoch's consensus engine after the last decided block, ``tip``.
+
+        ``options`` are passed to that engine.
+        """
         epoch = self._host.epoch
         self.deadline.move()
         self.engine = make(
@@ -258,7 +261,7 @@ class EngineRunner(Generic[StepT, ReaderT]):
         self.run(step, self.reads.begin(reader, self._host.epoch.number))
 
     def release_readers(self, step: StepT) -> None:
-        """Answer the readers that the host's durable height now satisfies."""
+        """Complete the pending linearizable reads whose read index the durable log has reached."""
         if self.reads.is_waiting:
             self._answer(step, self.reads.reached(self._host.durable_height))
 

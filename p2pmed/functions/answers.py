@@ -33,6 +33,7 @@ class Written(NotedAnswer, kw_only=True):
     named: ClassVar[str] = ""
     """Under which further name the answer gives the transaction's id, such as ``claim``."""
     receipt: Receipt
+    """The receipt of the transaction that was written."""
 
 
 class Wrote(Written, kw_only=True):

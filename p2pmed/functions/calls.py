@@ -206,7 +206,7 @@ def checking(
 
 
 def checking_as(method: Callable[..., Any], mark: Callable[[object], act]) -> Callable[..., Any]:
-    """Wrap ``method`` so that hooks and request notes treat it as another operation.
+    """Wrap a method so that its calls get another operation's hooks and result warnings.
 
     ``mark`` finds that operation.
     """

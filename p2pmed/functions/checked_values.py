@@ -33,8 +33,10 @@ class CheckedValue(Discreet):
 
     @classmethod
     def from_argument(cls, name: str, given: object) -> Self:
-        """Make the value from itself, from a JSON object, or from the text of its only required
-        field. Raises ``InvalidArgument`` that names the argument ``name``, or a field.
+        """Convert an argument to this class, from an instance, a JSON object or a string.
+
+        A string stands for the only required field.
+        Raises ``InvalidArgument`` that names the argument ``name``, or a field.
         """
         if isinstance(given, cls):
             return given

@@ -1,4 +1,4 @@
-"""Annotations for an operation's arguments that a program may give as a date, or as a number.
+"""Type annotations that let a caller pass a date where an operation takes a number or text.
 
 ``program_arguments.py`` converts them before the method runs. So a caller may pass a date, while
 the method only sees a number or text. Type checkers get the caller's view, except the one that

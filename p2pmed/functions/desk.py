@@ -215,7 +215,10 @@ class Desk(Protocol):
         """Raises ``Denied`` if all of this patient was erased."""
 
     async def prepare_preview(self, patient: bytes) -> None:
-        """Internal: preload the data needed to preview a patient's texts synchronously."""
+        """Internal: preload what is needed to show which of a patient's texts will be restricted.
+
+        The preview itself is synchronous.
+        """
 
     async def catch_up(self) -> None:
         """Bring the provisional state up to date in small steps, without blocking other tasks."""

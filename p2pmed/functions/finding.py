@@ -163,7 +163,10 @@ def built(body: Callable[[], T]) -> T:
 
 
 def deciding_place(desk: Desk, entry: Entry) -> str:
-    """Name the facility whose ledger decides a transaction that this ledger only relays."""
+    """Name the facility that wrote a transaction, or its device if the facility is unknown.
+
+    It is for a transaction that this ledger only relays, and that facility's ledger decides.
+    """
     author = desk.describe(entry.author)
     return author.place or author.name or entry.author.hex()[:8]
 

@@ -152,9 +152,10 @@ def mark_of(method: object) -> act | None:
 
 
 def counts_as(sibling: str) -> Callable[[MethodT], MethodT]:
-    """Mark a method as equivalent to the operation ``sibling``, for hooks and notes.
+    """Decorate a method to run with the hooks of another operation of the same service.
 
     Applications' hooks see its calls as that operation, and its answer gets the notes.
+    ``sibling`` is that operation's name.
     """
 
     def mark(service: object) -> act:
@@ -174,10 +175,11 @@ def is_on_page() -> bool:
 def admitting(
     require: Callable[[StaffRoles], None], changed: Callable[[], None] = lambda: None
 ) -> AbstractContextManager[object]:
-    """Return a context in which operations enforce roles and limits as for a web page.
+    """Return a context manager in which operations check staff roles and argument limits.
 
     ``require`` raises for whoever lacks the roles. ``changed`` hears when an application's
     operation has changed something without a transaction.
+    They are checked as for a request from a web page.
     """
     return opening(OpenRequest(way=PAGE, require=require, note_change=changed))
 

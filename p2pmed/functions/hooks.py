@@ -21,6 +21,7 @@ class Link(Value):
     """A menu entry that leads to one of a function's pages."""
 
     path: str
+    """The page's URL path."""
     label: str
     """In English; shown translated if the catalogue of the reader's language has it."""
     menu: str = "footer"
@@ -61,6 +62,7 @@ class Result(Discreet, kw_only=True):
     occurred_ms: int | None
     """When it happened, in milliseconds since 1970, if that is known."""
     withdrawal: Withdrawal | None = None
+    """The statement that the entry should not have been written, if there is one."""
     is_redacted: bool = False
     """The entry is closed to this device, and ``resource`` holds only what is no secret."""
     open_part: bytes = b""

@@ -29,6 +29,7 @@ class LocalTable(Value):
     prefix: bytes
     """Begins the key of each row in the database, which all functions share: ``b"beds.diet."``."""
     erased: Literal["patient", "entry", "all", "hook", "never"]
+    """Which rows the node deletes when a patient's data is erased."""
     spared: bytes = b""
     """With ``entry``: rows whose key has this after the pseudonym go only with the whole record."""
 

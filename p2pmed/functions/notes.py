@@ -55,13 +55,13 @@ class RequestNotes(Mutable, kw_only=True):
 
 
 def notes_on(answer: object) -> RequestNotes:
-    """The notes that ``with_notes`` has put on an answer."""
+    """Return the warnings and notes that are attached to an operation's result."""
     found: RequestNotes | None = vars(answer).get(_KEPT_AS)
     return RequestNotes() if found is None else found
 
 
 class NotedAnswer(Value, dict=True):
-    """Base of an answer about patients, which carries the notes of its request."""
+    """Base class of results about patients, which carry warnings such as "record incomplete"."""
 
     @property
     def request_notes(self) -> RequestNotes:

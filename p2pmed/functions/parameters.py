@@ -28,6 +28,7 @@ class Says(Value, kw_only=True):
     """Annotates an operation's argument: its help text, and how typed text becomes its value."""
 
     help: str = ""
+    """The argument's help text."""
     name: str = ""
     """What people and JSON call it, where the argument has another name."""
     label: str = ""
@@ -58,6 +59,8 @@ class Says(Value, kw_only=True):
     """The name of its flag, where it is not the argument's own, or a program gives it by place; a
     former name may follow it."""
     metavar: str = ""
+    """The value's placeholder in a command's help; ``DATE``, ``TIME`` and ``WHEN`` also let a
+    program pass a date."""
     limit: int = 4_096
     """Characters of a text, or the largest number."""
     items: int = 1_000
@@ -304,7 +307,7 @@ def _unpacked(hint: Any) -> tuple[Any, Says]:
 
 
 def says_in(annotated: Any, outer: Says) -> Says:
-    """Merge an ``Annotated`` parameter's ``Says`` metadata (help, limits) into ``outer``.
+    """Merge the help text and limits in a parameter's annotation with those given in ``outer``.
 
     ``outer`` takes precedence.
     """

@@ -10,11 +10,17 @@ class StaffRole(StrEnum):
     """A staff member's role, such as nurse or pharmacist; one person may have several."""
 
     RECEPTION = "reception"
+    """Registers and books patients, and takes payments."""
     NURSE = "nurse"
+    """Treats patients, reads their records, and hands out medicines."""
     PRESCRIBER = "prescriber"
+    """Does what a nurse does, and prescribes."""
     PHARMACIST = "pharmacist"
+    """Hands out medicines, handles goods, and takes payments."""
     STOREKEEPER = "storekeeper"
+    """Handles goods."""
     ADMINISTRATOR = "administrator"
+    """Manages the node and its staff; also handles goods and payments."""
 
 
 StaffRoles: TypeAlias = frozenset[StaffRole]

@@ -29,6 +29,7 @@ class OpenedRecord(Discreet, kw_only=True):
     first: bytes
     """The id of its first version. Two amendments that were made apart both stand, and share it."""
     patient: bytes
+    """The patient's pseudonym."""
     type: str
     """The FHIR resource type. ``Patient`` is the registration with all its corrections."""
     raw: bytes
@@ -38,6 +39,7 @@ class OpenedRecord(Discreet, kw_only=True):
     author: bytes
     """The key of the device that wrote it."""
     written_ms: int
+    """When it was written, in milliseconds since 1970."""
     ours: bool
     """Whether it was written at this device's facility."""
     corrected_ms: int = 0
@@ -60,6 +62,7 @@ class View(Value, kw_only=True, eq=False):
     """
 
     name: str
+    """The name that identifies the view."""
     version: int = 1
     """Raise it when the mapping changes: the view is then built again, as for changed tables."""
     tables: Mapping[str, str]

@@ -64,6 +64,7 @@ class PersonKeys(Value, eq=False):
     """The two secret keys of one staff member."""
 
     signing_seed: bytes
+    """The seed of the Ed25519 key with which this person signs."""
     box_secret: bytes
     """X25519: what is wrapped to this person opens with it."""
 

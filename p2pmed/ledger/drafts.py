@@ -18,8 +18,11 @@ class Draft(Discreet, kw_only=True):
     body: Wire | Callable[[Sequence[bytes]], Wire]
     """The body, or what makes it from the ids of the drafts submitted before it."""
     subject: bytes = b""
+    """The patient's pseudonym (16 bytes), or empty."""
     refs: tuple[bytes, ...] = ()
+    """The ids of the transactions that this one follows from."""
     actor: bytes = b""
+    """The key (32 bytes) of the staff member for whom the device signs, or empty."""
     is_repeated: bool = False
     """Of a revocation: it repeats another's, so no ``log.held`` says where the log ends."""
 

@@ -266,7 +266,7 @@ class Layer:
 
 
 def layers_of(state: Readable) -> tuple[Readable, list[Layer]]:
-    """Split a state into its base and the layers that write over it, the lowest first."""
+    """Split a ledger state into its base and its overlays of writes, the lowest first."""
     layers = []
     while isinstance(state, Layer):
         if state.writes:

@@ -107,9 +107,10 @@ def block_time_ms(stored: StoredBlock) -> int:
 
 
 class StoredRows:
-    """Reads a ledger's raw state rows from disk, as the state's root hash covers them.
+    """Reads a ledger's state rows from disk in their raw form, with a cache.
 
     It is a ``Readable``.
+    That is the form which the state's root hash covers.
     """
 
     def __init__(self, disk: Disk, ledger: bytes) -> None:

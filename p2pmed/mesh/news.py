@@ -28,7 +28,7 @@ MISDATED: Final = frozenset({"clocks_apart", "clock_behind", "ledger_ahead"})
 
 
 class DeviceHeard(Wire):
-    """A statement that the county has ordered all that a device wrote before ``time``."""
+    """A statement that all entries a device wrote before ``time`` are in the county's ledger."""
 
     device: Bytes32
     time: TimeMs
@@ -43,7 +43,7 @@ class CountyNews(Wire):
 
 
 class NewsRow(Wire):
-    """The county ledger's row of how up to date a device's log is, and which validator it uses."""
+    """A device's sync status in the county's ledger: how recent its data is, and its connection."""
 
     time: TimeMs = 0
     linked_to: OptionalId = b""
@@ -55,7 +55,7 @@ DEVICE_NEWS: Final = Table("device_news", NewsRow, b"yn")
 
 
 def is_ahead(report: Reported, now_ms: int) -> bool:
-    """Whether a health report is dated after its arrival."""
+    """Whether a device's status report is dated after its arrival, as when its clock is fast."""
     return report.written_ms > (report.arrived_ms or now_ms) + AHEAD_MS
 
 

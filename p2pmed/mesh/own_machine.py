@@ -127,9 +127,11 @@ class Change(Discreet, Generic[V], kw_only=True):
     """One changed row, from ``Machine.watch``."""
 
     key: str
+    """The row's key."""
     value: V | None
     """``None`` if the row was deleted."""
     deleted: bool
+    """Whether the row was deleted."""
     revision: int
     """The same for all rows that one command changed."""
 
@@ -138,6 +140,7 @@ class Lease(Value, kw_only=True):
     """A lease that this program holds, from ``Machine.lease``."""
 
     name: str
+    """The name under which the lease was requested."""
     token: int
     """The fencing token: greater than that of every earlier holder."""
 
@@ -720,7 +723,10 @@ class Rules:
         return effect
 
     def note_trace(self, group: bytes, trace: conflicts.Trace) -> None:
-        """Store what a group of calls read and wrote, for the device that made them."""
+        """Remember what a batch of state machine calls read and wrote, for later conflict checks.
+
+        It is kept for the device that made the calls.
+        """
         self.traces[group] = msgspec.msgpack.encode(trace)
         if len(self.traces) > FAILURES_MAX:
             del self.traces[next(iter(self.traces))]

@@ -51,7 +51,7 @@ class Lookup(Protocol):
         """The place of the device or facility whose encryption key has this id; or empty."""
 
     def concerns(self, place: str, until_ms: int = 0, *, since_ms: int | None = None) -> None:
-        """Make the answer's as-of time depend on how current a facility's data is.
+        """Include a facility's last sync time in the freshness that a query's result reports.
 
         The facility is one that can write about the answer's subject.
         With ``since_ms``, each device that the place has lost since then is named permanently.
@@ -79,7 +79,7 @@ class Lookup(Protocol):
         """
 
     def revoked_authors(self, subject: bytes) -> set[bytes]:
-        """The revoked devices that have written about a subject."""
+        """The revoked devices that wrote transactions about ``subject``, such as a patient."""
 
     def written_by(self, entry: Entry) -> Iterator[bytes]:
         """The keys of the rows that a transaction writes."""

@@ -113,7 +113,7 @@ class NodeDesk:
         return chain(stored, self.answered_about(patient))
 
     def answered_about(self, patient: bytes) -> Iterator[Entry]:
-        """Yield the transactions about a patient that are known only from a county's answer.
+        """Yield a patient's transactions that this node has only from querying the county.
 
         They are a part of what ``about`` gives.
         """
@@ -735,7 +735,10 @@ class NodeDesk:
         return nullcontext()
 
     async def prepare_preview(self, patient: bytes) -> None:
-        """Preload the data for a synchronous preview of which patient texts are restricted."""
+        """Preload what is needed to show which texts about a patient will be access-restricted.
+
+        The preview itself is synchronous.
+        """
 
 
 def _of_medicine(name: str) -> Any:

@@ -107,17 +107,26 @@ class Node(Reading, Orders, MedicalServices):
     functions: tuple[Function, ...] = ()
     """Functions of applications, beside those of p2pmed."""
     on_close: Callable[[], Awaitable[None]] | None = None
+    """Internal: the callback that closes this node."""
 
     # Services about the node itself: each is built from its ``Function``, and named here
     # for type checkers.
     evidence: Evidence
+    """Proofs that a device broke the protocol, and decisions about them."""
     kits: Kits
+    """Prepares setup kits for villages' laptops."""
     laptops: Laptops
+    """Enrols laptops over the LAN."""
     mesh: Meshes
+    """Founds or follows a ledger, shows its status, and changes who votes."""
     clock: Clocks
+    """Lets a person confirm the date after the machine's clock has jumped."""
     pages: Pages
+    """Shares the web pages with phones and tablets over TLS."""
     tokens: Tokens
+    """Access tokens for programs that use the node over HTTP."""
     updates: Updates
+    """Offers, fetches and installs signed releases of p2pmed."""
 
     def __init__(
         self,

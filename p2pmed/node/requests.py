@@ -58,7 +58,10 @@ async def around_operation(node: Node, operation: Act, call: OperationCall) -> A
 
 @asynccontextmanager
 async def counting_as(node: Node, operation: str) -> AsyncIterator[None]:
-    """Run a server's write inside the application hooks of the equivalent built-in operation."""
+    """Run a ``with`` block inside the application hooks of the named built-in operation.
+
+    It is for a server's write that is equivalent to that operation.
+    """
     found = None if running_call() else built_in_act(operation)
     if found is None:
         yield

@@ -79,7 +79,9 @@ class MeshPolicy(Value, kw_only=True):
     """The policy by which a node founds or joins a mesh automatically."""
 
     auto: bool = False
+    """Whether to found a mesh automatically with the eligible nodes in sight."""
     engine: Literal["bft", "raft"] = "bft"
+    """The consensus engine of a mesh that this node proposes."""
     size: int = 4
     """Eligible nodes in sight, this one included, before one proposes."""
     roles: tuple[str, ...] = ("clinic", "pharmacy")
@@ -87,6 +89,7 @@ class MeshPolicy(Value, kw_only=True):
     quiet_ms: int = 2_000
     """For how long the same nodes must have been in sight."""
     name: str = "mesh"
+    """The name of a mesh that this node proposes."""
     follow: bool = True
     """A node with no ledger of its own follows the first village ledger it hears of."""
     hold: str = ""

@@ -40,8 +40,11 @@ class LinkFaults(Mutable, kw_only=True):
     """How the simulated network loses, duplicates and delays messages; rates are in per cent."""
 
     loss: int = 0
+    """The percentage of messages that are lost."""
     duplicates: int = 0
+    """The percentage of messages that arrive twice."""
     delay_ms: tuple[int, int] = (1, 5)
+    """The shortest and longest delay of a message."""
     reorder: bool = False
     """Whether a later message may overtake an earlier one."""
     bytes_per_s: int = 0

@@ -25,25 +25,39 @@ class SimNode(Mutable, eq=False):
     """One simulated device; ``replica`` is ``None`` while it has no power."""
 
     name: str
+    """Its name in the simulation."""
     number: int
+    """Its position in the order in which devices were added."""
     identity: Identity
+    """Its keys and credentials."""
     policy: MeshPolicy
+    """When it founds or joins a mesh automatically."""
     clock: SimClock
+    """Its simulated clock."""
     disk: SimDisk
+    """Its simulated disk."""
     rng: Random
+    """Its seeded random number generator."""
     entropy: SimEntropy
+    """Its simulated source of secret random bytes."""
     files: SimFiles | None = None
     """Attachments, if the simulation has any."""
     site: int = 0
     """Which LAN it is on."""
     replica: Replica | None = None
+    """The running node's core; ``None`` while it has no power."""
     life: int = 0
     """How often it was started; what was scheduled for an earlier life is void."""
     wake_at: Instant | None = None
+    """When its next timer fires, if one is set."""
     waiting: list[int] = field(default_factory=list)
+    """The ids of the flush requests that wait for the next disk flush."""
     flushing: bool = False
+    """Whether a disk flush is in progress."""
     flush_ms: tuple[int, int] = FLUSH_MS
+    """The shortest and longest duration of a disk flush."""
     flushes: int = 0
+    """How many disk flushes have finished."""
     dies: Literal["", "in flush", "in vote", "after vote"] = ""
     """When the power goes: just before the next flush is done, or the next that holds a row of
     the consensus engine; or once that one was answered."""
@@ -58,6 +72,7 @@ class SimNode(Mutable, eq=False):
     notices: list[events.Notice] = field(default_factory=list)
     """All that the node told the application, in order, over all its lives."""
     stepping: bool = False
+    """Whether it is handling an event now."""
 
     @property
     def key(self) -> bytes:

@@ -1,4 +1,6 @@
-"""Notice that a member lags, and fetch what it missed with the ``BlockFetcher`` that nodes use.
+"""Detect that a consensus group's member lags, and fetch the missed blocks from its peers.
+
+It uses the same ``BlockFetcher`` as nodes do.
 
 * A reply proves itself, so it may come from an address that this member does not know yet.
 * While its engine runs, a member waits a tick before it fetches: the engine is likely to bring

@@ -1,8 +1,9 @@
-"""Download one snapshot with ``SnapshotFetcher``, in a member's messages and format.
+"""Download a snapshot from peers, for a consensus group's member that has fallen behind.
 
 The outline is a whole ``SnapshotOffer``. Its head is proven before any part is fetched, and the
 state is compared with that head at the end. An offer counts only from a member of the latest two
 epochs: the secrets that signed an older snapshot may be in other hands by now.
+It adapts ``SnapshotFetcher`` to a member's messages and format.
 """
 
 from __future__ import annotations
@@ -113,7 +114,7 @@ class SnapshotDownload:
         return last is not None and last >= self._rosters.latest.epoch - 1
 
     def ask(self, now: Instant) -> None:
-        """Send the requests that are due."""
+        """Send peers the requests for snapshot offers and chunks that are due."""
         if now >= self._stalls_at and self._fetcher.giver is not None:
             self._fetcher.down(self._fetcher.giver)
         for address, request in self._fetcher.requests(now):

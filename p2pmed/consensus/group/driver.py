@@ -1,7 +1,8 @@
-"""Connect a member's log, rows and addresses to the ``EngineRunner`` that nodes also use.
+"""Connect a group member's log, storage and messages to its consensus engine.
 
 An engine knows seats, and the program knows addresses: this module translates. Rows count as
 durable within a step, because the program stores a ``Ready`` before it sends its messages.
+The engine runs in the ``EngineRunner`` that nodes also use.
 """
 
 from __future__ import annotations
@@ -29,7 +30,7 @@ _EPOCH_BYTES: Final = 4
 
 
 class MemberStep:
-    """The current time of one ``Member`` call, and the callbacks that wait for its writes."""
+    """One processing step of a ``Member``: its time, and callbacks to run after its writes."""
 
     def __init__(self) -> None:
         self.now = Instant(0)
@@ -197,7 +198,10 @@ class EngineDriver:
         return self._log.position.height
 
     def store_records(self, records: Sequence[core.Record]) -> None:
-        """Add the engine's rows to the next ``Ready``."""
+        """Queue the consensus engine's persistent state for the application to write to disk.
+
+        It goes into the next ``Ready``.
+        """
         for record in records:
             self._out.store[ENGINE_ROWS + record.key] = record.value
             if record.value is None:
@@ -206,7 +210,10 @@ class EngineDriver:
                 self._rows[record.key] = record.value
 
     def send(self, step: MemberStep, seat: int | None, message: bytes) -> None:
-        """Add an engine's message for one seat, or for all others, to the next ``Ready``."""
+        """Queue a consensus message for one validator, or for all others if ``seat`` is ``None``.
+
+        It goes into the next ``Ready``.
+        """
         raw = self._head + message
         if seat is None:
             self._out.send += [(address, raw) for address in self._others]
@@ -220,7 +227,7 @@ class EngineDriver:
             self.behind = address, notice.height
 
     def answer_reader(self, step: MemberStep, reader: list[Any], result: ReadResult) -> None:
-        """Report a linearizable read's result to the ``ReadQueue`` for a batch of tokens."""
+        """Complete a batch of linearizable read requests, or requeue them if the read failed."""
         self._reads.finish(reader, result)
 
     def check_decided(self, block: core.Block) -> core.Block:

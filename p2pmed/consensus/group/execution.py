@@ -94,7 +94,7 @@ class BatchExecution:
         return True
 
     def content_hash(self, content: bytes) -> bytes:
-        """What the header of a block with these batches must commit to."""
+        """Hash a block's content for its header, including the next member list if that changes."""
         plain = hash_bytes(content)
         return plain if self.following is None else seal_hash(plain, self.following)
 

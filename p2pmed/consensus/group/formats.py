@@ -54,7 +54,7 @@ def decode_row(raw: bytes, kind: type[T]) -> T:
 
 
 class MemberIdentity(Wire):
-    """The group and the member that a set of rows belongs to."""
+    """The stored record that identifies which group and member a storage belongs to."""
 
     group: Bytes32
     engine: str

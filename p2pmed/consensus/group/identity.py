@@ -1,4 +1,4 @@
-"""A member's key and random numbers, and the check that stored rows are its own."""
+"""A group member's signer and random generator, and the check that its storage is its own."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ class HashRng:
 
 
 def run_after(run: int, salt: int) -> int:
-    """Return the run number for a member's next start: above ``run``, and salted.
+    """Return the incarnation number for a member's next start, above the previous one, ``run``.
 
     ``salt`` fills the low bits.
     """

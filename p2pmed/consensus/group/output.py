@@ -30,7 +30,7 @@ class Ready(Discreet, kw_only=True):
 
 
 class ReadyBuffer:
-    """Collects rows, messages and commands until a step returns them."""
+    """Collects a member's output for one step: disk writes, messages and committed commands."""
 
     def __init__(self, group: bytes, index: int) -> None:
         self.engine_head = b"E" + group[: HEAD_BYTES - 1]
@@ -58,7 +58,7 @@ class ReadyBuffer:
             self.index = index
 
     def restore(self, index: int, state: bytes) -> None:
-        """Deliver a snapshot, unless the program has reached its index already."""
+        """Queue a snapshot for the application to load, unless its state is already that recent."""
         if index > self.index:
             self.index, self._snapshot, self._committed = index, state, []
 

@@ -51,7 +51,7 @@ def _size(batch: CommandBatch) -> int:
 
 
 class ProposalPool:
-    """The batches that wait for a block."""
+    """The pool of proposed command batches that wait to be included in a block."""
 
     def __init__(
         self, identity: MemberIdentity, signer: MemberSigner, rosters: RosterChain, out: ReadyBuffer

@@ -10,7 +10,10 @@ from p2pmed.errors import LocalProtocolError
 
 
 class ReadQueue:
-    """The tokens that wait for the next linearizable read; one read serves them all."""
+    """Queues the application's linearizable read requests, so that one read serves them all.
+
+    A request is represented by the token that the application passed to ``Member.read``.
+    """
 
     def __init__(self, out: ReadyBuffer) -> None:
         self._out = out
@@ -20,21 +23,21 @@ class ReadQueue:
         self._is_paused = False
 
     def add(self, token: Any) -> None:
-        """Queue a token. Raises ``LocalProtocolError`` if too many are unanswered."""
+        """Queue a read request. Raises ``LocalProtocolError`` if too many are unanswered."""
         if self.count >= READERS_MAX:
             raise LocalProtocolError(f"{READERS_MAX} reads are unanswered", code="busy")
         self.count += 1
         self._queued.append(token)
 
     def take(self) -> list[Any]:
-        """Remove and return the queued tokens, unless a failure has paused reading."""
+        """Remove and return the queued read requests, unless a failure has paused reading."""
         if self._is_paused:
             return []
         tokens, self._queued = self._queued, []
         return tokens
 
     def finish(self, tokens: list[Any], result: ReadResult) -> None:
-        """Hand the tokens of a confirmed read to the application, or requeue them on failure."""
+        """Report confirmed read requests to the application, or requeue them on failure."""
         if result is ReadResult.CONFIRMED:
             self.count -= len(tokens)
             self._out.reads += tokens

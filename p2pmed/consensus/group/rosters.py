@@ -26,7 +26,7 @@ from p2pmed.wire.hashing import digest
 
 
 def seal_hash(content: bytes, roster: GroupRoster) -> bytes:
-    """Hash an epoch's last block's content hash with the next member list, for its header."""
+    """Compute the content hash of an epoch's last block, which also covers the next member list."""
     return digest("consensus seal", content + encode(roster))
 
 
@@ -106,7 +106,7 @@ class RosterChain:
             self.add(proof)
 
     def add(self, proof: RosterProof) -> None:
-        """Store a valid proof, unless its roster is known."""
+        """Store the verified proof of the next epoch's member list, unless that list is known."""
         if proof.roster.epoch == len(self.rosters):
             self._out.store[row_key(ROSTER_ROWS, proof.roster.epoch)] = encode(proof)
             self.proofs.append(proof)

@@ -38,7 +38,7 @@ PACE: Final = 4
 
 
 class Head(Mutable, array_like=True):
-    """The stored counters of the write log: its range of pieces and checkpoint progress.
+    """The write log's stored header: the range of its segments, and the checkpoint's progress.
 
     Pieces are numbered ``oldest <= first <= split <= end``.
     """
@@ -101,7 +101,7 @@ class WriteLog:
         return cls(_replay(stored, head.split, head.end), checkpoint, PageIndex.read(stored))
 
     def settle(self) -> None:
-        """Merge the parent block's writes into this log, once this log's block is decided.
+        """Take over the parent block's in-memory writes, once this block is decided.
 
         The parent's log must not be used afterwards.
         """

@@ -23,9 +23,10 @@ _RECORD: Final = msgspec.msgpack.Decoder(tuple[dict[bytes, bytes], Writes])
 
 
 def change_list(prefix: bytes, stamp: bytes, changes: Sequence[Change]) -> bytes:
-    """Encode changes as one history value, from which the changed rows can be rebuilt.
+    """Encode a list of row changes as one value, from which the changed rows can be rebuilt.
 
     Each change stands for the row ``stamp + row`` under ``prefix + key``.
+    The value is stored in a table's history.
     """
     return CHANGE_LIST + msgspec.msgpack.encode((prefix, stamp, changes))
 

@@ -94,7 +94,7 @@ def keep_rerun(
 
 
 def note_reported(view: View, prefix: bytes, device: bytes, group: bytes, calls: list[int]) -> None:
-    """Mark calls as already reported, so that a changed outcome is not reported twice."""
+    """Flag re-executed calls whose changed outcome was reported, to avoid a second report."""
     if calls and (raw := view.get(prefix + b"a/" + device + group)):
         got, names = _RERUN.decode(raw)
         got = [_REPORTED if at in calls else each for at, each in enumerate(got)]

@@ -58,7 +58,10 @@ Trace = tuple[tuple[int, ...], int, tuple[StatedWrite, ...]]
 
 
 class FirstRun(Wire):
-    """A caller's account of its calls' original results, sent after a recovery re-executed them."""
+    """The original results of state machine calls, sent by their caller to detect conflicts.
+
+    It is sent after a recovery has re-executed the calls.
+    """
 
     group: Bytes32
     outcomes: answers.Outcomes | None
@@ -170,8 +173,9 @@ _NOTHING: Final = Step(b"", {}, 0, 0, {})
 
 
 def trace_of(steps: Mapping[int, Step], ran: int, revision: int) -> Trace:
-    """Summarise the first ``ran`` calls of a group for their caller: read checksums and writes.
+    """Summarise what a batch of state machine calls read (as checksums) and wrote.
 
+    The summary is for their caller, and covers the first ``ran`` calls.
     It includes as many writes as fit.
     """
     writes, room = list[StatedWrite](), STATED_BYTES_MAX
@@ -279,9 +283,10 @@ def report_unmerged(act: Act[Any], view: View, prefix: bytes, found: list[Compar
 
 
 def await_caller(act: Act[Any], view: View, prefix: bytes, found: list[Comparison]) -> None:
-    """Store comparisons of calls re-executed by a recovery, until the caller sends its results.
+    """Store the results of re-executed calls until their caller sends the originals to compare.
 
     Those come in a ``FirstRun``.
+    A recovery has re-executed the calls.
     """
     device, group = act.entry.author, act.entry.id
     if not found:
@@ -309,8 +314,9 @@ def awaited_groups(state: Readable, prefix: bytes, device: bytes) -> list[bytes]
 
 
 def apply_first_run(prefix: bytes, act: Act[FirstRun], view: View) -> None:
-    """Report the re-executed calls whose results differ from those that their caller states.
+    """Report a conflict for each re-executed call whose result differs from its original one.
 
+    The caller states the original results.
     The stored comparisons of the group's other calls are deleted.
     """
     if not act.context.provisional:
@@ -392,7 +398,10 @@ def _report(
 
 
 def note_equal_writes(view: View, found: list[Comparison]) -> None:
-    """Track the writes of calls that this ledger only relayed, without reporting a conflict."""
+    """Record the rows that replayed calls wrote, for later conflict checks; report nothing.
+
+    It is for calls that this ledger only relayed.
+    """
     for each in found:
         for row in each.rows:
             shadow = each.report.shadow
@@ -561,8 +570,9 @@ def _newest(row: ReportedRow, current: bytes) -> bytes | None:
 
 
 def close_kept(view: View, prefix: bytes, name: bytes, by: bytes) -> None:
-    """Close a conflict report, once a group of calls has restored its rows.
+    """Close a conflict report after the row values chosen to resolve it have been written.
 
+    A group of calls writes them.
     A ``Settled`` would not do: other ledgers execute it at once, before they run that group.
     """
     _delete(view, prefix, name)
@@ -572,7 +582,7 @@ def close_kept(view: View, prefix: bytes, name: bytes, by: bytes) -> None:
 
 
 def is_lacking(state: Readable, prefix: bytes, name: bytes) -> bool:
-    """Whether this ledger lacks a conflict report that the call's own ledger may have had."""
+    """Whether a call's conflict report is missing here, but may exist in its original ledger."""
     if any(state.get(each + _REPORT + name) for each in (prefix, prefix + SETTLED_REPORTS)):
         return False
     return state.get(prefix + _SETTLED + name) is not None or not is_decided(state, name)
@@ -585,7 +595,7 @@ def apply_settled(prefix: bytes, act: Act[Settled], view: View) -> None:
 
 
 def apply_decided(prefix: bytes, act: Act[answers.Decided], view: View) -> None:
-    """Store the outcomes that a county decided for calls, and close their conflict if settled.
+    """Store the county ledger's results of state machine calls, and close a resolved conflict.
 
     A member may have settled the discrepancy already.
     """

@@ -18,6 +18,7 @@ class Answer(Discreet, Generic[R], kw_only=True):
     """A command's result with its receipt, from ``machine.command.with_receipt(...)``."""
 
     value: R
+    """What the command returned."""
     receipt: Receipt
     """Of the transaction that carried the call; it is final, and can become anchored."""
 
@@ -26,6 +27,7 @@ class Outcome(Discreet, kw_only=True):
     """How one run of a call ended."""
 
     what: Literal["returned", "failed", "not run", "unknown"]
+    """How it ended; ``unknown`` if the result was not kept, or cannot be decoded."""
     value: Any = None
     """What the command returned."""
     reason: str = ""
@@ -39,6 +41,7 @@ class RowVersion(Discreet, kw_only=True):
     """The value and write time of a state machine's row at one moment."""
 
     exists: bool
+    """Whether the row existed at that moment."""
     value: Any = None
     """``None`` if it does not exist; plain JSON if this class cannot read it."""
     time_ms: int | None = None
@@ -49,6 +52,7 @@ class RowConflict(Discreet, kw_only=True):
     """A row that a state machine call read or wrote differently when it was re-executed."""
 
     key: str
+    """The row's key."""
     first: RowVersion | None
     """The row after the call's first run, or after a later lost call; ``None`` if not known."""
     other: RowVersion
@@ -69,7 +73,9 @@ class Overturned(Discreet, kw_only=True, dict=True):
     device: bytes
     """The caller's key."""
     command: str
+    """The name of the command that was called."""
     arguments: dict[str, Any]
+    """The call's arguments, by name."""
     key: str
     """The key of ``Machine.once``, or empty."""
     first: Outcome

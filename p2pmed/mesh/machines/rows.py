@@ -46,7 +46,7 @@ def unstamped(stored: bytes) -> bytes:
 
 
 def time_of(stored: bytes) -> int | None:
-    """The time that ``stamped`` put before a row, if there is one."""
+    """Return a stored row's write timestamp, or ``None`` if it has none."""
     has_time = stored.startswith(_TIMED)
     return int.from_bytes(stored[1:_TIMED_BYTES], "big", signed=True) if has_time else None
 
@@ -101,7 +101,7 @@ class RowStore:
         return self.values.decode(raw)
 
     def readable(self, raw: bytes) -> Any:
-        """The value of a stored row, or its plain JSON if this class cannot read it."""
+        """Decode a stored row, falling back to plain JSON if the application's row type fails."""
         with suppress(Exception):  # of the application's class, or its ``migrate_row``
             return self.decode(raw)
         raw = unstamped(raw)

@@ -32,7 +32,7 @@ Table = tuple[str | None, bytes]
 
 
 def for_group(act: Act[Any], view: View, prefix: bytes, table: Table) -> tuple[list[Table], bool]:
-    """Find the shadow tables on which to replay a group of calls for its original results.
+    """Find the scratch tables on which to replay state machine calls for their original results.
 
     Also returns whether a recovery had lost the group.
     The last one has the rows that the group first ran on. A group of the table's own ledger has

@@ -39,7 +39,8 @@ class Safeguards(Value):
     """What ends with a person's keys, and how each is renewed."""
 
     safeguards: tuple[Mapping[str, Any], ...]
-    """Each safeguard that depends on the person."""
+    """Each safeguard that depends on the person: ``what`` it is, a ``text`` for people, whether it
+    is ``lost`` without them, and how to renew it (``renewal``)."""
 
 
 class Ended(Safeguards, kw_only=True):
@@ -54,7 +55,8 @@ class Everybody(Value):
     """Who may unlock this device."""
 
     staff: tuple[Mapping[str, Any], ...]
-    """Each person, with name and keys."""
+    """Each person, with ``name``, the keys ``person`` and ``box_key``, ``created_ms``, ``roles``,
+    and the flags ``pin``, ``default``, ``unlocked`` and ``must_change``."""
     others: tuple[Mapping[str, Any], ...] = ()
     """What else acts for a person: each with the person's ``name``, its ``kind`` (``key file``,
     ``token``, ``adopted``) and ``what`` it is called."""

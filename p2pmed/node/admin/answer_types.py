@@ -118,11 +118,11 @@ class BundleImported(AttributeDict):
     entries: int
     """How many transactions it holds."""
     entries_new: int
-    """How many of them were new here."""
+    """How many of its transactions were new here."""
     blocks: int
     """How many blocks it holds."""
     blocks_new: int
-    """How many of them were new here."""
+    """How many of its blocks were new here."""
     state: int
     """The height of the snapshot that was taken from it; 0 if none was."""
     state_unused: str | None
@@ -132,9 +132,11 @@ class BundleImported(AttributeDict):
     waiting_kept: bool
     """Whether all that waits is kept here. If not, import the file again later."""
     gaps: list[dict[str, Any]]
-    """The logs and ledgers of which earlier parts are missing."""
+    """The logs and ledgers of which earlier parts are missing: the author's key or ledger's id
+    (``of``), what it ``lacks`` in words, and a log's first missing sequence number (``from``)."""
     refused: list[dict[str, Any]]
-    """The first items that were refused, each with its reason."""
+    """The first items that were refused, each with its ``log`` or ``ledger``, and the
+    ``reason``."""
     refusals: int
     """How many items were refused."""
     forked_logs: int

@@ -83,7 +83,10 @@ def _late_entries(node: Machine) -> Iterator[Entry]:
 
 
 def late_findings(node: Machine) -> Iterator[Finding]:
-    """One finding for all that a lost device of this place wrote, and that does not count."""
+    """Yield a warning if a lost device's entries were ignored for arriving after its revocation.
+
+    One finding covers all such entries of this facility.
+    """
     if counts := Counter(entry.kind for entry in _late_entries(node)):
         what = ", ".join(f"{kind} ({count})" for kind, count in sorted(counts.items()))
         says = say(

@@ -32,6 +32,7 @@ class Holding(StrEnum):
     OWN = "own"
     """Its place's, and those that its patients and deliveries need."""
     ALL = "all"
+    """Those of every place."""
 
 
 class Held(Value):
@@ -109,7 +110,10 @@ class Villages(Value):
     """Ledgers that this node carries, and how far a county has executed each."""
 
     villages: tuple[Mapping[str, Any], ...]
-    """Each ledger, with how far it has come."""
+    """Each has ``ledger``, ``name``, its ``height`` here, the height that a county has
+    ``executed``, ``older_rules`` and ``merged_into``. A ledger of this network also has ``place``,
+    ``founded`` and ``present``; one of an adopted network has ``adopted``. A county adds whether an
+    anchor is ``due``, and how many entries the next block ``lacks``."""
 
 
 class Resumed(Value, kw_only=True):

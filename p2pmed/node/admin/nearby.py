@@ -37,15 +37,18 @@ class Peers(Value, kw_only=True):
     """Who is connected, how well, and which addresses are dialled in vain."""
 
     peers: tuple[Mapping[str, Any], ...]
-    """Each connected peer."""
+    """Each connected peer, with the fields of ``Neighbour`` except ``up_ms``, ``equal``, ``sent``
+    and ``received``. It also has its ``short`` id, ``up_s``, ``in_step``, and how many entries are
+    ``missing`` here and how many it ``lacks``."""
     catching_up: str
     """How far catching up has come; empty if it is not behind."""
     wall_ms: int
     """The time that the peers have in common, in milliseconds since 1970."""
     trying: tuple[Mapping[str, str], ...]
-    """Each address that is dialled in vain, and why."""
+    """Each ``address`` that is dialled in vain, and ``why``."""
     alarms: tuple[Mapping[str, Any], ...]
-    """The newest alarms."""
+    """The newest alarms about a shared identity or address, each with ``kind``, ``text`` and
+    ``ms_ago``."""
     discovery: str
     """How finding peers on the LAN fares."""
 

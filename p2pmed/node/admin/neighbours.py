@@ -40,6 +40,7 @@ class Neighbour(Value, kw_only=True):
     name: str = ""
     """As its credential names it."""
     roles: tuple[str, ...] = ()
+    """The roles in its credential, such as ``clinic``."""
     box_key: bytes = b""
     """Its encryption key (32 bytes), by which it is given access to a patient's record."""
     address: str = ""
@@ -51,7 +52,9 @@ class Neighbour(Value, kw_only=True):
     expires_ms: int = 0
     """Until when its credential holds, in milliseconds since 1970."""
     rtt_ms: int | None = None
+    """The round-trip time; ``None`` until it is measured."""
     heard_ms_ago: int = 0
+    """The time since its last message."""
     equal: bool = False
     """Both hold the same transactions."""
     behind: bool = False
@@ -59,16 +62,20 @@ class Neighbour(Value, kw_only=True):
     suspect: bool = False
     """It has not answered lately."""
     sent: int = 0
+    """Bytes sent to it since it connected."""
     received: int = 0
     """Bytes since it connected."""
     sent_per_s: int = 0
+    """Bytes sent to it per second, over about the last ten seconds."""
     received_per_s: int = 0
+    """Bytes received from it per second, over about the last ten seconds."""
 
 
 class PeerUp(Value):
     """A peer connected, and proved who it is."""
 
     neighbour: Neighbour
+    """The peer that connected."""
 
 
 class PeerDown(Value):
@@ -82,12 +89,14 @@ class PeerBehind(Value):
     """Event: a peer and this node have had different sets of transactions for some time."""
 
     neighbour: Neighbour
+    """The peer that is out of sync."""
 
 
 class PeerEqual(Value):
     """Event: a peer and this node are in sync, and have the same transactions."""
 
     neighbour: Neighbour
+    """The peer that is in sync."""
 
 
 NeighbourEvent: TypeAlias = PeerUp | PeerDown | PeerBehind | PeerEqual | Alarm

@@ -90,10 +90,12 @@ class Status(AttributeDict):
     backed_up: str | None
     """When it was last backed up, in ISO 8601."""
     session: SessionStatus
+    """Who is signed in."""
     findings: list[dict[str, Any]]
     """What needs attention, each with ``check``, ``code``, ``level``, ``says`` and ``do``."""
     places: list[dict[str, Any]]
-    """Only in the operation ``status`` at a county: the row of each place on its page."""
+    """Only in the operation ``status`` at a county: each facility, with ``place``, ``name``,
+    ``state``, ``link``, ``news_ms``, ``problems``, what to ``do``, and its ``devices``."""
 
 
 def discrepancies_at(node: Node) -> list[OpenDiscrepancy]:

@@ -18,6 +18,7 @@ class OpenDiscrepancy(AttributeDict):
     second: str
     """The id of the one that contradicts it; for a call that ran again, a hash of the conflict."""
     told_by: Literal["ledger", "county"]
+    """Whether this node's ledger found it, or only a county reported it."""
 
 
 class MeshDevice(AttributeDict):
@@ -26,6 +27,7 @@ class MeshDevice(AttributeDict):
     device: str
     """Its key, in hex."""
     name: str | None
+    """Its name; ``None`` if the ledger does not know the device."""
 
 
 class MeshSeat(MeshDevice):
@@ -63,16 +65,18 @@ class NamedLedger(AttributeDict):
     ledger: str
     """Its id, in hex."""
     name: str
+    """The name of its mesh."""
 
 
 class MeshWait(AttributeDict):
-    """Something that a mesh waits for, in a ``MeshStatus``."""
+    """Something that holds up a ledger, such as a missing quorum, in its status report."""
 
     what: str
     """A code; ``p2pmed mesh status`` says it in words."""
     device: str | None
     """The key of the device that it waits for, if it is one."""
     name: str | None
+    """That device's name, if it is known."""
     count: int
     """The number that belongs to the code."""
 
@@ -103,6 +107,7 @@ class MeshStatus(AttributeDict):
     ledger: str | None
     """Its id, in hex; likewise ``rules`` and every device."""
     name: str
+    """The name with which the ledger was founded."""
     engine: str
     """Its consensus engine, ``bft`` or ``raft``."""
     liars: int
@@ -136,17 +141,25 @@ class MeshStatus(AttributeDict):
     newer_rules: bool
     """Whether this node knows newer rules."""
     rules_wait_for: list[MeshDevice]
+    """The followers that must be updated before newer rules take effect."""
     seats: list[MeshSeat]
+    """The validators of the current epoch."""
     learners: list[MeshLearner]
+    """The devices that follow the ledger without a vote."""
     next_election_ms: int | None
     """When the next election is due, in milliseconds since 1970."""
     waits: list[MeshWait]
+    """What holds up the mesh, such as a missing quorum or missing ballots."""
     motions: list[MeshMotion]
+    """The pending proposals to change the validators."""
     could_merge: list[NamedLedger]
+    """Other meshes within reach, with which no merge is agreed yet."""
     expects: list[NamedLedger]
     """The meshes that are to merge into this one."""
     expected_by: list[NamedLedger]
+    """Those of ``expects`` that have also agreed to take this mesh in."""
     moves_to: NamedLedger | None
+    """The mesh into which this device is moving or merging, if any."""
     closed: bool
     """Whether it has merged into another mesh."""
     waiting_types: dict[str, int]
@@ -158,6 +171,7 @@ class MeshStatus(AttributeDict):
     turned_away: list[str]
     """The ids of ledgers for which it had no room."""
     programs: list[MeshProgram]
+    """The version of p2pmed on this node and on each connected peer."""
 
     _if_absent: ClassVar[Mapping[str, Callable[[], object]]] = {
         name: make

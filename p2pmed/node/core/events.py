@@ -410,7 +410,9 @@ class Alarm(Value):
     work), ``machine_missing`` (this program lacks a class of its network), ``out_of_step`` (a
     county has missed a village's calls), ``villages`` (little or no room for further ledgers)."""
     ids: tuple[bytes, ...]
+    """The ids of what it concerns, such as transactions or devices."""
     text: str = ""
+    """Details for people; may be empty."""
 
 
 class FileGrown(Value):

@@ -90,10 +90,13 @@ class Config(Value, kw_only=True):
     """Settings of a node, in place of its ``p2pmed.toml``."""
 
     host: str = "0.0.0.0"  # noqa: S104 (as above)
+    """The address on which the node listens for peers."""
     port: int = DEFAULT_PORT
     """0: any free port."""
     discovery: bool = True
+    """Whether to find peers on the local network automatically."""
     loopback: bool = False
+    """Discover peers on the loopback interface only, for several nodes on one machine."""
     peers: tuple[str, ...] = ()
     """Typed addresses: ``host:port``, or ``https://host/path`` behind a reverse proxy."""
     metrics: int = 0
@@ -115,8 +118,11 @@ class Config(Value, kw_only=True):
     """Commands, services and pages beside those that the place needs, by their commands' names, or
     ``all``."""
     mesh: MeshPolicy = field(default_factory=MeshPolicy)
+    """When the node founds or joins a mesh automatically."""
     attachments: AttachmentPolicy = DEFAULTS
+    """The settings for storing attachments, such as their disk quota."""
     retention: Retention = field(default_factory=Retention)
+    """When old transactions may be deleted, and the limit on the database's size."""
     proxy: str = ""
     """An HTTP proxy for peers beyond the LAN, as ``http://host:port``."""
     language: str = ""

@@ -79,7 +79,7 @@ def seats_away(node: Machine) -> tuple[list[bytes], bool]:
 
 
 def has_quorum(node: Machine, peers: Iterable[bytes] | None = None) -> bool:
-    """Whether enough validators can vote in this ledger: among ``peers``, or those that answer."""
+    """Whether a quorum of validators can vote, counting ``peers`` or else all that respond."""
     core = node.inner.core
     if (home := core.home) is None:
         return False

@@ -114,7 +114,7 @@ class Replacement(Wire):
 
 
 def own_replacement(home: Path) -> Replacement:
-    """Read which ledger and lost laptops' keys the device at ``home`` was set up to inherit."""
+    """Read the ids of the ledger and keys that a replacement laptop inherits from lost ones."""
     raw = read_file(home / CONTINUES)
     return codec.decode(raw, Replacement) if raw else Replacement()
 

@@ -58,6 +58,7 @@ class Message(Discreet, kw_only=True):
     sender: str
     """The name in the sender's credential; two devices may have the same."""
     data: bytes
+    """The bytes that were published."""
 
     def __repr__(self) -> str:
         return f"<Message {self.id.hex()[:12]} from {self.sender!r}, {len(self.data)} bytes>"

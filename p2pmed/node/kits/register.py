@@ -79,7 +79,7 @@ class Made(Wire):
         return bool(self.kit.sealed)
 
     def listed(self) -> ListedKit:
-        """The kit's row for the ledger's list of kits."""
+        """Return this setup kit's public details, as they are recorded in the ledger."""
         line, times = codec.encode(self.line), (self.made_ms, self.use_by_ms)
         return ListedKit(self.key, self.chain[-1], line, self.place, self.person, *times)
 

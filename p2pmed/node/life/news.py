@@ -48,10 +48,15 @@ class Happening(Value, Generic[Body_co], kw_only=True):
     """*Urgent*: a transaction came before its log, and is not connected yet; it is told of as
     *stored* later. *Progress*: how far the node is with what it lacks, in ``text``."""
     entry: Entry | None = None
+    """The transaction, for ``stored``, ``final`` and ``urgent``."""
     body: Body_co | None = None
+    """That transaction's decoded body."""
     verdict: str = ""
+    """For ``final``: the verdict's code, such as ``applied``."""
     text: str = ""
+    """An alarm's kind and details, a progress report, or for ``final`` the block's height."""
     ids: tuple[bytes, ...] = ()
+    """The ids that an alarm concerns; for ``founded``, the ledger's id."""
     cursor: bytes = b""
     """Pass it to ``events`` to go on after this one."""
     raw: Wire | None = None

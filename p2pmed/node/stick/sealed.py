@@ -42,7 +42,7 @@ def _unwrap(seed: bytes, wrapped: bytes, domain: str, network: bytes) -> bytes:
 def seal_questions(
     questions: Sequence[Question], devices: Iterable[bytes], network: bytes, entropy: Entropy
 ) -> list[Question]:
-    """Encrypt queries for ``devices``, and split the ciphertext into carrier queries.
+    """Encrypt queries for ``devices``, and return the ciphertext as chunks in query messages.
 
     These have the topic ``sealed``, and the first has the wrapped keys.
     """

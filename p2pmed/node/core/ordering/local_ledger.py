@@ -406,7 +406,10 @@ class LocalLedger:
 
     @property
     def needs_earlier_class(self) -> bool:
-        """Whether a lone validator needs an older state machine class to rebuild lost state."""
+        """Whether the only validator needs the application's older code to rebuild lost state.
+
+        That code is an earlier version of a state machine's class.
+        """
         return self.is_astray and self.muted and nodes_of(self.epoch) == [self._me]
 
     @property

@@ -110,7 +110,7 @@ class CountyLookup:
         return self.node.gossip_driver.openings.place_of(self.unrecorded, key)
 
     def concerns(self, place: str, until_ms: int = 0, *, since_ms: int | None = None) -> None:
-        """Make the answer's as-of time depend on how current a facility's data is.
+        """Include a facility's last sync time in the freshness that a query's result reports.
 
         The facility is one that can write about the answer's subject.
         """
@@ -121,7 +121,7 @@ class CountyLookup:
             self.places[place] = before and until_ms and max(before, until_ms)
 
     def note_lost(self) -> None:
-        """Note the lost devices that may have written about the answer's subject."""
+        """Add to a query's result the periods for which lost devices' records may be missing."""
         for lost in self.node.news.lost_periods(self.places):
             until, since = self.places[lost.place], self.since.get(lost.place)
             if not 0 < until <= lost.since and (since or 0) < lost.until:
@@ -171,7 +171,7 @@ class CountyLookup:
         return entries_after_end(self.unrecorded, self.node.logs, device, [kind])
 
     def revoked_authors(self, subject: bytes) -> set[bytes]:
-        """The revoked devices that have written about a subject."""
+        """The revoked devices that wrote transactions about ``subject``, such as a patient."""
         authors = {entry.author for entry in self.node.logs.about(subject)}
         return {each for each in authors if is_revoked(self.unrecorded, each)}
 
@@ -232,7 +232,7 @@ class Answering:
 
     @property
     def can_answer(self) -> bool:
-        """Whether this node may answer for the county now."""
+        """Whether this is a county node that is up to date enough to answer villages' queries."""
         return self.is_county and self._node.scope.is_county and self._node.news.is_current()
 
     def look_up(

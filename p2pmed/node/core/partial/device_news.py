@@ -158,7 +158,7 @@ class DeviceNews(Component):
     # --- one device -----------------------------------------------------------------------------
 
     def logs_of(self, device: bytes) -> list[Lane]:
-        """List the logs that a device writes, except its side logs."""
+        """List a device's main transaction logs, without its anchor and accounting logs."""
         return [log for log in self._node.logs.of_author(device) if not is_side_log(log.key)]
 
     def has_all_of(self, device: bytes) -> bool:
@@ -300,7 +300,7 @@ class DeviceNews(Component):
             self.deadline = self.deadline or Instant(turn.now + SOON_MS)
 
     def on_final(self, turn: Turn, final: events.Final) -> None:
-        """Record soon which devices are connected, if a block has a new device or validator."""
+        """Schedule a connection status update if a decided block adds a device or validator."""
         if (home := self._node.home) and len(home.epoch.validators) > 1:
             before, self._epoch = self._epoch, (home.ledger, home.epoch.number)
             if before != self._epoch or any(each.seq == 0 for each in final.entries):
@@ -318,7 +318,7 @@ class DeviceNews(Component):
         self._soon(turn)
 
     def on_deadline(self, turn: Turn) -> None:
-        """Renew the ledger's rows of how up to date each device is, where they are due.
+        """Update the devices' last-sync times in the county's ledger, where an update is due.
 
         A county without connections has no timers that would call this.
         """

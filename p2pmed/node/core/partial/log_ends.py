@@ -61,11 +61,11 @@ class LogEndsRelay:
         """By signer, the statements whose entries have not all arrived."""
 
     def kept(self) -> Iterator[Question]:
-        """Iterate over the stored log-end statements that are to be relayed to a county."""
+        """Iterate over devices' signed statements of their log lengths, to relay to a county."""
         return iter(self._kept.values())
 
     def take(self, question: Question, peer: bytes = b"") -> bool:
-        """Verify and store another device's log-end statement; return whether it was kept.
+        """Verify and store a device's signed statement of its log lengths; return whether kept.
 
         A member or ``peer`` must have signed it, and its date must not be in the future.
         """
@@ -87,8 +87,9 @@ class LogEndsRelay:
         return False
 
     def look(self, turn: Turn) -> Question | None:
-        """Check pending log-end statements, and return a new one for this device if it is due.
+        """Return a new signed statement of the lengths of this device's logs, if one is due.
 
+        It also checks the pending statements of other devices.
         Devices whose entries have arrived are recorded as up to date.
         """
         now = self._clock.wall_ms()
@@ -99,7 +100,7 @@ class LogEndsRelay:
         return self._signed() if self._is_due(now) else None
 
     def note_arrived(self, turn: Turn) -> None:
-        """Mark a device as up to date once all entries in its log-end statement have arrived."""
+        """Mark a device as up to date once all entries that it claims to have written are here."""
         node = self._node
         for device, stated in list(self._waiting.items()):
             if all(node.logs.next_seq(each.lane) >= each.next_seq for each in stated.ends):
@@ -117,7 +118,7 @@ class LogEndsRelay:
         return not 0 <= now - written < REPEAT_MS
 
     def listeners(self) -> list[bytes]:
-        """List the peers that are sent this device's log-end statements.
+        """List the peers to which this device sends signed statements of its logs' lengths.
 
         Those are its facility's devices, or all peers if no county is connected.
         """

@@ -95,7 +95,7 @@ class Questions(Component):
 
     @property
     def deadline(self) -> Instant | None:
-        """The next time to retry an unanswered query or to check log-end statements."""
+        """The next time to retry an unanswered query, or to check devices' reported log lengths."""
         if not self._flying:
             return self.log_ends.deadline
         return earliest(self.log_ends.deadline, min(each.due for each in self._flying.values()))
@@ -130,7 +130,10 @@ class Questions(Component):
 
     @property
     def may_send(self) -> bool:
-        """Whether a background question may be sent; half the slots are kept for users."""
+        """Whether a background query may be sent: under half of the in-flight limit is in use.
+
+        The other half is kept for users.
+        """
         return 2 * len(self._flying) < FLYING_MAX
 
     def ask_again(self, turn: Turn, kept: Kept) -> None:
@@ -160,7 +163,7 @@ class Questions(Component):
             turn.send(flying.peers[0], AskCounty(number, question, 0, False), control=False)
 
     def on_deadline(self, turn: Turn) -> None:
-        """Retry timed-out queries, and send this device's log-end statement if it is due.
+        """Retry timed-out queries, and report the lengths of this device's logs if that is due.
 
         A retry goes to another device if there is one.
         """
