@@ -21,6 +21,8 @@ INDEX = """\
 
 Each operation is a command, a method of a service of the node, and a route of [HTTP](../http.md).
 The roles are those of [staff](../../operate/staff.md).
+Arguments have the types that HTTP takes; [calls from Python](../../library/calls.md) take typed
+values.
 
 | function | |
 |---|---|
@@ -30,6 +32,8 @@ RESULTS = """
 
 The pages give each result as the JSON of `--json` and HTTP.
 In Python its fields are typed: `hex` is `bytes`, a list is a tuple, and null is `None`.
+*List (integer, string)* has exactly those items, in that order; *object of integer* maps names to
+integers.
 Money in *minor units* is counted in the currency's smallest unit, such as fen.
 
 ## Receipt
@@ -38,6 +42,7 @@ An operation that writes a transaction answers with these fields too; `id` is th
 
 """
 FIELDS = "field | type | meaning"
+RULES = "transaction | version | written by | rules"
 
 
 class Results:
@@ -137,10 +142,13 @@ def _page(name: str, functions: Sequence[Function], results: Results) -> str:
             parts += [*_operation(function, act), *results.of(act, name)]
     if sections := list(results.sections(name)):
         parts += ["## Types of results", *sections]
-    kinds = [kind for function in functions for kind in function.transaction_types()]
+    kinds = [kind for each in functions for kind in each.transaction_types() if not kind.until]
     if kinds:
-        rules = (f"| `{each.name}` | {_writers(each)} | {cell(each.rules)} |" for each in kinds)
-        parts += ["## Rules of the ledger", _table("transaction | written by | rules", rules)]
+        rules = (
+            f"| `{each.name}` | {each.version} | {_writers(each)} | {cell(each.rules)} |"
+            for each in sorted(kinds, key=lambda kind: (kind.name, kind.version))
+        )
+        parts += ["## Rules of the ledger", _table(RULES, rules)]
     families = dict.fromkeys(kind.refusals for kind in kinds if kind.refusals is not Rejection)
     if families:
         reasons = (f"| `{one.value}` | {cell(one.meaning)} |" for all_ in families for one in all_)
@@ -162,17 +170,25 @@ def _operation(function: Function, act: Act) -> Iterator[str]:
     roles = "anybody" if act.roles == ANYBODY else ", ".join(sorted(act.roles))
     yield f"{', '.join(called)}. Roles: {roles}."
     if act.parameters:
-        yield _table("argument | ", (f"| `{p.name}` | {_about(p)} |" for p in act.parameters))
+        rows = (f"| `{p.name}` | {_type(p)} | {_about(p)} |" for p in act.parameters)
+        yield _table("argument | type | notes", rows)
+
+
+def _type(parameter: Parameter) -> str:
+    """An argument's JSON type, or its choices."""
+    whole = parameter.schema()
+    one = {"enum": parameter.choices} if parameter.choices else whole.get("items", whole)
+    text = "path" if parameter.is_local else cell(schema_text(one))
+    if "items" not in whole:
+        return text
+    return f"list of ({text})" if "enum" in one else f"list of {text}"
 
 
 def _about(parameter: Parameter) -> str:
     said = [
         parameter.says.help,
         f"in Python `{parameter.argument}`" if parameter.argument != parameter.name else "",
-        "one of " + ", ".join(parameter.choices) if parameter.choices else "",
-        "several" if parameter.many else "",
-        "yes or no" if parameter.type is bool else "",
-        "required" if parameter.needed else "",
+        "required" if parameter.needed else "optional" if parameter.usual is None else "",
         f"default {parameter.usual}" if parameter.usual is not None else "",
     ]
     return cell("; ".join(filter(None, said)))

@@ -12,6 +12,7 @@ import sys
 import types
 import typing
 from collections.abc import Callable, Iterator, Mapping
+from datetime import datetime
 from functools import cache
 from itertools import pairwise
 from typing import Annotated, Any, NamedTuple
@@ -125,15 +126,26 @@ def type_text(hint: Any, link: Callable[[type], str]) -> str:
     if origin is Annotated:
         return type_text(inside[0], link)
     if origin in (typing.Union, types.UnionType):
-        return " or ".join(dict.fromkeys(type_text(each, link) for each in inside))
+        choices = dict.fromkeys(type_text(each, link) for each in inside)
+        has_phrase = any(" " in each for each in choices)
+        return (", or " if has_phrase else " or ").join(choices)
+    if origin is tuple and Ellipsis not in inside:
+        return f"list ({', '.join(_item_text(each, link) for each in inside)})"
     if origin in (tuple, list, frozenset):
-        items = (type_text(each, link) for each in inside if each is not Ellipsis)
-        return f"list of {' and '.join(dict.fromkeys(items))}"
+        return f"list of {_item_text(inside[0], link)}"
     if isinstance(origin, type) and issubclass(origin, Mapping):
-        return "object" if inside[1] is Any else f"object of {type_text(inside[1], link)}"
+        return "object" if inside[1] is Any else f"object of {_item_text(inside[1], link)}"
     if hint in classes_in(hint):
         return link(hint)
+    if hint is datetime:
+        return _FORMATS["date-time"]
     return "hex" if hint is bytes else schema_text(schema(hint))
+
+
+def _item_text(hint: Any, link: Callable[[type], str]) -> str:
+    """The type of a container's item, in parentheses if it has alternatives."""
+    text = type_text(hint, link)
+    return f"({text})" if " or " in text or text.startswith("one of") else text
 
 
 def schema_text(leaf: Mapping[str, Any]) -> str:
