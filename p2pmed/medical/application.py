@@ -182,7 +182,7 @@ class Medicine(Application):
 
     @asynccontextmanager
     async def operation(self, node: Node, act: Act, notes: dict[str, Any]) -> AsyncIterator[None]:
-        """Wrap an operation, so that its reads are audited before it answers."""
+        """Wrap an API call so that its reads of patient records are audited before it returns."""
         yield
         await node.reader.settled()
 

@@ -17,5 +17,8 @@ def local_time(moment_ms: int) -> str:
 
 
 def day_before(day: str) -> str:
-    """The ISO date before ``day``: of a supply that is used up then, that of the last dose."""
+    """Return the ISO date of the day before ``day``.
+
+    For a supply that is used up on ``day``, that is the day of the last dose.
+    """
     return (date.fromisoformat(day) - timedelta(days=1)).isoformat()

@@ -28,7 +28,11 @@ if TYPE_CHECKING:
 
 Choose: TypeAlias = Annotated[
     tuple[str, ...],
-    Says(option="choose", metavar="KEY=ANSWER", help="the meaning of a column or a word"),
+    Says(
+        option="choose",
+        metavar="KEY=ANSWER",
+        help="how to read a column or a word: KEY=ANSWER, such as 3=skip or Date/order=day-first",
+    ),
 ]
 
 

@@ -123,5 +123,8 @@ class StoredCodes:
         return self.medicine(concept)
 
     def mentioned(self, words: Collection[str]) -> set[str]:
-        """Return an empty set, since this reader has no tables to find substances in text."""
+        """Find the drug substances that a text mentions; this implementation always finds none.
+
+        It has no tables of substances.
+        """
         return set()

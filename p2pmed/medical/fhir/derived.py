@@ -23,7 +23,10 @@ _LINKED: Final = re.compile(rb'"(?:basedOn|derivedFrom|result|hasMember)"')
 
 
 def is_linked(resource: Resource) -> bool:
-    """Whether a resource is a finding that may refer to an order, a source or panel members."""
+    """Whether a FHIR test result may reference other resources, such as its order.
+
+    Its source and a panel's members count too.
+    """
     return resource.type in FINDINGS and bool(_LINKED.search(resource.raw))
 
 

@@ -244,7 +244,10 @@ def readers(
 def ended_with_devices(
     view: Readable, patient: bytes, every: list[Grant], lost: LostKeys
 ) -> set[bytes]:
-    """The ids of a patient's grants that revoked devices held, or that a stolen one passed on."""
+    """Find the ids of a patient's access grants that ended because a device was revoked.
+
+    Those are the grants that revoked devices held, or that a stolen one passed on.
+    """
     stolen = {each.id for each in every if each.row.grantee in lost.distrusted}
     passed_on = ending_with(view, patient, stolen) if stolen else set()
     return passed_on | {each.id for each in every if each.row.grantee in lost.dead}

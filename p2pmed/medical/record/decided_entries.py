@@ -1,4 +1,4 @@
-"""Carries the restriction decision needed to encrypt a booking, a dispute or a similar entry.
+"""Pairs a non-FHIR entry, such as a booking, with the privacy category to encrypt it under.
 
 Such an entry is sealed with a key of the patient, or one derived from it. ``decide_entry`` in
 ``access/restricting.py`` says which, and the sealers take nothing but its result. Where the key
@@ -22,7 +22,10 @@ _DECISIONS: Final = {_OPEN: None, **{each.value: each for each in Category}}
 
 
 class DecidedEntry(Discreet, Generic[ContentsT], kw_only=True):
-    """The contents of an entry with a key of its own, and whether they are restricted."""
+    """A non-FHIR entry, such as a booking, with its privacy category, ready for encryption.
+
+    Such an entry has a key of its own.
+    """
 
     contents: ContentsT
     category: Category | None
@@ -62,7 +65,7 @@ def contents_of(decided: DecidedEntry[ContentsT]) -> ContentsT:
 
 
 def sealed_type(kind: str, decided: DecidedEntry[ContentsT]) -> str:
-    """Build an encrypted entry's content type from ``kind`` and its restriction: ``a/b;open``."""
+    """Append an entry's privacy category to its content type, as in ``a/b;open``."""
     contents_of(decided)  # raises for an undecided entry
     return f"{kind};{decided.category or _OPEN}"
 

@@ -37,7 +37,10 @@ NONE_LOST: Final = LostKeys()
 
 
 def lost_keys(view: Readable, inherited: Container[bytes] = ()) -> LostKeys:
-    """Find the keys that revoked devices hold, except the caller's ``inherited`` ones."""
+    """Find the ids of the record decryption keys that revoked devices hold.
+
+    The caller's ``inherited`` keys are left out.
+    """
     lost, places = dict[bytes, bool](), dict[str, None]()
     for device in dict.fromkeys(each for each, _ in all_revocations(view)):
         row = member(view, device)
@@ -52,7 +55,7 @@ def lost_keys(view: Readable, inherited: Container[bytes] = ()) -> LostKeys:
 
 
 def granted_to(view: Readable, keys: Container[bytes]) -> list[bytes]:
-    """The patients who ever gave a grant to one of these keys."""
+    """List the patients who ever granted record access to the holder of one of these keys."""
     return list({name[:16]: None for name, row in GRANTS.scan(view) if row.grantee in keys})
 
 

@@ -29,7 +29,11 @@ class Proof(Value, kw_only=True):
 
     case: bytes
     kind: str
-    """What kind of offence it proves."""
+    """The offence: ``equivocation`` (votes for two blocks in one view), ``nullify_and_finalize``
+    (both votes in one view), ``attestations`` (two Raft blocks attested at one height),
+    ``log_fork`` (two entries at one position of an author log) or ``ledger_fork`` (two certified
+    chains of one ledger).
+    """
     ledger: bytes | None
     epoch: int | None
     """The ledger's epoch in which it happened."""
@@ -49,7 +53,9 @@ class KnownCase(Value, kw_only=True):
     place: str | None
     case: bytes
     kind: str
-    """What kind of offence it is."""
+    """The offence: ``equivocation``, ``nullify_and_finalize``, ``attestations``, ``log_fork`` or
+    ``ledger_fork``.
+    """
     ledger: bytes | None
     epoch: int
     """The ledger's epoch in which it happened."""

@@ -64,7 +64,7 @@ def seal_visitor(
 
 
 def open_visitor(sealed: Sealed, *, key: bytes, place: Place) -> tuple[Visitor, str]:
-    """Decrypt who an appointment is booked for, and return that with the payload's type tag.
+    """Decrypt the details of the person who has an appointment; also return their content type.
 
     Raises ``DecodeError``.
     """

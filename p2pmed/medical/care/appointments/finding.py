@@ -100,9 +100,10 @@ def visitor_of(desk: Desk, booking: bytes, key: bytes | None = None) -> Visitor 
 
 
 def open_booking(desk: Desk, booking: bytes, key: bytes | None) -> tuple[Visitor, str] | None:
-    """Look up and decrypt a booking, and return its visitor and the payload's type tag.
+    """Look up an appointment booking, and decrypt the details of the person it is for.
 
     It opens the booking as ``visitor_of`` does.
+    Their content type is returned with them.
     """
     entry = desk.find(booking)
     body = desk.body(entry) if entry is not None else None

@@ -602,8 +602,10 @@ class Consultations:
     # --- teaching -----------------------------------------------------------------------------
 
     async def is_confidential(self, consult: bytes, question: Question) -> bool:
-        """Whether a question is restricted, has a copy of a closed record, or was kept from the
-        asker's colleagues.
+        """Whether a request for a consultation is confidential.
+
+        It is if it is restricted, has a copy of a restricted record, or was kept from the
+        requester's colleagues.
         """
         state, (entry, body) = self._node.state(), self._asked(consult)
         asker, parties = member(state, entry.author), {each.grantee for each in body.wraps}

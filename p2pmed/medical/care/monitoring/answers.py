@@ -34,7 +34,7 @@ class HomeReading(Discreet, kw_only=True):
     """What was measured."""
     label: str
     text: str
-    """With its unit; of what cannot be true, as it came."""
+    """The value with its unit; an impossible value is shown as it was received."""
     day: str
     at: Moment | None
     """When it was measured, if the time is known."""
@@ -64,7 +64,7 @@ class HomeAlarm(Discreet, kw_only=True):
     source: str
     """Where the rule comes from."""
     median: str
-    """Of a trend; else empty."""
+    """The median that raised a trend alarm, such as ``148/92 mmHg``; empty for other alarms."""
     more: int
     """Further readings that it stands for."""
     question: str = ""
@@ -129,7 +129,7 @@ class HomeTrend(Discreet, kw_only=True):
     count: int
     """How many readings those days have."""
     before: str
-    """Empty without readings."""
+    """The median of the 14 days before those; empty if they have no readings."""
 
 
 class AdviceLine(Discreet, kw_only=True):
@@ -157,6 +157,7 @@ class Monitored(NotedAnswer, Discreet, kw_only=True):
     """One patient's readings, the last taken first, and all that follows from them."""
 
     readings: tuple[HomeReading, ...]
+    """The readings, sorted by when they were taken, the newest first."""
     trends: tuple[HomeTrend, ...]
     alarms: tuple[HomeAlarm, ...]
     plans: tuple[DueReading, ...]

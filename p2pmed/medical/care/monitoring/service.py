@@ -110,8 +110,15 @@ _LISTED: Final = """SELECT min(patient) FROM home_listed JOIN registration USING
     WHERE day < ? OR person IN (SELECT person FROM registration GROUP BY 1 HAVING count(*) > 1)
     GROUP BY person"""
 
-Typed: TypeAlias = Annotated[str, Says(help="a number; with its unit if that is another", limit=40)]
-Device: TypeAlias = Annotated[str, Says(help="which meter, or who told it", limit=80)]
+Typed: TypeAlias = Annotated[
+    str,
+    Says(
+        help="the right value; by default in mmHg, mmol/L, kg, °C, percent or per minute", limit=40
+    ),
+]
+Device: TypeAlias = Annotated[
+    str, Says(help="the meter's name, or who reported the reading", limit=80)
+]
 
 
 def _taken_ms(desk: Desk, text: str) -> int:
@@ -121,7 +128,13 @@ def _taken_ms(desk: Desk, text: str) -> int:
 
 
 TakenAt: TypeAlias = Annotated[
-    IntOrDate | None, Says(name="at", metavar="TIME", help="when it was measured", find=_taken_ms)
+    IntOrDate | None,
+    Says(
+        name="at",
+        metavar="TIME",
+        help="when it was measured: a date, a date and time, or 07:30 for today",
+        find=_taken_ms,
+    ),
 ]
 
 
@@ -144,16 +157,18 @@ class Monitoring:
         self,
         patient: Patient,
         *,
-        pressure: Annotated[str, Says(help="such as 138/84", limit=40)] = "",
-        pulse: Typed = "",
-        sugar: Typed = "",
-        oxygen: Typed = "",
-        weight: Typed = "",
-        temperature: Typed = "",
-        breaths: Typed = "",
+        pressure: Annotated[str, Says(help="in mmHg, such as 138/84", limit=40)] = "",
+        pulse: Annotated[str, Says(help="in beats per minute", limit=40)] = "",
+        sugar: Annotated[str, Says(help="in mmol/L, unless you add mg/dL or g/L", limit=40)] = "",
+        oxygen: Annotated[str, Says(help="oxygen saturation, in percent", limit=40)] = "",
+        weight: Annotated[str, Says(help="in kg, unless you add a unit such as lb", limit=40)] = "",
+        temperature: Annotated[str, Says(help="in °C, unless you add °F", limit=40)] = "",
+        breaths: Annotated[str, Says(help="in breaths per minute", limit=40)] = "",
         at: TakenAt = None,
         device: Device = "",
-        again: Annotated[bool, Says(help="although it was corrected or retracted")] = False,
+        again: Annotated[
+            bool, Says(help="record it even if the same reading was corrected or retracted")
+        ] = False,
     ) -> ReadingsSaved:
         """Record what was measured at home; the same values with the same time count once."""
         texts = (pressure, pulse, sugar, oxygen, weight, temperature, breaths)
@@ -165,7 +180,14 @@ class Monitoring:
     async def upload(
         self,
         patient: Patient,
-        table: Annotated[str, Says(form="table", limit=CHARS_MAX)],
+        table: Annotated[
+            str,
+            Says(
+                help="a CSV or .xlsx table with a date column and columns of readings",
+                form="table",
+                limit=CHARS_MAX,
+            ),
+        ],
         *,
         device: Device = "",
         choose: Choose = (),
@@ -510,7 +532,10 @@ class Monitoring:
 
     @act(CARE, example="3f2a", words=words.monitored, reads=True, reads_to="show")
     async def show(self, patient: Patient) -> Monitored:
-        """Show a patient's readings in the order they were taken, with trends, alarms and plans."""
+        """Show a patient's readings in the order they were taken, with trends, alarms and plans.
+
+        The order is descending: the newest reading comes first.
+        """
         opened = await self._node.charts.open(patient)
         return await self.monitored(patient, opened, await self.history_of(opened))
 

@@ -90,7 +90,7 @@ def request_json(
 
 
 def marks_note_json(patient: bytes, marks: Sequence[str]) -> bytes:
-    """Build the FHIR note that records which of a prescription's warnings were answered."""
+    """Build the FHIR note that records which safety warnings a prescriber overrode."""
     return fhir_json(
         resourceType=MARKS_NOTE,
         extension=marks_json(marks),

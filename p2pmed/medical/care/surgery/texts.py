@@ -120,7 +120,7 @@ def _key(node: Records, entry: Entry, sealed: Sealed) -> CategoryKey:
 
 
 async def restriction_of(node: Records, entry: Entry, opened: OpenedBody) -> Category | None:
-    """The restricted category with which a plan or a note was sealed, if any."""
+    """Return the restricted privacy category of a surgery plan or note, if it has one."""
     if (category := category_of(node, entry)) in SENSITIVE:
         return category
     return await by_size(len(opened.resource), carried_category, opened.resource)

@@ -43,7 +43,7 @@ class Written(Value, kw_only=True):
 
     @property
     def applied(self) -> bool:
-        """Whether this ledger applied the surgery entry.
+        """Whether the local ledger accepted and executed this surgery transaction.
 
         ``False`` does not mean that it was refused: see ``status``.
         """

@@ -14,7 +14,7 @@ RECALLED_IMPLANT: Final = say_check("This implant is recalled: tell the surgeon 
 
 
 def implant_lines(answer: Mapping[str, Any]) -> list[str]:
-    """Format a recorded implant, with its warnings and its verdict."""
+    """Format the result of recording an implant: the device, warnings and transaction status."""
     return [say(answer["implant"]), *map(say, answer["warnings"]), *verdict_lines(answer)]
 
 

@@ -158,7 +158,9 @@ class LookedUp(Code, kw_only=True):
     names: tuple[Named, ...]
     facts: tuple[Fact, ...]
     above: tuple[Code, ...]
+    """Its parents: the broader concepts."""
     below: tuple[Code, ...]
+    """Its children: the narrower concepts."""
     copyright: str
 
 

@@ -311,7 +311,9 @@ class VaccineDay(NotedAnswer, Discreet, kw_only=True):
 
     day: str
     teams: tuple[TeamLine, ...]
+    """Vials and doses for each team and vaccine."""
     sums: tuple[TeamLine, ...]
+    """The totals of all teams, for each vaccine."""
     twice: tuple[TwiceGiven, ...]
     protected: Mapping[str, int]
     """Doses that count, by vaccine: one for each person who got it that day."""
@@ -395,4 +397,6 @@ class VaccineUse(Value, kw_only=True):
     until: str
     """The last day."""
     lines: tuple[TeamLine, ...]
+    """Vials and doses in the period for each facility and vaccine; ``team`` is the facility."""
     sums: tuple[TeamLine, ...]
+    """The totals of all facilities, for each vaccine."""

@@ -201,7 +201,10 @@ class EventDesk:
         secret: tuple[bytes, bytes] | None,
         dose: bytes,
     ) -> tuple[VaccineEvent, bytes]:
-        """Build the transaction of a vaccine reaction's report, and return it with its subject."""
+        """Build the encrypted transaction that reports an adverse reaction to a vaccine.
+
+        It is returned with its subject.
+        """
         desk, reaction, closed = self._desk, contents_of(decided), decided.category is not None
         under = under if desk.knows("vaccine.event", 2) else b""
         place, county = own_place(desk), self._county()

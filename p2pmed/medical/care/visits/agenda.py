@@ -194,7 +194,7 @@ class Agenda:
         return kept(facts, node.desk.days.this_day())
 
     async def as_closed(self, patient: bytes) -> AbstractContextManager[None]:
-        """Return a context in which text naming the patient's restricted diagnoses is secret."""
+        """Return a context manager that treats a patient's restricted diagnosis names as secret."""
         return (await self._node.restricted.words(patient)).in_force()
 
     def facts(self, patients: Iterable[bytes]) -> dict[bytes, tuple[Fact, ...]]:

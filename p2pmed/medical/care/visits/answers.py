@@ -264,9 +264,11 @@ class ClinicDay(NotedAnswer, Discreet, kw_only=True):
 
     day: str
     waiting: tuple[Listed, ...]
+    """Patients who have arrived and wait to be seen."""
     open: tuple[Listed, ...]
     """Who came on an earlier day, and nobody wrote how the visit ended."""
     missed: tuple[Listed, ...]
+    """Patients who are overdue for a visit, and women who are 41 or more weeks pregnant."""
     results: tuple[Listed, ...]
     """Patients with unseen items in their inbox, the gravest first."""
     calls: tuple[Listed, ...]

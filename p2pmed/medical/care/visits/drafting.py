@@ -130,7 +130,7 @@ class VisitDraft(Discreet, kw_only=True):
 
     @property
     def questions(self) -> tuple[Question, ...]:
-        """The questions about measurements and dates that look mistyped."""
+        """Prompts that ask the user to confirm measurements and dates that look mistyped."""
         period = self.said.period
         doubts = doubt_of_period(period, self.now.about.at) if period else ()
         return (*(each.question for each in self.readings if each.question), *doubts)
@@ -289,7 +289,10 @@ def _judge(
 def next_appointment(
     node: Records, now: Standing, day: int, problems: Sequence[str], *, pregnant: bool
 ) -> bytes:
-    """The Appointment of the next visit. Raises ``ConfigError`` unless its day is a later one."""
+    """Build the FHIR Appointment for a follow-up visit.
+
+    Raises ``ConfigError`` unless ``day`` is after the day of this visit.
+    """
     if not now.day < day < NEVER:
         raise Invalid.of("next", "that is no later day", hint="such as 4w, or 2027-03-31")
     codes = [code for each in problems for code in fhir.codes_of(each, now.about.catalogue)]

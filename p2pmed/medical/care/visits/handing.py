@@ -47,7 +47,7 @@ class Overrides(Discreet):
     """What the gate said beforehand that it cannot check; ``None`` if nobody is asked."""
 
     def pass_for(self, one: Judged) -> bool:
-        """Whether these answers let a medicine be given despite its findings."""
+        """Whether the user's override lets a medicine be given despite its safety warnings."""
         return self.happened or one.passes(self.because, seconded=bool(self.second))
 
 

@@ -48,7 +48,10 @@ def add_giving(site: Site) -> None:
 
 
 async def show_order_form(site: Site, request: web.Request, **more: Any) -> web.StreamResponse:
-    """Show the form of *Give medicine* or *Prescribe*; ``more`` goes to its template."""
+    """Show the web form for dispensing or prescribing medicines.
+
+    ``more`` goes to its template.
+    """
     if not (_has_visits(site) and site.may("visits.record")):
         return await show_orders_alone(site, request, {}, **more)
     person = await site.person(request)
@@ -72,7 +75,10 @@ def _visit_of_today(site: Site, person: Person) -> bytes:
 async def show_orders_alone(
     site: Site, request: web.Request, typed: Typed, *, at_pharmacy: bool = False, **more: Any
 ) -> web.StreamResponse:
-    """Show the medicines-only form, filled from ``typed`` and with its safety findings."""
+    """Show the form for ordering medicines outside a visit, with its safety warnings.
+
+    It is filled from ``typed``.
+    """
     person = await site.person(request, strip=True)
     variables = medicine_variables(site, request, person, typed, at_pharmacy) | {
         "person": person,

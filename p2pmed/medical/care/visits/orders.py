@@ -1,4 +1,4 @@
-"""Convert between medication orders and the per-product ``Wish`` values that checks take.
+"""Split medication orders into one request per product for the safety checks, and rejoin them.
 
 Rule: pure. An infusion's bag comes first, and its additives follow it.
 """
@@ -24,7 +24,7 @@ from p2pmed.values import replace
 
 
 def wishes_of(order: MedicationOrder, number: int = 0) -> list[Wish]:
-    """Split a medication order into one ``Wish`` for its medicine and one per additive.
+    """Split a medication order into a request for its medicine and one for each additive.
 
     ``number`` distinguishes two identical infusions in one visit.
     """
@@ -52,7 +52,7 @@ def wishes_of(order: MedicationOrder, number: int = 0) -> list[Wish]:
 
 
 def all_wishes(orders: Iterable[MedicationOrder]) -> list[list[Wish]]:
-    """Split each of a visit's medication orders into one ``Wish`` per product."""
+    """Split each of a visit's medication orders into one request per product."""
     return [wishes_of(each, number) for number, each in enumerate(orders, 1)]
 
 
@@ -85,7 +85,10 @@ def _wish(product: OrderedProduct) -> Wish:
 
 
 def orders_from(wishes: Sequence[Wish], packs: Sequence[str] = ()) -> tuple[MedicationOrder, ...]:
-    """Group single products into a visit's orders, each with its scanned pack if given."""
+    """Build medication orders from requested products, joining an infusion's parts into one.
+
+    Each order has its scanned pack, if one is given.
+    """
     packs = [code for code in packs if code.strip()]
     if len(packs) == len(wishes):
         wishes, packs = [replace(e, pack=code) for e, code in zip(wishes, packs, strict=True)], []

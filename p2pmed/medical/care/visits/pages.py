@@ -228,7 +228,10 @@ async def entered_visit(
 
 
 def held_orders(site: Site, stored: StoredVisit | None) -> tuple[MedicationOrder, ...]:
-    """Return the orders that safety checks blocked when this session saved ``stored``."""
+    """Return the medication orders that safety checks blocked when a visit was saved.
+
+    They are known only if this session saved the visit.
+    """
     saved = site.shared(Saved).visit(stored.patient) if stored else None
     return saved.held_orders if stored and saved and saved.encounter == stored.encounter else ()
 

@@ -475,7 +475,7 @@ class Visits:
         return self.stored(await self._whole.record_of(record), record)
 
     def stored(self, opened: Opened, record: bytes) -> StoredVisit:
-        """Read a saved visit back from a patient's record that is open already."""
+        """Read a saved visit from a patient record that is already decrypted."""
         whole = self.whole(opened, self._whole.newest(opened, record))
         return read_visit(self._node, opened, whole).answer
 

@@ -81,8 +81,9 @@ class Standing(Discreet, kw_only=True):
 
 
 def undoubted(node: Records, at_ms: int | None) -> int | None:
-    """Return ``at_ms``, or raise ``ConfigError`` if it is ``None`` and the clock is suspect.
+    """Require an explicit visit time if this device's clock seems to be wrong.
 
+    Returns ``at_ms``, or raises ``ConfigError`` if it is ``None`` and the clock is suspect.
     The clock is suspect if other devices show that it is wrong.
     """
     if at_ms is None and (doubt := next(doubts_of_today(node), "")):
@@ -114,8 +115,10 @@ class _CodesOnDemand:
 async def standing_of(
     node: Records, patient: bytes, at_ms: int | None, *, without: Container[bytes] = ()
 ) -> Standing:
-    """The patient now, or at a moment that its author names; ``without`` records that are being
-    corrected. Raises ``ConfigError``, and ``Denied`` if who it is is closed here.
+    """Gather a patient's context for a visit, such as her age and last measurements.
+
+    It is as of ``at_ms``, or else now, and ``without`` the records that are being corrected. Raises
+    ``ConfigError``, and ``Denied`` if this device cannot read who the patient is.
     """
     days = node.desk.days
     moment = at_ms or node.desk.now_ms()

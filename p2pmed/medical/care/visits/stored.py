@@ -87,7 +87,7 @@ class VisitParts(Discreet, kw_only=True):
 
 
 def read_visit(node: Records, opened: Opened, whole: Whole) -> VisitParts:
-    """Rebuild a saved visit's ``ClinicVisit`` from the records that ``whole`` lists."""
+    """Rebuild a saved visit as one ``ClinicVisit`` from its Encounter and related FHIR records."""
     catalogue, encounter = node.codes.catalogue(), opened.said.members[whole.visit.id]
     parts = _by_field([(each.id, opened.said.members[each.id]) for each in whole.parts])
     of = defaultdict(list, {name: [each for _, each in some] for name, some in parts.items()})
@@ -182,7 +182,10 @@ def _says_it(catalogue: Catalogue, meant: Diagnosis) -> bool:
 
 
 def complaint_in(catalogue: Catalogue, concept: Any) -> str:
-    """Convert a stored visit reason to the input text that would save the same concept."""
+    """Convert a visit's stored complaint from a FHIR CodeableConcept back to editable text.
+
+    Saving that text gives the same concept.
+    """
     meant = diagnosis_in(catalogue, {"code": concept})
     return meant.words if _says_it(catalogue, meant) else meant.choice
 

@@ -53,7 +53,7 @@ class StoredOrder(Discreet, kw_only=True):
 
 
 def is_ordered(members: Mapping[str, Any]) -> bool:
-    """Whether a part of a visit is one of its orders; a formula's ingredient is not."""
+    """Whether a FHIR resource records a dispensed medicine that is not a formula's ingredient."""
     directions = dosage_text(members.get("dosageInstruction"))
     return is_handed_out(members) and not term_of(directions, "formula")
 

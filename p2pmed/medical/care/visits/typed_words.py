@@ -40,7 +40,10 @@ def each_reason(catalogue: Catalogue, reasons: Iterable[str]) -> list[str]:
 def diagnoses_of(
     catalogue: Catalogue, reasons: Iterable[str], diagnoses: Iterable[str]
 ) -> tuple[str, ...]:
-    """Return a visit's diagnoses, or else its reasons that suspect a notifiable disease."""
+    """Return a visit's diagnoses or, if it has none, its suspected notifiable diseases.
+
+    Those are taken from the reasons for the visit.
+    """
     found = tuple(filter(str.strip, diagnoses))
     meant = ((text, typed_diagnosis(catalogue, text)) for text in reasons)
     return found or tuple(

@@ -101,31 +101,31 @@ class Measurements(CheckedValue, kw_only=True):
     """
 
     systolic: Measure = None
-    """mm[Hg]."""
+    """Systolic blood pressure, in mm[Hg]."""
     diastolic: Measure = None
-    """mm[Hg]."""
+    """Diastolic blood pressure, in mm[Hg]."""
     pulse: Measure = None
-    """/min."""
+    """Heart rate, in /min."""
     respiratory_rate: Measure = None
-    """/min."""
+    """Breaths, in /min."""
     temperature: Measure = None
-    """Cel."""
+    """Body temperature, in Cel."""
     oxygen_saturation: Measure = None
-    """%."""
+    """Oxygen saturation (SpO2), in %."""
     weight: Measure = None
-    """kg."""
+    """Body weight, in kg."""
     height: Measure = None
-    """cm."""
+    """Body height, in cm."""
     arm_circumference: Measure = None
     """cm, of the mid-upper arm."""
     glucose: Measure = None
     """mmol/L; or ``Lo`` or ``Hi``, as the meter shows it."""
     hba1c: Measure = None
-    """%."""
+    """Glycated haemoglobin, in %."""
     fundal_height: Measure = None
-    """cm."""
+    """Height of the uterine fundus, in cm."""
     fetal_heart_rate: Measure = None
-    """/min."""
+    """Heart rate of the fetus, in /min."""
     confirmed: tuple[str, ...] = ()
     """The names of those that somebody has checked again: unusual values raise no question."""
 
@@ -140,7 +140,10 @@ class Measurements(CheckedValue, kw_only=True):
 
     @classmethod
     def typed(cls, texts: Mapping[str, Any], confirmed: tuple[str, ...] = ()) -> Self:
-        """Read the measurements from a form's fields, which have the ``SHORT_NAMES``."""
+        """Build a visit's measurements from form fields.
+
+        The fields have the ``SHORT_NAMES``.
+        """
         given = {name: texts.get(short) or None for name, short in SHORT_NAMES.items()}
         sure = tuple(name for name, short in SHORT_NAMES.items() if short in confirmed)
         return cls(**given, confirmed=sure)
@@ -168,7 +171,10 @@ class VisitDiagnosis(CheckedValue):
 
     @property
     def text(self) -> str:
-        """The diagnosis with its details as one text, which can be typed in place of its name."""
+        """Format the diagnosis with its code and certainty as one string.
+
+        That string is also accepted as a diagnosis's name.
+        """
         if self.code:
             return f"{self.name} ({self.code}, {self.certainty})"
         if self.certainty is Certainty.DIAGNOSED:
@@ -291,7 +297,7 @@ class OrderedProduct(CheckedValue, kw_only=True):
 
 
 class Additive(OrderedProduct, kw_only=True):
-    """A medicine that is mixed into an infusion. Without times or days it runs with its bag."""
+    """A medicine that is mixed into an infusion, by default on the same schedule as the bag."""
 
 
 class MedicationOrder(OrderedProduct, kw_only=True):

@@ -114,7 +114,7 @@ def door_variables(person: Person, before: BeforeVisit, typed: Typed) -> dict[st
 async def word_boxes(
     site: Site, request: web.Request, person: Person, typed: Typed, stored: StoredVisit | None
 ) -> dict[tuple[str, str], dict[str, Any]]:
-    """The code that the form shows beside each reason, diagnosis and test."""
+    """Build the boxes that show a clinical code beside each complaint, diagnosis and test."""
     texts = stored_texts(site.node.codes.catalogue(), stored.visit if stored else NEW)
     language = site.language(request)
     return {
@@ -137,8 +137,9 @@ async def show_visit_form(
     status: int = 200,
     **more: Any,
 ) -> web.StreamResponse:
-    """Show the visit form filled from ``typed``, for a new visit or to correct ``stored``.
+    """Show the web form for entering a new visit or correcting a saved one.
 
+    It is filled from ``typed``; ``stored`` is the visit to correct.
     ``more`` are further variables of ``visit.html``.
     """
     node, at, before = site.node, f"/p/{person.handle}/visit", await before_visit(site, person)

@@ -339,8 +339,9 @@ class WholeVisits:
         raise _no_visit()
 
     def newest(self, opened: Opened, visit: bytes, *, must_be_it: bool = False) -> TimelineItem:
-        """The standing version of a visit that was saved at this place. Raises ``NotFound``; and
-        ``Conflict`` for an earlier version, if ``must_be_it``.
+        """Find the current version of a visit that was saved at this facility.
+
+        Raises ``NotFound``; and ``Conflict`` for an earlier version, if ``must_be_it``.
         """
         visit = as_refiled(self._node, visit)
         for item in (e for e in opened.items if e.id in opened.said and _is_visit(opened, e)):
@@ -393,7 +394,7 @@ def other_orders(opened: Opened, whole: Whole) -> list[TimelineItem]:
 
 
 def dispensed_already(medicine: str) -> str:
-    """The sentence for a prescription that is corrected after a pharmacy has handed it out."""
+    """Build the warning that a prescription being corrected was already dispensed."""
     return say(
         "A pharmacy has handed it out already. Tell the patient, and stop it if it is wrong: {0}",
         medicine,

@@ -57,7 +57,7 @@ class TakenCard(NotedAnswer, Discreet, kw_only=True):
     expired: bool
     """Whether the card has expired."""
     holder: Mapping[str, str]
-    """Whose card it is."""
+    """Whose card it is: ``name``, ``birth_date``, ``gender`` and ``died``; each may be empty."""
     records: tuple[str, ...]
     """What it says, a line for each resource."""
     patient: bytes | None

@@ -199,7 +199,10 @@ def remarks_of(segments: Iterable[Segment]) -> Remarks:
 
 
 def in_words(segment: Segment) -> str:
-    """Format a known HL7 segment in an unexpected position as text, minus ignorable fields."""
+    """Format an out-of-place HL7 v2 segment as readable text, skipping unimportant fields.
+
+    The segment's type must be a known one.
+    """
     skipped = FIELDS[segment.name].harmless
     said = (segment.words(at) for at in range(1, len(segment.fields)) if at not in skipped)
     return f"{segment.name}: {'; '.join(filter(None, said))}"

@@ -170,12 +170,15 @@ def _without_stay(
 
 
 def source_system(name: str, numbers: str) -> str:
-    """The FHIR system of a source's patient numbers that name no authority."""
+    """Return the FHIR Identifier system for HL7 patient ids that have no assigning authority."""
     return numbers or f"urn:p2pmed:hl7:source:{name}"
 
 
 def part_of(segments: Sequence[Segment], sender: Sender, *, is_practice: bool) -> Part:
-    """Parse one person's message. Raises ``InvalidTransaction`` that names what is refused."""
+    """Parse and validate the segments of an HL7 v2 message about one patient.
+
+    Raises ``InvalidTransaction`` that names what is refused.
+    """
     header, *rest = segments
     kind, event = header.get(9), header.get(9, 2)
     if not kind or not header.get(10):

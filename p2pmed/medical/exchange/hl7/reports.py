@@ -96,7 +96,10 @@ class ReportEntry(Discreet, kw_only=True):
 
 
 class SentReport(Discreet, kw_only=True):
-    """A report from an HL7 source, with the details that tell it from others of its number."""
+    """A report received by HL7 v2, with the details needed to match later updates to it.
+
+    They tell it from other reports with the same number.
+    """
 
     id: str
     keys: tuple[str, ...]
@@ -127,12 +130,15 @@ class SentReport(Discreet, kw_only=True):
         return [each for each in (*self.lines, self.head) if each.resource]
 
     def having(self, digest: str) -> SentReport:
-        """Return a copy that remembers the message with this digest."""
+        """Return a copy of the report that records an HL7 message's hash as already received."""
         return replace(self, digests=(*self.digests, digest)[-DIGESTS_MAX:])
 
 
 class ReportRow(Discreet, kw_only=True):
-    """The stored row of one report number: its reports, and links to other rows."""
+    """A database row with the HL7 reports that share an order, document or visit number.
+
+    It also links to other rows.
+    """
 
     reports: tuple[SentReport, ...] = ()
     see: tuple[str, ...] = ()
@@ -158,7 +164,10 @@ class SentReports:
         return [each for each in every if not set(keys).isdisjoint(each.keys)]
 
     def begin(self, name: str, keys: Sequence[str]) -> SentReport:
-        """Create an empty report with the id ``name``, or a derived id if that was ever used."""
+        """Create an empty HL7 report with an id that has not been used before.
+
+        The id is ``name``, or is derived from it.
+        """
         used = {*self._row(keys[0]).gone, *(each.id for each in self.under(keys))}
         while name in used:
             name = id_of(name, "next")
@@ -184,7 +193,7 @@ class SentReports:
 
 
 def new_report(name: str, keys: Iterable[str]) -> SentReport:
-    """Create an empty report with this id and these keys."""
+    """Create an empty HL7 report with an id and the numbers by which it is looked up."""
     return SentReport(id=name, keys=tuple(keys), head=ReportEntry(id=name))
 
 

@@ -72,7 +72,7 @@ class StayReader:
 
     @property
     def keys(self) -> list[str]:
-        """The stay's lookup keys: by its own number, its other numbers, and its start."""
+        """List the keys for looking up a hospital stay: its visit numbers and admission time."""
         others = (id_of(self._patient, e) for e in (*self._numbers, self._pv1.get(44)) if e)
         return [f"visit {each}" for each in dict.fromkeys((self._id, *others))]
 

@@ -72,7 +72,7 @@ class FhirMover:
         self._node, self._journal, self._way_back = node, journal, WayBack(node)
 
     async def standing(self, patient: bytes) -> list[FiledResource]:
-        """Read a patient's records that FHIR filed by patient number, the oldest first.
+        """Read the imported FHIR records matched to a patient by her number, the oldest first.
 
         Withdrawn records are left out.
         """
@@ -81,8 +81,9 @@ class FhirMover:
         )
 
     async def unnoted(self, patient: bytes) -> list[FiledResource]:
-        """Read current records that may have been imported by patient number, but untracked.
+        """Read a patient's possibly imported records with no note of how they were matched.
 
+        They are current records, and may have been matched by patient number.
         A record's ``person`` is empty unless its own subject is a number.
         """
         node, way_back = self._node, self._way_back
@@ -153,7 +154,10 @@ class FhirMover:
         return spelled(kept_as(members_of(raw), category)) if category else raw
 
     def forget_names(self, patient: bytes, notes: Iterable[FiledRecord]) -> None:
-        """Stage the removal of the links from the sender's Patient references to ``patient``."""
+        """Unlink the sending system's FHIR Patient references from a local patient.
+
+        The change is only staged.
+        """
         names = [name for each in notes for name in each.names]
         put_rows(self._node.desk.disk, [*self._journal.no_longer_leads(names, patient)])
 

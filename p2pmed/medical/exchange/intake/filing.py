@@ -46,7 +46,10 @@ def _sender(source: Source) -> Sender:
 
 
 def part_in(raw: bytes, source: Source, *, is_practice: bool = True) -> Part:
-    """Parse one person's message. Raises ``InvalidTransaction`` that says why it is refused."""
+    """Parse and validate the raw bytes of an HL7 v2 message about one patient.
+
+    Raises ``InvalidTransaction`` that says why it is refused.
+    """
     segments = read_message(raw, codec_of(source.charset))
     return part_of(segments, _sender(source), is_practice=is_practice)
 

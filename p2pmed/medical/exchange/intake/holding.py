@@ -36,15 +36,19 @@ def told(error: InvalidTransaction | OSError) -> str:
 
 
 class MessageHolder:
-    """Stages the messages that wait for review; they are durable after ``desk.flush``."""
+    """Stores incoming messages that could not be imported, for review by staff.
+
+    They are durable after ``desk.flush``.
+    """
 
     def __init__(self, node: Records, store: Store) -> None:
         self._node, self._store = node, store
 
     async def hold(self, message: Message, error: P2pmedError) -> None:
-        """Hold a message for review, with the question that it raised. Raises ``Locked``.
+        """Queue a message that could not be imported for review by staff, with the reason.
 
         A FHIR document about several people is queued instead, as one Bundle for each.
+        Raises ``Locked``.
         """
         if await self._queue_parts(message):
             return
@@ -111,7 +115,10 @@ class MessageHolder:
         await self._put(message, header)
 
     async def refuse(self, raw: bytes, source: Source, error: InvalidTransaction) -> bool:
-        """Store a refused message, also on a locked node; return whether there was room."""
+        """Store a rejected HL7 message for review; return ``False`` if the queue is full.
+
+        It also works on a locked node.
+        """
         node, raw = self._node, raw[: MESSAGE_BYTES_MAX + 1]
         is_other = isinstance(error, Unwanted) and len(raw) <= MESSAGE_BYTES_MAX
         gravity, lines = Gravity.OTHER if is_other else Gravity.UNCOMPARED, tuple[str, ...]()

@@ -73,15 +73,19 @@ class Move(Discreet, kw_only=True):
     """Older reports stay, unless their details contradict the referred patient who has them."""
 
     def has(self, person: Mapping[str, Any]) -> bool:
-        """Whether a FHIR Patient has a number that is being reassigned, and none that stays."""
+        """Whether a FHIR Patient is identified by a patient number that is being reassigned.
+
+        ``False`` if it also has a number that stays with the current patient.
+        """
         own = {*map(by_value, numbers_of(person))}
         return own.isdisjoint(map(by_value, self.kept)) and bool(
             own & {*map(by_value, self.numbers)}
         )
 
     def takes(self, person: Mapping[str, Any], filed_ms: int, details: Mapping[str, Any]) -> bool:
-        """Whether a report about ``person`` must be moved out of the patient's record.
+        """Whether an imported report must move because its patient number was reassigned.
 
+        ``person`` is the FHIR Patient that came with the report.
         ``details`` is the FHIR Patient of the record that holds the report.
         """
         is_due = filed_ms >= self.since_ms or agreement(person, details) != "same"
@@ -101,7 +105,7 @@ class Mover:
         self._fhir = FhirMover(node, own.journal)
 
     def people_of(self, patient: bytes, numbers: Sequence[str]) -> list[dict[str, Any]]:
-        """The FHIR Patients of the messages that were filed for a patient under some numbers."""
+        """List the FHIR Patients in a patient's imported messages with one of these numbers."""
         sent = [each.person for _, each in self._reports.every(patient)]
         notes, way_back = filed_records(self._node, patient), WayBack(self._node)
         sent += (each.person for each in notes if not way_back.is_gone(patient, each.first))
@@ -198,7 +202,7 @@ class Mover:
         return len(moves) - unreadable
 
     async def unsure(self, move: Move) -> list[FiledResource]:
-        """Read the imported records for which it is unknown whether they belong to a move.
+        """Read the imported records that may have to follow a reassigned patient number.
 
         Each may have been filed by one of the move's numbers, or by the patient's id.
         """
@@ -207,7 +211,7 @@ class Mover:
         return [each for each in unnoted if not each.filed.person and each.filed_ms >= since]
 
     async def settle(self, move: Move, patient: bytes) -> int:
-        """Assign the records of uncertain ownership in a move to the patient that a user chose.
+        """Assign imported records whose patient is uncertain to the patient that a user chose.
 
         These are the ``unsure`` records. Returns how many have moved.
         """

@@ -35,14 +35,14 @@ class OwnPatients:
         self._importers: dict[bool, Importer] = {}
 
     def importer(self, *, is_own: bool) -> Importer:
-        """The importer for messages of this facility's own systems, or of another's."""
+        """Return the cached FHIR importer for either in-house or external senders."""
         if is_own not in self._importers:
             answers = Answers(own=is_own)
             self._importers[is_own] = Importer(self._node, lambda _: None, answers, self.memory)
         return self._importers[is_own]
 
     async def numbered(self, numbers: Sequence[str]) -> list[bytes]:
-        """Find the patients with one of these numbers, those just registered by hand too."""
+        """Find patients by patient number, including those that staff have only just registered."""
         if not numbers:
             return []
         await self._node.catch_up()
@@ -60,14 +60,14 @@ class OwnPatients:
         return self._details[patient]
 
     def confirmed(self, person: Members) -> list[bytes]:
-        """The patients for whom a user has confirmed these numbers and details."""
+        """List the local patients that a user confirmed as matching an incoming FHIR Patient."""
         former = (
             self.importer(is_own=e).name_of(spelled(person)) for e in (True, False)
         )  # 0.5.0's
         return [each for name in (_told(person), *former) for each in self.journal.referred(name)]
 
     def confirm(self, person: Members, patient: bytes) -> None:
-        """Record a user's confirmation that ``person`` is ``patient``."""
+        """Record a user's confirmation that an incoming FHIR Patient matches a local patient."""
         rows = self.journal.added(self.journal.leads([_told(person)], patient))
         put_rows(self._node.desk.disk, rows.items())
 

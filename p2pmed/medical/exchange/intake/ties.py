@@ -107,7 +107,7 @@ class Ties:
         )
 
     def since(self, patient: bytes) -> int:
-        """The time of the patient's oldest referral that can still be answered."""
+        """Return when the patient's oldest referral that still accepts results was sent, in ms."""
         node, takes = self._node, self._node.opener.lent_records.takes_answers
         sent = (
             node.find(name) for name, row in REFERRALS.scan(node.state(), patient) if takes(row)
@@ -156,7 +156,7 @@ class Ties:
         return dict([each for each in numbered if each[1]][:LIKELY_MAX])
 
     async def lacking(self, patient: bytes, referral: bytes) -> UntiedReferral:
-        """Describe a referral without a number, with the local patients who may match it."""
+        """Describe a referral whose patient has no local patient number, with likely matches."""
         numbers = await self.likely(patient)
         who, *rows = (await self._node.patients.who((patient, *numbers))).patients
         return UntiedReferral(

@@ -42,8 +42,9 @@ class SpecimenKind(StrEnum):
 
 
 def specimen_kind(name: str) -> SpecimenKind:
-    """Classify a specimen by its name or code. A name of both kinds is unclear.
+    """Classify a specimen as blood, not blood, unclear or unstated, by its name or code.
 
+    A name that suggests both blood and another specimen is unclear.
     The blood of a cord is not the patient's.
     """
     if not name:

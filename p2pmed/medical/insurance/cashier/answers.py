@@ -50,7 +50,7 @@ class Bill(NotedAnswer, Discreet, kw_only=True):
 
 
 class AmountDue(Bill, kw_only=True):
-    """What a patient still pays for a claimed visit, with the lines that the claim lacks."""
+    """What a patient still owes for an insured visit, including charges outside the claim."""
 
     to_do: tuple[str, ...] = ()
     """What a person must do first, because the record has changed or a price is missing."""

@@ -28,9 +28,10 @@ LINES: Final = 5
 
 
 def add_cashier(site: Site) -> None:
-    """``/cashier``; with ``?claim=`` for one claim, ``?payer=&visit=`` for a visit's bill,
-    ``?unpaid=`` and ``?month=`` for the lists, and ``?receipt=`` to print one again.
+    """Register the routes of the cashier's web page, ``/cashier``.
 
+    It takes ``?claim=`` for one claim, ``?payer=&visit=`` for a visit's bill, ``?unpaid=`` and
+    ``?month=`` for the lists, and ``?receipt=`` to print one again.
     A receipt names nobody; ``payer`` says whose name to print on it.
     """
 

@@ -413,7 +413,7 @@ class Cashier:
 
     @counts_as("due")
     def bill(self, claim: bytes) -> Bill:
-        """Return what a patient owes for a claim's own lines, without opening the record.
+        """Return the patient's share of an insurance claim, without decrypting her record.
 
         Unlike ``due`` it is synchronous, and so leaves out the charges outside the claim.
         """

@@ -27,7 +27,10 @@ UNNAMED: Final = "#unnamed:"
 
 
 class PricedCharge(Discreet, kw_only=True):
-    """A charge with the name that its reader may see, and the prices that are known."""
+    """A billable item with its display name, list price and suggested price.
+
+    The name is one that the reader may see.
+    """
 
     found: ListedCharge
     name: str
@@ -54,7 +57,7 @@ class _Sold(Mutable):
             self.amount, self.instalments = self.amount + self.instalments, 0
 
     def take(self, units: int) -> tuple[int, int]:
-        """Deduct up to ``units`` from an item's paid units; return their count and price."""
+        """Use up some already paid units of a billed item; return their count and amount paid."""
         units = max(0, min(units, self.units))
         amount = self.amount * units // self.units if units else 0
         self.units, self.amount = self.units - units, self.amount - amount

@@ -85,7 +85,9 @@ class InsuranceProduct(Value):
     name: str
     version: int
     insurer: Device
+    """The device of the insurer that offers the product."""
     hospital: Device
+    """The device of the hospital that must approve the product."""
     approved: bool
     """Whether it was approved."""
     ceiling: int

@@ -51,7 +51,9 @@ class RebateContract(Value, kw_only=True):
     chargeback: bool
     """Whether it is a chargeback contract."""
     payer: Device
+    """The device of the party that pays the rebate."""
     payee: Device
+    """The device of the party that receives the rebate."""
     pays: bool
     """Whether this device is the payer's."""
     state: str

@@ -224,7 +224,7 @@ class Shares(Value, kw_only=True):
 
     currency: str
     shares: dict[str, int]
-    """Each provider's share."""
+    """The share of the fund in minor units, by provider."""
 
 
 class PolicyLine(Value, kw_only=True):

@@ -65,7 +65,7 @@ def member_keys(ring: KeyRing, insurer: bytes) -> MemberKeys:
 
 
 def lent_name(insurer: bytes) -> bytes:
-    """Derive the 32-byte id that labels a member's keys for one insurer within a referral."""
+    """Derive the 32-byte id under which a referral carries a patient's keys for one insurer."""
     return digest("scheme member", insurer)
 
 

@@ -102,7 +102,10 @@ class Line(Discreet, kw_only=True):
 
     @property
     def status(self) -> VerdictStatus:
-        """The ledger's verdict on the entry; "applied" if no ledger has ordered the entry."""
+        """The ledger's verdict on this transaction; "applied" by default if it has none.
+
+        It has none if no ledger has ordered it.
+        """
         return VerdictStatus.of(self.verdict or APPLIED)
 
 

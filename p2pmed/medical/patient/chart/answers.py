@@ -15,7 +15,10 @@ class ChartFact(Discreet, kw_only=True):
     """How much is known of something, and from which records."""
 
     state: State
-    """What is known."""
+    """``known``: recorded; ``maybe``: suggested but unconfirmed; ``conflict``: records disagree;
+    ``none``: known not to apply; ``unknown``: the records do not say; ``closed``: no readable
+    record says so, and some cannot be read here.
+    """
     records: tuple[bytes, ...] = ()
     """The ids of the records that say so."""
 
@@ -53,10 +56,13 @@ class PatientChart(NotedAnswer, Discreet, kw_only=True):
     died: str
     """A FHIR date, ``yes``, or empty."""
     death: ChartFact
+    """Whether the patient is known to have died, and from which records."""
     pregnancy: ChartFact
+    """Whether the patient is known to be pregnant, and from which records."""
     weeks: int | None
     """The weeks of a pregnancy, if they are known."""
     weight: ChartFact
+    """Whether a weight is known, and from which records; its value is ``grams``."""
     grams: int | None
     """The last weight."""
     weighed: str
@@ -64,8 +70,11 @@ class PatientChart(NotedAnswer, Discreet, kw_only=True):
     weigh_again: bool
     """Whether that weight should be taken again."""
     must_not_have: ChartList
+    """What must not be given: allergies, serious reactions, and orders not to give."""
     problems: ChartList
+    """The patient's current diagnoses."""
     medicines: ChartList
+    """The medicines that the patient takes now."""
     closed: bool
     """Whether records are closed to this reader: any list may then lack something."""
     age: tuple[int, str] | None = None

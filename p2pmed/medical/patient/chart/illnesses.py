@@ -47,7 +47,7 @@ _REACTION: Final = ("substance", "manifestation")
 
 
 class NamedIllness(Discreet):
-    """An illness that counts today, and the record that names it."""
+    """A patient's current illness, with the record that mentions it."""
 
     record: bytes
     resource: Mapping[str, Any]
@@ -55,7 +55,7 @@ class NamedIllness(Discreet):
 
 
 def is_diagnosed(illness: NamedIllness, problems: Listed) -> bool:
-    """Whether an illness is only the complaint of a visit that also has a diagnosis.
+    """Whether an illness is merely the presenting complaint of a visit that has a diagnosis.
 
     Such a complaint needs no code.
     """

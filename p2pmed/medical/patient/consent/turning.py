@@ -98,8 +98,9 @@ class Turning:
         return bool(secrets and keys and secrets.sign_key == keys[-1].sign_key)
 
     async def before_writing(self, patient: bytes) -> None:
-        """Rotate a patient's keys now if that is due here, so a former reader gets no new entry.
+        """Rotate a patient's encryption keys before a write, if a former reader still has them.
 
+        It does so only if this device is responsible for the rotation.
         The background job waits for a pause in the news, which can take a minute.
         """
         state = self._node.state()
@@ -120,7 +121,7 @@ class Turning:
                 await self._renew_facility_key()
 
     async def turn(self, patient: bytes) -> bool:
-        """Rotate one patient's keys, if that is due and possible here; whether it was done."""
+        """Rotate a patient's encryption keys if due and permitted; return whether it was done."""
         async with self._rotating:
             return await self._turn(patient)
 

@@ -41,7 +41,9 @@ class ErasureRow(NotedAnswer, kw_only=True):
     by_patient: bool
     """Whether the patient, or a guardian, said it."""
     answered: tuple[ReplicaRow, ...]
+    """The devices that have signed a receipt for the erasure."""
     waiting: tuple[ReplicaRow, ...]
+    """The devices that may have a copy and have not signed a receipt yet."""
 
 
 class AllErasures(NotedAnswer):

@@ -228,8 +228,9 @@ class Journal:
                 yield self._hash(b"r", name.encode()), rest or None
 
     def leads_only_by(self, names: Iterable[str], patient: bytes) -> Iterator[Row]:
-        """Build the import journal's rows that remove a patient's lookup keys except ``names``.
+        """Yield the database changes that remove a patient's outdated lookup keys for imports.
 
+        Only the keys in ``names`` are kept.
         It reads the journal.
         """
         kept = {row for row, _ in self.leads(names, patient)}
@@ -309,7 +310,7 @@ class Journal:
             yield prefix + name, _unpacked(value)
 
     def row_at(self, row: bytes, patient: bytes) -> bytes:
-        """Return the import journal's key for a resource once it has moved to ``patient``."""
+        """Return the database key of an imported resource after it moves to ``patient``."""
         return PREFIX + b"i" + patient + row[-SHORT:]
 
     def named_thing(self, patient: bytes, record: bytes) -> bytes | None:

@@ -23,7 +23,10 @@ class Question(InvalidTransaction):
     """Whether it may be anybody: likely patients are searched when a person looks."""
 
     def against(self, unlike: Iterable[bytes]) -> Question:
-        """Attach the patients whose details contradict the message, and return ``self``."""
+        """Add to this matching error the patients whose details contradict the imported ones.
+
+        Returns ``self``.
+        """
         self.unlike = tuple(unlike)
         return self
 

@@ -74,8 +74,9 @@ RECORDS: Final = frozenset({"patient.register", "record.add", AMENDED})
 
 
 class OrdinaryRecords(set[bytes]):
-    """Ids of ordinary records, for which a timeline skips the search for unlinkable entries.
+    """A set of record ids that lets a patient's timeline be read without a slow search.
 
+    The search that is skipped is the one for unlinkable entries.
     Pass them to ``of`` as ``only``. The ids are those of ``RECORDS``; the search is slow.
     """
 

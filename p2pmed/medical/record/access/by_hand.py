@@ -13,14 +13,18 @@ def by_hand(
     *,
     close: Annotated[
         tuple[str, ...],
-        Says(option="close", metavar="TEXT", help="close the entries that have these words"),
+        Says(
+            option="close",
+            metavar="TEXT",
+            help="restrict access to the new entries that contain this text",
+        ),
     ] = (),
     leave_open: Annotated[
         tuple[str, ...],
         Says(
             option="leave-open",
             metavar="TEXT",
-            help="leave this whole text open, though it names a secret",
+            help="leave this whole text unrestricted, though it names something sensitive",
         ),
     ] = (),
 ) -> AbstractContextManager[None]:

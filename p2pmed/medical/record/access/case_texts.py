@@ -158,7 +158,7 @@ class Islands:
         )
 
     def restriction_among(self, records: Iterable[bytes]) -> Category | None:
-        """The category of the first restricted record among those that a case brings along."""
+        """Return the privacy category of the first restricted record among these, if any."""
         kept = (lookups.category_of(self._node, self._node.find(each)) for each in records)
         return next((each for each in kept if each in SENSITIVE), None)
 

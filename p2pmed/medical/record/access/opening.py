@@ -334,7 +334,7 @@ class Opener:
 
     @property
     def inherited(self) -> InheritedKeys:
-        """The revoked devices' keys that may still be used here."""
+        """Return the revoked devices' keys that this device may still use to decrypt records."""
         return InheritedKeys(self._node)
 
     def grants(self, patient: bytes) -> list[Grant]:

@@ -83,7 +83,10 @@ class RestrictedDiagnoses:
         return await self._words(self._rings(patient))
 
     async def for_writer(self, patient: bytes) -> RestrictedWords:
-        """Return a patient's restricted words, and warn if this device may not know all."""
+        """Return the names of a patient's restricted diagnoses, to screen a new entry for them.
+
+        The running call gets a warning if this device may not know all of them.
+        """
         rings = self._rings(patient)
         if (call := running_call()) and await self._may_be_unknown(rings):
             call.notes["restriction_unchecked"] = True
@@ -230,7 +233,10 @@ class RestrictedDiagnoses:
 
 
 def may_restrict_others(resource_type: str, raw: bytes) -> bool:
-    """Whether a restricted record is a diagnosis that its text alone would not have restricted."""
+    """Whether a restricted record is a diagnosis whose name should restrict other entries too.
+
+    That is one that its text alone would not have restricted.
+    """
     return resource_type == "Condition" and bool(_chosen_words(raw, _NONE, is_refiled=True).words)
 
 

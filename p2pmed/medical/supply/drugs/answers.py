@@ -230,6 +230,7 @@ class TraceStep(Value, kw_only=True):
     what: str
     """What was done with the pack."""
     by: Device | None = None
+    """The device that recorded this step."""
     wall: int | None = None
     """By the writer's clock, in milliseconds since 1970."""
     level: str | None = None
@@ -239,12 +240,14 @@ class MadeStep(TraceStep, kw_only=True):
     """It was taken into the ledger."""
 
     maker: Device
+    """The device of the pack's manufacturer."""
 
 
 class SentStep(TraceStep, kw_only=True):
     """It left for somebody."""
 
     to: Device
+    """The device to which the pack was shipped."""
 
 
 class PatientStep(TraceStep, kw_only=True):

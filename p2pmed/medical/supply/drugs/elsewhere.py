@@ -67,7 +67,10 @@ def handed_elsewhere(desk: Desk, gtin: str, serial: str, row: UnitRow | None) ->
 
 
 class LateHandOver(Value, kw_only=True):
-    """A revoked device's dispensing that arrived late, so either staff or a thief wrote it."""
+    """A dispensing record that arrived from a device after that device was revoked.
+
+    Either staff or a thief wrote it.
+    """
 
     entry: Entry
     gtin: str

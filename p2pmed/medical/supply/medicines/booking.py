@@ -122,7 +122,10 @@ class LooseGoods:
     def lying(
         self, source: End, returned: Taken | None = None
     ) -> dict[str, dict[str, tuple[int, int]]]:
-        """Return each lot's quantity and expiry at ``source``, counting ``returned`` goods too."""
+        """Return the quantity and expiry of each lot at one stock location, by item.
+
+        The ``returned`` goods are counted too.
+        """
         found, gone = dict[str, dict[str, tuple[int, int]]](), self.waiting()
         state = self._node.state()
         for each in shelves(state, source.place):
@@ -246,7 +249,10 @@ class LooseGoods:
         return StockMove(day=row.day, moves=moves, told=row.told, first=first)
 
     def taken_under(self, numbers: Collection[bytes], since: int) -> Taken:
-        """Add up by lot the stock that the numbered dispensings used since the day ``since``."""
+        """Add up, by lot, the stock that the given dispensings used.
+
+        The stock book is searched from the day ``since`` on.
+        """
         desk, named, found = self._node.desk, {each.hex() for each in numbers}, Taken()
         for number, row in self._rows() if numbers else ():
             for part in row.parts if number in numbers else ():
@@ -258,9 +264,10 @@ class LooseGoods:
 
     @asynccontextmanager
     async def returning(self, numbers: Iterable[bytes]) -> AsyncIterator[Rows]:
-        """The rows that put back on the shelf what was given under ``numbers``, which are never
-        used again. The block stores them with the retractions.
+        """Yield the database rows that return the medicines of retracted dispensings to stock.
 
+        The dispensings' ``numbers`` are never used again. The block stores the rows with the
+        retractions.
         What the book has already is undone after the block, or else by ``catch_up``.
         """
         desk, rows, booked = self._node.desk, Rows(), set[bytes]()

@@ -86,7 +86,10 @@ class Taken(Discreet, kw_only=True):
 
 
 class PastSupply(Discreet, kw_only=True):
-    """A medicine that was handed out lately, or one step of its order."""
+    """A period for which a patient recently had a supply of a medicine.
+
+    An order with dose steps has one for each step.
+    """
 
     taken: Taken
     start: int

@@ -227,8 +227,10 @@ class MedicineOrder(Discreet, kw_only=True):
         return (say("{0} at one time", much),) if much else ()
 
     def remarks(self) -> tuple[str, ...]:
-        """The route unless the form implies it, the infusion, whether it is lasting, its start,
-        and the prescriber's line.
+        """List a medication order's directions other than its dose and frequency.
+
+        They are the route unless the form implies it, the infusion, whether it is lasting, its
+        start, and the prescriber's line.
         """
         route = self.route.words() if self.route and self.is_route_picked else ""
         mixed = say("added to {0}", say_as("medicine", self.added_to)) if self.added_to else ""

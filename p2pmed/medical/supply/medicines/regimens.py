@@ -47,7 +47,7 @@ ADULT: Final = "adult"
 
 
 class Regimen(Wire, kw_only=True):
-    """How a medicine is taken, as the fields of an order on a page."""
+    """A dosing regimen (dose, frequency, duration, route) as text to prefill the order form."""
 
     dose: str
     unit: str

@@ -92,8 +92,9 @@ def marks_in(members: Mapping[str, Any]) -> list[str]:
 
 
 def marks_of(chart: Chart, names: Iterable[str]) -> tuple[str, ...]:
-    """Collect the fingerprints of warnings overridden for the named and all current medicines.
+    """Collect the fingerprints of the safety warnings overridden in a patient's latest orders.
 
+    It covers the medicines in ``names`` and all current ones.
     A pharmacy's supply is no order: its prescription has the marks.
     """
     orders = [

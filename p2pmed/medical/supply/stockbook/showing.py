@@ -103,7 +103,7 @@ def book_of(desk: Desk, place: str, code: str, since: int, most: int) -> Book:
 def not_counted_at(
     desk: NodeDesk, place: str, goods: Goods | None = None, *, below: bool = False
 ) -> Iterator[Step]:
-    """The movements that a place's lost devices wrote, and that came after their revocation.
+    """Yield the stock movements that arrived from a facility's devices after their revocation.
 
     The book leaves them out, since a thief may have written them. A count of the lot settles it.
     """

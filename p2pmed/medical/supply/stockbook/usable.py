@@ -28,7 +28,7 @@ _PIECES: Final = frozenset({"piece", "tablet", "capsule"})
 
 
 class LooseLot(Value, kw_only=True):
-    """One lot of loose goods on one shelf, and whether it may be given."""
+    """One lot of unserialised stock at one location, and whether it may be dispensed."""
 
     shelf: Shelf
     """The lot's balance, less what patients got since the last booking."""
@@ -53,7 +53,7 @@ class ItemStock(Value, kw_only=True):
 
 
 class UsableStock(Value, kw_only=True):
-    """The stock of a place."""
+    """A facility's usable stock of each item, both unserialised and in serialised packs."""
 
     loose: Mapping[str, ItemStock]
     """Goods without serial numbers, by their code in the stock book."""
@@ -84,7 +84,7 @@ def loose_lots(
 
 
 def usable_stock(desk: Desk, unbooked: Unbooked, place: str = "") -> UsableStock:
-    """The stock of this shelf, or of all shelves at ``place``."""
+    """Compute the usable stock of each item in the local store, or at the facility ``place``."""
     lots = loose_lots(desk, place or own_place(desk), unbooked)
     loose = (
         (e.item, e.end.kind, quantity, e.expiry, lot.is_expired or bool(lot.set_aside))

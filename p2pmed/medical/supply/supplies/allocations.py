@@ -1,4 +1,4 @@
-"""Lists a donation's allocations, both those applied here and those another ledger decides.
+"""Lists how a donation was allocated to recipients, including by facilities on other ledgers.
 
 An allocation is executed only by the ledger of the place that made it, so a village has no row of
 its county's. It finds them in a view of the transactions.

@@ -118,7 +118,9 @@ class Followed(Value, kw_only=True):
     received: str
     """How much was received, with its unit."""
     in_store: tuple[Spent, ...]
+    """How much is still in stock, by location."""
     used: tuple[Spent, ...]
+    """How much was used, by ward or facility."""
     expired: str
     """How much of it expired."""
     lost: str

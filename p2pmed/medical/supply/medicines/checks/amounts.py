@@ -58,7 +58,7 @@ def amounts_of(
 
 
 def counts_of(order: Order, rule: Rule) -> tuple[Fraction | None, Fraction | None]:
-    """An order's single and daily dose, in thousandths of the unit in which a rule counts."""
+    """Return an order's single and daily dose in thousandths of a rule's unit, such as tablets."""
     if order.regimen is None or rule.counted_in not in [*DoseUnit]:
         return None, None
     once, daily = order.regimen.counted_in(DoseUnit(rule.counted_in))
