@@ -60,6 +60,7 @@ def until(reached: Callable[[], bool], what: str) -> None:
 
 
 @pytest.mark.timeout(240)
+@pytest.mark.slow
 def test_four_sites_found_a_mesh_and_come_back_after_a_power_cut(tmp_path: Path) -> None:
     """By mDNS, with three seats and a county beside them; every task that they print works."""
     network = secrets.token_hex(4)

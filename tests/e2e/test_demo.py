@@ -56,6 +56,7 @@ def test_a_made_up_village_day_reaches_the_county(tmp_path: Path) -> None:
 
 
 @pytest.mark.timeout(SECONDS + 10)
+@pytest.mark.slow
 def test_real_patients_reach_the_county(tmp_path: Path) -> None:
     """Six Synthea patients, FHIR R4 as downloaded, are anchored to the last resource."""
     records = DATA / "synthea-r4"

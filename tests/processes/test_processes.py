@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 from histories import History, unlinearizable
 from ordeal import FAULTS, Ordeal, Report, Stress
+from repeats import first
 
 from p2pmed.testing.namespaces import lan, why_not
 from p2pmed.testing.processes import NotKnown, RealNode, Refused, real_mesh
@@ -83,7 +84,7 @@ async def test_a_stale_read_behind_a_cut_is_refused_and_would_be_found(tmp_path:
 
 @pytest.mark.netns
 @pytest.mark.timeout(SECONDS * 2 + 300)
-@pytest.mark.parametrize("engine", sorted(NODES))
+@pytest.mark.parametrize("engine", first(1, sorted(NODES, reverse=True)))
 @pytest.mark.promise("threats.md", "one-way cuts")
 async def test_real_processes_are_linearizable_under_faults(engine: str, tmp_path: Path) -> None:
     """Through kill -9, SIGSTOP and cuts: linearizable, prefixes of one ledger, nothing lost."""

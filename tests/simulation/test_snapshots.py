@@ -229,6 +229,7 @@ def test_old_entries_are_let_go_of_and_a_late_comer_still_gets_all(engine: Engin
 
 
 @pytest.mark.parametrize("name", ["torn snapshot given", "snapshot believed"])
+@pytest.mark.slow
 def test_a_defect_in_snapshots_is_found_by_the_general_checkers(name: str) -> None:
     """Blocks go on while the state is read; what comes of it breaks the promise that is named."""
     with sown(plant(name)):

@@ -29,7 +29,7 @@ FOUND = (90000028, 90000086)
 
 
 @pytest.mark.timeout(600)
-@pytest.mark.parametrize("part", first(PARTS // 4, range(PARTS)))
+@pytest.mark.parametrize("part", first(2, range(PARTS)))
 @pytest.mark.promise("threats.md", "one-way cuts")
 def test_a_village_keeps_its_promises(
     part: int,
@@ -49,7 +49,7 @@ def test_a_village_keeps_its_promises(
 
 
 @pytest.mark.timeout(600)
-@pytest.mark.parametrize("part", first(2, range(RESTORED_PARTS)))
+@pytest.mark.parametrize("part", first(1, range(RESTORED_PARTS)))
 def test_a_village_with_a_disk_that_goes_back_in_time_keeps_its_promises(
     part: int,
     seeds_that_fit: Callable[..., Iterator[int]],
@@ -77,7 +77,7 @@ def test_a_record_that_was_refused_below_a_snapshot_is_written_again() -> None:
 
 
 @pytest.mark.timeout(300)
-@pytest.mark.parametrize("engine", ENGINES)
+@pytest.mark.parametrize("engine", first(1, ENGINES))
 def test_the_same_seed_gives_the_same_trace_under_any_hash_seed(
     engine: Literal["bft", "raft"],
 ) -> None:

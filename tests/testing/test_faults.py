@@ -6,6 +6,7 @@ from functools import cache
 from typing import Literal
 
 import pytest
+from repeats import first
 
 from p2pmed.testing.clock import seeded
 from p2pmed.testing.faults import KINDS, Mischief
@@ -49,7 +50,7 @@ def _calm(engine: Engine) -> str:
     return _story("", engine).simulation.trace_digest
 
 
-@pytest.mark.parametrize("kind", BFT_KINDS)
+@pytest.mark.parametrize("kind", first(4, BFT_KINDS))
 def test_a_fault_is_counted_and_changes_what_happens(kind: str) -> None:
     """A kind that did nothing would prove nothing, however often it is counted."""
     village = _story(kind, "bft")

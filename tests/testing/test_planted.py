@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import pytest
+from repeats import first
 
 from p2pmed.testing import planting
 from p2pmed.testing.planted import PLANTED, plant
@@ -31,7 +32,7 @@ def _look_for(name: str) -> tuple[Play, SeedOptions]:
 
 
 @pytest.mark.timeout(300)
-@pytest.mark.parametrize("name", SOME)
+@pytest.mark.parametrize("name", first(4, SOME))
 def test_a_planted_defect_is_found_by_checkers_that_do_not_know_it(name: str) -> None:
     """Some promise breaks in one of the first seeds."""
     play, options = _look_for(name)

@@ -58,6 +58,7 @@ def test_liars_are_exposed() -> None:
 
 
 @pytest.mark.parametrize("mutant", MUTANTS, ids=lambda mutant: mutant.__name__)
+@pytest.mark.slow
 def test_a_planted_bug_is_found(mutant: type[BftEngine]) -> None:
     """The simulation would notice: each known mistake is caught within forty seeds."""
     for seed in range(40):
@@ -102,7 +103,9 @@ def test_a_minority_stands_still() -> None:
     assert sum(node.stores for node in mesh.nodes) <= 2
 
 
-@pytest.mark.parametrize(("seats", "absent"), [(3, 1), (4, 1), (7, 2), (20, 6)])
+@pytest.mark.parametrize(
+    ("seats", "absent"), [(3, 1), (4, 1), (7, 2), pytest.param(20, 6, marks=pytest.mark.slow)]
+)
 def test_absent_validators_cost_little(seats: int, absent: int) -> None:
     """The skip rule: with all that may be absent away, blocks come at least half as often."""
     intervals = []

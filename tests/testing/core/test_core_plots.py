@@ -55,6 +55,7 @@ PLOT_SEEDS = range(7, 640, 8)
 
 
 @pytest.mark.parametrize("name", FOUND_BY_PLOTS)
+@pytest.mark.slow
 def test_a_plot_finds_what_dice_miss(name: str) -> None:
     """A seed breaks a promise with the defect, and none without."""
     play, planted = PLAYS[DEFECTS[name].engine], SeedOptions(planted=name)

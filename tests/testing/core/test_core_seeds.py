@@ -25,7 +25,7 @@ PLAYS = {"raft": play_raft, "bft": play_bft}
 
 
 @pytest.mark.timeout(600)
-@pytest.mark.parametrize("part", first(6, range(PARTS)))
+@pytest.mark.parametrize("part", first(2, range(PARTS)))
 @pytest.mark.parametrize("engine", PLAYS)
 def test_no_seed_breaks_a_promise(
     engine: str,

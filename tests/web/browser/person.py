@@ -48,13 +48,17 @@ async def faults(browser: Browser) -> list[str]:
     await browser.run(Path(found.origin).with_name("axe.min.js").read_text("utf-8"))
     script = "axe.run({resultTypes: ['violations']}).then(arguments[arguments.length - 1])"
     told = await browser.ask("POST", "/execute/async", script=script, args=[])
-    page = "document.documentElement"  # a phone's innerWidth grows with what is too wide
-    wide = await browser.run(f"return {page}.scrollWidth > {page}.clientWidth")
     return [
         f"{each['id']}: {each['nodes'][0]['html'][:120]}"
         for each in told["violations"]
         if each["impact"] in ("serious", "critical")
-    ] + ["wider than the screen"] * wide
+    ] + await too_wide(browser)
+
+
+async def too_wide(browser: Browser) -> list[str]:
+    page = "document.documentElement"  # a phone's innerWidth grows with what is too wide
+    wide = await browser.run(f"return {page}.scrollWidth > {page}.clientWidth")
+    return ["wider than the screen"] * wide
 
 
 class Person:
@@ -63,6 +67,7 @@ class Person:
     def __init__(self, browser: Browser, language: str, pictures: Path | None) -> None:
         self.browser, self.language, self._pictures = browser, language, pictures
         self.url = ""
+        self.check_page = faults
         self.typed_a_secret = False
         """Since the last page."""
         self.seen: list[Seen] = []
@@ -186,7 +191,7 @@ class Person:
         }
         found = [what for what, is_so in wrong.items() if is_so]
         if is_new:
-            found += await faults(self.browser)
+            found += await self.check_page(self.browser)
             if self._pictures is not None:
                 number = len({each.name for each in self.seen if each.name[0] != "/"})
                 await self.browser.run("scrollTo(0, 0)")

@@ -1,6 +1,6 @@
 """Each role's day in a real browser, in a village of four real nodes.
 
-``tox -e pages`` plays it on a laptop too, and with 50,000 patients, holding each page to its time.
+``tox -e pages`` adds the accessibility checker, a laptop, and 50,000 patients with time limits.
 ``P2PMED_VILLAGE`` names a folder that keeps such a village for the next run, and
 ``P2PMED_PICTURES`` one for a picture of each page.
 """
@@ -15,7 +15,7 @@ from pathlib import Path
 from statistics import median
 
 import pytest
-from person import Person
+from person import Person, faults, too_wide
 from roles import ROLES, Day
 from stopwatch import Stopwatch
 from village import make_village, village
@@ -58,9 +58,14 @@ async def play(person, folder, made):
 
 @pytest.mark.timeout(900)  # a checker reads a hundred pages
 @pytest.mark.parametrize(
-    ("size", "language"), [("phone", "ar"), pytest.param("laptop", "en", marks=pytest.mark.slow)]
+    ("size", "language", "check"),
+    [
+        ("phone", "ar", too_wide),
+        pytest.param("phone", "ar", faults, marks=pytest.mark.slow),
+        pytest.param("laptop", "en", faults, marks=pytest.mark.slow),
+    ],
 )
-async def test_a_day_in_the_village(browser, tmp_path, monkeypatch, size, language):
+async def test_a_day_in_the_village(browser, tmp_path, monkeypatch, size, language, check):
     """All work gets done on pages that are small, fit the screen, can be read by everybody, ask no
     other host and name nobody in an address; and there is no page that nobody needed.
     """
@@ -74,6 +79,7 @@ async def test_a_day_in_the_village(browser, tmp_path, monkeypatch, size, langua
         monkeypatch.setattr(Site, name, partialmethod(noted, getattr(Site, name)))
     await make_village(tmp_path / "made", 40)
     person = await person_at(browser, size, language)
+    person.check_page = check
     await play(person, tmp_path, tmp_path / "made")
     assert person.wrong == []
     templates = HERE.parents[1].glob("**/templates/*.html")

@@ -10,6 +10,7 @@ import inspect
 import re
 from collections import defaultdict
 from pathlib import Path
+from traceback import walk_stack
 from typing import Any
 
 import aiohttp
@@ -58,7 +59,7 @@ def pages(monkeypatch: pytest.MonkeyPatch) -> Pages:
 
     def added(site: Site, path: str, page: Any, *, changes: Any = None, **more: Any) -> None:
         found.site = site
-        callers = (each.filename for each in inspect.stack(0)[1:])
+        callers = (each.f_code.co_filename for each, _ in walk_stack(inspect.currentframe().f_back))
         found.files[path] = next(each for each in callers if not each.endswith("storeroom.py"))
         if not path.startswith("/acts"):
             page, changes = reached, changes and reached
