@@ -186,7 +186,7 @@ class Member:
 
     @property
     def outdated(self) -> list[int]:
-        """The addresses of peers that run version 0.5.0, whose messages are ignored.
+        """The addresses of peers that need an update, whose messages are ignored.
 
         They are also among ``strangers``.
         """

@@ -123,8 +123,7 @@ class _Said(Value, kw_only=True):
     typed: bool = True
     """Whether it has a command of its own."""
     ignored: tuple[str, ...] = ()
-    """Flags of earlier versions that mean nothing any more; one that took a value is ``--wait S``.
-    """
+    """Flags that are accepted and ignored; write one that takes a value as ``--wait S``."""
 
 
 class act(_Said):  # noqa: N801 (a decorator)

@@ -439,7 +439,7 @@ def command(*, since: int) -> _Marks: ...
 def command(method: Callable[..., Any] | None = None, /, *, since: int = 1) -> Any:
     """Mark a method of a ``Machine`` as a command, which the network runs in one order.
 
-    ``since`` is needed only beside nodes of old versions: see the manual's *Upgrading*.
+    Leave ``since`` out, unless the manual's *Upgrading* asks for it.
     """
     return partial(Command, since=since) if method is None else Command(method, since)
 

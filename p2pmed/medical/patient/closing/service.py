@@ -199,7 +199,7 @@ class Closing:
         patient: Patient | None = None,
         close: Annotated[bool, Says(help="close those that are found")] = False,
     ) -> Exposed:
-        """Find entries that name a secret and are open, as earlier versions filed them.
+        """Find entries that name a secret and are open.
 
         These reveal a confidential condition but are not in a confidential category; ``close``
         moves them there. Public reasons that name a secret are listed too; nothing closes them.

@@ -52,8 +52,8 @@ class EarlierRights(Discreet, kw_only=True):
     has_old_facility_key: bool
     """The ledger does not know who holds it, so any device of the place can replace it."""
     void_grants: tuple[bytes, ...] = ()
-    """Patients with a grant that the rules refuse, shorten or end, and that an earlier version may
-    have shown as valid. Also those to whose record this device gave it, or that it read by it."""
+    """Patients with a grant that the rules refuse, shorten or end, though it may have been
+    shown as valid. Also those to whose record this device gave it, or that it read by it."""
     void_changes: tuple[VoidChange, ...] = ()
     """The same for other types, where they concern this place."""
 

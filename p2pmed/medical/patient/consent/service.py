@@ -736,7 +736,7 @@ class Consent:
     async def earlier(self) -> EarlierRights:
         """Count this device's grants, cards and keys that are less safe than new ones.
 
-        An earlier version made them, or a mesh that still goes by its rules.
+        The manual's *Upgrading* says where they come from.
         """
         return await earlier_rights(self._node)
 
