@@ -4,6 +4,9 @@ from __future__ import annotations
 
 import asyncio
 
+import pytest
+
+from p2pmed.aio.clock import SystemClock
 from p2pmed.aio.driver import Driver
 from p2pmed.engine import DeadlineReached, Instant
 
@@ -81,3 +84,16 @@ async def test_the_engine_is_asked_for_its_deadline_once_a_millisecond() -> None
     engine = Counting(clock, event_ms=0.01, due=None)
     await drive(engine, clock, 1_000)
     assert engine.asked <= 15
+
+
+@pytest.mark.promise("threats.md", "clocks at 1970 or 2090")
+def test_timers_do_not_follow_the_machine_s_date(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Simulations bring their own clock; this is the one that real nodes use."""
+    clock = SystemClock()
+    before = clock.now()
+    with monkeypatch.context() as patch:
+        patch.setattr("time.time", lambda: 0.0)
+        patch.setattr("time.time_ns", lambda: 0)
+        wall_ms, after = clock.wall_ms(), clock.now()
+    assert wall_ms == 0
+    assert after >= before

@@ -435,6 +435,7 @@ async def test_sixty_half_open_sockets_do_not_keep_an_honest_peer_out() -> None:
             writer.close()
 
 
+@pytest.mark.promise("threats.md", "floods of connections")
 async def test_half_open_sockets_from_many_addresses_are_bounded_in_total() -> None:
     """Many loopback addresses share one total, and the honest peer still gets in."""
     one, two = Node(1), Node(2)

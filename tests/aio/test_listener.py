@@ -62,6 +62,7 @@ async def test_every_address_is_ipv6_too_but_for_neighbours_only(
         await strict.close()
 
 
+@pytest.mark.promise("threats.md", "floods of connections")
 async def test_who_comes_too_often_is_refused_and_another_address_is_not() -> None:
     """Beyond its budget a connection is closed at once; the budgets of others are whole."""
     gate = AcceptGate()

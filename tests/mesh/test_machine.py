@@ -139,6 +139,7 @@ def test_a_rotten_row_stops_the_node(h: Any) -> None:
         h.write("pharmacy", commission(h, "A"))
 
 
+@pytest.mark.promise("threats.md", "a stolen device, also one")
 def test_the_answer_does_not_depend_on_the_cache_of_members(h: Any) -> None:
     """A member revoked after it was cached is revoked at once."""
     h.join("county", "county", place="county")

@@ -30,6 +30,7 @@ PEER = b"p" * 32
 PRICES = {kind: each.price for kind, each in table_of(COMPONENTS).declared.items()}
 
 
+@pytest.mark.promise("threats.md", "a member that floods")
 def test_every_request_has_a_price() -> None:
     """Gossip apart, whose engine has prices of its own."""
     gossip = {*get_args(GossipMessage), *get_args(OverlayMessage)}

@@ -9,6 +9,7 @@ import pytest
 
 from p2pmed.consensus.interface import (
     Block,
+    Check,
     ConsensusEffect,
     ConsensusEvent,
     Decide,
@@ -206,6 +207,7 @@ def test_an_engine_is_not_told_of_its_own_decision() -> None:
     assert home.chain.height == height + 1
 
 
+@pytest.mark.promise("threats.md", "false heights, bad blocks")
 def test_a_fork_halts_a_ledger_beyond_a_restart() -> None:
     """The proof is kept, it is told once, and no vote is given after a restart."""
     simulation, one, _ = two()
@@ -226,3 +228,19 @@ def test_a_fork_halts_a_ledger_beyond_a_restart() -> None:
     assert one.home is not None
     assert one.home.halted == LEDGER_FORKED
     assert one.home.deadline is None
+
+
+@pytest.mark.promise("threats.md", "an invalid block with a valid certificate")
+def test_a_follower_halts_at_a_certified_block_that_it_finds_invalid() -> None:
+    """The certificate holds, and the block is not applied."""
+    simulation = Simulation(3)
+    seat, follower = (simulation.add_node(f"clinic-{n}") for n in range(2))
+    simulation.run_for(3_000)
+    simulation.found(seat, [])
+    assert simulation.run_until(lambda: follower.height == seat.height > 0, 30_000)
+    before = follower.height
+    follower.home.chain.check = lambda block: Check.INVALID
+    simulation.submit(seat, Draft(body=BODY))
+    simulation.run_for(5_000)
+    assert seat.height > follower.height == before
+    assert follower.home.halted == f"certified block {before + 1} is invalid"

@@ -213,6 +213,7 @@ async def test_an_answer_that_cannot_come_is_told() -> None:
         await verifier.close()
 
 
+@pytest.mark.promise("threats.md", "a full disk, a failing flush")
 async def test_a_full_disk_refuses_records_and_takes_revocations() -> None:
     """The last reserve is for what must not wait; nothing acknowledged is touched."""
     async with local_network("clinic", "clinic") as network:

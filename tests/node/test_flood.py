@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import asyncio
 
+import pytest
+
 from p2pmed.aio.inbox import OF_PEER_MAX
 from p2pmed.gossip.messages import Ping
 from p2pmed.medical import Recall
@@ -13,6 +15,7 @@ from p2pmed.wire import cbor, codec
 AT_ONCE = 200
 
 
+@pytest.mark.promise("threats.md", "a member that floods")
 async def test_an_honest_transaction_arrives_in_the_middle_of_a_flood() -> None:
     """As fast as the line takes them a member sends messages that mean nothing; what another
     writes meanwhile is stored all the same. (With one queue for all peers it never was.)

@@ -6,6 +6,8 @@ import asyncio
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.identity.stretching import CHEAP
 from p2pmed.node.access.guesses import FREE_TRIES, WAIT_S, Guesses
@@ -22,6 +24,7 @@ async def refusals(*tries: Any) -> list[str]:
     return [str(each) for each in await asyncio.gather(*tries, return_exceptions=True)]
 
 
+@pytest.mark.promise("threats.md", "guessed secrets, a reused envelope")
 async def test_every_way_shares_one_count_for_a_person(tmp_path: Path) -> None:
     """Then one try a minute; the PIN and colleagues go on, and the right words start over."""
     async with local_network() as network:

@@ -13,6 +13,7 @@ import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
 import p2pmed
+from p2pmed.aio.links import TwinSeen
 from p2pmed.medical import Recall
 from p2pmed.node.admin.metrics import metrics
 from p2pmed.node.admin.neighbours import Neighbour, NeighbourEvent, Neighbours, changes
@@ -148,3 +149,12 @@ async def test_an_address_typed_once_is_dialled_after_every_start_until_forgotte
                 failures = (await _ask(node, "general.peers"))["trying"]
                 assert {"address": "127.0.0.1:1", "why": "unreachable"} in failures
                 await _ask(node, "general.dial", address="127.0.0.1:1", forget=True)
+
+
+@pytest.mark.promise("threats.md", "one identity or address on two machines")
+async def test_a_twin_that_the_links_saw_becomes_an_alarm() -> None:
+    """``tests/aio/test_links.py`` shows when they see one."""
+    async with local_network("clinic") as network:
+        (node,) = network.nodes
+        node.inner.shell._on_link(TwinSeen(node.key, "127.0.0.1"))
+        assert node.neighbours.alarms["twin"] == 1

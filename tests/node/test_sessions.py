@@ -225,6 +225,7 @@ async def test_a_pin_works_after_the_passphrase_and_not_before(opened: Open, new
         await node.sessions.unlock(PIN, by_pin=True)
 
 
+@pytest.mark.promise("threats.md", "guessed secrets, a reused envelope")
 async def test_ten_wrong_pins_shut_it_and_the_passphrase_opens(opened: Open) -> None:
     """Tries are counted on the disk before they are made; the right passphrase starts anew."""
     node = await opened()
@@ -307,6 +308,7 @@ async def test_the_envelope_opens_a_home_that_nobody_remembers(new_home: Any) ->
         open_envelope(home, words, WORDS, cost=CHEAP)
 
 
+@pytest.mark.promise("threats.md", "guessed secrets, a reused envelope")
 async def test_who_was_removed_is_out_and_the_last_stays(opened: Open) -> None:
     """A removed person's words open nothing; the last file cannot be taken away."""
     node = await opened()

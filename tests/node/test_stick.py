@@ -113,6 +113,7 @@ def summary_of(node: Node) -> tuple[Any, ...]:
     return tuple(node.inner.replica.logs.frontier()), node.inner.replica.chains.heads()
 
 
+@pytest.mark.promise("threats.md", "torn, edited, repeated")
 async def test_a_whole_bundle(village: Path, facts: dict[str, Any]) -> None:
     """All of a village arrives, and taking it in again changes nothing."""
     async with newcomer(village, "insurer") as [node]:

@@ -7,11 +7,14 @@ import signal
 import sys
 import threading
 import time
+from argparse import Namespace
 from pathlib import Path
+from unittest.mock import AsyncMock
 
 import pytest
 
 import p2pmed
+from p2pmed.cli import run
 from p2pmed.errors import ConfigError, DiskFull
 from p2pmed.node.home.updates import installing, trial
 from p2pmed.node.home.updates.installing import COMPLETE, Installation
@@ -156,3 +159,20 @@ def test_an_update_keeps_the_extras(tmp_path: Path, monkeypatch: pytest.MonkeyPa
     with pytest.raises(ConfigError, match="does not answer"):
         Installation(tmp_path).install(packages, "0.3.0")
     assert "p2pmed[clinic,erasure]==0.3.0" in asked
+
+
+@pytest.mark.promise("threats.md", "an update that is cut off")
+@pytest.mark.linux("scripts as programs")
+def test_the_command_tries_a_version_once_and_then_runs_the_node_itself(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """A version that is half installed is not started at all."""
+    place, starts = installed(tmp_path, "0.3.0"), tmp_path / "starts"
+    monkeypatch.setattr(installing, "installation", lambda: place)
+    monkeypatch.setattr(run, "start_passphrase", AsyncMock(return_value="secret"))
+    parsed = Namespace(home=tmp_path, idle=0, locked=False, verbose=False, json=False)
+    for version in ("0.4.0", "0.3.0"):
+        script(place.program(version), f"open({str(starts)!r}, 'a').write({version!r}); {ENDS}")
+        begin_trial(tmp_path, version)
+        assert [run.run_other_program(parsed) for _ in range(2)] == [None, None]
+    assert starts.read_text() == "0.3.0"

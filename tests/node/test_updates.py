@@ -65,6 +65,7 @@ def test_what_was_packed_is_unpacked(tmp_path: Path) -> None:
         assert found == WHEELS
 
 
+@pytest.mark.promise("threats.md", "a program that is forged")
 def test_nothing_is_left_of_other_files(tmp_path: Path) -> None:
     """Half a copy, a changed byte, more than was signed, and names that lead elsewhere."""
     packages = make_stick(tmp_path / "stick") / PACKAGES

@@ -37,6 +37,7 @@ named = pytest.mark.parametrize("frozen", FROZEN["valid"], ids=lambda frozen: fr
 
 
 @named
+@pytest.mark.promise("threats.md", "certificates with double signers")
 def test_a_certificate_is_made_again_byte_for_byte(frozen: Any) -> None:
     """Ed25519 is deterministic: same seeds, same view, same bytes."""
     kind, view, digest = VoteKind(frozen["kind"]), frozen["view"], bytes.fromhex(frozen["digest"])

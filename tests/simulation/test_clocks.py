@@ -99,6 +99,7 @@ def test_the_first_block_after_a_rest_has_the_present_time(engine: str) -> None:
         assert -1_000 < _time_of_a_call(simulation, caller) < 5_000
 
 
+@pytest.mark.promise("threats.md", "an invalid block with a valid certificate")
 def test_a_bft_proposer_cannot_move_time_beyond_the_voters_clocks() -> None:
     """One seat's clock is a day ahead, and it claims that for all. The ledger goes on without."""
     simulation, nodes = _mesh("bft")

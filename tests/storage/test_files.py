@@ -54,6 +54,7 @@ def test_a_failed_replacement_keeps_the_old_bytes(tmp_path: Path) -> None:
 
 
 @pytest.mark.linux("strace")
+@pytest.mark.promise("threats.md", "a power cut, or a kill")
 def test_flushed_before_renamed_and_the_folder_after(tmp_path: Path) -> None:
     """The order that makes it safe: write, flush, rename, flush the folder."""
     strace = ["strace", "-f", "-qq", "-o", str(tmp_path / "log"), "-e"]

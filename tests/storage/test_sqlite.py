@@ -85,6 +85,7 @@ async def test_committed_rows_are_there_after_reopening(tmp_path: Path) -> None:
         assert disk.get(Space.ENTRY, row(2)) is None
 
 
+@pytest.mark.promise("threats.md", "a power cut, or a kill")
 async def test_settings_are_read_back_from_both_connections(tmp_path: Path) -> None:
     """Flushes are full, the log is a WAL, only the writer checkpoints, the reader cannot write."""
     async with open_disk(tmp_path / "node.db", create=True) as disk:
@@ -98,6 +99,7 @@ async def test_settings_are_read_back_from_both_connections(tmp_path: Path) -> N
 
         assert await writer("journal_mode") == reader("journal_mode") == "wal"
         assert await writer("synchronous") == 2
+        assert await writer("fullfsync") == 1
         for name, value in (("foreign_keys", 1), ("trusted_schema", 0), ("cell_size_check", 1)):
             assert await writer(name) == reader(name) == value
         assert await writer("wal_autocheckpoint") == 1_000
@@ -275,6 +277,7 @@ asyncio.run(main())
 
 
 @pytest.mark.linux("resource limits")
+@pytest.mark.promise("threats.md", "a full disk, a failing flush")
 async def test_a_failed_commit_breaks_the_disk(tmp_path: Path) -> None:
     """After a write error nothing is written, reads show committed rows, reopening is sound."""
     path = tmp_path / "node.db"
@@ -359,6 +362,7 @@ async def test_too_much_staged_is_refused(tmp_path: Path) -> None:
             await disk.commit()
 
 
+@pytest.mark.promise("threats.md", "a power cut, or a kill")
 async def test_a_rotten_row_is_an_error_and_the_others_are_read(tmp_path: Path) -> None:
     """One bit flipped inside a value, which SQLite does not notice, is noticed on reading."""
     path = tmp_path / "node.db"

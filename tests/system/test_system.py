@@ -253,6 +253,7 @@ def test_a_notice_about_the_screen_is_understood() -> None:
     assert told[-3:] == [False, True, True]
 
 
+@pytest.mark.promise("threats.md", "a power cut, or a kill")
 def test_macos_flushes_the_drive_too(monkeypatch: pytest.MonkeyPatch) -> None:
     """With a stand-in for its ``fcntl``: only a file system that cannot gets a plain flush."""
     calls, faults = [], [errno.EIO, errno.ENOTSUP, 0]

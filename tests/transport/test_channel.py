@@ -310,6 +310,7 @@ def test_a_stranger_is_refused_and_told_nothing() -> None:
     assert two.established == []
 
 
+@pytest.mark.promise("threats.md", "impersonation, replay")
 def test_an_unexpected_peer_is_refused_before_its_credential_is_looked_at() -> None:
     """The proven key is compared with the dialled one (GHSA-rch7-f4h5-x9rj)."""
 

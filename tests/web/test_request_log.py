@@ -24,6 +24,7 @@ from p2pmed.web.server import _ready
     ],
     ids=["long address", "space in the address", "long header"],
 )
+@pytest.mark.promise("threats.md", "patient data in an error")
 async def test_only_the_kind_of_fault_is_logged(
     said: bytes, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -39,6 +40,7 @@ async def test_only_the_kind_of_fault_is_logged(
     assert "an HTTP request was refused" in caplog.text
 
 
+@pytest.mark.promise("threats.md", "patient data in an error")
 async def test_the_ports_for_peers_and_metrics_log_no_request(
     tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:

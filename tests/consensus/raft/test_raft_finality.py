@@ -139,6 +139,7 @@ def test_missing_bodies_hold_a_signature_back_and_not_an_answer() -> None:
     assert len(leader.decided) == len(follower.decided) == 1
 
 
+@pytest.mark.promise("threats.md", "an invalid block with a valid certificate")
 def test_an_invalid_block_is_held_and_reported() -> None:
     """``INVALID``: never signed, never decided; status says so and ``Behind`` asks."""
     cores = mesh(3)

@@ -43,6 +43,7 @@ def test_5_1_a_stale_leader_is_told_the_newer_term() -> None:
     assert [m.term for m in core.take(HigherTerm)] == [5]
 
 
+@pytest.mark.promise("threats.md", "validators that contradict themselves")
 def test_5_2_one_vote_a_term_and_it_survives_a_crash() -> None:
     """5.2: at most one candidate gets our vote in a term, whether or not we restart between."""
     core = Core(3)
@@ -58,6 +59,7 @@ def test_5_2_one_vote_a_term_and_it_survives_a_crash() -> None:
     assert [v.granted for v in again.take(Vote)] == [True]
 
 
+@pytest.mark.promise("threats.md", "validators that contradict themselves")
 def test_5_2_a_vote_leaves_only_after_its_flush() -> None:
     """Figure 2: term and vote are on stable storage before the answer leaves."""
     core = Core(3)

@@ -142,6 +142,7 @@ def test_what_was_written_typed_is_read_typed(made: Any, category: Category, kin
 
 
 @pytest.mark.parametrize(("made", "category", "kind"), GOOD)
+@pytest.mark.promise("threats.md", "patient data in an error")
 def test_no_repr_shows_a_patient(made: Any, category: Category, kind: str) -> None:
     """Printing a value tells its type and nothing else."""
     shown = repr([made, NAME, Coding("x", "y")])

@@ -321,6 +321,9 @@ class World:
             with self.mu.reader.by_patient():
                 items = await self.mu.timelines.of(hand.patient, person=True)
         assert {each.patient for each in items if each.resource} == {hand.patient}
+        changes = (await self.mu.consent.read_by(hand.patient)).changes
+        linker = [name for what, name in self.model.changes if what == "linked"][-1]
+        assert [each.name for each in changes if each.what == "linked"] == [linker]
 
     def _keys(self, log, end):
         return [e for e in self.mu.desk.logs.entries(log, 0, end) if e.kind == "facility.key"]

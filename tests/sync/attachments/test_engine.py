@@ -11,6 +11,7 @@ from p2pmed.sync.attachments.events import Received
 from p2pmed.sync.attachments.messages import AskKeep, FileBytes, Keep
 from p2pmed.sync.attachments.placement import rank
 from p2pmed.sync.attachments.shares import Wish
+from p2pmed.sync.attachments.step import Step
 from p2pmed.testing.bounds import tables
 from p2pmed.wire.chunks import CHUNK_BYTES
 from p2pmed.wire.fragments import NUMBER_BYTES
@@ -29,6 +30,7 @@ def test_three_copies_come_and_no_fourth() -> None:
 
 @pytest.mark.promise("attachments.md", "Each minute")
 @pytest.mark.parametrize(("files", "size", "minutes"), [(120, 100, 60), (1, 8_000_000, 2)])
+@pytest.mark.promise("threats.md", "flipped bits, damaged files")
 def test_rot_is_found_in_time_and_mended(files: int, size: int, minutes: int) -> None:
     """Many small files take an hour, not a minute each; a long one four mebibytes a minute."""
     world = Shelves(1, 2)
@@ -335,3 +337,23 @@ def test_no_file_is_forgotten_however_many_there_are() -> None:
     assert file in engine.wanted
     assert (len(engine.wanted), len(engine.held)) == (65_537, 2_001)
     assert max(size for _, size in tables(engine)) < 100
+
+
+@pytest.mark.promise("threats.md", "two nodes that delete the last copies")
+@pytest.mark.parametrize("is_asked_first", [False, True])
+def test_who_is_deleting_a_file_keeps_it_for_nobody(is_asked_first: bool) -> None:
+    """Also if its own attempt begins while it reads the chunk for the proof."""
+    world = Shelves(1, 2)
+    file = world.put(world.nodes[0], 70_000, copies=2)
+    world.run(10_000)
+    assert world.copies(file) == 2
+    by_key = {node.key: node for node in world.nodes}
+    asker, deleter = (by_key[key] for key in rank(file, tuple(by_key)))
+    question = Received(asker.key, AskKeep(file, b"a" * 16, 0))
+    if is_asked_first:
+        world.step(deleter, question)
+    deleter.engine.releasing.start(Step(world.agenda.now), file, 1, [asker.key])
+    if not is_asked_first:
+        world.step(deleter, question)
+    world.run(100)
+    assert [said.proof for _, _, said in world.sent if isinstance(said, Keep)] == [b""]

@@ -12,6 +12,7 @@ from window import PASSPHRASE
 from p2pmed.errors import ConfigError
 from p2pmed.functions.answers import plain
 from p2pmed.medical import Demographics, PatientName
+from p2pmed.medical.care.phones import carried
 from p2pmed.medical.pages.own import _readers
 from p2pmed.medical.patient.audit.words import reads
 from p2pmed.node.access.staff_roles import StaffRole, keep_roles
@@ -98,3 +99,12 @@ async def test_a_carrier_who_is_not_on_the_staff_is_named_and_in_no_file(open_cl
     assert on_page == {"Bo", "Daw Zqhla"}
     files = [each for each in node.sessions.folder.rglob("*") if each.is_file()]
     assert not any(b"Zqhla" in each.read_bytes() for each in files)
+
+
+@pytest.mark.promise("threats.md", "a lost phone with a day's list")
+def test_a_list_s_key_needs_both_the_pin_and_the_code(monkeypatch: pytest.MonkeyPatch) -> None:
+    """A PIN alone is soon guessed from a copy of the phone's files."""
+    assert carried.ROUNDS >= 600_000
+    monkeypatch.setattr(carried, "ROUNDS", 1)
+    keys = {carried.keys_of(pin, code)[1] for pin in ("4711", "4712") for code in ("2345", "2346")}
+    assert len(keys) == 4

@@ -8,9 +8,11 @@ import sqlite3
 from collections.abc import Awaitable, Callable
 from contextlib import closing, suppress
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 from raw_copy import PASSPHRASE, RawCopy, box_of
 
 from p2pmed.errors import DecodeError, Denied, InvalidTransaction, LocalProtocolError
@@ -92,6 +94,7 @@ def guessed(node: Node, patient: bytes) -> set[str]:
 
 
 @pytest.mark.promise("threats.md", "keys that were kept, or left out")
+@pytest.mark.promise("threats.md", "one person, or one card")
 async def test_erased_opens_to_nobody_with_every_key_and_every_byte(
     opened_at: Any, meet: Meet, tmp_path: Path
 ) -> None:
@@ -305,6 +308,7 @@ async def test_one_person_who_signs_twice_erases_nothing(opened_at: Any) -> None
     assert record.id in await node.reader.read([node.find(record.id)])
 
 
+@pytest.mark.promise("threats.md", "one person, or one card")
 async def test_a_guardian_has_a_child_s_record_erased(opened_at: Any) -> None:
     """A guardian's card alone says it, while the delegation stands; a neighbour's does not."""
     node = await opened_at("clinic")
@@ -388,3 +392,23 @@ async def test_no_receipt_comes_while_a_backup_keeps_the_keys_in_the_log(opened_
         assert not told(clinic.erasure.known(patient)[0])
     await answered(clinic, patient)
     assert not any(key in (folder / name).read_bytes() for name in ("node.db", "node.db-wal"))
+
+
+@pytest.mark.promise("threats.md", "one person, or one card")
+async def test_shred_needs_two_true_signatures_and_logs_unenrolled_keys(opened_at: Any) -> None:
+    """Commands refuse keys that nobody enrolled; this method takes them."""
+    node = await opened_at("clinic")
+    patient, _ = await node.patients.register(person(node, "Wang"))
+    nurse, doctor = staff = two(node)
+    await node.erasure.shred(patient, reason=ShredReason.UNLAWFUL, staff=staff)
+    logged = [each.about for each in node.sessions.log.recent if each.event == "key_unknown"]
+    assert logged == [each.person.hex()[:12] for each in staff]
+
+    other, _ = await node.patients.register(person(node, "Li"))
+    in_the_doctor_s_name = SimpleNamespace(
+        countersign=lambda *what: replace(nurse.countersign(*what), signer=doctor.person)
+    )
+    with pytest.raises(Denied, match="signature_wrong"):
+        await node.erasure.shred(
+            other, reason=ShredReason.UNLAWFUL, staff=[nurse, in_the_doctor_s_name]
+        )

@@ -50,6 +50,7 @@ async def test_every_operation_runs_under_the_guard(opened_at, monkeypatch):
     assert set(asked) == {"ties-patient"}
 
 
+@pytest.mark.promise("threats.md", "a public entry, or a local word")
 async def test_pages_and_tokens_run_under_it_and_a_program_may_write_both(clinic):
     from p2pmed.medical.pages.frame import ClinicFrame
 

@@ -176,6 +176,7 @@ async def test_only_a_grant_that_holds_is_passed_on(opened_at, meet):
     assert SOURCES.get(tam.state(), patient, given.id).sources == (lasting.id,)
 
 
+@pytest.mark.promise("threats.md", "a day's grant made permanent")
 async def test_the_rules_cut_a_referral_that_its_sender_did_not(opened_at, meet, monkeypatch):
     mu, tam = await opened_at("Mu"), await opened_at("Tam", place="shan/tam")
     made = await mu.cards.enrol(somebody(mu))

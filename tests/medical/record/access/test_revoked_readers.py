@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 
 import pytest
+from raw_copy import RawCopy, box_of
 
 from p2pmed.errors import Denied
 from p2pmed.identity.revocation import EVERY_SERIAL, Revocation, RevocationReason
@@ -58,6 +59,7 @@ async def test_a_revocation_ends_a_devices_grants_and_a_theft_what_it_passed_on(
 
 @pytest.mark.parametrize("way", ["record", "visit", "file"])
 @pytest.mark.promise("privacy.md", "If a reader ends its own grant")
+@pytest.mark.promise("threats.md", "a stolen device that goes on getting keys")
 async def test_the_first_entry_after_a_theft_has_new_keys(opened_at, meet, tmp_path, way):
     """The background job has not run yet."""
     mu, county = await opened_at("mu"), await opened_at("county", "county", "shan")
@@ -115,3 +117,23 @@ async def test_passed_on_access_gets_new_keys_of_no_more_than_its_giver_had(
         assert {*scopes[node.keys.box_public]} == categories
         assert {key.category for key in node.opener.ring(patient) if key.epoch == 1} == categories
     assert {each.categories for each in kyi.consent.readers(patient)} == {None}
+
+
+@pytest.mark.promise("threats.md", "a stolen device that goes on getting keys")
+async def test_a_stolen_holder_of_the_facilitys_key_opens_nothing_new(opened_at, meet):
+    """Nobody renews the key by hand, and the remaining colleague goes on reading."""
+    county = await opened_at("county", "county", "shan")
+    mu, desk, stolen = [await opened_at(name) for name in ("mu", "desk", "stolen")]
+    await meet(mu, desk, stolen, county)
+    await mu.consent.facility.publish()
+    patient = await register(mu)
+    old = await add(mu, patient)
+    await county.submit(Revocation(stolen.key, EVERY_SERIAL, RevocationReason.KEY_COMPROMISED, ""))
+    await meet(mu, county)
+    new, logs = await add(mu, patient), mu.desk.logs
+    copy = RawCopy(
+        [e for log, end in logs.frontier() for e in logs.entries(log, 0, end)], mu.network
+    )
+    loot = copy.plunder([box_of(stolen)])
+    assert (loot.opens(old.id), loot.opens(new.id)) == (True, False)
+    assert copy.plunder([box_of(desk)]).opens(new.id)

@@ -108,6 +108,7 @@ def test_a_second_dispense_is_refused_and_kept_as_a_discrepancy(h: Any) -> None:
     }
 
 
+@pytest.mark.promise("threats.md", "a pack handed out twice")
 def test_a_dispense_of_somebody_elses_pack_is_a_discrepancy(h: Any) -> None:
     """A pack scanned where the ledger says it is not: refused, kept, and the holder's stands."""
     commission(h, "A")
