@@ -50,6 +50,7 @@ def forged(at: int, value: object) -> bytes:
     return cbor2.dumps([header, sealed, digest("keystore", associated + sealed)], canonical=True)
 
 
+@pytest.mark.promise("privacy.md", "A reader's device keeps")
 def test_the_passphrase_opens_it() -> None:
     """What was sealed comes back; the file holds it nowhere in the clear."""
     assert open_keystore(RAW, PASSPHRASE) == SECRET

@@ -55,6 +55,7 @@ def test_a_barrier_waits_for_what_is_final_elsewhere() -> None:
         assert node.home.durable_height >= reply.count
 
 
+@pytest.mark.promise("machines.md", "Commands and reads are linearizable")
 def test_a_barrier_without_a_quorum_is_refused_in_time(monkeypatch: pytest.MonkeyPatch) -> None:
     """A seat that is alone is told so; nothing hangs, and readers do not pile up."""
     monkeypatch.setattr("p2pmed.consensus.reads.READERS_MAX", 1)

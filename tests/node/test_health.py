@@ -80,6 +80,7 @@ async def test_a_report_is_written_once_a_day_and_when_it_changes(monkeypatch):
         assert first == Trouble("backup", "backup_failed", True)
 
 
+@pytest.mark.promise("privacy.md", "Of each device they see")
 async def test_a_finding_that_comes_and_goes_fills_no_log(monkeypatch):
     monkeypatch.setattr(reporting, "FIRST_LOOK_S", 0)
     monkeypatch.setattr(reporting, "DAILY_MAX", 2)

@@ -11,9 +11,11 @@ from p2pmed.aio import finder
 from p2pmed.aio.interfaces import reachable
 from p2pmed.discovery.diagnosis import Cause, Probe, diagnose
 from p2pmed.discovery.surroundings import Interface
+from p2pmed.errors import CredentialError
 from p2pmed.identity.revocation import EVERY_SERIAL, Revocation, RevocationReason
 from p2pmed.node.operations import Arguments, operations
 from p2pmed.testing.homes import PASSPHRASE, local_network, until
+from tests.aio.test_mdns import needs_multicast
 
 FINDS = p2pmed.Config(host="127.0.0.1", port=0, loopback=True)
 
@@ -84,3 +86,27 @@ async def test_a_revoked_device_and_whoever_refuses_it_both_learn_why() -> None:
             why = (await ask(node, "general.attempt", address=address))["why"]
             causes.append(diagnose(Probe(address=address, handshake=why)).cause)
         assert causes == [Cause.REFUSED_BY_US, Cause.REFUSED_BY_THEM]
+
+
+@pytest.mark.parametrize("way", ["beacon", pytest.param("mDNS", marks=needs_multicast)])
+@pytest.mark.promise("near.md", "Peers on one LAN find each other")
+async def test_either_announcement_alone_connects_two_nodes(way, monkeypatch) -> None:
+    blocked = "mdns.Mdns.follow" if way == "beacon" else "beacon.BeaconSockets.send"
+    monkeypatch.setattr(f"p2pmed.aio.{blocked}", lambda *_: None)
+    async with (
+        local_network() as network,
+        p2pmed.open_node(network.home("clinic"), passphrase=PASSPHRASE, config=FINDS) as one,
+        p2pmed.open_node(network.home("clinic"), passphrase=PASSPHRASE, config=FINDS),
+    ):
+        await until(one.neighbours.now, f"found by {way}", seconds=15)
+
+
+@pytest.mark.promise("near.md", "A neighbour has proved")
+async def test_a_credential_admits_only_its_own_device_to_its_own_network() -> None:
+    async with local_network("clinic") as ours, local_network("clinic") as theirs:
+        (node,), (stranger,) = ours.nodes, theirs.nodes
+        core = node.inner.core
+        core.authenticate(node.key, core.identity.chain)
+        for chain in (stranger.inner.core.identity.chain, core.identity.chain, ()):
+            with pytest.raises(CredentialError):
+                core.authenticate(stranger.key, chain)

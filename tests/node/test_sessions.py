@@ -86,6 +86,7 @@ async def carry(source: Node, target: Node) -> None:
 # --- locked and unlocked ----------------------------------------------------------------------
 
 
+@pytest.mark.promise("privacy.md", "A reader's device keeps")
 async def test_a_locked_node_writes_and_reads_nothing_sealed(opened: Open) -> None:
     """Registering, adding, reading, granting and searching say ``Locked``, and how to unlock."""
     node = await opened(unlock=False)
@@ -323,6 +324,7 @@ async def test_who_was_removed_is_out_and_the_last_stays(opened: Open) -> None:
         await node.sessions.add("keeper", WORDS)
 
 
+@pytest.mark.promise("privacy.md", "A reader's device keeps")
 async def test_a_home_with_its_own_staff_starts_locked(new_home: Any) -> None:
     """Once the first person has words of their own, the home's passphrase opens no record."""
     home = new_home()

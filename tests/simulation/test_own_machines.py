@@ -161,6 +161,7 @@ def play(seed: int, engine: str, *, careless: bool = False) -> tuple[Simulation,
     "seed", [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(1, SEEDS))]
 )
 @pytest.mark.parametrize("engine", ["raft", "bft"])
+@pytest.mark.promise("machines.md", "Commands and reads are linearizable")
 def test_histories_are_linearizable_and_a_topic_loses_nothing(engine: str, seed: int) -> None:
     """Every acknowledged message reaches every reader once, in its sender's order."""
     sim, clients = play(seed, engine)

@@ -108,6 +108,7 @@ def test_a_start_deletes_what_was_made_and_never_told_of(tmp_path: Path) -> None
 
 
 @pytest.mark.promise("threats.md", "flipped bits, damaged files")
+@pytest.mark.promise("attachments.md", "Each minute")
 def test_a_flipped_bit_is_found_and_the_rest_is_kept(shelf: Shelf, tmp_path: Path) -> None:
     """Checked a few chunks at a time; a doubted file is a part that lacks one chunk."""
     test_a_file_comes_in_pieces_and_has_its_name_at_the_end(shelf, tmp_path)

@@ -610,6 +610,7 @@ def test_any_mix_of_messages_survives(plan: list[tuple[int, bool, bool]]) -> Non
     assert two.closed is None
 
 
+@pytest.mark.promise("near.md", "A neighbour has proved")
 def test_replayed_reordered_or_changed_frames_end_the_channel() -> None:
     """Each direction counts: nothing old, early or edited is ever delivered."""
     for attack in ("replay", "reorder", "edit"):

@@ -64,6 +64,7 @@ def pair(prologue: bytes = b"net", start: int = 1) -> tuple[HandshakeState, Hand
 
 
 @pytest.mark.parametrize("vector", [*PUBLISHED, *VECTORS], ids=lambda v: v.get("name", "frozen"))
+@pytest.mark.promise("near.md", "A neighbour has proved")
 def test_vectors_hold_byte_for_byte(vector: dict[str, Any]) -> None:
     """Every message of the published and frozen transcripts is reproduced and read back."""
     assert vector["protocol_name"].encode() == PROTOCOL_NAME

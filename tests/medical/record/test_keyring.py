@@ -64,6 +64,7 @@ def test_wrap_of_another_patient_stays_shut(entropy: Any) -> None:
         KeyRing.open(wrapped.wrapped, SECRET, patient=PATIENT, network=b"n" * 32, purpose="HRESCH")
 
 
+@pytest.mark.promise("privacy.md", "Of each patient, every device")
 def test_wrap_does_not_tell_the_category(entropy: Any) -> None:
     """Any single key makes a wrap of one length, whatever the category's name."""
     ring = KeyRing.generate(PATIENT, entropy)
@@ -71,6 +72,7 @@ def test_wrap_does_not_tell_the_category(entropy: Any) -> None:
     assert len(sizes) == 1
 
 
+@pytest.mark.promise("privacy.md", "A record is encrypted")
 def test_names_and_keys_are_all_different(entropy: Any) -> None:
     """No two keys share a name or a value, over epochs too."""
     ring = KeyRing.generate(PATIENT, entropy).rotated(entropy, epoch=1)

@@ -103,6 +103,7 @@ async def village(opened_at: Any, meet: Meet, tmp_path: Path) -> Village:
 @pytest.mark.promise("privacy.md", "Nobody without a grant")
 @pytest.mark.promise("privacy.md", "Revoking a grant changes the keys")
 @pytest.mark.promise("privacy.md", "Modified software could still open")
+@pytest.mark.promise("privacy.md", "A grant gives chosen keys")
 async def test_the_table_of_who_could_read_what(village: Village) -> None:
     """Grant, revoke, delegate and loss of card: after each, from the bytes alone, the letters of
     the records that each party's own keys open. The page carries the same table.
@@ -352,6 +353,7 @@ async def test_a_delegate_grants_and_the_grant_ends_with_the_delegation(village:
     assert village.letters(copy.plunder(cards=[(child.card.text, "")])) == "AB"
 
 
+@pytest.mark.promise("privacy.md", "A grant gives chosen keys")
 async def test_survivors_of_a_revocation_get_their_own_categories_and_no_more(
     village: Village,
 ) -> None:

@@ -201,6 +201,8 @@ def days(monkeypatch: pytest.MonkeyPatch) -> Any:
 
 
 @pytest.mark.parametrize("engine", [pytest.param("raft", marks=pytest.mark.slow), "bft"])
+@pytest.mark.promise("topics.md", "It reaches members")
+@pytest.mark.promise("topics.md", "One sender's messages")
 async def test_old_messages_and_commands_expire_on_every_node(
     tmp_path: Path, days: Any, engine: str, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -551,6 +553,7 @@ async def test_a_bound_that_is_no_number_is_named(tmp_path: Path, option: Any) -
         await p2pmed.join(tmp_path / "a", p2pmed.invite(tmp_path / "a"), **option).__aenter__()
 
 
+@pytest.mark.promise("machines.md", "Each call runs at most once")
 async def test_callers_are_served_in_order(tmp_path: Path) -> None:
     """With more callers than slots, none gets a second answer before all have had their first."""
     callers = SLOTS + 20

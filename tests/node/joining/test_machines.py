@@ -108,6 +108,7 @@ class Network(AsyncExitStack):
 
 
 @pytest.mark.parametrize("engine", ["raft", "bft"])
+@pytest.mark.promise("machines.md", "Each call runs at most once")
 async def test_a_new_field_and_argument_survive_a_rolling_update(tmp_path, engine):
     """Old and new seats decide together; a call that needs the new class waits, and says why."""
     old, new = ward(), noted_ward()
@@ -267,6 +268,7 @@ async def test_callers_that_call_again_at_once_join_those_that_waited(tmp_path):
         assert (await early).receipt.id == late.receipt.id
 
 
+@pytest.mark.promise("machines.md", "Raise p2pmed.CommandFailed")
 async def test_a_raft_follower_learns_why_its_call_failed(tmp_path):
     """Each node has a class of its own, since one class would share what it raised."""
     async with Network(tmp_path, engine="raft", seats=2) as net:
@@ -528,3 +530,25 @@ def test_a_snapshot_beyond_the_givers_budget_comes_without_a_timeout(tmp_path, m
             return now() - began
 
     assert 2 < skipping_time.run(time_to_join, 0) < 20
+
+
+@pytest.mark.promise("machines.md", "A call returns its result")
+@pytest.mark.promise("machines.md", "Commands and reads are linearizable")
+def test_without_a_quorum_neither_seat_nor_follower_answers_a_read_or_a_call(tmp_path):
+    async def cut_off(_):
+        async with Network(tmp_path, engine="raft", seats=2) as net:
+            seat, _ = await net.start("a", Store), await net.start("b", Store)
+            await net.seated()
+            follower = await net.start("c", Store)
+            assert await follower.add("n") == 1
+            await net.stop("b")
+            for work in (
+                seat.read,
+                follower.read,
+                lambda: seat.add("n"),
+                lambda: follower.add("n"),
+            ):
+                with pytest.raises(TimeoutError):
+                    await asyncio.wait_for(work(), 10)
+
+    skipping_time.run(cut_off, 0)

@@ -88,6 +88,7 @@ async def test_an_answer_that_shows_nothing_is_no_reading(clinic: Any) -> None:
     assert {e["program"] for e in rows} - {"", "lab"} == {e for e in ways if e.startswith("saw")}
 
 
+@pytest.mark.promise("privacy.md", "Patients see the log")
 async def test_an_application_is_listed_with_who_allowed_it(clinic: Any) -> None:
     """It has no maker."""
     node = clinic.node
@@ -368,8 +369,9 @@ async def test_pages_name_the_readers_and_keep_a_choice_when_shown_again(clinic:
     node = clinic.node
     patient = (await node.patients.receive(family="Htun", age="30")).patient
     page = await clinic.find("Htun")
-    for each in ("reaction", "outcome", "certificate", "traditional", "allergy"):
-        assert "Who will read this" in await clinic.get(f"{page}/{each}"), each
+    for each in ("reaction", "outcome", "certificate", "traditional", "allergy", "visit", "file"):
+        below = (await clinic.get(f"{page}/{each}")).partition("Who will read this")[2]
+        assert "<button" in below.partition("</form>")[0], each
     typed = {"diagnoses": "Damp heat", "close_text": "Damp heat", "act": "check"}
     _, _, again = await clinic.post(f"{page}/traditional", **typed, ingredients="Da Zao 3 g")
     assert 'name="close_text" value="Damp heat" checked' in again

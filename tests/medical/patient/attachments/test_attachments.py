@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+import os
+import sys
 from collections.abc import AsyncIterator
 from pathlib import Path
 
@@ -32,6 +34,7 @@ async def new_patient(node: Node) -> bytes:
     return (await node.patients.register(person))[0]
 
 
+@pytest.mark.promise("privacy.md", "Nobody without a grant")
 async def test_an_attachment_travels_and_opens_with_its_record(tmp_path: Path) -> None:
     """Three nodes hold its bytes; only who may read the record reads them; ranges are exact."""
     content = picture(300_000)
@@ -161,3 +164,17 @@ async def test_attachments_travel_by_stick(tmp_path: Path) -> None:
         known = await asyncio.to_thread(read_known, tmp_path / "all", here.network)
         again = await export_bundle(here, tmp_path / "rest", known=known, attachments=True)
         assert again["attachments"] == 0
+
+
+@pytest.mark.skipif(sys.platform == "win32", reason="Windows cannot flush a folder")
+@pytest.mark.promise("attachments.md", "What node.attachments.add returned")
+async def test_an_added_file_is_flushed_whole_and_then_its_folder(opened_at, tmp_path, monkeypatch):
+    """A killed process loses no unflushed bytes, so the tests that kill cannot tell."""
+    node, flushed = await opened_at("mu"), []
+    (source := tmp_path / "wound.jpg").write_bytes(picture(1_000))
+    monkeypatch.setattr("p2pmed.system.files.flush", lambda file: flushed.append(os.fstat(file)))
+    path = tmp_path / "mu" / "files" / (await node.attachments.add(source)).link.file.hex()
+    inodes = [each.st_ino for each in flushed]
+    at = inodes.index(path.stat().st_ino)
+    assert flushed[at].st_size == path.stat().st_size
+    assert path.parent.stat().st_ino in inodes[at:]

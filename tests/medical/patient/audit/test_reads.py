@@ -114,6 +114,7 @@ async def test_a_revocation_between_announcement_and_reading_counts(shared: Any,
             county.opener.read(entry, ring=ring)
 
 
+@pytest.mark.promise("privacy.md", "Each access is logged")
 def test_the_gate_opens_what_is_stored_and_nothing_else() -> None:
     """Announced is not stored; stored is open; done is closed; one batch does not close another."""
     gate = Gate()
@@ -134,6 +135,7 @@ def test_the_gate_opens_what_is_stored_and_nothing_else() -> None:
     assert not gate.may(b"c")
 
 
+@pytest.mark.promise("privacy.md", "Each access is logged")
 async def test_a_colleague_s_reading_at_the_same_device_is_told(opened_at: Any) -> None:
     """Dr Zhao writes, Ma Aye reads: the patient sees that. Who wrote it reads it untold, and the
     node's own upkeep, in which nobody looks, adds nothing.

@@ -60,3 +60,17 @@ async def test_another_reader_gets_what_safety_needs_and_no_secret(opened_at, me
         record = await read(node, patient)
         assert [each for each in secrets + needed if each in record] == shown
     assert (await north.visits.before(patient)).pregnant
+
+
+@pytest.mark.promise("privacy.md", "By default only the registering device")
+async def test_every_topic_is_restricted_until_a_policy_hands_it_out(opened_at, meet, ask):
+    clinic, north = await opened_at("clinic"), await opened_at("north", place="shan/north")
+    topics = set(filter(None, TOPICS))
+    policy = (await ask(clinic, "patient.policy"))["policy"]
+    assert {tuple(policy[each]) for each in topics} == {("device", "emergency")}
+    before = await registered(clinic, north)
+    await ask(clinic, "patient.policy", category="mental_health", audiences=["readers"])
+    after = await registered(clinic, north)
+    await meet(clinic, north)
+    for patient, given in ((before, set()), (after, {"mental_health"})):
+        assert {key.category for key in north.opener.ring(patient)} & topics == given

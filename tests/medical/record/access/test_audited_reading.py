@@ -33,6 +33,7 @@ async def test_a_record_opens_only_inside_its_reading(shared):
     assert audits(hospital) == [SHOWN, SHOWN]
 
 
+@pytest.mark.promise("privacy.md", "Each access is logged")
 async def test_the_purpose_decides_the_entry(shared):
     _, hospital, _, record = shared
     reader = hospital.reader

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 
 import pytest
+import skipping_time
 from raw_copy import RawCopy, box_of
 
 from p2pmed.errors import Denied
@@ -13,6 +15,7 @@ from p2pmed.medical.patient.consent import service
 from p2pmed.medical.record.consent import current_epoch, rotation_due
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.scopes import seal_told
+from p2pmed.testing import local_network
 from tests.medical.record.access.patients import add, observation, register
 from tests.node.test_county_model import ask
 
@@ -137,3 +140,58 @@ async def test_a_stolen_holder_of_the_facilitys_key_opens_nothing_new(opened_at,
     loot = copy.plunder([box_of(stolen)])
     assert (loot.opens(old.id), loot.opens(new.id)) == (True, False)
     assert copy.plunder([box_of(desk)]).opens(new.id)
+
+
+@pytest.mark.promise("privacy.md", "If a reader ends its own grant")
+async def test_the_first_entry_after_a_reader_left_has_new_keys(opened_at, meet):
+    mu, tam = await opened_at("mu"), await opened_at("tam", "clinic", "shan/tam")
+    patient = await register(mu)
+    grant = await mu.consent.grant(patient, tam.keys.box_public)
+    await meet(mu, tam)
+    kept = {key.key_id for key in tam.opener.ring(patient)}
+    await tam.consent.revoke(patient, grant.id)
+    await meet(mu, tam)
+    assert mu.body(await add(mu, patient)).sealed.key_id not in kept
+
+
+@pytest.mark.promise("privacy.md", "Revoking a grant changes the keys")
+async def test_another_writer_uses_the_new_keys_once_it_has_heard(opened_at, meet):
+    mu, tam, loi = [await opened_at(e, "clinic", f"shan/{e}") for e in ("mu", "tam", "loi")]
+    patient = await register(mu, loi)
+    grant = await mu.consent.grant(patient, tam.keys.box_public)
+    await meet(mu, tam, loi)
+    kept = {key.key_id for key in tam.opener.ring(patient)}
+    assert loi.body(await add(loi, patient)).sealed.key_id in kept
+    await mu.consent.revoke(patient, grant.id)
+    await meet(mu, loi)
+    assert loi.body(await add(loi, patient)).sealed.key_id not in kept
+
+
+@pytest.mark.parametrize("ended", ["grant", "device"])
+@pytest.mark.promise("privacy.md", "If a reader ends its own grant")
+def test_keys_change_unasked_within_a_minute_though_the_news_never_pauses(ended):
+    async def story(_):
+        async with local_network("clinic") as network:
+            (mu,) = network.nodes
+            county = await network.open(network.home("county", place="county"))
+            tam = await network.open(network.home("clinic", place="county/tam"))
+            patient, other = await register(mu), await register(mu)
+            grant = await mu.consent.grant(patient, tam.keys.box_public)
+            await asyncio.sleep(20)  # the job has done what the start gave it
+            if ended == "grant":
+                await tam.consent.revoke(patient, grant.id)
+            else:
+                reason = RevocationReason.KEY_COMPROMISED
+                revoked = await county.submit(Revocation(tam.key, EVERY_SERIAL, reason, ""))
+                assert revoked.verdict.applied
+            now = asyncio.get_running_loop().time
+            began = now()
+            while not any(
+                (each.kind, each.author) == ("access.rotate", mu.key)
+                for each in mu.desk.about(patient)
+            ):
+                assert now() - began < 62, "a minute, and one pause of the job"
+                await add(mu, other)
+                await asyncio.sleep(1.9)
+
+    skipping_time.run(story, 0)

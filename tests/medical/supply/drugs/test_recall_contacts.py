@@ -20,7 +20,10 @@ async def _treated_and_gone(opened_at, **how):
     """She got a pack and loose tablets, and then closed her record."""
     node = await opened_at("clinic")
     who = Demographics(
-        patient=node.patients.new_pseudonym(), names=(PatientName(text="Hla"),), phone=PHONE
+        patient=node.patients.new_pseudonym(),
+        names=(PatientName(text="Hla"),),
+        phone=PHONE,
+        birth_date="1980-01-02",
     )
     enrolled = await node.cards.enrol(who, cost=CHEAP)
     patient = enrolled.patient
@@ -55,6 +58,7 @@ async def test_name_and_telephone_show_for_a_recall_only_and_are_audited(opened_
     audits = len(list(node.desk.logs.about(SEARCHES)))
     assert await _listed(node) == [("Hla", PHONE)]
     assert len(list(node.desk.logs.about(SEARCHES))) == audits + 1
+    assert (await node.drugs.patients(GTIN, "L1")).patients[0].birth_date == "1980-01-02"
     due = [(e.name, e.phone, e.lot) for e in (await node.messages.due()).people]
     assert due == [("Hla", PHONE, ""), ("Hla", PHONE, "Z9")]
     assert await node.messages.recalled_lots() == ["Z9"]
