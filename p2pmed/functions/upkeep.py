@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 PAUSE_S: Final = 2.0
 """Without news: what comes in one breath is looked at once."""
-BUSY_S_MAX: Final = 60.0
+BUSY_S_MAX: Final = 55.0
 """A link that never rests must not keep a patient's keys from turning."""
 LOOK_S_MAX: Final = 3_600.0
 

@@ -190,7 +190,7 @@ def test_keys_change_unasked_within_a_minute_though_the_news_never_pauses(ended)
                 (each.kind, each.author) == ("access.rotate", mu.key)
                 for each in mu.desk.about(patient)
             ):
-                assert now() - began < 62, "a minute, and one pause of the job"
+                assert now() - began < 60
                 await add(mu, other)
                 await asyncio.sleep(1.9)
 
