@@ -35,7 +35,7 @@ def loading() -> Iterator[None]:
 
 
 def imported(name: str) -> ModuleType:
-    """Import a module, without garbage collection if it is not loaded yet."""
+    """Import a module by name, pausing the garbage collector for speed while it first loads."""
     with nullcontext() if name in sys.modules else loading():
         return import_module(name)
 

@@ -1,4 +1,4 @@
-"""The request that a task is working on: how it came in, who asks, and what it has done so far.
+"""Task-local context of the current request: its interface (web, CLI), user and progress.
 
 One context variable holds one immutable value. A block changes fields of it with ``changed``, and
 a task inherits them from the block that started it. ``docs/develop/requests.md`` shows the way of a
@@ -192,7 +192,7 @@ def calling(*, is_built_in: bool) -> Iterator[OperationCall]:
 
 
 def open_request() -> OpenRequest | None:
-    """The running request; ``None`` for a program's plain call, and for background work."""
+    """Return the request being handled; ``None`` in direct Python calls and background tasks."""
     found = current().opened
     return None if found is None or found.is_over else found
 

@@ -104,7 +104,7 @@ class BeaconSockets:
         self.mute = "" if sent else why
 
     def reply(self, raw: bytes, host: str, port: int) -> None:
-        """Send a beacon to the one who sent a broadcast; never raises, never waits."""
+        """Answer a peer's discovery broadcast with a UDP datagram; never raises or blocks."""
         with contextlib.suppress(OSError), socket.socket(type=socket.SOCK_DGRAM) as sender:
             sender.setblocking(False)
             sender.sendto(raw, (host, port))

@@ -1,4 +1,4 @@
-"""Check the TLS certificate of a reverse proxy in front of a peer, alike on every Python.
+"""Verify a peer's reverse proxy's TLS certificate by the same rules on all Python versions.
 
 Python 3.13 made the default context follow RFC 5280 strictly, which refuses an authority from a
 plain ``openssl req -x509``. So the checks are set here: signatures, dates and the host's name.

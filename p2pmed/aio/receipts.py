@@ -120,7 +120,7 @@ class Receipt:
 
     @property
     def request_notes(self) -> RequestNotes:
-        """The warnings and notes of the request that produced this receipt."""
+        """Warnings, such as "record incomplete", from the call that wrote this transaction."""
         return notes_on(self)
 
     @property

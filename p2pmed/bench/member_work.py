@@ -1,4 +1,4 @@
-"""Print the processor time and bytes that a group of ``Member`` objects needs for a command.
+"""Benchmark the CPU time and network bytes that a consensus group uses to commit one command.
 
 All members run in this process, without sockets or disks. It is run by its path, and uses only
 names that version 0.5.0 has, so that it measures whichever package is first on ``PYTHONPATH``.

@@ -80,7 +80,10 @@ async def fill_charts(folder: Path, _: float) -> None:
 
 
 async def follow(folder: Path, _: float) -> dict[str, float]:
-    """Measure the CPU milliseconds per record of streaming with ``patients.follow``."""
+    """Benchmark streaming patient records, in CPU milliseconds per record.
+
+    The stream is ``patients.follow``.
+    """
     from p2pmed.medical import Encounter
 
     found = {}

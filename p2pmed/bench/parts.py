@@ -1,4 +1,4 @@
-"""The benchmarks of ``p2pmed bench tables`` in running order, each with the code for one round.
+"""Define the benchmarks that ``p2pmed bench tables`` runs, in running order.
 
 A part is measured in pairs with PySyncObj or with another version's package, or once by itself.
 One round gives all figures of its part.

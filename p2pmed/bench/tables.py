@@ -147,7 +147,7 @@ def filled(page: str, run: Run) -> str:
 
 
 def run_to_write(checkout: Path | None, new: Run, *, resume: bool) -> Run:
-    """Return the benchmark run to fill in: the saved one if ``resume``, otherwise ``new``.
+    """Load the saved benchmark results if resuming a run; otherwise return the ``new`` run.
 
     Raises ``ConfigError``.
     """

@@ -1,4 +1,4 @@
-"""Fetch missed blocks from peers and serve them in pages, for nodes and for ``Member`` alike.
+"""Fetch missed consensus blocks from peers, and serve blocks to peers that have fallen behind.
 
 Peers claim heights. One that claims more is asked at a time, from the local height upward.
 A block may be proven by a descendant only. Where a page ends before that descendant, its blocks
@@ -7,6 +7,7 @@ proof has come. ``proofs.ChainWalk`` verifies them.
 
 A false claim or a silent peer costs one request: its claim is forgotten until it claims again.
 The caller encodes the messages and stores the blocks. ``spec/chains.md``, sections 2 to 4.
+Blocks travel in pages. Both nodes and ``Member`` use this module.
 """
 
 from __future__ import annotations

@@ -171,7 +171,10 @@ class Member:
 
     @property
     def is_voting(self) -> bool:
-        """Whether this member votes: it is in ``members`` and has applied their latest change."""
+        """Whether this member currently takes part in consensus votes.
+
+        It does if it is in ``members`` and has applied the latest membership change.
+        """
         return self._driver.runner.engine is not None and self._epoch == self._roster.epoch
 
     @property
@@ -181,12 +184,15 @@ class Member:
 
     @property
     def strangers(self) -> list[int]:
-        """Senders whose last message was ignored: their ``keys``, ``engine`` or version differ."""
+        """The addresses of peers that are ignored for a mismatched configuration or version.
+
+        Their last message showed other ``keys``, another ``engine`` or another version.
+        """
         return sorted(self._strangers)
 
     @property
     def outdated(self) -> list[int]:
-        """The addresses of peers that need an update, whose messages are ignored.
+        """The addresses of peers that are ignored because their software version is too old.
 
         They are also among ``strangers``.
         """

@@ -1,7 +1,8 @@
-"""Verify the finality proofs of blocks and of epoch changes, for ledgers and ``Member``.
+"""Verify the quorum certificates that prove blocks and validator set changes final.
 
 A block is proven by its own certificate or, if it is the seal that ends an epoch, by the
 certificate of an empty *tail* above it. Byte-exact: ``spec/block.md``, sections 8 and 9.
+Both ledgers and ``Member`` use this module.
 """
 
 from __future__ import annotations

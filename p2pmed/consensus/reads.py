@@ -1,4 +1,4 @@
-"""Linearizable reads without a write, for nodes and for ``Member`` alike.
+"""Serve linearizable reads by the read-index method, without appending to the consensus log.
 
 The engine says, after a quorum confirmed it, up to which height anybody may have been told
 *final* before the question (``Read`` and ``ReadAt`` of ``interface.py``). The reader is answered
@@ -10,6 +10,7 @@ epoch that follows. Its validators may be others, who decided already while a qu
 ones, each still without the proof of the seal, answered truly: such a reader asks again, in the
 next epoch. Any lower answer stands: whoever decides in the next epoch has the seal proved, so a
 quorum of the old one had voted for it, and a question after that names it.
+Both nodes and ``Member`` use this module.
 """
 
 from __future__ import annotations

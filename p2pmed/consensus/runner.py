@@ -1,4 +1,4 @@
-"""Run the consensus engine of each epoch in turn, for both nodes and ``Member``.
+"""Run the consensus engine, and replace it at each new epoch (change of the validator set).
 
 The *host* owns the log, the rows and the network. The runner owns the order of what happens:
 
@@ -8,6 +8,8 @@ The *host* owns the log, the rows and the network. The runner owns the order of 
 * A block that came from a peer is announced to the engine once its certificate is applied.
 * A seal ends its engine, whose rows are deleted in the same commit. The next epoch's engine
   starts only when that commit is durable.
+
+Both nodes and ``Member`` use this module.
 """
 
 from __future__ import annotations
@@ -61,7 +63,7 @@ ENGINES: Final[Engines] = {"bft": _bft, "raft": _raft}
 
 
 class HostStep(Protocol):
-    """One processing step of an engine's host, whose writes are committed atomically."""
+    """The context for handling one consensus event, whose disk writes commit atomically."""
 
     now: Instant
 
@@ -112,7 +114,7 @@ class EngineHost(Protocol[_StepT_contra, _ReaderT_contra]):
         """
 
     def is_seal(self, block: Block) -> bool:
-        """Whether a checked block ends its epoch."""
+        """Whether a validated block is the last of its consensus epoch."""
 
     def apply_block(
         self,

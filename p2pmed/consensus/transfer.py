@@ -1,4 +1,4 @@
-"""Transfer a snapshot in parts from several peers, for nodes and for ``Member`` alike.
+"""Download a snapshot of the replicated state in chunks from several peers.
 
 One peer, the *giver*, sends the snapshot's *outline*: the hashes of its parts. Each part is then
 fetched from any peer that has it, and each peer has one request at a time. A peer that is silent
@@ -7,6 +7,7 @@ part, another outline is fetched; parts that are in both are kept.
 
 What a part holds, where it is stored and what proves the whole are the caller's format.
 A giver keeps the snapshot that a peer reads, while newer ones replace it. ``spec/snapshot.md``.
+Both nodes and ``Member`` use this module.
 """
 
 from __future__ import annotations
@@ -125,7 +126,7 @@ class SnapshotFetcher(Generic[PeerT, PartT]):
         return peer in self._peers
 
     def up(self, peer: PeerT) -> None:
-        """Add a peer that may be asked."""
+        """Add a peer as a possible source for the snapshot download."""
         self._peers[peer] = _Source()
 
     def down(self, peer: PeerT) -> None:
@@ -140,7 +141,7 @@ class SnapshotFetcher(Generic[PeerT, PartT]):
 
     @property
     def is_vain(self) -> bool:
-        """Whether all peers have answered that they have no snapshot that is of use."""
+        """Whether the download is futile, because no peer has a usable snapshot to offer."""
         return bool(self._peers) and all(source.is_useless for source in self._peers.values())
 
     @property

@@ -14,7 +14,10 @@ OLD_MS: Final = DAY_MS
 
 
 class PlaceNews(Value, kw_only=True):
-    """How recent the county's data from one facility is, judged by its stalest device."""
+    """When a health facility last synced its records to the county's server.
+
+    Its least recently synced device counts.
+    """
 
     place: str
     time: Moment
@@ -34,7 +37,7 @@ class NewsGap(Value, kw_only=True):
 
 
 class AbsentDevice(Value, kw_only=True):
-    """Another computer of this place, whose latest records may not have arrived here."""
+    """Another computer at this facility whose latest records may not have synced to this one."""
 
     name: str
     since: Moment
@@ -75,7 +78,7 @@ class AsOf(Value, kw_only=True):
         return is_own_rows or (self.checked and not self.old)
 
     def with_other(self, other: AsOf) -> AsOf:
-        """Combine two data-freshness stamps, keeping the less current one and all gaps.
+        """Merge two "data as of" timestamps, keeping the staler one and all missing periods.
 
         It is for an answer that rests on both.
         """

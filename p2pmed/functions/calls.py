@@ -1,4 +1,4 @@
-"""What happens around each call of a method that is marked with ``@act``.
+"""Wrap calls of service operations (``@act`` methods) in argument checks and hooks.
 
 Its arguments are checked by their annotations. If no other operation is running, the call belongs
 to the request itself: its way's rules apply, the node's ``OperationHost`` runs applications' hooks
@@ -50,7 +50,7 @@ class OperationHost(Protocol):
         """
 
     def refuse_anothers(self, argument: str, record: bytes, patient: bytes) -> None:
-        """Raise ``InvalidArgument`` if ``record`` is about another patient."""
+        """Raise ``InvalidArgument`` if ``record`` belongs to a patient other than ``patient``."""
 
     def adopt(self, part: object) -> None:
         """Register an object to which the service delegates its operations."""
@@ -206,9 +206,10 @@ def checking(
 
 
 def checking_as(method: Callable[..., Any], mark: Callable[[object], act]) -> Callable[..., Any]:
-    """Wrap a method so that its calls get another operation's hooks and result warnings.
+    """Wrap a method so that calling it triggers the same hooks as a given API operation.
 
     ``mark`` finds that operation.
+    Its result also gets that operation's warnings.
     """
 
     @wraps(method)

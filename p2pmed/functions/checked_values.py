@@ -1,4 +1,4 @@
-"""Values that operations take as one argument, and whose fields are checked as arguments are.
+"""The base class for structured API arguments whose fields are validated by their type hints.
 
 The same value is built from Python objects or from JSON: a list becomes a tuple, an object a nested
 value, and an ISO text a date. A wrong field raises ``InvalidArgument`` that names it.

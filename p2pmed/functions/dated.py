@@ -1,4 +1,4 @@
-"""Type annotations that let a caller pass a date where an operation takes a number or text.
+"""Type annotations for API parameters that accept a date object as well as a number or string.
 
 ``program_arguments.py`` converts them before the method runs. So a caller may pass a date, while
 the method only sees a number or text. Type checkers get the caller's view, except the one that

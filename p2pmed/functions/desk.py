@@ -58,7 +58,7 @@ class Receipt(Protocol):
 
     @property
     def request_notes(self) -> RequestNotes:
-        """The warnings and notes of the request that produced this receipt."""
+        """Warnings, such as "record incomplete", from the call that wrote this transaction."""
 
     @property
     def id(self) -> bytes:
@@ -215,7 +215,7 @@ class Desk(Protocol):
         """Raises ``Denied`` if all of this patient was erased."""
 
     async def prepare_preview(self, patient: bytes) -> None:
-        """Internal: preload what is needed to show which of a patient's texts will be restricted.
+        """Internal: load data to preview which free text about a patient will be confidential.
 
         The preview itself is synchronous.
         """
@@ -284,7 +284,7 @@ class Desk(Protocol):
         """The ``Receipt`` that tracks a transaction stored on this node."""
 
     def verdict_status(self, entry: Entry) -> VerdictStatus:
-        """Whether a stored transaction is applied, refused, or decided by another ledger."""
+        """Return a transaction's status: applied, rejected, or executed by a different ledger."""
 
     @property
     def network(self) -> bytes:

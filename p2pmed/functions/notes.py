@@ -18,7 +18,7 @@ _KEPT_AS: Final = "_request_notes"
 
 
 class RequestNotes(Mutable, kw_only=True):
-    """The warnings and notes beside an answer, such as that the record may be incomplete."""
+    """The warnings returned with an API result, such as that a patient's record is incomplete."""
 
     record_incomplete: bool = False
     """Entries may be missing from what was read, so "none" does not mean no."""
@@ -65,7 +65,7 @@ class NotedAnswer(Value, dict=True):
 
     @property
     def request_notes(self) -> RequestNotes:
-        """The warnings and notes of the request that produced this answer."""
+        """Warnings, such as "record incomplete", from the call that returned this result."""
         return notes_on(self)
 
     @property
@@ -75,7 +75,7 @@ class NotedAnswer(Value, dict=True):
 
 
 def has_field(answer: object, name: str) -> bool:
-    """Whether an answer, or a class of answers, declares a field of this name."""
+    """Whether a msgspec struct, or a struct class, declares a field of this name."""
     return name in getattr(answer, "__struct_fields__", ())
 
 

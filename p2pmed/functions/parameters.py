@@ -276,7 +276,10 @@ def _typed_choice(choice: Enum) -> str:
 
 
 def chosen(choices: type[Enum] | Mapping[str, Any], given: str, what: str) -> Any:
-    """Find the choice that a typed text means. Raises ``ConfigError`` with all choices."""
+    """Convert a user's input string to the matching enum member or mapping value.
+
+    Raises ``ConfigError``, which lists all choices.
+    """
     if isinstance(choices, Mapping):
         known = choices
     else:
@@ -307,8 +310,9 @@ def _unpacked(hint: Any) -> tuple[Any, Says]:
 
 
 def says_in(annotated: Any, outer: Says) -> Says:
-    """Merge the help text and limits in a parameter's annotation with those given in ``outer``.
+    """Collect a parameter's help text and value limits from its ``Annotated`` metadata.
 
+    They are merged with those in ``outer``.
     ``outer`` takes precedence.
     """
     for note in reversed(typing.get_args(annotated)[1:]):

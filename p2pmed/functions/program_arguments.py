@@ -102,7 +102,7 @@ class CheckedSignature:
     def converted(
         self, by_place: tuple[Any, ...], named: dict[str, Any]
     ) -> tuple[tuple[Any, ...], dict[str, Any]]:
-        """A call's arguments as the function takes them. Raises ``InvalidArgument``."""
+        """Convert a call's arguments to their annotated types. Raises ``InvalidArgument``."""
         given = [*by_place]
         for at, name in self._checked_places:
             if at < len(given):

@@ -147,8 +147,9 @@ class Membership:
         return not (owes and now - live.heard_at >= QUIET_MS)
 
     def are_quiet(self, peers: Iterable[bytes], now: Instant) -> bool:
-        """Whether all ``peers`` have been silent lately, while pings are sent at a slow rate.
+        """Whether all ``peers`` have gone silent; always false while pings are frequent.
 
+        It applies only while pings are sent at a slow rate.
         Pings are then too rare to show an outage in time.
         It is false for a node that doubts itself: their messages may wait to be read.
         """

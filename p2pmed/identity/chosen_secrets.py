@@ -45,7 +45,7 @@ _PINYIN: Final = ("woaini", "woaini1314", "woaini520", "5201314", "1314520", "mi
 
 
 def strictly() -> contextlib.AbstractContextManager[object]:
-    """Refuse weak passphrases within a ``with`` block, as pages do."""
+    """Reject weak passphrases within a ``with`` block, as the web interface does."""
     return opening(OpenRequest(way=PAGE))
 
 

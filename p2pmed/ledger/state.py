@@ -37,7 +37,7 @@ UNSORTED_MAX: Final = 512
 
 
 class VerdictStatus(StrEnum):
-    """A ledger's decision on a transaction: applied, refused, or left to another ledger."""
+    """A transaction's status: applied, rejected, or executed by a different ledger."""
 
     APPLIED = "applied"
     REFUSED = "refused"
@@ -46,14 +46,15 @@ class VerdictStatus(StrEnum):
 
     @classmethod
     def of(cls, code: str) -> VerdictStatus:
-        """The status that a verdict's code stands for."""
+        """Map a transaction's result code to its status, such as applied or refused."""
         return cls.APPLIED if code == APPLIED else cls.ELSEWHERE if code == CARRIED else cls.REFUSED
 
 
 class Verdict(Value, kw_only=True):
-    """A transaction's outcome: applied, refused with a reason, or left to another ledger.
+    """The outcome of executing a ledger transaction, such as applied or rejected with a reason.
 
     It is the same on every node.
+    A transaction may also be left for another ledger to execute.
     """
 
     code: str
@@ -79,7 +80,7 @@ class Verdict(Value, kw_only=True):
 
     @property
     def status(self) -> VerdictStatus:
-        """Whether the transaction was applied, refused, or left to another ledger."""
+        """The transaction's status: applied, rejected, or executed by a different ledger."""
         return VerdictStatus.of(self.code)
 
 

@@ -179,7 +179,7 @@ class Lines(Protocol):
 
 
 def open_ledger(lines: Lines, ledger: bytes) -> bytes:
-    """Follow a ledger's merges to the ledger that continues it; ``ledger`` if it never merged."""
+    """Return the id of the ledger that ``ledger`` was finally merged into, or else its own id."""
     seen = []
     while ledger not in seen and (into := closed_into(lines.epoch(ledger))):
         seen.append(ledger)

@@ -1,5 +1,6 @@
-"""``county.kits``: lists a county's laptop setup kits in the ledger, to survive a disk loss.
+"""Record issued laptop setup kits in the replicated ledger, so the list survives a disk loss.
 
+The transaction is ``county.kits``.
 Every village holds it, and gives it back to a county that is set up again. It has nothing secret:
 no sealed kit and no code. Implements ``spec/invitations.md``, section 4.
 """
@@ -40,7 +41,10 @@ class ListedKit(Wire):
 
 
 class CountyKits(Wire):
-    """The ``county.kits`` transaction, which lists new laptop setup kits of one issuing key."""
+    """A ledger transaction that registers newly issued setup kits for clinic laptops.
+
+    Its type is ``county.kits``. All of its kits have the same issuing key.
+    """
 
     issuer: _Chain
     kits: Annotated[tuple[ListedKit, ...], msgspec.Meta(min_length=1, max_length=KITS_MAX)]
@@ -51,7 +55,7 @@ _LISTS: Final = Table("county_kits", CountyKits, b"yk")
 
 
 def listed_kits(state: Readable) -> Iterator[tuple[tuple[bytes, ...], ListedKit]]:
-    """Yield each setup kit listed in the ledger, with its invitation's credentials.
+    """Yield each laptop setup kit registered in the ledger, with its credential chain.
 
     A kit may be listed twice.
     """

@@ -1,4 +1,4 @@
-"""Track the merged ledgers whose calls cannot be replayed exactly.
+"""Track nested ledger merges, where skipping duplicate blocks makes a replay of history inexact.
 
 Ledger C imports B, which had imported A. If C already has those blocks of A, or is A, it skips
 them. Its replay of B then lacks A's calls, and no longer shows what B's callers were answered.
@@ -26,8 +26,9 @@ _NESTED: Final = Table("nested_import", _Nested, b"iN")
 
 
 def note_nested(view: View, context: BlockContext, inner: bytes, height: int, done: int) -> None:
-    """Record that the ledgers being imported had themselves imported ``inner`` up to ``height``.
+    """Record that a ledger being merged in had itself merged another ledger, ``inner``, before.
 
+    This is noted for each ledger being imported, for ``inner``'s blocks up to ``height``.
     Its blocks up to ``done`` were executed here before, and are skipped now.
     """
     for line in context.imported:
@@ -38,7 +39,10 @@ def note_nested(view: View, context: BlockContext, inner: bytes, height: int, do
 
 
 def has_gap(state: Readable, context: BlockContext) -> bool:
-    """Whether the replay of the innermost imported ledger has skipped blocks that it had run."""
+    """Whether blocks were skipped while replaying the history of a ledger that is being merged.
+
+    With nested imports, this is about the innermost ledger.
+    """
     rows = _NESTED.scan(state, _key(context, context.imported[-1])) if context.imported else ()
     return any(row.has_gap for _, row in rows)
 

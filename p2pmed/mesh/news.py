@@ -1,5 +1,6 @@
-"""``county.news``: how current a county's copy of each device's log is, and who is connected.
+"""Record each device's last sync time and connection status in the county server's ledger.
 
+The transaction is ``county.news``.
 Each device has one row, which the county's validators renew. ``news_of`` makes a date of it, for
 answers to villages and for the county's page alike. Implements ``spec/questions.md``, section 7.
 """
@@ -28,7 +29,7 @@ MISDATED: Final = frozenset({"clocks_apart", "clock_behind", "ledger_ahead"})
 
 
 class DeviceHeard(Wire):
-    """A statement that all entries a device wrote before ``time`` are in the county's ledger."""
+    """One device's sync status: the time up to which the county's server has all of its data."""
 
     device: Bytes32
     time: TimeMs
@@ -37,7 +38,10 @@ class DeviceHeard(Wire):
 
 
 class CountyNews(Wire):
-    """The ``county.news`` transaction, which records how up to date each device's log is."""
+    """A ledger transaction that records when devices last synced with the county's server.
+
+    Its type is ``county.news``.
+    """
 
     devices: Annotated[tuple[DeviceHeard, ...], msgspec.Meta(min_length=1, max_length=DEVICES_MAX)]
 

@@ -115,7 +115,7 @@ def end_before(view: View, entry: Entry) -> None:
 
 
 def log_end(state: Readable, lane: LaneKey) -> int | None:
-    """How many entries of a log came before its author's revocation; ``None`` if none is known."""
+    """Return the length of a device's log when the device was revoked; ``None`` if unknown."""
     end = _LOG_ENDS.get(state, lane.to_bytes())
     return None if end is None else end.seq
 

@@ -273,8 +273,9 @@ class Machine(Generic[V]):
         return ((key, rows[key]) for key in keys if key.startswith(prefix) and key in rows)
 
     def overturned(self) -> AsyncIterator[Overturned]:
-        """Iterate over calls whose reads or outcome changed when they were re-executed.
+        """Iterate over state machine calls that conflicted when re-executed, as after a merge.
 
+        A call conflicts if its reads or its outcome changed.
         A merge, a recovery and a county run calls again. It begins with those that are not
         resolved yet, and ends when the node closes.
         """

@@ -51,7 +51,7 @@ class Lookup(Protocol):
         """The place of the device or facility whose encryption key has this id; or empty."""
 
     def concerns(self, place: str, until_ms: int = 0, *, since_ms: int | None = None) -> None:
-        """Include a facility's last sync time in the freshness that a query's result reports.
+        """Mark a facility as a data source, so the query result can say when it last synced.
 
         The facility is one that can write about the answer's subject.
         With ``since_ms``, each device that the place has lost since then is named permanently.

@@ -199,7 +199,7 @@ class Asking:
         return self.with_absent(self._as_of_places(thing))
 
     def with_absent(self, dated: AsOf) -> AsOf:
-        """Add this facility's devices that have not synced lately to an answer's freshness note."""
+        """Add to a result's "data as of" metadata the facility's devices that are out of sync."""
         found = self._node.inner.core.component(DeviceNews).absent_colleagues()
         if not found or not dated.checked:
             return dated
@@ -243,7 +243,10 @@ class Asking:
         return AsOf(time=Moment(time), place=self._desk.scope.own_place, old=is_old)
 
     def with_own_gaps(self, dated: AsOf, thing: Thing) -> AsOf:
-        """Add to an answer's freshness note the data gaps left by this facility's lost devices."""
+        """Add to a result's "data as of" metadata the periods of data missing from lost devices.
+
+        Only this facility's devices count.
+        """
         own, news = self._desk.scope.own_place, self._node.inner.core.component(DeviceNews)
         if not own or next(news.lost_periods([own]), None) is None:
             return dated

@@ -113,8 +113,9 @@ class NodeDesk:
         return chain(stored, self.answered_about(patient))
 
     def answered_about(self, patient: bytes) -> Iterator[Entry]:
-        """Yield a patient's transactions that this node has only from querying the county.
+        """Yield a patient's transactions that were fetched from the server, not replicated.
 
+        The node has them only from querying the county.
         They are a part of what ``about`` gives.
         """
         return (each for each in self._node.inner.core.answers.about(patient) if each.kind != PART)
@@ -440,7 +441,7 @@ class NodeDesk:
         return self._node.receipt(entry_id)
 
     def verdict_status(self, entry: Entry) -> VerdictStatus:
-        """Whether a stored transaction is applied, refused, or decided by another ledger."""
+        """Return a transaction's status: applied, rejected, or executed by a different ledger."""
         return self._node.receipt(entry.id).verdict.status
 
     @property
@@ -728,14 +729,14 @@ class NodeDesk:
         """Raise ``Invalid`` if a transaction's public text reveals a patient's restricted data."""
 
     def refuse_anothers(self, argument: str, record: bytes, patient: bytes) -> None:
-        """Raises ``InvalidArgument`` if ``record`` is about another patient."""
+        """Raise ``InvalidArgument`` if ``record`` belongs to a patient other than ``patient``."""
 
     def noting(self, act: Act | None, call: OperationCall) -> AbstractContextManager[None]:
         """Return a context manager that adds warnings to an operation's or a request's result."""
         return nullcontext()
 
     async def prepare_preview(self, patient: bytes) -> None:
-        """Preload what is needed to show which texts about a patient will be access-restricted.
+        """Load the data needed to preview which free text about a patient will be confidential.
 
         The preview itself is synchronous.
         """

@@ -237,7 +237,7 @@ class Node(Reading, Orders, MedicalServices):
     def request(
         self, *, once_key: str = "", hide_patient: bool = False
     ) -> AbstractAsyncContextManager[RequestNotes]:
-        """Group the calls in a ``with`` block into one request, and yield the request's notes.
+        """Treat the API calls in a ``with`` block as one request, and collect their warnings.
 
         A command is one request in the same way.
         With ``once_key``, a block that has changed something under this key in the last week raises

@@ -37,7 +37,7 @@ log = logging.getLogger("p2pmed.node")
 
 
 def leaves_rows(function: Function, operation: Act) -> bool:
-    """Whether an operation needs its own disk flush, as it may change rows outside transactions."""
+    """Whether an API operation needs a disk flush because it may write local, unreplicated data."""
     is_built_in = function.service.startswith("p2pmed.")
     return bool(function.local) and operation.changes and not (is_built_in and operation.writes)
 
@@ -58,7 +58,7 @@ async def around_operation(node: Node, operation: Act, call: OperationCall) -> A
 
 @asynccontextmanager
 async def counting_as(node: Node, operation: str) -> AsyncIterator[None]:
-    """Run a ``with`` block inside the application hooks of the named built-in operation.
+    """Run a ``with`` block with the hooks that a call of the named API operation would trigger.
 
     It is for a server's write that is equivalent to that operation.
     """
@@ -92,7 +92,7 @@ async def only_once(node: Node, name: str, key: str) -> AsyncIterator[None]:
 async def program_request(
     node: Node, once_key: str, *, hide_patient: bool
 ) -> AsyncIterator[RequestNotes]:
-    """Make a program's calls within a ``with`` block one request, and yield its notes."""
+    """Treat the API calls in a ``with`` block as one request, and collect their warnings."""
     notes, own = RequestNotes(), OperationCall(is_built_in=True)
     way = replace(PYTHON, hides_patient=True) if hide_patient else PYTHON
     request = OpenRequest(way=way, notes=notes, note_change=partial(note_change, node))
@@ -105,7 +105,10 @@ async def program_request(
 
 
 class ServiceHost:
-    """Connects a service's operations to their node: an ``OperationHost``."""
+    """Runs a node's hooks and disk flushes around each call of one service's API methods.
+
+    It implements ``OperationHost``.
+    """
 
     def __init__(self, node: Node, function: Function, service: object) -> None:
         self._node, self._function = node, function

@@ -142,8 +142,9 @@ def may_lack_room(error: sqlite3.Error) -> bool:
 
 
 def table_of(space: Space, key: bytes = b"") -> str:
-    """Name the SQLite table for a storage key: ``bulk`` for large values, else ``settled``.
+    """Return the name of the SQLite table that stores a key; large values have their own table.
 
+    It is ``bulk`` for large values, else ``settled``.
     That is where the row is in a small, cleanly closed data directory.
     """
     return "bulk" if is_bulky(space, key) else "settled"

@@ -27,7 +27,7 @@ def zone_name(index: int, name: str = "") -> str:
 
 
 def udp_listeners(port: int) -> int | None:
-    """How many IPv4 sockets on this machine have this UDP port; ``None`` unless Linux tells."""
+    """Count this machine's IPv4 sockets bound to a UDP port; ``None`` without Linux's ``/proc``."""
     try:
         rows = Path("/proc/net/udp").read_text(encoding="ascii").splitlines()[1:]
     except OSError:

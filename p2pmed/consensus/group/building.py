@@ -1,4 +1,7 @@
-"""Build and validate blocks for a consensus group's engine, as its ``Application``."""
+"""Build and validate the blocks of commands that a consensus group votes on.
+
+This is the consensus engine's ``Application``.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +21,10 @@ from p2pmed.values import replace
 
 
 class BlockBuilder:
-    """Builds and checks blocks on the decided tip, or on undecided blocks above it."""
+    """Builds new blocks to propose for consensus, and validates those that peers propose.
+
+    A block's parent is the last decided block, or an undecided block above it.
+    """
 
     def __init__(self, log: CommandLog, pool: ProposalPool, rosters: RosterChain) -> None:
         self._log, self._pool, self._rosters = log, pool, rosters

@@ -65,7 +65,10 @@ class LogFetcher:
         self._download: SnapshotDownload | None = None
 
     def heard(self, sender: int, heartbeat: Heartbeat, now: Instant) -> None:
-        """Record a heartbeat's log height, and fetch blocks if consensus cannot deliver them."""
+        """Record the log height in a peer's heartbeat, and fetch missed blocks if necessary.
+
+        They are fetched only if the consensus engine cannot deliver them.
+        """
         claims, driver = self._blocks.claims, self._driver
         if sender in claims or len(claims) < CLAIMS_MAX:
             claims[sender] = heartbeat.height
@@ -76,7 +79,7 @@ class LogFetcher:
                 self._ask(now)
 
     def behind(self, address: int | None, height: int, now: Instant) -> None:
-        """Fetch the blocks up to ``height``, which the engine lacks and ``address`` may have."""
+        """Start fetching missing blocks up to ``height``, noting the peer that may have them."""
         if address is not None:
             self._blocks.claims[address] = max(height, self._blocks.claims.get(address, 0))
         self._ask(now)

@@ -35,7 +35,10 @@ STALL_MS: Final = 8_000
 
 
 class StateParts:
-    """The downloaded chunks of a snapshot, in memory: a member's ``PartialSnapshot``."""
+    """An in-memory store for the chunks of a snapshot that is being downloaded.
+
+    It implements ``PartialSnapshot``.
+    """
 
     def __init__(self) -> None:
         self.height = 0
@@ -105,7 +108,7 @@ class SnapshotDownload:
         return self._fetcher.is_vain or now >= self._stalls_at
 
     def add_peer(self, address: int) -> None:
-        """Fetch from this peer too, if it is a recent member."""
+        """Add a peer as a snapshot download source, if it is a current or recent group member."""
         if address not in self._fetcher and self._is_recent(address):
             self._fetcher.up(address)
 

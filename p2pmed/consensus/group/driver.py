@@ -30,7 +30,10 @@ _EPOCH_BYTES: Final = 4
 
 
 class MemberStep:
-    """One processing step of a ``Member``: its time, and callbacks to run after its writes."""
+    """The current time and deferred callbacks of a consensus member while it handles an event.
+
+    The callbacks run after the step's writes.
+    """
 
     def __init__(self) -> None:
         self.now = Instant(0)
@@ -89,7 +92,7 @@ class EngineDriver:
         return None if seat < 0 else self._addresses[seat]
 
     def restart(self, now: Instant) -> None:
-        """Start an engine on the log's tip, at the member's start or after a snapshot."""
+        """Start the consensus engine from the last block, at startup or after a snapshot loads."""
         self._step.now = now
         self.runner.stop(self._step)
         if self._log.position.epoch != self.epoch.number:
@@ -134,13 +137,16 @@ class EngineDriver:
         return next((seat for seat in seats if seat is not None), 0)
 
     def receive(self, sender: int, message: bytes) -> None:
-        """Queue an engine's message, if it is of this epoch."""
+        """Queue a peer's message for the consensus engine, unless it is from another epoch."""
         if sender in self.seats and message.startswith(self._head):
             body = message[HEAD_BYTES + _EPOCH_BYTES :]
             self.events.append(core.Receive(self.seats[sender], body))
 
     def nudge(self, now: Instant) -> None:
-        """Shorten a Raft follower's election timeout again, because a proposal or read waits."""
+        """Make a Raft follower detect a dead leader sooner while a proposal or read is pending.
+
+        It shortens the election timeout again.
+        """
         if not self._rosters.is_bft and self.leader in self._others:
             self._step.now, self._builder.is_nudged = now, True
             self.runner.run(self._step, core.Work())
@@ -268,4 +274,7 @@ class EngineDriver:
         self._start(step.now, is_after_seal=is_after_seal)
 
     def announce_epoch(self, step: MemberStep, old: Epoch, decided_here: bool) -> None:
-        """Do nothing: ``Member`` announces a new epoch in a heartbeat at the end of its step."""
+        """Ignore the notice of a membership change, since a heartbeat tells the peers of it.
+
+        ``Member`` sends that heartbeat at the end of its step.
+        """

@@ -1,4 +1,7 @@
-"""The messages and stored rows of a ``Member``, as MessagePack arrays."""
+"""The MessagePack formats of a consensus group's network messages and stored records.
+
+Each is encoded as an array.
+"""
 
 from __future__ import annotations
 
@@ -64,14 +67,14 @@ class MemberIdentity(Wire):
 
 
 class GroupRoster(Wire):
-    """The members of one epoch: address and key, in the order of the addresses."""
+    """A consensus group's member list for one epoch: (address, public key) pairs, sorted."""
 
     epoch: Count
     members: tuple[tuple[Address, Bytes32], ...]
 
 
 class RosterProof(Wire):
-    """The proof that one epoch's members agreed on the roster of the next."""
+    """The signed proof that a consensus group agreed on its member list for the next epoch."""
 
     roster: GroupRoster
     seal: Header
@@ -132,7 +135,7 @@ class SignedSnapshot(Wire):
 
 
 class CommandBatch(Wire, tag=1):
-    """Consecutive proposals of one member: commands, or a change of members."""
+    """A batch of commands, or a membership change, that one member proposes for consensus."""
 
     author: Bytes32
     run: Count

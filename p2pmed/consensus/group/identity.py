@@ -22,7 +22,7 @@ _SALT_BITS: Final = 20
 
 
 class MemberSigner:
-    """Signs with a member's secret."""
+    """Signs messages with a consensus group member's Ed25519 private key."""
 
     def __init__(self, secret: bytes) -> None:
         self._secret = SigningKey(secret)
@@ -57,7 +57,7 @@ def run_after(run: int, salt: int) -> int:
 
 
 def last_run(stored: Mapping[bytes, bytes], group: bytes, engine: str, key: bytes) -> int:
-    """Return the number of the member's last run (one per start) from its storage, or 0.
+    """Read the stored incarnation number, which grows at each start of a member; 0 if none.
 
     Raises ``ConfigError`` if the rows belong to another member, group or engine.
     """

@@ -48,7 +48,7 @@ class LoggedBlock(Discreet):
 
 
 class CommandLog:
-    """One member's decided blocks."""
+    """One consensus member's copy of the replicated log of committed command blocks."""
 
     def __init__(self, rosters: RosterChain, out: ReadyBuffer) -> None:
         self._rosters, self._out = rosters, out
@@ -125,7 +125,7 @@ class CommandLog:
         self._out.commit(self.index, commands)
 
     def above(self, height: int) -> Iterator[ProvenBlock] | None:
-        """The blocks that follow ``height``; ``None`` if the first of them was compacted."""
+        """Iterate over the blocks after ``height``; ``None`` if log compaction has dropped any."""
         start = height - self.base.height
         if start < -len(self._spare):
             return None
@@ -164,7 +164,7 @@ class CommandLog:
             self._unbatched = {}
 
     def reset(self, head: SnapshotHead) -> None:
-        """Drop all blocks, and continue from the base of a snapshot."""
+        """Discard all blocks of the log, and restart it from a snapshot's log position."""
         self._drop(len(self._entries))
         self._spare.clear()
         self.base = self.position = head.base

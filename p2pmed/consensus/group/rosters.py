@@ -1,4 +1,4 @@
-"""The members of each epoch, with the proofs that lead from the first roster to the latest.
+"""Track a consensus group's membership history, with a signed proof of each change.
 
 As in a ledger (``spec/seats.md``), a change ends its epoch with a *seal*, and the next epoch has
 an engine of its own. Proofs are never compacted: a newcomer trusts only the first keys.
@@ -64,7 +64,7 @@ class RosterChain:
 
     @property
     def latest(self) -> GroupRoster:
-        """The roster of the highest proven epoch."""
+        """The consensus group's newest verified member list."""
         return self.rosters[-1]
 
     def last_epoch_of(self, address: int) -> int | None:
@@ -91,13 +91,16 @@ class RosterChain:
         )
 
     def load(self, stored: Mapping[bytes, bytes]) -> None:
-        """Read the stored proofs. Raises ``StorageError``."""
+        """Load the proofs of past membership changes from storage. Raises ``StorageError``."""
         while (raw := stored.get(row_key(ROSTER_ROWS, len(self.rosters)))) is not None:
             self.proofs.append(decode_row(raw, RosterProof))
             self._note(self.proofs[-1].roster)
 
     def follow(self, proof: RosterProof) -> None:
-        """Check and add a peer's proof of the next roster. Raises ``CredentialError``."""
+        """Verify and store a peer's proof of the consensus group's next membership change.
+
+        Raises ``CredentialError``.
+        """
         if proof.roster.epoch == len(self.rosters):
             if proof.seal.content != seal_hash(proof.content, proof.roster):
                 raise CredentialError("a roster that its seal does not name")

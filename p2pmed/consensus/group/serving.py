@@ -41,7 +41,10 @@ class LogServer:
         self.holds = SnapshotHolds[int, HeldSnapshot](HOLD_MS, VALIDATORS_MAX)
 
     def serve_log(self, sender: int, request: LogRequest) -> None:
-        """Send the next rosters and blocks, or say that those blocks are compacted."""
+        """Send a lagging peer the membership changes and log blocks that it has missed.
+
+        If log compaction has dropped those blocks, the reply says so.
+        """
         last = self._rosters.last_epoch_of(sender)
         if last is None:
             return

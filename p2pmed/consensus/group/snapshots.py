@@ -60,7 +60,7 @@ def _head_digest(head: SnapshotHead) -> bytes:
 
 
 class SnapshotStore:
-    """The stored snapshot, and later ones that wait for signatures."""
+    """Holds the current state snapshot, and newer ones until enough members have signed them."""
 
     def __init__(
         self, log: CommandLog, rosters: RosterChain, signer: MemberSigner, out: ReadyBuffer

@@ -101,7 +101,7 @@ class WriteLog:
         return cls(_replay(stored, head.split, head.end), checkpoint, PageIndex.read(stored))
 
     def settle(self) -> None:
-        """Take over the parent block's in-memory writes, once this block is decided.
+        """Merge a newly committed block's in-memory row writes with those of earlier blocks.
 
         The parent's log must not be used afterwards.
         """

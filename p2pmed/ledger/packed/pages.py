@@ -36,7 +36,7 @@ def decode_page(raw: bytes) -> Page:
 
 
 class PageCounts(Mutable, array_like=True):
-    """How many pages were ever made, and the size of those that exist."""
+    """Counters for storage pages: how many were ever allocated, and their current total bytes."""
 
     made: int = 0
     size_bytes: int = 0

@@ -94,7 +94,10 @@ def keep_rerun(
 
 
 def note_reported(view: View, prefix: bytes, device: bytes, group: bytes, calls: list[int]) -> None:
-    """Flag re-executed calls whose changed outcome was reported, to avoid a second report."""
+    """Mark state machine calls as already reported to conflict, to avoid duplicate reports.
+
+    They are calls whose outcome changed when they were re-executed.
+    """
     if calls and (raw := view.get(prefix + b"a/" + device + group)):
         got, names = _RERUN.decode(raw)
         got = [_REPORTED if at in calls else each for at, each in enumerate(got)]
@@ -102,7 +105,7 @@ def note_reported(view: View, prefix: bytes, device: bytes, group: bytes, calls:
 
 
 def forget_rerun(view: View, prefix: bytes, device: bytes, group: bytes) -> None:
-    """Delete the stored outcomes from re-executing a group of calls, if there are any."""
+    """Delete the stored results of re-executing a batch of state machine calls, if any."""
     if view.get(key := prefix + b"a/" + device + group) is not None:
         view.delete(key)
 
@@ -141,7 +144,7 @@ def note_schema(view: View, prefix: bytes, raw: bytes) -> None:
 
 
 def agree(state: Readable, prefix: bytes, name: str, first: bytes, now: bytes) -> bool:
-    """Whether a call's first and repeated outcomes are equal, ignoring newly added fields.
+    """Whether a re-executed state machine call gave its original result, ignoring new fields.
 
     Those are the fields that the class lacked in the first ledger.
     """

@@ -81,7 +81,7 @@ class Settled(Wire):
 
 
 class Step(Discreet):
-    """The outcome, writes and reads of one command."""
+    """The result of executing one state machine command, with the rows it read and wrote."""
 
     outcome: bytes
     writes: Writes
@@ -103,8 +103,9 @@ class Run(Discreet):
 
 
 class ReportedRow(Discreet, array_like=True):
-    """A row on which a call disagreed when a merge ran it again, with both results.
+    """A table row in a merge conflict report, with its values before and after the merge.
 
+    A call disagreed on this row when the merge re-executed it.
     Each value is as ``rows.last_write`` gives it.
     """
 
@@ -273,8 +274,9 @@ def report_merged(act: Act[Any], view: View, prefix: bytes, found: list[Comparis
 
 
 def report_unmerged(act: Act[Any], view: View, prefix: bytes, found: list[Comparison]) -> None:
-    """Report at a county the row conflicts between laptops that have not synced with each other.
+    """Report conflicting writes by laptops that synced with the server but not with each other.
 
+    The server is the county's node.
     Calls whose outcomes differ are not reported here.
     """
     for each in found:
@@ -306,7 +308,7 @@ def await_caller(act: Act[Any], view: View, prefix: bytes, found: list[Compariso
 
 
 def awaited_groups(state: Readable, prefix: bytes, device: bytes) -> list[bytes]:
-    """List a device's re-executed call groups whose original results it has yet to send.
+    """List the call batches whose conflict check awaits the calling device's original results.
 
     It sends them in a ``FirstRun``.
     """
@@ -398,8 +400,9 @@ def _report(
 
 
 def note_equal_writes(view: View, found: list[Comparison]) -> None:
-    """Record the rows that replayed calls wrote, for later conflict checks; report nothing.
+    """Record which rows replayed state machine calls wrote, to detect later write conflicts.
 
+    Nothing is reported.
     It is for calls that this ledger only relayed.
     """
     for each in found:
@@ -582,21 +585,28 @@ def close_kept(view: View, prefix: bytes, name: bytes, by: bytes) -> None:
 
 
 def is_lacking(state: Readable, prefix: bytes, name: bytes) -> bool:
-    """Whether a call's conflict report is missing here, but may exist in its original ledger."""
+    """Whether this ledger has yet to receive the details of a state machine call's conflict.
+
+    The report may exist in the ledger that first executed the call.
+    """
     if any(state.get(each + _REPORT + name) for each in (prefix, prefix + SETTLED_REPORTS)):
         return False
     return state.get(prefix + _SETTLED + name) is not None or not is_decided(state, name)
 
 
 def apply_settled(prefix: bytes, act: Act[Settled], view: View) -> None:
-    """Mark a call's conflict as resolved, closing it now or once this ledger detects it."""
+    """Apply a transaction that marks a state machine call's merge conflict as resolved.
+
+    The report is closed now, or once this ledger detects the conflict.
+    """
     view.put(prefix + _SETTLED + act.body.discrepancy, act.entry.id)
     close_if_settled(view, prefix, act.body.discrepancy)
 
 
 def apply_decided(prefix: bytes, act: Act[answers.Decided], view: View) -> None:
-    """Store the county ledger's results of state machine calls, and close a resolved conflict.
+    """Apply a transaction that reports the county server's results of state machine calls.
 
+    It stores them, and closes the conflict report if that is resolved.
     A member may have settled the discrepancy already.
     """
     answers.note_decided(prefix, act, view)
@@ -604,7 +614,7 @@ def apply_decided(prefix: bytes, act: Act[answers.Decided], view: View) -> None:
 
 
 def close_if_settled(view: View, prefix: bytes, name: bytes) -> None:
-    """Close a discrepancy about a state machine call, if a member has marked it as resolved.
+    """Close a state machine call's conflict report, if someone has marked it as resolved.
 
     It stays open until it is known to be about a call.
     """

@@ -84,8 +84,9 @@ class Group(Wire):
 
 
 class LongGroup(Group):
-    """A larger batch of state machine calls that share one signature, flush and vote.
+    """A batch of state machine calls in one transaction, in the format with a higher size limit.
 
+    The calls share one signature, disk flush and vote.
     This is version 2 of a group, from edition 9.
     """
 
@@ -358,7 +359,7 @@ class _Execution:
         return is_whole
 
     def close_kept(self, view: View) -> None:
-        """Close the conflict reports that this group of calls has resolved.
+        """Close the merge conflict reports that this batch of state machine calls has resolved.
 
         Call it once no table needs the reports any more.
         """

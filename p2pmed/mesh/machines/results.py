@@ -86,8 +86,9 @@ class Overturned(Discreet, kw_only=True, dict=True):
     """The rows that differ, by key."""
 
     async def resolve(self) -> None:
-        """Close this report on every node, and wait until that is final. It changes no row.
+        """Mark this merge conflict as resolved on all nodes, and wait until that is committed.
 
+        It changes no row.
         Any member may call it, also again. Raises ``LocalProtocolError`` if the node has closed.
         """
         if (settle := vars(self).get("_settle")) is None:

@@ -57,12 +57,15 @@ def last_write(state: Readable, prefix: bytes, key: bytes) -> bytes:
 
 
 def checksum_of(found: Found) -> int:
-    """A checksum that tells whether two runs of a command found the same rows."""
+    """Compute a CRC-32 of the rows that a command read, to detect differences on re-execution."""
     return crc32(msgspec.msgpack.encode(sorted(found.items())))
 
 
 def keys_of(found: Found) -> dict[bytes, bool]:
-    """Map each key that a command saw to whether it read the value or only listed the key."""
+    """Return a command's read set: each row key, and whether the row's value was read too.
+
+    The flag is false for a key that was only listed.
+    """
     return {key: raw != _LISTED for key, raw in sorted(found.items()) if key != _COUNTED}
 
 
@@ -210,7 +213,10 @@ class CommandRows(MutableMapping[str, Any]):
 
     @property
     def count(self) -> int:
-        """Count the table's rows without recording a read by the command, as ``len`` would."""
+        """The number of rows in the table, obtained without adding to the command's read set.
+
+        ``len`` does record a read.
+        """
         if self._count is None:
             self._count = self._store.count(self._state)
         return self._count

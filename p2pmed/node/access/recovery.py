@@ -52,8 +52,9 @@ def read_words(text: str) -> bytes:
 
 
 def read_secrets(text: str) -> list[bytes]:
-    """Decode recovery words to the device's secret, then those of the devices it replaced.
+    """Decode a paper recovery code into the secret keys of a device and of those it replaced.
 
+    The device's own comes first.
     Raises ``ConfigError``.
     """
     hint = "compare each group of four letters and digits with the paper, and type all of them"

@@ -41,7 +41,10 @@ def allowed(operation: str, applications: Iterable[Function] = ()) -> StaffRoles
 
 @lru_cache(maxsize=1024)
 def built_in_act(operation: str) -> tuple[Function, Act] | None:
-    """Look up a built-in operation by its name ``function.act``; return its function too."""
+    """Look up the definitions of a built-in service and its operation by their dotted name.
+
+    The name has the form ``function.act``.
+    """
     return act_named(operation, all_functions())
 
 

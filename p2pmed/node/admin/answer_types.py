@@ -191,7 +191,7 @@ class StorageReport(AttributeDict):
 
 
 class TransactionShown(AttributeDict):
-    """A transaction's envelope and verdict, for display.
+    """A ledger transaction's metadata and outcome (applied or rejected), for display.
 
     Of a pruned transaction only the position is known.
     """

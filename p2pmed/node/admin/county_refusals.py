@@ -1,4 +1,7 @@
-"""Findings about this place's entries that the county refused, or that came after a revocation."""
+"""Warn administrators about this facility's transactions that the county's server rejected.
+
+This includes those that arrived after their device was revoked.
+"""
 
 from __future__ import annotations
 

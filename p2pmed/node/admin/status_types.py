@@ -9,7 +9,10 @@ from p2pmed.values import AttributeDict
 
 
 class OpenDiscrepancy(AttributeDict):
-    """One of ``Node.discrepancies``: a ``dict`` whose keys are also typed attributes."""
+    """An unresolved conflict between transactions, as listed by ``Node.discrepancies``.
+
+    It is a ``dict`` whose keys are also typed attributes.
+    """
 
     reason: str
     """A code, which ``Node.meaning`` explains."""
@@ -22,7 +25,7 @@ class OpenDiscrepancy(AttributeDict):
 
 
 class MeshDevice(AttributeDict):
-    """A device in a ``MeshStatus``."""
+    """A device's public key and name, as listed in the cluster status report (``MeshStatus``)."""
 
     device: str
     """Its key, in hex."""

@@ -63,7 +63,7 @@ class Component:
         """Do what is due. Called at every component's deadline, so ask ``turn.due`` first."""
 
     def on_final(self, turn: Turn, final: Final) -> None:
-        """A block of the home ledger is decided and durable."""
+        """Hook called after a block of this node's ledger is committed and written to disk."""
 
     def peer_up(self, turn: Turn, up: LinkUp) -> None:
         """A channel to a peer has opened."""

@@ -70,7 +70,7 @@ def _answering(node: Machine) -> list[bytes]:
 
 
 def seats_away(node: Machine) -> tuple[list[bytes], bool]:
-    """The validators that do not answer, and whether the others are too few to decide."""
+    """Return the unreachable validators, and whether the remaining ones fall short of a quorum."""
     core, near = node.inner.core, _answering(node)
     assert core.home is not None
     seats = nodes_of(core.home.epoch)

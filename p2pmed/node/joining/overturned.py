@@ -167,7 +167,7 @@ class FirstAnswers:
             self.note(group, outcomes)
 
     def forget_deleted(self) -> Iterator[None]:
-        """Delete the saved answers of expired state machine calls, yielding between steps."""
+        """Delete, in small steps, the stored return values of pruned state machine calls."""
         desk, count, size = self._node.desk, 0, 0
         for prefix in (self._unstated, self._stated):
             for group, _ in rows_under(desk.disk, Space.LOCAL, prefix):

@@ -1,4 +1,4 @@
-"""Cache passphrase-derived keys between ``invite`` and the next call on the same folder.
+"""Briefly cache passphrase-derived keys by data directory, to avoid repeating slow derivation.
 
 A program that makes a network calls ``invite`` a few times and then ``join``, all with one
 passphrase. The keys stay in memory until the folder is opened, or for ``KEEP_S``. Only a timer of
@@ -34,7 +34,7 @@ def take(folder: Path) -> StretchedKeys:
 
 @contextmanager
 def kept(folder: Path) -> Iterator[None]:
-    """Cache passphrase-derived keys within a ``with`` block, and keep them for ``folder``.
+    """Cache the passphrase-derived keys of a ``with`` block, for reuse on one data directory.
 
     Each input is stretched once. The keys are kept only if the block succeeds.
     """

@@ -105,7 +105,7 @@ def own_village(home: Path) -> Village | None:
 
 
 class Replacement(Wire):
-    """The ledger and key ids that a replacement laptop inherits from its facility's lost ones."""
+    """Identifies the ledger and encryption keys of lost laptops, for the one that replaces them."""
 
     ledger: bytes = b""
     """The village's, which it continues; empty for a laptop that replaces none."""
@@ -114,13 +114,13 @@ class Replacement(Wire):
 
 
 def own_replacement(home: Path) -> Replacement:
-    """Read the ids of the ledger and keys that a replacement laptop inherits from lost ones."""
+    """Read from the data directory which ledger and lost laptops this laptop takes over, if any."""
     raw = read_file(home / CONTINUES)
     return codec.decode(raw, Replacement) if raw else Replacement()
 
 
 async def found_if_due(node: Operator, village: Village | None, *, is_alone: bool) -> bool:
-    """Create the village's ledger if that is this device's job; return whether it did.
+    """Create a clinic's ledger if this device is meant to bootstrap it; return whether it did.
 
     A device that continues a ledger never founds. Else the village's founder does; where anybody
     may, a device that ``is_alone`` as far as its caller can tell.

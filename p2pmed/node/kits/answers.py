@@ -171,7 +171,7 @@ def made(answer: Mapping[str, Any]) -> list[str]:
 
 
 def replaced(answer: Mapping[str, Any]) -> list[str]:
-    """Format the result of replacing a village's laptop, with its new setup kit."""
+    """Format the command-line output for replacing a lost laptop and issuing a new setup kit."""
     return [REPLACED, *made(answer)]
 
 

@@ -105,7 +105,10 @@ def code_of(issuer: Issuer, key: bytes) -> bytes:
 
 
 def laptop_place(line: Line, village: str) -> str:
-    """Return the facility path for a planned laptop: its village, or a pharmacy below it."""
+    """Return a new laptop's path in the facility hierarchy, such as ``<village>/pharmacy``.
+
+    A clinic's laptop gets the path of the village itself.
+    """
     return village if line.role is Role.CLINIC else f"{village}/{line.role}"
 
 
@@ -118,7 +121,10 @@ def make_kit(
     ledger: bytes = b"",
     lost_keys: Sequence[bytes] = (),
 ) -> Made:
-    """Create a setup kit for a new laptop in ``village``, continuing ``ledger`` if given."""
+    """Create a setup kit: the credentials and settings that provision a clinic's new laptop.
+
+    The laptop belongs to ``village``, and continues ``ledger`` if that is given.
+    """
     entropy, now = SystemEntropy(), SystemClock().wall_ms()
     validity = Validity(now - DAY_MS, now + VALID_DAYS * DAY_MS)
     invitation = new_invitation(issuer, [line.role], village, validity, delegate=[line.role])

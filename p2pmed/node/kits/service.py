@@ -1,5 +1,6 @@
-"""``node.kits``: a county plans villages from a spreadsheet, and makes their laptop setup kits.
+"""Create the setup kits that provision village clinics' laptops, from a spreadsheet of villages.
 
+A county uses this service as ``node.kits``.
 It also replaces lost laptops.
 
 Rule: a kit is stored before its file or its code leaves, so every kit that exists can be revoked.

@@ -71,7 +71,7 @@ class _Asked(Wire):
 
 
 class DriveQuestions(Value):
-    """A village's queries that a county has decrypted from a USB drive."""
+    """The decrypted queries that an offline clinic sent to the county's server by USB drive."""
 
     questions: tuple[Question, ...]
     seal_to: bytes
@@ -85,8 +85,9 @@ def _digest(questions: tuple[Question, ...]) -> bytes:
 async def questions_file(
     node: Operator, quota: Quota, counties: Iterable[bytes] = ()
 ) -> bytes | None:
-    """Build the USB drive's file of a village's unanswered queries, as many as fit.
+    """Encode an offline clinic's pending queries as a file to carry to the server by USB drive.
 
+    It holds as many as fit.
     Call it before writing the bundle.
     ``counties`` are the county's devices that have left a note on this drive.
     """

@@ -1,5 +1,6 @@
-"""Encrypt queries on a USB drive for the county's devices, and answers for the asking device.
+"""Encrypt the queries and responses that a USB drive carries between a clinic and its server.
 
+Queries are encrypted for the county's devices, and responses for the device that asked.
 The recipient's key is its device key as an X25519 key, because a drive is read while the records
 are locked. Sealed questions travel as questions of a topic that an older county passes over.
 Byte-exact: ``spec/questions.md``, section 4.
@@ -56,7 +57,10 @@ def seal_questions(
 
 
 def open_questions(questions: Sequence[Question], seed: bytes, network: bytes) -> list[Question]:
-    """Decrypt the sealed questions; none if they are for other devices. Raises ``DecodeError``."""
+    """Decrypt a clinic's queries from a USB drive; empty if this device is not a recipient.
+
+    Raises ``DecodeError``.
+    """
     pieces = [each for each in questions if each.topic == SEALED]
     for wrapped in pieces[0].arguments if pieces else ():
         with suppress(Denied):
@@ -74,7 +78,7 @@ def seal_answers(answers: Sequence[Answer], device: bytes, network: bytes) -> by
 
 
 def open_answers(raw: bytes, seed: bytes, network: bytes) -> tuple[tuple[Answer, ...], bool]:
-    """Decode a USB drive's file of answers; also return whether it was encrypted.
+    """Decode a file of query responses from a USB drive; also return whether it was encrypted.
 
     Raises ``DecodeError``.
     """

@@ -48,7 +48,7 @@ _CHOOSE: Final = web.RequestKey[Callable[..., object]]("choose")
 
 
 def chosen_texts(request: web.Request) -> tuple[tuple[str, str], ...]:
-    """Return a submitted form's choices of which texts are confidential, to show them again."""
+    """Return the confidentiality choices that the user made in a web form, to redisplay it."""
     return request[_CHOSEN] if _CHOSEN in request else ()  # noqa: SIM401 (it keeps the type)
 
 

@@ -52,7 +52,7 @@ class Dispatcher:
 
     @property
     def deadline(self) -> Instant | None:
-        """When the next delayed request is due."""
+        """The time at which the next postponed request from a peer must be handled, if any."""
         return min(queue[0][0] for queue in self._delayed.values()) if self._delayed else None
 
     def on_deadline(self, turn: Turn) -> None:

@@ -406,8 +406,9 @@ class LocalLedger:
 
     @property
     def needs_earlier_class(self) -> bool:
-        """Whether the only validator needs the application's older code to rebuild lost state.
+        """Whether the sole validator needs an application downgrade to replay its stored blocks.
 
+        It has lost state, and needs the code that first executed those blocks.
         That code is an earlier version of a state machine's class.
         """
         return self.is_astray and self.muted and nodes_of(self.epoch) == [self._me]

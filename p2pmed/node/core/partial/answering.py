@@ -110,7 +110,7 @@ class CountyLookup:
         return self.node.gossip_driver.openings.place_of(self.unrecorded, key)
 
     def concerns(self, place: str, until_ms: int = 0, *, since_ms: int | None = None) -> None:
-        """Include a facility's last sync time in the freshness that a query's result reports.
+        """Mark a facility as a data source, so the query result can say when it last synced.
 
         The facility is one that can write about the answer's subject.
         """
@@ -167,7 +167,7 @@ class CountyLookup:
                 )
 
     def after_revocation(self, device: bytes, kind: str) -> Iterator[Entry]:
-        """A revoked device's transactions of one type that came too late to count."""
+        """Yield a device's transactions of one type that arrived after the device was revoked."""
         return entries_after_end(self.unrecorded, self.node.logs, device, [kind])
 
     def revoked_authors(self, subject: bytes) -> set[bytes]:
@@ -219,7 +219,7 @@ def final_verdict(node: Replica, entry: Entry) -> Verdict | None:
 
 
 class Answering:
-    """Answers villages' queries on a node that holds a county's ledger."""
+    """Answers queries from village clinics' nodes, using the data on the county's server."""
 
     def __init__(self, node: Replica, world: World, topics: dict[str, Topic]) -> None:
         self._node, self._clock = node, world.clock
@@ -232,7 +232,7 @@ class Answering:
 
     @property
     def can_answer(self) -> bool:
-        """Whether this is a county node that is up to date enough to answer villages' queries."""
+        """Whether this node is a county server that is synced enough to answer clinics' queries."""
         return self.is_county and self._node.scope.is_county and self._node.news.is_current()
 
     def look_up(

@@ -1,4 +1,4 @@
-"""Track how up to date each device's log is, and record that in the county's ledger.
+"""Track when each device last synced its data, and record that in the county server's ledger.
 
 ``mesh/news.py`` defines the rows.
 
@@ -75,7 +75,7 @@ class LostPeriod(Wire):
 
 
 def heard_from(state: Readable, disk: Disk, device: bytes) -> int:
-    """When the county last heard from a device; 0 if it never did."""
+    """Return the time of a device's last contact with the county's server; 0 if never."""
     row = DEVICE_NEWS.get(state, device) or NewsRow()
     return max(row.time, int.from_bytes(disk.get(Space.LOCAL, _SEEN + device) or b""))
 
@@ -87,7 +87,7 @@ def last_entry_times(
     device: bytes,
     end_of: Callable[[Lane], int] = lambda log: log.next_seq,
 ) -> tuple[int, int]:
-    """The date of a device's newest entry, and of the block that ordered it; 0 where unknown.
+    """Return the timestamps of a device's last transaction and of its block; 0 where unknown.
 
     ``end_of`` says how many entries of a log to consider.
     """
@@ -108,7 +108,10 @@ def last_entry_times(
 
 
 class DeviceNews(Component):
-    """``core.news``: how recent this node's knowledge of each device is."""
+    """Tracks each device's last sync time and whether it is connected.
+
+    It is available as ``core.news``.
+    """
 
     def __init__(self, node: Replica, world: World) -> None:
         self._node, self._disk, self._clock = node, world.disk, world.clock
@@ -158,7 +161,10 @@ class DeviceNews(Component):
     # --- one device -----------------------------------------------------------------------------
 
     def logs_of(self, device: bytes) -> list[Lane]:
-        """List a device's main transaction logs, without its anchor and accounting logs."""
+        """List a device's transaction logs, leaving out the auxiliary ones.
+
+        Those are its anchor and accounting logs.
+        """
         return [log for log in self._node.logs.of_author(device) if not is_side_log(log.key)]
 
     def has_all_of(self, device: bytes) -> bool:

@@ -1,10 +1,11 @@
-"""Sign statements of where this device's logs end, and relay those of others to the county.
+"""Send and relay signed reports of log lengths, so the server knows which devices are in sync.
 
 An idle laptop writes no entries, and behind a neighbour no validator sees its connection. So it
 signs the time and the ends of its logs, and whoever holds the logs that far dates it by that
 (``device_news.py``). A statement travels as a question that gets no answer, by line or by drive.
 
 Rule: only a device's own signature makes its news newer. Implements ``spec/questions.md``, 7.7.
+The server is the county's node.
 """
 
 from __future__ import annotations
@@ -37,7 +38,7 @@ STATEMENT_BYTES_MAX: Final = 16_384
 
 
 class LogEnds(Wire):
-    """A device's statement of where its logs ended at ``time``.
+    """A device's report of how long each of its transaction logs was at ``time``.
 
     All that the signer wrote before ``time`` lies below the marks in ``ends``.
     """
@@ -47,7 +48,7 @@ class LogEnds(Wire):
 
 
 class LogEndsRelay:
-    """Signs statements of where this device's logs end, and relays those of other devices.
+    """Signs reports of this device's transaction log lengths, and forwards other devices' too.
 
     It keeps the newest statement of each other device in memory.
     """

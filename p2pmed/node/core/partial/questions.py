@@ -137,7 +137,10 @@ class Questions(Component):
         return 2 * len(self._flying) < FLYING_MAX
 
     def ask_again(self, turn: Turn, kept: Kept) -> None:
-        """Resend an earlier query to the county, without scanning the patient's card again."""
+        """Resend a stored query to the county's server, to refresh its cached response.
+
+        The patient's card need not be scanned again.
+        """
         self._send(turn, kept)
 
     def _counties(self, turn: Turn) -> list[bytes]:
@@ -266,7 +269,7 @@ class Questions(Component):
     # --- answering --------------------------------------------------------------------------
 
     def serve(self, turn: Turn, peer: bytes, ask: AskCounty) -> None:
-        """Answer a peer's query if this is an up-to-date county node, or else forward it."""
+        """Answer a peer's query if this node is a synced county server, or else forward it."""
         if ask.question is not None and ask.question.topic == LOG_ENDS:
             if self.log_ends.take(ask.question, peer) and not ask.is_passed_on:
                 self._tell(turn, ask.question, self._counties(turn), is_last_hop=True)

@@ -1,5 +1,6 @@
-"""Re-query the county about visiting patients' records when an access grant may have ended.
+"""Recheck with the server whether this clinic may still read other clinics' patients' records.
 
+The county is queried again whenever an access grant may have ended.
 This covers each visitor whose record is readable here.
 
 A visitor's record came as an answer, so no log brings the revocation of its grant. Revocations are
@@ -50,7 +51,7 @@ class VisitorRights(Component):
         return self._node.turn.now if is_new and self._node.answers.kept else self._due
 
     def is_open(self, kept: Kept) -> bool:
-        """Whether a cached county answer is a visiting patient's record, still readable here.
+        """Whether a cached response is a visiting patient's record that this clinic may read.
 
         Only a visitor who was treated here counts.
         """
