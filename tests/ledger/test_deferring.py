@@ -131,6 +131,7 @@ def test_who_refers_to_nothing_is_waited_for_a_bounded_time(claimed: int, patien
         while not (said := builder.order()):
             deadline = builder.node.chain.patience.deadline
             assert deadline is not None
+            assert deadline <= patience_ms + LOOK_MS
             builder.wait(deadline - builder.at_ms)
         assert said == {dangling.id: "reference_missing", relying.id: "applied"}
     assert patience_ms <= builder.at_ms <= patience_ms + LOOK_MS

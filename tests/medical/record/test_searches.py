@@ -13,6 +13,7 @@ from p2pmed.medical.record.names import name_words, sounds
 from p2pmed.medical.record.searches import AuditSearch, day_key, is_told, make_search
 from p2pmed.medical.record.terms import person_terms
 from p2pmed.testing.clock import SimEntropy
+from p2pmed.values import replace
 
 DAY_MS = 86_400_000
 PEOPLE, SEARCHED, KNOWN = 2_000, 400, 0.05
@@ -50,6 +51,14 @@ def test_two_searches_for_the_same_people_look_like_any_two() -> None:
     assert set(tags[0]).isdisjoint(tags[1])
     assert tags[0] == sorted(tags[0])
     assert len(one.tags) == len(other.tags) == len(few.tags) == 64 * 8
+
+
+@pytest.mark.promise("threats.md", "seeing who is read together")
+def test_the_id_of_a_key_does_not_find_its_tag() -> None:
+    """Every member sees the id in the patient's records."""
+    told = search([1], SimEntropy(b"id"))
+    assert is_told(told, day_key(key(1), told.day))
+    assert not is_told(told, day_key(replace(key(1), key=bytes(32)), told.day))
 
 
 def family_code(person: Villager) -> str:

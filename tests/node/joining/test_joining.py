@@ -337,9 +337,10 @@ async def test_a_reader_resumes_after_a_restart(tmp_path: Path) -> None:
         for expected in ([b"1", b"2"], [b"2", b"3"]):
             async with joined(tmp_path / "b", text, near=[a]) as b:
                 messages = b.topic("news").subscribe("screen")
-                got = [await anext(messages) for _ in expected]
+                for data in expected:
+                    got = await anext(messages)
+                    assert (got.sender, got.data) == ("a", data)
                 await messages.aclose()
-            assert [(each.sender, each.data) for each in got] == [("a", data) for data in expected]
         live = a.topic("news").subscribe()
         await a.topic("news").publish(bytes(65_536))
         assert (await anext(live)).data == bytes(65_536)

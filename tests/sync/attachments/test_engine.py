@@ -13,7 +13,7 @@ from p2pmed.sync.attachments.placement import rank
 from p2pmed.sync.attachments.shares import Wish
 from p2pmed.sync.attachments.step import Step
 from p2pmed.testing.bounds import tables
-from p2pmed.wire.chunks import CHUNK_BYTES
+from p2pmed.wire.chunks import CHUNK_BYTES, chunk_hash
 from p2pmed.wire.fragments import NUMBER_BYTES
 
 from .shelves import Shelves
@@ -76,15 +76,23 @@ def test_no_copy_is_taken_beyond_the_cap() -> None:
 
 
 @pytest.mark.promise("attachments.md", "Every byte that is read")
-def test_a_rotten_copy_is_not_stored_by_another() -> None:
+@pytest.mark.parametrize("tail_fits", [False, True])
+def test_a_rotten_copy_is_not_stored_by_another(tail_fits: bool) -> None:
     world = Shelves(1, 1)
     file = world.put(world.nodes[0], 200_000, copies=2)
     world.run(1_000)
-    world.nodes[0].files.whole[file][1][100_000] ^= 1
+    held = world.nodes[0].files.whole[file][1]
+    sound = bytes(held)
+    leaf = chunk_hash(held[CHUNK_BYTES : 2 * CHUNK_BYTES])
+    held[100_000] ^= 1
+    if tail_fits:  # then only the file's name tells
+        held[:] = held.replace(leaf, chunk_hash(held[CHUNK_BYTES : 2 * CHUNK_BYTES]))
     other = world.add()
     world.run(30_000)
     assert any(isinstance(said, FileBytes) and said.data for _, _, said in world.sent)
     assert file not in other.files.whole
+    _, part = other.files.parts[file]
+    assert all(byte in (0, right) for byte, right in zip(part, sound, strict=True))
 
 
 def test_one_attempt_gets_one_proof() -> None:

@@ -58,6 +58,19 @@ async def test_each_type_stands_in_both_logs(opened_at, ask, monkeypatch):
             assert "Mu" in reads(answer)[-1]
 
 
+@pytest.mark.promise("privacy.md", "Patients see the log")
+async def test_staff_see_what_another_place_has_read(opened_at, meet, ask):
+    hospital, mu = await opened_at("Hospital", "hospital", "shan"), await opened_at("Mu")
+    await meet(hospital, mu)
+    patient, _ = await mu.patients.register(somebody(mu))
+    await mu.consent.grant(patient, hospital.keys.box_public)
+    await meet(hospital, mu)
+    assert await hospital.timelines.of(patient)
+    await meet(hospital, mu)
+    answer = await ask(mu, "patient.reads", patient=patient.hex())
+    assert "Hospital" in {each["device"] for each in answer["reads"]}
+
+
 async def test_a_referral_and_a_lost_card_stand_in_both_logs(opened_at, meet):
     hospital, mu = await opened_at("Hospital", "hospital", "shan"), await opened_at("Mu")
     await meet(hospital, mu)

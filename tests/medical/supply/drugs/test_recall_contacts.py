@@ -75,6 +75,18 @@ async def test_nothing_is_kept_of_a_patient_who_declines(opened_at, meet):
     assert not list(kept_lots(node))
 
 
+@pytest.mark.promise("privacy.md", "Tell the patient, who may decline")
+async def test_declining_deletes_the_contact_kept_when_she_left_before(opened_at):
+    node, patient, card = await _treated_and_gone(opened_at)
+    assert list(kept_lots(node))
+    async with node.cards.present(card) as hand:
+        await node.consent.grant(patient, node.keys.box_public, by=hand)
+    [grant] = node.consent.readers(patient)
+    await node.consent.withdraw(patient, grant.grant, own=True, no_recall_calls=True)
+    assert not list(kept_lots(node))
+    assert node.desk.disk.get(Space.LOCAL, b"recall contact." + patient) is None
+
+
 async def test_the_contact_is_erased_with_the_patient(opened_at, meet):
     node, patient, card = await _treated_and_gone(opened_at)
     files = [node.sessions.folder / name for name in ("node.db", "node.db-wal")]
