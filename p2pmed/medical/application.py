@@ -182,7 +182,7 @@ class Medicine(Application):
 
     @asynccontextmanager
     async def operation(self, node: Node, act: Act, notes: dict[str, Any]) -> AsyncIterator[None]:
-        """Wrap an API call so that its reads of patient records are audited before it returns."""
+        """Wrap an API call so that its reads of patient records are logged before it returns."""
         yield
         await node.reader.settled()
 

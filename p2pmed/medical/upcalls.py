@@ -68,7 +68,7 @@ class Hooks(Protocol):
         """List the ids of a surgery's valid implant records; empty if the id is not a surgery's."""
 
     def insurance_keys(self, patient: bytes) -> Sequence[RecordKey]:
-        """The keys that go with a referral, so that its receiver can claim for the patient."""
+        """Return the encryption keys that a referral's receiver needs to file insurance claims."""
 
     def patient_named(self, name: bytes) -> dict[str, str]:
         """The patient to whom this facility dispensed the prescription ``name``, if readable."""

@@ -62,7 +62,7 @@ class ProductCode(Discreet, kw_only=True):
         return is_brand and self.strength in ("", taken.strength)
 
     def only_mentions(self, codes: Iterable[str]) -> bool:
-        """Whether the product's text only mentions these substances, and may not contain them."""
+        """Whether these drugs are only named in a product's text, and not known ingredients."""
         named = (self.suspects | self.groups).intersection(codes)
         return bool(named) and named <= self.mentions
 

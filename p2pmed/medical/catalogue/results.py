@@ -160,7 +160,10 @@ def typed_result(catalogue: Catalogue, text: str) -> Result:
 
 
 def result_in(catalogue: Catalogue, members: Mapping[str, Any]) -> Result:
-    """Interpret one observation from ``observations_in`` as the result of a test."""
+    """Interpret a FHIR Observation as a test result, using the catalogue of known tests.
+
+    It is one of those from ``observations_in``.
+    """
     own = {name: each for name, each in members.items() if name == "code" or "value" in name}
     found = _result_in(catalogue, own)
     if has_unread_fields(members):

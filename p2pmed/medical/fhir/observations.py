@@ -1,4 +1,4 @@
-"""The one reader that finds the results and measurements in a FHIR resource. Pure.
+"""Extracts test results and measurements from any FHIR resource. Pure.
 
 A value may be an Observation, a component of one, or an Observation inside a report. Each comes
 out as an Observation that stands alone, with its own code, value, time, status and specimen.

@@ -118,7 +118,7 @@ def choosing(*, close: Iterable[str] = (), leave_open: Iterable[str] = ()) -> It
 
 
 class RestrictedWords(Discreet):
-    """The names of a patient's diagnoses that somebody restricted by hand."""
+    """The names and codes of a patient's diagnoses that a user marked confidential."""
 
     words: tuple[str, ...] = ()
     codes: tuple[str, ...] = ()
@@ -133,7 +133,7 @@ class RestrictedWords(Discreet):
 
     @contextmanager
     def in_force(self) -> Iterator[None]:
-        """Treat these diagnosis names as restricted words for the length of a ``with`` block.
+        """Treat text that contains these diagnosis names as confidential within a ``with`` block.
 
         The writer's own choices take precedence.
         """
@@ -147,12 +147,12 @@ class RestrictedWords(Discreet):
             yield
 
     def secret_of(self, text: str) -> Category | None:
-        """Return the restricted category that a text names, given this patient's diagnoses."""
+        """Return the sensitive-data category that a text explicitly reveals about this patient."""
         with self.in_force():
             return secret_of(text)
 
     def hints_at(self, text: str) -> Category | None:
-        """Return the restricted category that a text hints at, given this patient's diagnoses."""
+        """Return the sensitive-data category that a text may reveal about this patient, if any."""
         with self.in_force():
             return hints_at(text)
 

@@ -1,4 +1,4 @@
-"""Links a report that keeps its sender's full text to the records that are derived from it.
+"""Links an imported clinical report to the individual results and diagnoses extracted from it.
 
 Such a report is a DiagnosticReport or an Encounter. It lists each result or diagnosis in the
 sender's order, in words and by an Identifier that the derived record keeps in all its versions.
@@ -32,12 +32,15 @@ def entry_name(members: Mapping[str, Any]) -> str:
 
 
 def is_whole_report(members: Mapping[str, Any]) -> bool:
-    """Whether a resource is marked as a report that quotes each result or diagnosis as text."""
+    """Whether a FHIR resource is flagged as a report that holds the full text of its findings."""
     return any(each.get("url") == WHOLE_REPORT for each in objects(members.get("extension")))
 
 
 def has_unread_fields(members: Mapping[str, Any]) -> bool:
-    """Whether a result has a modifier extension for uninterpreted fields, so checks skip it."""
+    """Whether a lab result is flagged as having fields that the importer could not interpret.
+
+    The flag is a modifier extension, and the safety checks skip such a result.
+    """
     if "modifierExtension" not in members:
         return False
     return any(each.get("url") == UNREAD_FIELDS for each in objects(members["modifierExtension"]))

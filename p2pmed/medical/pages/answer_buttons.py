@@ -1,4 +1,4 @@
-"""The buttons about allergies and pregnancy, on pages other than a visit's form."""
+"""Web buttons for recording a patient's allergy and pregnancy status outside the visit form."""
 
 from __future__ import annotations
 

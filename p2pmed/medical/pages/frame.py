@@ -83,7 +83,7 @@ class ClinicFrame(Frame):
 
     @asynccontextmanager
     async def serving(self, request: web.Request) -> AsyncIterator[None]:
-        """Wrap a page request: apply the user's privacy choices, and audit each read only once."""
+        """Wrap a web request: apply the user's privacy choices, and log each record read once."""
         node = self.site.node
         handle = request.match_info.get("handle", "") if request.path.startswith("/p/") else ""
         self._leave_erased(request, handle)

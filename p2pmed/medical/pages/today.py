@@ -353,7 +353,7 @@ async def _of_trials(site: Site) -> dict[str, Any]:
 
 
 def incoming(site: Site) -> list[str]:
-    """List the severity of each unmatched message and each referral without a patient number."""
+    """List the severity of each incoming message or referral that staff must match to a patient."""
     node, desk = site.node, site.node.desk
     if not desk.reads_records():
         return []

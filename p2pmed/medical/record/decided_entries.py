@@ -36,7 +36,7 @@ class DecidedEntry(Discreet, Generic[ContentsT], kw_only=True):
     """Whether the writer's own words restrict it, so that they could be left out."""
 
     def key_or(self, usual: CategoryKey) -> CategoryKey:
-        """Return the key of the entry's restricted category, or ``usual`` if there is none.
+        """Return the encryption key of the data's confidential category, or else the default key.
 
         The entry's own key is derived from it.
         Raises ``Denied`` rather than leave restricted words of the writer open.
@@ -47,7 +47,7 @@ class DecidedEntry(Discreet, Generic[ContentsT], kw_only=True):
 
 
 def cannot_restrict() -> Denied:
-    """Build the error for a sensitive text that this device lacks the key to restrict."""
+    """Build the error for sensitive text that this device has no key to encrypt as confidential."""
     return Denied(
         "these words name a secret that this device cannot close to other places",
         hint="leave them out, or ask the patient for a grant",
@@ -55,7 +55,7 @@ def cannot_restrict() -> Denied:
 
 
 def contents_of(decided: DecidedEntry[ContentsT]) -> ContentsT:
-    """Return an entry's contents for encryption, once its restriction has been decided.
+    """Return the data to encrypt, after checking that it was given a privacy category.
 
     Raises ``TypeError`` if they have not passed ``decide_entry``.
     """
@@ -65,7 +65,10 @@ def contents_of(decided: DecidedEntry[ContentsT]) -> ContentsT:
 
 
 def sealed_type(kind: str, decided: DecidedEntry[ContentsT]) -> str:
-    """Append an entry's privacy category to its content type, as in ``a/b;open``."""
+    """Append a privacy category to a MIME content type, after a semicolon.
+
+    An unrestricted entry gives ``a/b;open``.
+    """
     contents_of(decided)  # raises for an undecided entry
     return f"{kind};{decided.category or _OPEN}"
 

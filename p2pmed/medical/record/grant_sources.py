@@ -64,11 +64,12 @@ def ending_with(view: Readable, patient: bytes, origins: set[bytes]) -> set[byte
 
 
 def ended_with_guardians(view: Readable, patient: bytes, grants: Iterable[bytes]) -> set[bytes]:
-    """Find the grants that ended because a guardian's card was blocked or key was replaced.
+    """Find the record access grants that ended when a guardian's credentials were revoked.
 
     Only the cards and keys from which ``grants`` derive are checked.
     A ledger marks these as revoked. A visitor's rows are an older answer of the county, though,
     while the village's own state may already know that her guardian's card is blocked.
+    That is, a card was blocked or a key was replaced.
     """
     sources = {source for name in grants for source in _sources(view, patient, name)}
     ended = {source for source in sources if _has_ended(view, source)}

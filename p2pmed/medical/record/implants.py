@@ -23,7 +23,10 @@ _GONE: Final = ("completed", "stopped", "inactive", "intended", "entered-in-erro
 
 
 class Implant(Discreet, kw_only=True):
-    """A device that a patient has. What its label does not say is empty."""
+    """A patient's implant or other medical device: name, GTIN, lot and serial number.
+
+    What its label does not say is empty.
+    """
 
     name: str
     gtin: str = ""

@@ -1,9 +1,10 @@
-"""Defines the ledger row of a surgical operation, which the rules for records need.
+"""Defines how a surgical operation is stored in the ledger's state.
 
 ``care/surgery`` has the rest.
 
 From edition 9 an operation's plan is a record like any other, with a row in ``RECORDS``. An earlier
 one has only this row, and gets the other when it is amended or withdrawn.
+The rules for records need this row.
 """
 
 from __future__ import annotations

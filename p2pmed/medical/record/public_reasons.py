@@ -50,7 +50,7 @@ def public_reason(code: str) -> str:
 
 
 def refuse_restricted(code: str, restricted: RestrictedWords) -> None:
-    """Raise ``ConfigError`` if a reason repeats a diagnosis that its patient has restricted."""
+    """Raise ``ConfigError`` if a publicly visible reason reveals a confidential diagnosis."""
     with choosing():
         if restricted.words and restricted.secret_of(_NUMBER.sub("", code).replace("-", " ")):
             raise _names_secret()

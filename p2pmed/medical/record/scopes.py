@@ -48,7 +48,7 @@ def seal_told(
     patient: bytes,
     entropy: Entropy,
 ) -> bytes:
-    """Encrypt under ``key`` which categories each reader was granted."""
+    """Encrypt the list of record categories that each recipient of an access grant may read."""
     rows = [[reader, sorted(str(name) for name in scopes[reader])] for reader in sorted(scopes)]
     nonce = entropy.token(sealing.NONCE_BYTES)
     sealed = sealing.seal(
@@ -61,7 +61,7 @@ def seal_told(
 
 
 def telling_key(held: KeyRing, given: KeyRing) -> CategoryKey | None:
-    """Choose the key that encrypts the list of categories which a grant covers.
+    """Choose the key for encrypting the list of record categories that an access grant covers.
 
     ``held`` are all keys of the device that gives the grant.
     """

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 @contextmanager
 def noting(node: Any, act: Act | None, call: OperationCall) -> Iterator[None]:
-    """Audit an operation's reads, and add a note to its result if the record may be incomplete."""
+    """Log an API call's patient record accesses, and warn if a record may be incomplete."""
     from p2pmed.medical.patient.search.naming import telling_whom
 
     way, desk, opened = way_in(), node.desk, dict[bytes, None]()

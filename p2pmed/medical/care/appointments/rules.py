@@ -260,7 +260,7 @@ class SlotNote(Wire):
 
     @property
     def to(self) -> bytes:
-        """The device to which the appointment slot is passed on; empty if it is not."""
+        """The computer to which this note hands over an appointment slot; empty if none."""
         return self.about if self.what is Note.PASSED else b""
 
 

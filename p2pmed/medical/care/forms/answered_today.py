@@ -1,4 +1,4 @@
-"""What a patient has already answered today in another programme's form. Pure.
+"""Find the questionnaire items that a patient already answered today on another form. Pure.
 
 The follow-ups of two illnesses share most questions. A question counts as asked if the other form
 has it in the same words, so a page shows its answer and does not ask again.
@@ -18,7 +18,7 @@ from p2pmed.values import Discreet, replace
 
 
 class AnsweredToday(Discreet, kw_only=True):
-    """The part of a form that was asked earlier today, by linkId."""
+    """The questionnaire items that a patient already answered today, by FHIR linkId."""
 
     answers: dict[str, list[str]]
     """As they would be typed."""

@@ -47,7 +47,7 @@ class Found(Discreet, kw_only=True):
 
     @property
     def records(self) -> list[bytes]:
-        """The ids of the record versions whose text this inbox item may display."""
+        """The ids of the patient records, current and previous, that this inbox item may quote."""
         return [name for each in (self, *self.parts) for name in (each.record, each.before) if name]
 
 

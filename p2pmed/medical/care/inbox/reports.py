@@ -114,7 +114,7 @@ def _with_marks(text: str, described: Described) -> str:
 
 
 def former_lines(found: Found, members: Mapping[bytes, Members]) -> str:
-    """The former text of a report's corrected or withdrawn lines; empty if it has none."""
+    """The previous text of a clinical report's corrected or retracted results, if any."""
     if found.change is not Change.CORRECTED:
         return ""
     changed = [each for each in found.parts if each.change is not Change.NEW]

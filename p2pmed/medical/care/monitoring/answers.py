@@ -93,7 +93,7 @@ class DueReading(Discreet, kw_only=True):
 
 
 class AlarmedPatient(Discreet, kw_only=True):
-    """A patient with an open alarm, and how soon a nurse must be told."""
+    """A monitored patient with an unresolved alarm, and how soon a nurse must be told."""
 
     patient: bytes
     name: str
@@ -102,7 +102,10 @@ class AlarmedPatient(Discreet, kw_only=True):
 
 
 class AlarmedPatients(NotedAnswer, Discreet, kw_only=True):
-    """The open alarms without their readings, the most urgent first."""
+    """The monitored patients with unresolved alarms, the most urgent first.
+
+    Their readings are not included.
+    """
 
     alarms: tuple[AlarmedPatient, ...]
 

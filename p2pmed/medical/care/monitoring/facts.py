@@ -141,9 +141,10 @@ class Bearing(Discreet, tag=5):
 
 
 class Diagnosed(Discreet, tag=6):
-    """A Condition that affects a monitoring threshold, or may do so once it is coded.
+    """A diagnosis (FHIR Condition) that may change a patient's vital-sign alarm thresholds.
 
     The county assigns codes to diagnoses in free text.
+    It may do so only once it is coded.
     """
 
     record: bytes

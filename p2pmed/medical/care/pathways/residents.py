@@ -73,7 +73,7 @@ RESIDENTS: Final = View(
 
 
 def stored_rows(node: Records, codes: Collection[str]) -> Stored:
-    """Read the residents' rows from the database, with only illnesses matching ``codes``.
+    """Load residents' health data from the database, filtering their illnesses by code prefix.
 
     Those are the ones whose codes begin with one of ``codes``, and those without any: the view
     knows the starter catalogue, and the county's may code their words.

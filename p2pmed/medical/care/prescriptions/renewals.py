@@ -92,7 +92,7 @@ def last_prescription(node: Records, patient: bytes, medicine: str) -> Found | N
 
 
 async def keep_marks(node: Records, patient: bytes, issued: Receipt, marks: Sequence[str]) -> None:
-    """Record which warnings a prescriber answered, so that a renewal does not repeat them."""
+    """Record which safety warnings a prescriber overrode, so that a renewal skips them."""
     if marks and issued.verdict.applied:
         note = read_resource(marks_note_json(patient, marks))
         if drafts := await note_drafts(node, patient, issued.id, [note]):

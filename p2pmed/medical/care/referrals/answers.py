@@ -40,7 +40,10 @@ class Sent(Written, Discreet, kw_only=True):
 
 
 class ReferralOverview(Discreet, kw_only=True):
-    """One referral, with its patient where this device may read her record."""
+    """A summary of one referral: its patient, sender, receiver, urgency and status.
+
+    The patient is included where this device may read her record.
+    """
 
     referral: bytes
     patient: bytes

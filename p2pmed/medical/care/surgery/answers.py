@@ -41,7 +41,7 @@ class SignedEntry(Written, kw_only=True):
 
 
 class Implanted(Written, kw_only=True):
-    """The result of recording an implant."""
+    """The result of recording a surgical implant: its description and any safety warnings."""
 
     implant: str
     """The implant's name, lot and serial number."""

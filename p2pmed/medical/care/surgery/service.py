@@ -420,7 +420,7 @@ class Surgery:
         return next(((name, each.resource) for name, each in opened.items()), None)
 
     async def implanted(self, gtin: str, lot: str) -> dict[bytes, Implant]:
-        """Find the implants of this make and lot that operations have recorded, by patient."""
+        """Find the surgically implanted devices with a product code (GTIN) and lot, by patient."""
         node, found = self._node, {}
         sql = "SELECT DISTINCT surgery FROM surgery_implant"
         rows = (
@@ -434,7 +434,7 @@ class Surgery:
         return found
 
     async def implants_of(self, surgery: bytes) -> list[bytes]:
-        """The ids of an operation's valid implant records; none for any other entry."""
+        """List the ids of a surgery's valid implant records; empty if the id is not a surgery's."""
         if (row := surgery_row(self._node.state(), surgery)) is None:
             return []
         with reads_to("select"):

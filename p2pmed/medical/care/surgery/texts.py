@@ -47,7 +47,7 @@ NOTE_TYPE: Final = "p2pmed/surgery-note"
 
 
 async def decided_plan(node: Records, patient: bytes, plan: Resource) -> Resource:
-    """Assign a surgery plan's privacy category: *surgery*, unless the plan is restricted."""
+    """Give a surgery plan the privacy category "surgery", unless it needs a stricter one."""
     [decided] = await decide(node, patient, [plan])
     return decided if decided.category in SENSITIVE else as_chosen(decided, Category.SURGERY)
 
@@ -138,7 +138,10 @@ async def _is_withheld(node: Records, entry: Entry, opened: OpenedBody) -> bool:
 async def open_texts(
     node: Records, patient: bytes, entries: Iterable[Entry]
 ) -> dict[bytes, OpenedBody]:
-    """Audit and decrypt a patient's plans and notes, by id. Raises as ``Opener.read``."""
+    """Decrypt a patient's surgery plans and notes, and log the access.
+
+    Returns them by id. Raises as ``Opener.read``.
+    """
     bodies = ((entry, node.body(entry)) for entry in entries)
     texts = [(e, body.sealed) for e, body in bodies if isinstance(body, SurgeryPlan | SurgeryNote)]
     by_referral: dict[bytes, list[Entry]] = {}

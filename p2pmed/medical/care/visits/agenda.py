@@ -194,7 +194,7 @@ class Agenda:
         return kept(facts, node.desk.days.this_day())
 
     async def as_closed(self, patient: bytes) -> AbstractContextManager[None]:
-        """Return a context manager that treats a patient's restricted diagnosis names as secret."""
+        """Return a context in which text naming a patient's confidential diagnoses is sensitive."""
         return (await self._node.restricted.words(patient)).in_force()
 
     def facts(self, patients: Iterable[bytes]) -> dict[bytes, tuple[Fact, ...]]:
@@ -260,7 +260,7 @@ class Agenda:
         return self._node.views.query(DAYS, common_diagnoses.NEWEST)
 
     def restricted_diagnoses(self) -> dict[bytes, tuple[bytes, ...]]:
-        """By patient, the records of current diagnoses that were restricted by hand."""
+        """Map each patient to the ids of current diagnoses that a user marked confidential."""
         sql = "SELECT patient, record FROM day_restricted ORDER BY patient, record"
         rows = groupby(self._node.views.query(DAYS, sql), key=lambda row: row[0])
         return {patient: tuple(record for _, record in some) for patient, some in rows}

@@ -122,7 +122,7 @@ class VisitCorrection:
 
     @classmethod
     async def of(cls, node: Records, stored: VisitParts, visit: ClinicVisit, *, sure: bool) -> Self:
-        """Work out the correction that turns the ``stored`` visit into ``visit``."""
+        """Compute the changes needed to turn a saved clinic visit into its edited version."""
         self = cls(node, stored, visit, await _standing(node, stored, visit.at))
         now, old = self._now, replace(stored.answer.visit, next_visit=None)
         opened = _without(stored, self._untouched | {each.prescription for each in self._kept})

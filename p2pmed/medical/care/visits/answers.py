@@ -144,7 +144,10 @@ class VisitEntry(Discreet, kw_only=True):
 
 
 class Amended(Recorded, kw_only=True):
-    """The result of correcting a visit, with only new or changed measurements and medicines."""
+    """The result of correcting a saved clinic visit: what was added, changed and removed.
+
+    Only new or changed measurements and medicines are listed.
+    """
 
     removed: tuple[VisitEntry, ...] = ()
     """The entries that were withdrawn or replaced."""
@@ -178,7 +181,7 @@ class OrderVerdict(Discreet, kw_only=True):
 
     @property
     def against(self) -> tuple[str, ...]:
-        """The findings for which a prescriber must give a reason."""
+        """The medication safety warnings that a prescriber must give a reason to override."""
         return tuple(dict.fromkeys(text for each in self.parts for text in each.against))
 
     @property
@@ -188,7 +191,7 @@ class OrderVerdict(Discreet, kw_only=True):
 
 
 class VisitCheck(Discreet, kw_only=True):
-    """The safety findings, questions and danger signs of a visit that is not saved yet."""
+    """The medication warnings, suspected typos and danger signs of an unsaved clinic visit."""
 
     orders: tuple[OrderVerdict, ...]
     questions: tuple[Question, ...]

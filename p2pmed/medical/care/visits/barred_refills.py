@@ -1,4 +1,4 @@
-"""Warn on the overdue list when a medicine that has run out must not be given again.
+"""Flag contraindicated medicines on the list of patients who are overdue for a refill.
 
 A list cannot open each record. The view ``DAYS`` therefore keeps the few resources that can bar a
 medicine, and the chart is made of those.
@@ -41,7 +41,7 @@ def view_rows(record: OpenedRecord) -> Iterator[tuple[object, ...]]:
 def with_warnings(
     node: Records, view: View, rows: Sequence[tuple[bytes, Row]]
 ) -> list[tuple[bytes, Row]]:
-    """Put a warning on the overdue-list rows whose medicine must not be given again.
+    """Add a warning to each overdue-refill row whose medicine is contraindicated.
 
     The patient stays listed, because she may need another medicine.
     """

@@ -61,7 +61,7 @@ Maker: TypeAlias = Callable[[About, str], bytes]
 
 
 class VisitWords(Discreet):
-    """A visit's reasons, diagnoses, tests and other texts, each with its chosen coding."""
+    """A visit's free-text fields, such as complaints and diagnoses, with their clinical codes."""
 
     reasons: Texts
     diagnoses: Texts = ()
@@ -119,7 +119,7 @@ class VisitDraft(Discreet, kw_only=True):
 
     @property
     def facts(self) -> list[bytes]:
-        """The visit's new resources that the medicine checks must take into account."""
+        """The unsaved visit's FHIR resources that the medication safety checks must consider."""
         numbers = (raw for _, raw in self.numbers)
         return [*numbers, *self.entries, *self.findings]
 
@@ -137,7 +137,7 @@ class VisitDraft(Discreet, kw_only=True):
 
 
 def moment_of(node: Records, at: datetime | date | None) -> int | None:
-    """A visit's time in milliseconds since 1970; of a date, the beginning of its day."""
+    """Convert a visit's datetime, or the start of its date, to Unix milliseconds."""
     if at is not None and not MINYEAR < at.year < MAXYEAR:
         raise InvalidArgument.of("at", say("a date is needed, such as 2027-03-31"))
     if isinstance(at, datetime):

@@ -56,7 +56,7 @@ class OpenForms:
 
 
 def named_visit(site: Site, person: Person, handle: str) -> bytes:
-    """Find the visit that a page's address names, or else the patient's last visit here.
+    """Find the visit given in a URL, or else the patient's last visit at this facility.
 
     Empty if there is no such visit, or it was withdrawn.
     """

@@ -52,7 +52,7 @@ class Overrides(Discreet):
 
 
 class Wanted(Discreet):
-    """The medicines and packs that a visit is to hand out."""
+    """The medicines to dispense at a visit, with the user's overrides of safety warnings."""
 
     wishes: Sequence[Wish]
     overrides: Overrides

@@ -150,7 +150,7 @@ def _seal(judged: Sequence[Judged]) -> str:
 
 
 def was_shown(found: FormCheck, typed: Typed) -> bool:
-    """Whether the user has already seen all that the safety check has to say."""
+    """Whether the submitted order form had already displayed all current medication warnings."""
     tells = any(one.against or one.to_check for each in found.orders for one in each)
     return not tells or found.seal in typed.get("seen", ())
 

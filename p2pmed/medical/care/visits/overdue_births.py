@@ -36,5 +36,5 @@ def view_rows(record: OpenedRecord) -> Iterator[tuple[object, ...]]:
 
 
 def last_periods(today: date) -> tuple[int, int]:
-    """The first and last day on which a pregnancy that is overdue ``today`` can have begun."""
+    """The range of last-menstrual-period dates for which a pregnancy is overdue ``today``."""
     return today.toordinal() - LONGEST_DAYS, today.toordinal() - 7 * OVERDUE_WEEKS

@@ -142,7 +142,7 @@ async def overrides(site: Site, typed: Typed) -> AsyncIterator[dict[str, Any]]:
 
 
 def onward(site: Site, handle: str, typed: Typed, visit: ClinicVisit, saved: Recorded) -> str:
-    """Remember a saved visit, and return the address of the page to show next."""
+    """Remember a just-saved visit, and return the URL to redirect the browser to."""
     waits = saved.stopped or saved.packs or saved.allergies or saved.withheld
     danger = saved.danger.level or saved.danger.again
     tells = bool(saved.questions or danger or waits or saved.short or _must_be_told(saved))

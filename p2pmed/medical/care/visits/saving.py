@@ -155,7 +155,7 @@ async def prescribe(
     because: str,
     kept: Sequence[unsigned.Unsigned] = (),
 ) -> list[str]:
-    """Store a visit's orders for a pharmacy, and return those that a prescriber must sign."""
+    """Save a visit's draft prescriptions, and return those awaiting a prescriber's signature."""
     about = draft.now.about
     ordered = [each for each in dict.fromkeys(wishes) if each.elsewhere]
     ends = await replaced_by(node, about, ordered, draft.opened)
@@ -165,7 +165,10 @@ async def prescribe(
 
 
 def add_encounter(written: Together, draft: VisitDraft, reason: str) -> None:
-    """Add the visit's Encounter to a submission, in place of an arrival or earlier version."""
+    """Add a visit's finished FHIR Encounter to the records that are about to be saved.
+
+    It replaces that of the check-in, or an earlier version.
+    """
     now = draft.now
     times = {"start": now.start or now.about.at, "end": now.about.at if now.start else ""}
     why = draft.said.reasons or now.came_for
@@ -179,7 +182,7 @@ async def verdicts_of(
     orders: Sequence[MedicationOrder],
     returned: Taken | None = None,
 ) -> list[OrderVerdict]:
-    """What the safety checks say of ``orders`` in a drafted visit; nothing is written."""
+    """Run the medication safety checks on an unsaved visit's orders, without writing anything."""
     about, groups = draft.now.about, all_wishes(orders)
     if not (wishes := [each for each in chain(*groups) if each.medicine.strip()]):
         return [OrderVerdict(order=each) for each in orders]

@@ -1,4 +1,4 @@
-"""``node.visits``: save, read and correct visits, and list who waits.
+"""The ``node.visits`` service: save, read and correct clinic visits, and list waiting patients.
 
 The operations stand here. ``drafting.py``, ``saving.py`` and ``amending.py`` do a visit's work.
 """

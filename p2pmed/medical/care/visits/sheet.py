@@ -120,7 +120,7 @@ def visit_sheet(node: Records, opened: Opened, record: bytes = b"") -> VisitShee
 
 
 async def pregnancy_at(node: Records, opened: Opened, sheet: VisitSheet) -> Pregnancy | None:
-    """The dated pregnancy that a visit was about, as it stood on the visit's day.
+    """Return the pregnancy that a visit concerned, with its gestational age on that day.
 
     One that rests on a restricted record is left out, as a restricted diagnosis is.
     """

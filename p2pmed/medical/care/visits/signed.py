@@ -16,7 +16,7 @@ SIGNED: Final = LocalTable(b"visit.rx", erased="never")
 
 
 def signed_row(encounter: str, prescription: bytes) -> tuple[bytes, bytes]:
-    """Build the local row that ties a prescription to the visit with this FHIR id."""
+    """Build the local database row that links a prescription to a visit's FHIR Encounter id."""
     return SIGNED.prefix + _name(encounter, prescription), b"\x01"
 
 

@@ -169,7 +169,7 @@ async def standing_of(
 
 
 def time_of_fact(fact: Fact) -> str:
-    """Format a fact's time as a FHIR dateTime, or as a date if only the day is known."""
+    """Format a clinical fact's time as a FHIR dateTime, or as a date if only the day is known."""
     return local_time(fact.at) if fact.at else day_text(fact.day)
 
 

@@ -72,7 +72,7 @@ _ANSWERS: Final = {"77386006": True, "60001007": False}
 
 
 class VisitParts(Discreet, kw_only=True):
-    """A visit that was read back, with the records from which each of its fields came."""
+    """A saved clinic visit, with the source FHIR records of each of its fields."""
 
     answer: StoredVisit
     opened: Opened

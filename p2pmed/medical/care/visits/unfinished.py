@@ -50,7 +50,7 @@ class Unfinished:
         await self._node.desk.flush()
 
     def row(self, patient: bytes, fields: Fields, form: bytes = b"") -> tuple[bytes, bytes]:
-        """Build the local row that keeps an unfinished form."""
+        """Build the encrypted local database row that stores a partly filled form as a draft."""
         typed = {name: [*values] for name, values in fields.items() if any(values)}
         envelope = Envelope(DOMAIN, (self._node.network, patient + form))
         sealed = envelope.wrap(self._node.keys.box_public, msgspec.json.encode(typed))

@@ -149,7 +149,7 @@ def rows(node: Records, about: About, orders: Sequence[Unsigned]) -> list[tuple[
 def move(
     node: Records, written: Together, patient: bytes, visit: str, to: bytes, new_visit: str
 ) -> list[str]:
-    """Copy a visit's unsigned prescription orders to the patient that the visit moves to.
+    """Copy a visit's unsigned prescriptions when the visit is reassigned to another patient.
 
     Returns what is to sign there. They stop nothing, and their warnings are unanswered.
     """
@@ -161,7 +161,7 @@ def move(
 
 
 def reminders(orders: Sequence[Unsigned]) -> list[str]:
-    """A sentence for each order that a prescriber must sign."""
+    """Build a reminder message for each prescription that still needs a prescriber's signature."""
     return [say("Sign the prescription on the visit's sheet: {0}", e.medicine) for e in orders]
 
 

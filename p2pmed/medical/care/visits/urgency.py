@@ -83,7 +83,10 @@ def danger_of(
 
 
 def unsaid(now: Standing, signs: tuple[str, ...], danger: Danger, *, pregnant: bool) -> list[str]:
-    """List the reported danger signs that are in neither the triage flag nor the record."""
+    """List a patient's reported clinical danger signs that still have to be recorded.
+
+    They are in neither the triage flag nor the record.
+    """
     every = dict.fromkeys((*map(str.strip, signs), *([PREGNANT] if pregnant else [])))
     marked = [each for each in danger.words if not is_secret_sign(each, now.about.restricted)]
     return [words for words in every if words not in (*marked, *now.told)]

@@ -1,5 +1,6 @@
-"""A visit as one typed value, which pages, commands and programs save, read back and correct. Pure.
+"""Data classes for a clinic visit and its measurements, diagnoses, tests and medicines. Pure.
 
+Pages, commands and programs save, read back and correct a visit as one such value.
 Each class names the FHIR resource that it is stored as. A number may also be the text that a
 person has typed: saving reads it, and asks about what is unclear.
 """
@@ -53,7 +54,7 @@ _DIGITS_MAX: Final = 12
 
 
 def exact_number(name: str, given: object) -> int | Decimal:
-    """Convert a program's number to the exact decimal that was written, such as 37.5."""
+    """Convert a number to an ``int`` or ``Decimal``, without binary floating-point artefacts."""
     if isinstance(given, int | float | Decimal) and not isinstance(given, bool):
         number = Decimal(str(given))
         if number.is_finite() and abs(number.adjusted()) < _DIGITS_MAX:
@@ -206,7 +207,10 @@ class LabTest(CheckedValue):
 
     @property
     def text(self) -> str:
-        """The test as one string, "name: result", which is also accepted as a test's name."""
+        """Format the lab test as "name: result".
+
+        This string is also accepted as a test's name.
+        """
         said = self.result
         if isinstance(said, Quantity):
             said = f"{said.comparator}{number_text(said.value)} {said.unit}"
@@ -246,7 +250,7 @@ class DoseStep(CheckedValue, kw_only=True):
 
 
 class OrderedProduct(CheckedValue, kw_only=True):
-    """Base of an order and of an additive: one product, with its dose and amount."""
+    """Base class of medication orders and infusion additives: a product, dose and quantity."""
 
     medicine: str
     """A name or code of the list, or a whole line as it was typed."""
@@ -328,7 +332,10 @@ class MedicationOrder(OrderedProduct, kw_only=True):
 
 
 class ClinicVisit(CheckedValue, kw_only=True):
-    """All that one visit records: an Encounter and the resources that name it."""
+    """The data of one clinic visit: complaints, measurements, diagnoses, tests and medicines.
+
+    It is stored as an Encounter and the resources that reference it.
+    """
 
     complaints: tuple[str, ...] = ()
     """Why the patient came: the Encounter's reasons. A code may follow: ``Gout (M10)``."""

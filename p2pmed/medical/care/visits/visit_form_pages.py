@@ -1,4 +1,4 @@
-"""Show the one form in which a visit is entered, corrected, and given its medicines."""
+"""Render the web form for entering or correcting a clinic visit and its medication orders."""
 
 from __future__ import annotations
 
@@ -77,7 +77,10 @@ class FormCheck(Discreet, kw_only=True):
 
 
 class TakenMedicine(Discreet, kw_only=True):
-    """A medicine or an infusion of the chart, which the form offers to repeat, change or stop."""
+    """A patient's existing medication, which the visit form offers to repeat, change or stop.
+
+    It may be an infusion.
+    """
 
     name: str
     parts: tuple[Judged, ...]
@@ -97,7 +100,7 @@ async def before_visit(site: Site, person: Person) -> BeforeVisit:
 
 
 def door_variables(person: Person, before: BeforeVisit, typed: Typed) -> dict[str, Any]:
-    """The template variables that the forms of an arrival and of a visit share."""
+    """Build the template variables shared by the patient check-in form and the visit form."""
     age = person.chart.age
     bears = before.pregnant or (could_bear(person.gender, age) and age.may_be(*BEARING_MONTHS))
     return {

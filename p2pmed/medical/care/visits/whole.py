@@ -330,7 +330,7 @@ class WholeVisits:
         return all(e is not None and e.kind in WRITTEN and self._is_ours(e.author) for e in entries)
 
     async def record_of(self, visit: bytes) -> Opened:
-        """Open the record of the patient to whom a visit belongs.
+        """Load and decrypt the medical record of the patient to whom a visit belongs.
 
         Raises ``NotFound`` for any other entry.
         """

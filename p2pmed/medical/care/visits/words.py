@@ -113,7 +113,7 @@ def amended(answer: Mapping[str, Any]) -> list[str]:
 
 
 def stored(answer: Mapping[str, Any]) -> list[str]:
-    """A visit as the JSON that `visits amend` takes, without its empty fields."""
+    """Format a saved visit as JSON input for the `visits amend` command, omitting empty fields."""
     return json.dumps(_filled(answer["visit"]), indent=2, ensure_ascii=False).splitlines()
 
 

@@ -53,7 +53,10 @@ def _keys(txa: Segment) -> list[str]:
 
 
 class DocumentReader:
-    """Reads the document of one message. Raises ``InvalidTransaction`` if it has no content."""
+    """Parses the clinical document in an HL7 v2 MDM message.
+
+    Raises ``InvalidTransaction`` if it has no content.
+    """
 
     def __init__(
         self, sender: Sender, header: Segment, segments: Sequence[Segment], stamp: str

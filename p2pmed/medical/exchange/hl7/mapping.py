@@ -152,7 +152,10 @@ class Part(Discreet, kw_only=True, dict=True):
         return found + apply_orders(orders, known)
 
     def bundle(self, patient: bytes) -> bytes:
-        """Build a FHIR Bundle from this message alone; empty if there is nothing to keep."""
+        """Convert this HL7 v2 message to a FHIR Bundle, ignoring earlier messages.
+
+        Empty if there is nothing to keep.
+        """
         return bundle_of(self.reports(patient, SentReports()), patient, self.sender.name)
 
 

@@ -166,7 +166,10 @@ def messages_in(raw: bytes) -> Iterator[bytes]:
 
 
 def messages_of(chunks: Iterable[bytes]) -> Iterator[bytes]:
-    """Split a stream into messages; one that is too long is cut just beyond the limit."""
+    """Split a byte stream into HL7 v2 messages, truncating oversized ones.
+
+    They are cut just beyond the size limit.
+    """
     held, is_too_long = bytearray(), False
     for chunk in chunks:
         start = max(len(held) - 3, 0)
@@ -184,7 +187,10 @@ def messages_of(chunks: Iterable[bytes]) -> Iterator[bytes]:
 
 
 def by_person(raw: bytes) -> list[bytes]:
-    """Split a message into one for each PID segment, each with the header and the event."""
+    """Split a multi-patient HL7 v2 message into one message per patient (PID segment).
+
+    Each has the header and the event.
+    """
     if len(raw) > MESSAGE_BYTES_MAX:
         return [raw]
     before, *people = _PERSON.split(raw, SEGMENTS_MAX)

@@ -166,7 +166,7 @@ def _parent_numbers(obr: Segment) -> list[str]:
 
 
 class OrderReader:
-    """Reads the orders of one person in one message.
+    """Parses one patient's test orders and results from an HL7 v2 message.
 
     ``organisms`` has the values of earlier results by order number, code and sub-id.
     """

@@ -68,12 +68,12 @@ class ReportEntry(Discreet, kw_only=True):
         return is_ended(self.members)
 
     def is_newer_than(self, stamp: str) -> bool:
-        """Whether the report is newer than a message of this time; false without a time."""
+        """Whether the stored report is newer than an HL7 timestamp; false if either is undated."""
         known = self.stamp and stamp
         return bool(known) and datetime.fromisoformat(self.stamp) > datetime.fromisoformat(stamp)
 
     def revised(self, members: Mapping[str, Any], stamp: str) -> ReportEntry:
-        """Return the entry's next version with this resource, or the entry if unchanged.
+        """Return a new version of this report entry with updated FHIR fields, if they differ.
 
         An entry that was cancelled or withdrawn and is active again gets a new id.
         """
@@ -88,7 +88,7 @@ class ReportEntry(Discreet, kw_only=True):
         return self if self.is_ended else self.revised(as_ended(self.members, status), stamp)
 
     def noted(self, words: str, stamp: str) -> ReportEntry:
-        """Return a copy with one more note."""
+        """Return a copy of this report entry with a text note added to its FHIR resource."""
         members = self.members
         if not self.version or {"text": words} in (notes := members.get("note", [])):
             return self
@@ -123,7 +123,7 @@ class SentReport(Discreet, kw_only=True):
 
     @property
     def entries(self) -> list[ReportEntry]:
-        """The report's entries in writing order: its results first, then its own resource.
+        """List the report's FHIR resources in saving order: its results, then the report itself.
 
         In this order a written report never lacks one of its parts.
         """
@@ -211,7 +211,7 @@ def as_ended(members: Members, status: str) -> Members:
 
 
 def listing(lines: Sequence[ReportEntry], time: str = "") -> tuple[list[Members], Members]:
-    """Build FHIR References to a report's results, and the fields that mark it as complete.
+    """Build a report's FHIR References to its results, and the marker that it lists them all.
 
     A line names its time unless that is ``time``.
     """
@@ -235,7 +235,7 @@ def listing(lines: Sequence[ReportEntry], time: str = "") -> tuple[list[Members]
 
 
 def bundle_of(reports: Iterable[SentReport], patient: bytes, source: str) -> bytes:
-    """The FHIR Bundle of some reports; empty if they have nothing to write."""
+    """Build a FHIR Bundle from reports received by HL7 v2; empty if there is nothing to save."""
     entries = {each["fullUrl"]: each for each in _entries(reports, patient, source)}
     whole = {"resourceType": "Bundle", "type": "collection", "entry": [*entries.values()]}
     return spelled(whole) if entries else b""

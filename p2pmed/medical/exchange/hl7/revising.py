@@ -345,7 +345,7 @@ def _value(members: Members) -> bytes:
 
 
 def organisms_in(known: SentReports, keys: set[str]) -> dict[tuple[str, str, str], str]:
-    """Look up earlier results as text, such as the organism for a susceptibility test.
+    """Collect earlier lab results' values, to name the organism of a susceptibility test.
 
     They are keyed by order number, code and sub-id.
     """

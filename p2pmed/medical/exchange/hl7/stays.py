@@ -44,7 +44,7 @@ NOTES_MAX: Final = 500
 
 
 class StayReader:
-    """Reads what one message says of one person's stay, diagnoses, death and allergies."""
+    """Parses a patient's hospital stay, diagnoses, death and allergies from an HL7 v2 message."""
 
     def __init__(
         self,

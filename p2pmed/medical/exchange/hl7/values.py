@@ -190,9 +190,10 @@ def range_of(obx: Segment) -> list[dict[str, Any]]:
 
 
 def attachments_of(pieces: Sequence[Segment]) -> list[dict[str, Any]]:
-    """Build FHIR Attachments from the ED (encapsulated data) results of one name.
+    """Reassemble the files embedded in HL7 OBX segments (type ED) as FHIR Attachments.
 
     Raises ``InvalidTransaction``.
+    The segments are results of one name.
     """
     files: list[tuple[Segment, list[str], list[str]]] = []
     for obx in pieces:

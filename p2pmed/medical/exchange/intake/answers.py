@@ -77,7 +77,7 @@ class WaitingMessage(Discreet, kw_only=True):
 
 
 class NumberedPatient(Discreet, kw_only=True):
-    """A patient, with the numbers by which this facility's systems know her."""
+    """A patient with her medical record numbers at this facility."""
 
     patient: PatientRow
     numbers: tuple[str, ...]
@@ -85,7 +85,10 @@ class NumberedPatient(Discreet, kw_only=True):
 
 
 class UntiedReferral(Discreet, kw_only=True):
-    """An open referral whose patient has no local number for matching incoming messages."""
+    """An active referral whose patient has no medical record number at this facility yet.
+
+    Incoming messages are matched by that number.
+    """
 
     referral: bytes
     patient: PatientRow
@@ -94,7 +97,10 @@ class UntiedReferral(Discreet, kw_only=True):
 
 
 class TiedPatients(NotedAnswer, Discreet, kw_only=True):
-    """Referred patients with their numbers, the newest referral first."""
+    """The patients referred to this facility, with their medical record numbers.
+
+    The newest referral comes first.
+    """
 
     ties: tuple[NumberedPatient, ...]
     of: int
@@ -102,7 +108,7 @@ class TiedPatients(NotedAnswer, Discreet, kw_only=True):
 
 
 class ChangedTie(NotedAnswer, Discreet, kw_only=True):
-    """The result of changing the numbers by which the facility's systems know a patient."""
+    """The result of changing a patient's medical record numbers at this facility."""
 
     numbers: tuple[str, ...]
     """The patient's numbers from now on, each as ``system|value``."""
@@ -181,14 +187,14 @@ def waiting(answer: Told) -> list[str]:
 
 
 def ties(answer: Told) -> list[str]:
-    """Format each referred patient with her numbers, one a line."""
+    """Format one line of text per referred patient, with her medical record numbers."""
     lines = ["  ".join((_person(e["patient"]), *e["numbers"])) for e in answer["ties"]]
     left = answer["of"] - len(lines)
     return [*lines, *([say("and {0} more", left)] if left else [])] or [say("nothing new")]
 
 
 def tied(answer: Told) -> list[str]:
-    """Format the result of changing a patient's numbers: reports moved, messages imported."""
+    """Format the result of changing a patient's medical record numbers as lines of text."""
     lines: list[str] = [say("reports that have moved: {0}", answer["moved"])]
     if count := answer["held_back"]:
         lines.append(

@@ -81,7 +81,7 @@ class FhirMover:
         )
 
     async def unnoted(self, patient: bytes) -> list[FiledResource]:
-        """Read a patient's possibly imported records with no note of how they were matched.
+        """List a patient's records that may be imports but have no patient-matching metadata.
 
         They are current records, and may have been matched by patient number.
         A record's ``person`` is empty unless its own subject is a number.
@@ -120,7 +120,7 @@ class FhirMover:
         )
 
     def keep_notes(self, patient: bytes, records: Iterable[FiledResource]) -> None:
-        """Stage rows that record how these imported records were matched to the patient."""
+        """Record how imported FHIR records were matched to a patient; the caller commits."""
         put_rows(
             self._node.desk.disk, filed_rows(self._node, ((patient, e.filed) for e in records))
         )

@@ -1,4 +1,7 @@
-"""Checks an HL7 v2 message, and imports it for the patient whom ``routing.py`` finds."""
+"""Validates an incoming HL7 v2 message, and imports it into the matching patient's record.
+
+``routing.py`` finds the patient.
+"""
 
 from __future__ import annotations
 
@@ -55,7 +58,7 @@ def part_in(raw: bytes, source: Source, *, is_practice: bool = True) -> Part:
 
 
 def check_message(raw: bytes, source: Source, *, is_practice: bool) -> bytes:
-    """Validate one person's message, and return its FHIR Patient.
+    """Validate a single-patient HL7 v2 message, and return its patient as FHIR JSON.
 
     Raises ``InvalidTransaction`` if it is broken, or not taken here.
     """
@@ -66,7 +69,10 @@ def check_message(raw: bytes, source: Source, *, is_practice: bool) -> bytes:
 
 
 def person_in(raw: bytes, source: Source) -> bytes:
-    """Extract a FHIR Patient from a possibly invalid HL7 message, so erasure can find it."""
+    """Extract the patient's identity, as a FHIR Patient, from a possibly invalid HL7 message.
+
+    An erasure of the patient finds the message by it.
+    """
     if not (pid := re.search(rb"(PID(?<![^\r\n]PID)[^\w\s][^\r\n]{,4096})", raw)):
         return b""
     header = header_of(raw, codec_of(source.charset))

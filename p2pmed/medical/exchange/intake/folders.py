@@ -64,7 +64,7 @@ class _Watched(Mutable):
 
 
 class Folders:
-    """The watched folders of all sources."""
+    """Polls the folders into which other systems drop HL7 v2 files, and queues those files."""
 
     def __init__(self, receiver: Receiver) -> None:
         self._receiver = receiver
@@ -160,7 +160,10 @@ _READ_ONLY: Final = say(
 
 
 def name_for_service(home: Path, sources: Iterable[Source]) -> None:
-    """Write the list of watched folders, which ``service install`` makes writable."""
+    """Save the list of HL7 import folders to which the system service needs write access.
+
+    ``service install`` makes them writable.
+    """
     text, file = "".join(f"{e.folder}\n" for e in sources if e.folder), home / WRITABLE_FOLDERS
     if text:
         file.write_text(text, encoding="utf-8")

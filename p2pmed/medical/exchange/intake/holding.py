@@ -1,4 +1,7 @@
-"""Holds unfiled and refused messages for review by staff, as one sealed item for each patient."""
+"""Stores incoming messages that could not be imported, encrypted, for review by staff.
+
+Unmatched and rejected messages form one item for each patient.
+"""
 
 from __future__ import annotations
 
@@ -143,7 +146,7 @@ class MessageHolder:
         return True
 
     async def split_former(self) -> None:
-        """Split by patient the messages that version 0.5.0 held for review as a whole.
+        """Migrate messages that release 0.5.0 queued for review into one queue item per patient.
 
         Raises ``Locked``.
         """

@@ -1,4 +1,7 @@
-"""The ``/incoming`` page: messages not matched to a patient, and referrals without a number."""
+"""The ``/incoming`` web page, where staff match incoming clinical messages to patients.
+
+It also lists the referrals whose patient has no medical record number.
+"""
 
 from __future__ import annotations
 

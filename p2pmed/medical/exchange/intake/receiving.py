@@ -1,6 +1,7 @@
-"""Takes HL7 v2 messages into the queue, one item for each person, also on a locked node.
+"""Receives HL7 v2 messages, and queues them for import, one item per patient.
 
 A message is acknowledged, and its file deleted, only after the queue is flushed to the disk.
+This works on a locked node too.
 """
 
 from __future__ import annotations
@@ -57,7 +58,7 @@ def no_room() -> NoRoom:
 
 
 class Receiver:
-    """Checks and queues incoming messages, and runs the listeners of all sources."""
+    """Listens for HL7 v2 messages from all sending systems, and validates and queues them."""
 
     def __init__(self, node: Records, store: Store, arrived: asyncio.Event) -> None:
         self._node, self._store, self._arrived = node, store, arrived
@@ -71,7 +72,7 @@ class Receiver:
         self.last_refusal: dict[str, str] = {}
 
     async def checked(self, raw: bytes, source: Source) -> Message:
-        """Validate one person's message for import. Raises ``InvalidTransaction``."""
+        """Validate a single-patient HL7 v2 message for import. Raises ``InvalidTransaction``."""
         check = partial(check_message, raw, source, is_practice=self._node.is_practice)
         try:
             person = await self._node.desk.by_size(len(raw), check)
@@ -90,9 +91,10 @@ class Receiver:
         *,
         refusal: InvalidTransaction | None = None,
     ) -> list[InvalidTransaction]:
-        """Store messages durably, holding the refused ones; return the reasons for refusal.
+        """Queue HL7 v2 messages on disk for import, and return the errors of rejected ones.
 
         With a ``refusal`` all are refused. Raises ``NoRoom``.
+        Those are kept for review.
         """
         desk, errors = self._node.desk, list[InvalidTransaction]()
         if raws and not self._store.has_room(sum(map(len, raws))):
@@ -123,7 +125,7 @@ class Receiver:
         await self._node.desk.flush()
 
     async def settle_files(self, item: bytes, file: RefusedFile, *, discard: bool) -> None:
-        """Restore or delete the refused files of a review item, and remove the item."""
+        """Restore or delete quarantined import files, and remove them from the review queue."""
         folder = Path(os.fsdecode(file.folder))
         async with self._sealing:
             await (

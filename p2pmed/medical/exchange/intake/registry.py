@@ -50,7 +50,10 @@ class OwnPatients:
         return await self._persons.numbered(numbers)
 
     def owners(self, numbers: Sequence[str]) -> list[bytes]:
-        """Look up patients by number in the import journal, without waiting for new records."""
+        """Look up patients by medical record number in the import index, which may lag behind.
+
+        It does not wait for new records.
+        """
         return [each for number in numbers for each in self.journal.referred(by_number(number))]
 
     async def details(self, patient: bytes) -> Members | None:
@@ -72,17 +75,20 @@ class OwnPatients:
         put_rows(self._node.desk.disk, rows.items())
 
     def ruled_out(self, numbers: Iterable[str]) -> set[bytes]:
-        """Find the referred patients for whom a user has rejected one of these numbers."""
+        """Find the referred patients whom a user rejected as matches for these patient numbers."""
         return {each for number in numbers for each in self.journal.referred(f"not {number}")}
 
     def rule_out(self, numbers: Sequence[str], patients: Iterable[bytes]) -> None:
-        """Record a user's decision that these numbers do not belong to these referred patients."""
+        """Record a user's decision that these medical record numbers are not these patients'."""
         denials = [f"not {each}" for each in numbers]
         rows = [row for each in patients for row in self.journal.leads(denials, each)]
         put_rows(self._node.desk.disk, self.journal.added(rows).items())
 
     def note_details(self, person: Members, patient: bytes) -> None:
-        """Link a message's demographics to a patient, so that a later erasure can find them."""
+        """Index a patient by the demographics in an incoming HL7 message.
+
+        A later erasure of the patient finds them by this index.
+        """
         names = [e for e in by_details(person) if patient not in self.journal.referred(e)]
         put_rows(
             self._node.desk.disk, self.journal.added(self.journal.leads(names, patient)).items()

@@ -72,7 +72,7 @@ class ReportStore:
         return found
 
     def every(self, patient: bytes) -> list[tuple[str, SentReport]]:
-        """All reports of a patient, each with its source, the oldest first."""
+        """List a patient's stored HL7 reports, each with its sending system, the oldest first."""
         node = self._node
         opened = (open_here(node, raw, patient) for _, raw in REPORTS.rows(node.desk.disk, patient))
         rows = (msgspec.msgpack.decode(e, type=tuple[str, str, ReportRow]) for e in opened if e)

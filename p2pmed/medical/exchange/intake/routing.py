@@ -1,4 +1,4 @@
-"""Finds the patient of an HL7 v2 message by its number.
+"""Matches an incoming HL7 v2 message to a patient by medical record number.
 
 Rule: a number leads to the referred patient who is tied to it, else to the facility's own
 registration. No likeness is searched here. A message only waits if it has the very name of a
@@ -39,14 +39,14 @@ Members = Mapping[str, Any]
 
 
 class Router:
-    """Finds the patient of each message from one source."""
+    """Matches the HL7 v2 messages from one sending system to patients."""
 
     def __init__(self, node: Records, own: OwnPatients, ties: Ties, *, may_register: bool) -> None:
         self._node, self._own, self._ties, self._may_register = node, own, ties, may_register
         self._journal, self._way_back = own.journal, node.opener.lent_records.way_back
 
     async def patient(self, part: Part, place: str, settled: Mapping[bytes, bytes]) -> bytes:
-        """Find the patient whom a message is about. Raises ``Question``.
+        """Match an HL7 v2 message to a patient; raise ``Question`` if a user must decide.
 
         ``settled`` has people's answers by FHIR Patient; ``place`` remembers one for this message.
         """

@@ -681,7 +681,7 @@ class Intake:
         )
 
     async def tie_accepted(self, patient: bytes, identifier: Mapping[str, Any]) -> None:
-        """Link a patient to the FHIR Identifier that a system gave on accepting her referral.
+        """Store the medical record number assigned to a patient when her referral was accepted.
 
         It replaces the patient's number of that system. A number that another open referral has
         is not taken: the referral then waits for a person. So do reports that are held back.
@@ -709,7 +709,10 @@ class Intake:
         await node.desk.flush()
 
     def lacks_number(self, patient: bytes) -> bool:
-        """Whether this device receives HL7 v2, and a referred patient has no number yet."""
+        """Whether a referred patient still needs a medical record number to match HL7 messages.
+
+        False if this device receives no HL7 v2.
+        """
         return takes_hl7(self._node.desk.disk) and not tied_numbers(self._node, patient)
 
     async def _retry_about(self, patients: Iterable[bytes], numbers: Iterable[str]) -> int:

@@ -143,19 +143,22 @@ def waiting_gravities(disk: Disk) -> list[str]:
 
 
 def untied_referrals(node: Records, referrals: Iterable[Referral]) -> dict[bytes, bytes]:
-    """Pick one open referral for each patient who has no local number yet."""
+    """Map each referred patient without a local medical record number to one active referral."""
     disk, lent = node.desk.disk, node.opener.lent_records
     lacking = (each for each in referrals if not JOURNAL.get(disk, TIE + each.patient))
     return {each.patient: each.id for each in lacking if each.id in lent.received(each.patient)}
 
 
 def takes_hl7(disk: Disk) -> bool:
-    """Whether this device has a source of HL7 v2, or has filed a message."""
+    """Whether this computer is configured to receive HL7 v2 messages, or has imported any."""
     return any(each.first(disk, 1) for each in (SOURCES, REPORTS, EARLIER))
 
 
 def erase(erased: Erased) -> None:
-    """Delete an erased patient's queued messages, and drop her as a candidate match of others."""
+    """Remove a patient from the incoming-message queue when her data is erased.
+
+    Her messages are deleted, and she is dropped as a candidate match of others.
+    """
     disk, patient = erased.disk, erased.patient
     if not erased.wholly:
         for name, raw in list(WAITING.rows(disk)):  # ``strays.py`` reads their lines again
@@ -174,7 +177,7 @@ def erase(erased: Erased) -> None:
         return patient in about.patients or lead_to_her(about.leads)
 
     def fits(about: About) -> bool:
-        """Whether a waiting message may be about a patient: no detail in it contradicts her."""
+        """Whether a queued message's demographics are consistent with the patient being erased."""
         return about.details == () or lead_to_her(about.details or ())
 
     for name, raw in list(WAITING.rows(disk)):
@@ -279,7 +282,10 @@ class Store:
         return number, QUEUE.get(self._node.desk.disk, number.to_bytes(8)) or b""
 
     def is_doubted(self, number: int) -> bool:
-        """Whether a queued message has an erased patient's number, and may be another person's."""
+        """Whether it is uncertain if a queued message is about a patient whose data was erased.
+
+        It has her number, and may be another person's.
+        """
         raw = ABOUT.get(self._node.desk.disk, number.to_bytes(8))
         return bool(raw and msgspec.msgpack.decode(raw, type=About).is_doubted)
 

@@ -1,5 +1,6 @@
-"""Queues for review the reports filed under a local patient that may belong to a referred one.
+"""Queues for staff review the reports that may be filed under a duplicate patient record.
 
+They are under a local patient, and may belong to a referred one.
 They were filed by their number before the referral arrived, under a name that is spelled otherwise,
 or were held back from a tie. One waiting item for each registration says how grave they are.
 """
@@ -25,7 +26,7 @@ if TYPE_CHECKING:
 
 
 class StrayReports:
-    """Keeps the review items for reports that may be filed under the wrong registration.
+    """Maintains the staff review queue of reports possibly filed under a duplicate patient.
 
     Changes are only staged: the caller flushes them, and pauses imports.
     """
@@ -35,7 +36,7 @@ class StrayReports:
         self._way_back = node.opener.lent_records.way_back
 
     async def refresh(self, likely: Iterable[tuple[bytes, bytes]] = ()) -> None:
-        """Update the review items for reports that may belong to a referred patient.
+        """Update the staff review queue of imported reports that may belong to another patient.
 
         ``likely`` adds pairs of a local registration and a referred patient.
         """

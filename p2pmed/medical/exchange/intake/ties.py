@@ -1,4 +1,7 @@
-"""Ties referred patients to local patient numbers, and lists the referrals without a number."""
+"""Links patients referred to this facility to its own medical record numbers.
+
+Also lists the referrals without a number.
+"""
 
 from __future__ import annotations
 
@@ -76,14 +79,17 @@ class Ties:
         return await self.mover.finish()
 
     async def owners(self, patient: bytes, numbers: Sequence[str]) -> list[bytes]:
-        """Find who else has one of these patient numbers, ignoring linked registrations."""
+        """Find the other people who have one of these medical record numbers.
+
+        Registrations that are linked to ``patient`` are ignored.
+        """
         linked = person_of(self._node.state(), patient)
         return [each for each in await self._own.numbered(numbers) if each not in linked]
 
     async def must_not_be_mistyped(
         self, patient: bytes, numbers: Sequence[str], owners: Iterable[bytes]
     ) -> None:
-        """Raise ``Conflict`` if a number seems to be another referred patient's.
+        """Raise ``Conflict`` if an entered medical record number seems to be another patient's.
 
         It does if its messages fit the patient who has it, and contradict ``patient``.
         """
@@ -107,7 +113,7 @@ class Ties:
         )
 
     def since(self, patient: bytes) -> int:
-        """Return when the patient's oldest referral that still accepts results was sent, in ms."""
+        """Return the time, in Unix ms, of the patient's oldest referral still accepting results."""
         node, takes = self._node, self._node.opener.lent_records.takes_answers
         sent = (
             node.find(name) for name, row in REFERRALS.scan(node.state(), patient) if takes(row)
@@ -115,10 +121,11 @@ class Ties:
         return min((each.envelope.hlc >> 16 for each in sent if each), default=0)
 
     async def meant(self, typed: str) -> list[str]:
-        """Resolve an entered ``VALUE`` or ``SYSTEM|VALUE`` to full patient numbers.
+        """Expand a medical record number that a user entered to ``system|value`` identifiers.
 
         Raises ``Invalid``.
         A value that a patient here has brings her other numbers along.
+        The input is ``VALUE`` or ``SYSTEM|VALUE``.
         """
         system, _, value = (each.strip() for each in typed.rpartition("|"))
         if not is_number(value):

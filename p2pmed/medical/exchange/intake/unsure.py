@@ -1,4 +1,4 @@
-"""Queues for review the old records that may have been filed under a reassigned patient number.
+"""Queues for staff review the imports that may be misfiled after a patient number is reassigned.
 
 0.5.0 kept no note of how a record found its patient. When a number leaves her, one waiting item
 stands for all such records. It keeps only the move: their words are read when it is shown.
@@ -26,9 +26,10 @@ if TYPE_CHECKING:
 
 
 class UnsureRecords:
-    """Keeps the review items for old records that may have to follow a reassigned number.
+    """Maintains the staff review queue of imported records that may be in the wrong chart.
 
     Changes are only staged: the caller flushes them, and pauses imports.
+    They may have to follow a reassigned patient number.
     """
 
     def __init__(self, node: Records, store: Store, mover: Mover) -> None:
@@ -50,7 +51,7 @@ class UnsureRecords:
             self._store.hold(name, header, sealed)
 
     async def lines(self, message: Message) -> tuple[str, ...]:
-        """Describe the most serious records of a review item, one line of text for each."""
+        """Summarize the most clinically serious of some possibly misfiled records, one per line."""
         return (await self._contents(message, await self._mover.unsure(_move_of(message))))[1]
 
     async def settle(self, message: Message, patient: bytes, *, is_new: bool) -> int:

@@ -144,7 +144,10 @@ def patient_in(node: Records, file: DisputeFile) -> bytes:
 
 
 def is_withheld(node: Records, file: DisputeFile, name: bytes, text: Statement | Opinion) -> bool:
-    """Whether a dispute's text is restricted and hidden from this reader at the provider."""
+    """Whether a confidential text in an insurance dispute is hidden from the current user.
+
+    This applies only at the provider.
+    """
     if file.role != Side.PROVIDER or (node.desk.reads_records() and _gave_care(node, file)):
         return False
     if (secret := file.category_of(name, text)) is None:

@@ -119,7 +119,7 @@ class BillLine(Discreet, kw_only=True):
 
     @property
     def left(self) -> int:
-        """What the patient still pays; negative if money goes back."""
+        """The balance that the patient still owes; negative if a refund is due."""
         return 0 if self.due is None else self.due - self.paid
 
     @property
@@ -184,7 +184,7 @@ class VisitBill(Discreet, kw_only=True):
 
 
 class UnpaidVisits(NotedAnswer, Discreet, kw_only=True):
-    """The visits whose money is not settled."""
+    """The bills of clinic visits with an outstanding payment or refund."""
 
     since: str
     """The first day that was looked at."""

@@ -1,4 +1,4 @@
-"""Makes the bills of a patient's visits from the record, the claims and the receipts."""
+"""Builds a patient's visit bills from the medical record, insurance claims and receipts."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The answer of ``cashier.visit_bill``: a bill for medicines that the caller names itself.
+"""Builds a visit's bill from a caller-supplied list of medicines, for ``cashier.visit_bill``.
 
 It reads no record. New programs use ``cashier.bill_of``, which has all of a visit's charges.
 """
@@ -57,7 +57,7 @@ class MedicinesBill(Discreet, kw_only=True):
 
     @property
     def is_open(self) -> bool:
-        """Whether payment is due: the visit has no claim, and no receipt or an unpaid medicine."""
+        """Whether the bill is neither claimed from an insurer nor fully paid."""
         is_paid = self.receipts and all(each.is_paid for each in self.charges[:-1])
         return not (self.is_claimed or is_paid)
 

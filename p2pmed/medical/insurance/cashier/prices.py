@@ -1,4 +1,4 @@
-"""The prices that a cashier proposes: a list's, or else those of this facility's earlier sales."""
+"""Suggests prices to the cashier, from official price lists or this facility's past sales."""
 
 from __future__ import annotations
 
@@ -40,7 +40,10 @@ class EarlierPrices(Discreet, kw_only=True):
 def list_prices(
     desk: Desk, book: Book, item: str, rows: Sequence[Medicine]
 ) -> tuple[str, dict[str, int]]:
-    """Look up an item's name and list price per currency, from an authority or else insurers."""
+    """Look up an item's name and price per currency in official or insurers' price lists.
+
+    An authority's list comes first.
+    """
     state, place, day = desk.state(), own_place(desk), desk.days.this_day()
     if re.fullmatch(r"[0-9]{8,14}", item):
         gtin = item.zfill(14)

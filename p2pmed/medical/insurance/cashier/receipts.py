@@ -1,4 +1,4 @@
-"""Writes patients' receipts, and opens them for whoever may read them."""
+"""Issues patients' payment receipts, and decrypts them for authorised readers."""
 
 from __future__ import annotations
 
@@ -85,7 +85,7 @@ class ReceiptBook:
         self._node, self._desk, self._scheme = node, node.desk, node.scheme
 
     async def issue(self, payments: Sequence[UnsignedReceipt], *, over: bool) -> Sequence[Receipt]:
-        """Sign the receipts of one payment, in one commit."""
+        """Sign and store all receipts for one patient payment atomically."""
         desk = self._desk
         desk.days.must_be_sure()
         for each in payments:
@@ -162,7 +162,7 @@ class ReceiptBook:
         return _key(key, row.body.salt) if key else b""
 
     def shown(self, receipt: bytes, row: ReceiptRow, key: bytes) -> PatientReceipt | None:
-        """Decrypt a receipt for display, hiding its item names if one may now be restricted."""
+        """Decrypt a receipt for display, hiding its item names if they may be confidential."""
         paid = decrypt(key, row.body.sealed, row.author, Paid)
         if paid is None:
             return None
@@ -187,7 +187,10 @@ class ReceiptBook:
         )
 
     def names_of(self, patient: bytes, record: bytes, encounter: str) -> tuple[bytes, ...]:
-        """List the pseudonyms that receipts may use for a visit, the insurer-derived ones first."""
+        """List the pseudonymous ids by which payment receipts may refer to a clinic visit.
+
+        Those derived from an insurer's come first.
+        """
         insured, place = self._scheme.drafts.names_of(patient, record), own_place(self._desk)
         return tuple(visit_name(each, place) for each in (*insured, encounter.encode()))
 

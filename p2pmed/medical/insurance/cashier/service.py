@@ -1,4 +1,4 @@
-"""``node.cashier``: settle a visit's bill, sell at the counter, check a receipt, add up."""
+"""The ``node.cashier`` service: bill payments, counter sales, receipt checks and revenue totals."""
 
 from __future__ import annotations
 

@@ -57,7 +57,7 @@ class _Sold(Mutable):
             self.amount, self.instalments = self.amount + self.instalments, 0
 
     def take(self, units: int) -> tuple[int, int]:
-        """Use up some already paid units of a billed item; return their count and amount paid."""
+        """Deduct up to ``units`` from an item's paid quantity; return the units and their cost."""
         units = max(0, min(units, self.units))
         amount = self.amount * units // self.units if units else 0
         self.units, self.amount = self.units - units, self.amount - amount

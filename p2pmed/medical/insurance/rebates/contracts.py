@@ -59,13 +59,16 @@ class Terms(Wire):
 
 
 class LongTerms(Terms):
-    """Rebate contract terms with more rates than ``Terms`` allows."""
+    """A rebate contract's terms, with a higher limit on the number of rebate rates.
+
+    ``Terms`` has the usual limit.
+    """
 
     rates: Annotated[tuple[Rate, ...], msgspec.Meta(min_length=1, max_length=LONG_RATES_MAX)]
 
 
 class CompressedTerms(Wire):
-    """The compressed terms of a rebate offer that has too many rates for the plain form."""
+    """A rebate contract's terms, compressed because their list of rates is long."""
 
     terms: bytes
 

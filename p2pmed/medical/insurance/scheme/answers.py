@@ -211,7 +211,10 @@ class Listed(NotedAnswer, Discreet, kw_only=True):
 
 
 class ReviewedClaim(Judged, kw_only=True):
-    """A claim, compared with the record of its visit if this facility made it."""
+    """An insurance claim, with flags for whether its visit was since corrected or retracted.
+
+    Only this facility's own claims are compared with the record.
+    """
 
     is_undone: bool
     """Its visit was withdrawn or moved."""

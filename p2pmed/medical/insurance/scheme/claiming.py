@@ -186,7 +186,7 @@ class Claiming:
         )
 
     def refiled_since(self, hlc: int) -> list[bytes]:
-        """List the patients with a record manually restricted or unrestricted after ``hlc``."""
+        """List the patients with a record whose confidentiality a user changed since a time."""
         return views.refiled_since(self._desk, hlc)
 
     async def claimed_since(self, since_ms: int) -> list[bytes]:
@@ -319,13 +319,13 @@ class Claiming:
         return self._is_claimed(self._families(patient), first_version(self._desk.state(), record))
 
     def changed(self, patient: bytes, opened: Opened) -> set[bytes]:
-        """The patient's claims from here that no longer agree with the record of their visit."""
+        """Find this facility's insurance claims for a patient that no longer match their visit."""
         charged = self.visits(patient, opened)
         differing = (each for each in charged if self.claim_of(patient, each).differs)
         return self._standing(patient, set(map(self._first, differing)))
 
     async def all_changed(self, only: bytes | None = None) -> set[bytes]:
-        """Find all claims that no longer agree with a recently corrected record.
+        """Find the insurance claims that no longer match a recently corrected medical record.
 
         ``only`` narrows the search to one patient.
         """

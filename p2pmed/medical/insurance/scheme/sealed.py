@@ -65,12 +65,12 @@ def member_keys(ring: KeyRing, insurer: bytes) -> MemberKeys:
 
 
 def lent_name(insurer: bytes) -> bytes:
-    """Derive the 32-byte id under which a referral carries a patient's keys for one insurer."""
+    """Derive the 32-byte id of a patient's encryption key for one insurer within a referral."""
     return digest("scheme member", insurer)
 
 
 def as_lent(keys: MemberKeys, insurer: bytes) -> RecordKey:
-    """Pack an insured member's keys into a ``RecordKey``, to be sent with a referral.
+    """Pack an insured patient's pseudonym and encryption key for sending with a referral.
 
     The layout is name, key and zero padding.
     """
@@ -78,7 +78,7 @@ def as_lent(keys: MemberKeys, insurer: bytes) -> RecordKey:
 
 
 def from_lent(key: bytes) -> MemberKeys:
-    """Unpack a member's insurance keys that came with a referral."""
+    """Unpack an insured patient's pseudonym and encryption key, as received with a referral."""
     return MemberKeys(name=key[:16], key=key[16:48])
 
 

@@ -775,7 +775,7 @@ class Scheme:
         return [(each, Category.INSURANCE) for each in found if each]
 
     def insurance_keys(self, patient: bytes) -> list[RecordKey]:
-        """Return the keys that let a referral's receiver make insurance claims for a patient.
+        """Return the encryption keys that a referral's receiver needs to file insurance claims.
 
         Other services call this as a hook.
         """

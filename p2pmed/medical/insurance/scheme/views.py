@@ -86,7 +86,7 @@ def has_refiled(desk: Desk, hlc: int) -> bool:
 
 
 def refiled_since(desk: Desk, hlc: int) -> list[bytes]:
-    """List the patients with a record manually restricted or unrestricted after ``hlc``."""
+    """List the patients with a record whose confidentiality a user changed after a timestamp."""
     return _patients(desk, "SELECT key FROM scheme_refiled WHERE hlc > ?", hlc)
 
 
@@ -131,7 +131,7 @@ def newest(desk: Desk, place: str, most: int) -> list[tuple[bytes, bytes]]:
 
 
 def sent_since(desk: Desk, place: str, hlc: int) -> list[bytes]:
-    """The ids of the claims from ``place`` since that time."""
+    """List the ids of the insurance claims that a facility has submitted since a timestamp."""
     sql = "SELECT key FROM scheme_sent WHERE hlc >= ? AND provider = ?"
     return [key for (key,) in desk.views.query(SENT, sql, (hlc, place))]
 

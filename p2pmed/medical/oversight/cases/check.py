@@ -102,7 +102,7 @@ class Line(Discreet, kw_only=True):
 
     @property
     def status(self) -> VerdictStatus:
-        """The ledger's verdict on this transaction; "applied" by default if it has none.
+        """Whether the ledger applied or rejected the transaction; "applied" if it has no verdict.
 
         It has none if no ledger has ordered it.
         """

@@ -61,13 +61,19 @@ class ReportDefine(Wire, kw_only=True):
 
 
 class LongReportDefine(ReportDefine, kw_only=True):
-    """A report definition with more rows than version 1 of ``report.define`` holds."""
+    """A statistical report's definition that has too many rows to be published uncompressed.
+
+    Version 1 of ``report.define`` cannot hold it.
+    """
 
     lines: Annotated[tuple[Line, ...], msgspec.Meta(min_length=1, max_length=LONG_LINES_MAX)]
 
 
 class CompressedReportDefine(Wire):
-    """``report.define``, version 2: a long definition, compressed."""
+    """The transaction that publishes a large statistical report's definition, compressed.
+
+    It is version 2 of ``report.define``.
+    """
 
     definition: Annotated[bytes, msgspec.Meta(max_length=COMPRESSED_BYTES_MAX)]
 
@@ -77,7 +83,10 @@ class CompressedReportDefine(Wire):
         return "" if self.as_variant() else "definition: it cannot be read"
 
     def as_variant(self) -> ReportDefine | None:
-        """Decompress the report definition into the form of a version 1 transaction."""
+        """Return the decompressed report definition.
+
+        It has the form of a version 1 transaction.
+        """
         return _decompressed(self.definition)
 
 
@@ -87,7 +96,10 @@ def _decompressed(raw: bytes) -> ReportDefine | None:
 
 
 def defining(definition: ReportDefine) -> Wire:
-    """The transaction that publishes a definition. Raises ``ConfigError`` if it is too long."""
+    """Build the transaction that publishes a report definition, compressed if necessary.
+
+    Raises ``ConfigError`` if it is too long.
+    """
     if fits(definition, ReportDefine):
         return definition
     return CompressedReportDefine(compress(definition, COMPRESSED_BYTES_MAX))

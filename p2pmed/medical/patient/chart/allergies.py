@@ -94,7 +94,7 @@ def with_doubts(
     catalogue: Catalogue,
     codes: MedicineCodes,
 ) -> Listed:
-    """Add the free-text records that name a medicine and so put "no known allergy" in doubt.
+    """Add to an allergy list the free-text notes that cast doubt on "no known allergy".
 
     A record in ``worded`` does not count if a denial of allergies followed it.
     "Lips swelled on amoxicillin" is on no list, and "none known" must not stand beside it. A
@@ -137,7 +137,7 @@ def _contents(medicine: Item) -> frozenset[str]:
 
 
 def has_own_allergies(catalogue: Catalogue) -> bool:
-    """Whether a county's catalogue adds or changes allergy entries of the built-in catalogue."""
+    """Whether a local diagnosis catalogue adds to or changes the built-in allergy entries."""
     rows = () if catalogue is starter() else catalogue.rows.values()
     own = (row for row in rows if row != starter().rows.get(row.id))
     meant = (Diagnosis(words="", codes=(row.code, *row.about)) for row in own)

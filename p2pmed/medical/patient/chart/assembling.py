@@ -104,7 +104,10 @@ class Chart(Discreet, kw_only=True, dict=True):
 
     @cached_property
     def free_words(self) -> tuple[str, ...]:
-        """The free texts of visit reasons, tests and allergy denials that the catalogue lacks."""
+        """The chart's free-text phrases that match no entry of the clinical code catalogue.
+
+        They come from visit reasons, tests and allergy denials.
+        """
         denials = ((each.record, each.resource) for each in self.must_not_have.denials)
         worded = (*_visits(self.records), *self.observations, *denials)
         return tuple({e: None for _, one in worded for e in free_words_in(one, self.catalogue)})
@@ -194,7 +197,7 @@ def chart_of(
 
 
 def barred_by(members: Mapping[str, Any]) -> tuple[Item, ...]:
-    """List the allergies and other bars on medicines that a single FHIR resource implies."""
+    """List the allergies and other drug contraindications that one FHIR resource implies."""
     if _cannot_bar(members) or not _counts(members):
         return ()
     own: list[Source] = [(b"", members)]
@@ -226,7 +229,7 @@ def _cannot_bar(members: Mapping[str, Any]) -> bool:
 
 
 def grounds_in(members: Mapping[str, Any]) -> set[BarReason | None]:
-    """Return the kinds of reason, such as a reaction, for which a resource bars a medicine."""
+    """Return the kinds of drug contraindication, such as a past reaction, in a FHIR resource."""
     return {each.ground for each in barred_by(members)}
 
 

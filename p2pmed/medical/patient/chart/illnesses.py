@@ -148,7 +148,7 @@ def _worded(observations: Iterable[Source]) -> list[Source]:
 
 @remembered
 def proposed_in(catalogue: Catalogue, words: str, in_any_sense: bool) -> tuple[Diagnosis, ...]:
-    """Find the catalogue's illnesses that are named in a free text that is not yet coded."""
+    """Suggest coded diagnoses for the illnesses that a free text mentions."""
     rows = proposed_problems(catalogue, words, in_any_sense=in_any_sense)
     return tuple(Diagnosis(words=e.name(), row=e, codes=(e.code,)) for e in rows if e.code)
 

@@ -67,7 +67,7 @@ class Measured(Discreet, kw_only=True):
 
 
 class UnreadResult(Discreet, kw_only=True):
-    """A recent result that waits to be coded."""
+    """A recent test result that cannot be interpreted automatically, as when it lacks a code."""
 
     test: str
     """The id of its row, if that is known."""

@@ -1,4 +1,7 @@
-"""Find test results that older hospital software returned without their restriction label."""
+"""Find sensitive test results that a referral hospital sent back without a privacy label.
+
+Earlier releases of the hospital's software sent them so.
+"""
 
 from __future__ import annotations
 
@@ -20,8 +23,9 @@ if TYPE_CHECKING:
 
 
 async def exposed_results(node: Records, patient: bytes) -> list[ExposedEntry]:
-    """Find unlabelled results that are of a restricted panel or repeat a restricted diagnosis.
+    """Find a patient's test results from referrals that should be confidential but lack the label.
 
+    They are of a restricted panel, or repeat a restricted diagnosis.
     Only the two facilities read them, but lists and printed summaries show them.
     """
     entries = {each.id: each for each in node.desk.about(patient) if each.kind == SENT_BACK}

@@ -64,7 +64,7 @@ class _Verdicts(Mutable):
 
 
 class RestrictionReview:
-    """Lists this facility's open entries that repeat or resemble a restricted diagnosis."""
+    """Lists this facility's unrestricted records that may reveal a confidential diagnosis."""
 
     def __init__(self, node: Records, refilable: Callable[[bytes], set[bytes]]) -> None:
         """``refilable`` gives a registration's open entries that this device could restrict."""

@@ -1,9 +1,10 @@
-"""``node.consent.turning``: rotate a patient's keys that a former reader still holds.
+"""Rotates a patient's encryption keys after somebody loses access to her record.
 
 A reader that ends its own grant can make no keys for the others, two that revoke at once know
 nothing of each other, and a device's revocation names no patient. So the device that registered the
 patient rotates her keys when it hears of it; if that device is revoked, whoever manages her consent
 does. A facility's key is renewed first. Implements ``spec/records.md``, clauses 24.4 and 26.
+This is ``node.consent.turning``.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Finds the hospital's reports that repeat the words of a result which is to be erased.
+"""Finds the clinical reports that quote a test result being erased, so they can be redacted.
 
 A whole report (``fhir/whole_reports.py``) lists each of its lines in words, so its versions go with
 the line. So do its files, such as a PDF of the same results. The rest is kept as a new record.
@@ -34,7 +34,7 @@ class QuotingReports(Discreet, kw_only=True):
     """The present ones of these reports, without the erased lines and without files."""
 
     async def keep_remainders(self, node: Records, patient: bytes) -> None:
-        """Write the reports again without the erased results, before those are erased."""
+        """Save redacted copies of the reports, leaving out the results about to be erased."""
         for each in self.remainders:
             await node.submit_drafts(node.patients.addition(each, patient))
 

@@ -199,7 +199,7 @@ class Document(Discreet, kw_only=True, dict=True):
 
     @cached_property
     def meant(self) -> list[int | Outside]:
-        """List each resource's patient, as an index in the Bundle or an outside reference."""
+        """List which patient each FHIR Bundle entry is about, by index or external reference."""
         places = _Places(self)
         meant = [places.whose(index) for index in range(len(self.bundle.entries))]
         # The well of a sample is as little the patient's as the sample.

@@ -58,12 +58,15 @@ def sent_person(patient: Mapping[str, Any], pseudonym: bytes) -> bytes:
 
 
 def numbered_person(numbers: Iterable[str]) -> bytes:
-    """Build a FHIR Patient that has only numbers, each given as ``system|value``."""
+    """Build a FHIR Patient that contains only identifiers, each given as ``system|value``."""
     return spelled({"resourceType": "Patient", "identifier": [*map(identifier_of, numbers)]})
 
 
 def subject_numbers(raw: bytes) -> list[str]:
-    """List the patient numbers in a resource's subject; none if it uses this network's id."""
+    """List the medical record numbers by which a FHIR resource's subject identifies its patient.
+
+    There are none if it uses this network's id.
+    """
     for named in subjects_of(members_of(raw))[:1]:
         if not own_name(named.reference):
             search = read_search(named.reference)

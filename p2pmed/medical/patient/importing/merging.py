@@ -23,7 +23,7 @@ class Question(InvalidTransaction):
     """Whether it may be anybody: likely patients are searched when a person looks."""
 
     def against(self, unlike: Iterable[bytes]) -> Question:
-        """Add to this matching error the patients whose details contradict the imported ones.
+        """Attach to this patient-matching error the candidates whose demographics conflict.
 
         Returns ``self``.
         """

@@ -122,7 +122,7 @@ class Persons:
 
     @property
     def says_own(self) -> bool:
-        """Whether the files are from this facility's own system."""
+        """Whether the user declared that the imported files are from this facility's software."""
         return self._answers.own
 
     # --- the patients of a file ---------------------------------------------------------------

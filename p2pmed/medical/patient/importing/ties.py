@@ -1,7 +1,8 @@
-"""Stores a patient's "tie": the patient numbers by which this facility's systems know her.
+"""Stores the medical record numbers that this facility's own systems use for a patient.
 
 It is one sealed row on this device, since a village's registration is not the hospital's to change
 and may be closed to it. The journal leads from each number to the patient.
+This link is called the patient's "tie".
 """
 
 from __future__ import annotations
@@ -78,7 +79,10 @@ def set_numbers(node: Records, patient: bytes, identifiers: Sequence[Mapping[str
 
 
 def tied_to(node: Records, journal: Journal, numbers: Iterable[str]) -> list[bytes]:
-    """Find the patients linked to any of these numbers whose referral still accepts results."""
+    """Find the referred patients who have one of these medical record numbers.
+
+    Their referral must still accept results.
+    """
     way_back = node.opener.lent_records.way_back
     pairs = ((number, each) for number in numbers for each in journal.referred(by_number(number)))
     tied = (each for number, each in pairs if way_back(each) and number in tied_numbers(node, each))

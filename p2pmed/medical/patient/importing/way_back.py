@@ -215,7 +215,10 @@ class WayBack:
         return self.earlier_as(said, next(filter(None, map(sent, filter(None, keys))), copy))
 
     def earlier_as(self, said: Said, first: bytes) -> Earlier | None:
-        """Find the stored version of a re-sent resource, given its first version's id ``first``."""
+        """Find the stored version of a FHIR resource that is being imported again.
+
+        ``first`` is the id of its first version.
+        """
         sent = self._journal.sent
         if not (head := sent(self._head(said.patient, said.type, first)) if first else b""):
             return None
@@ -276,7 +279,7 @@ class WayBack:
         return self._containers(patient).is_gone(first)
 
     def gone_row(self, patient: bytes, first: bytes) -> Row:
-        """Build the journal's row that marks a resource as removed."""
+        """Build the import log's database row that marks an imported FHIR resource as removed."""
         return self._containers(patient).gone_row(first), first
 
     def with_contents(

@@ -1,8 +1,9 @@
-"""Decrypts and audits records in batches, ahead of the ``follow`` stream that yields them.
+"""Prefetches and decrypts patient records in batches for a change feed, logging each access.
 
 A batch is never larger than all before it together, so a reader who stops early is audited for at
 most twice what it got. A record that was opened ahead is opened again if it may have changed since:
 after a second, or once something other than a new record or an audit entry has been stored.
+The feed is ``follow``.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ HARMLESS: Final = ("audit.", "record.add", "record.part")
 
 
 class Batches:
-    """Reads a subscriber's unseen transactions in batches, decrypting their records ahead."""
+    """Reads new transactions in batches for a change feed, decrypting patient records ahead."""
 
     def __init__(self, node: Records, unread: Unread, later: Unread) -> None:
         """``later`` gives what is stored from now on."""
@@ -38,7 +39,10 @@ class Batches:
         """How many records the reader has used in a row before they were outdated."""
 
     async def next(self) -> list[tuple[Entry, bytes]]:
-        """The next transactions, each with the cursor after it; empty if there is none yet."""
+        """Return the change feed's next batch of transactions, each with a cursor to resume from.
+
+        Empty if there is none yet.
+        """
         batch, records = list[tuple[Entry, bytes]](), list[Entry]()
         size = min(max(1, self._taken), RECORDS_MAX)
         for entry in self._unread:

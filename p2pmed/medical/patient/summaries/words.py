@@ -37,7 +37,7 @@ def shown(heading: Mapping[str, Any]) -> list[str]:
 
 
 def notes(answer: Mapping[str, Any]) -> list[str]:
-    """List a patient summary's warnings: omitted records, and whether it is practice data."""
+    """List a patient summary's warnings: that records were omitted, or that it is demo data."""
     closed = answer["closed"]
     told = say_count(
         closed,

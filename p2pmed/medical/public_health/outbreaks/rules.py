@@ -89,7 +89,10 @@ class CompressedOutbreakDefine(Wire):
         return "" if self.as_variant() else "table: it cannot be read"
 
     def as_variant(self) -> OutbreakDefine | None:
-        """Decompress the table of thresholds into the form of a version 1 transaction."""
+        """Return the decompressed table of outbreak alert thresholds.
+
+        It has the form of a version 1 transaction.
+        """
         return _decompressed(self.table)
 
 

@@ -99,7 +99,10 @@ def packed(decided: DecidedEntry[Item], key: bytes, readers: Iterable[bytes]) ->
 
 
 def packed_protocol(protocol: str, entropy: Entropy, readers: Iterable[bytes]) -> Packet:
-    """Seal a trial's protocol, which is about no patient, under a random key."""
+    """Encrypt a clinical trial's protocol document for ``readers`` with a random key.
+
+    It is about no patient.
+    """
     return _sealed(salted(protocol, entropy), entropy.token(32), readers)
 
 

@@ -71,7 +71,7 @@ def sealed_drafts(
 
 
 def own_records(node: Records, patient: bytes, records: Iterable[bytes]) -> tuple[bytes, ...]:
-    """Deduplicate the records attached to a case, and raise if one is another patient's."""
+    """Deduplicate the ids of attached medical records, and raise if one is another patient's."""
     chosen = tuple(dict.fromkeys(records))
     for each in chosen:
         node.desk.refuse_anothers("records", each, patient)
@@ -145,7 +145,7 @@ class Islands:
     async def decide(
         self, patient: bytes, text: T, words: str, records: Iterable[bytes] = ()
     ) -> DecidedEntry[T]:
-        """Decide whether a case's text, such as a referral letter, must be restricted.
+        """Decide whether a clinical text, such as a referral letter, must be confidential.
 
         That depends on its ``words``, the patient's restricted diagnoses and its ``records``.
         """
@@ -187,13 +187,13 @@ class Islands:
     def seal_text(
         self, decided: DecidedEntry[T], *, kind: str, key: CategoryKey, patient: bytes
     ) -> SealedDraft:
-        """Encrypt a letter or other text under a case's key, with its restriction category."""
+        """Encrypt a clinical letter and its privacy category with a referral's or similar key."""
         text = contents_of(decided)
         raw = text if isinstance(text, bytes) else codec.encode(text)
         return self._seal(raw, kind=sealed_type(kind, decided), key=key, patient=patient)
 
     def seal_result(self, decided: Resource, *, key: CategoryKey, patient: bytes) -> SealedDraft:
-        """Encrypt a FHIR resource under a case's key, together with its restriction category."""
+        """Encrypt a FHIR resource and its privacy category with a referral's or similar key."""
         return self._seal(with_category(decided), kind=decided.type, key=key, patient=patient)
 
     def _seal(self, content: bytes, *, kind: str, key: CategoryKey, patient: bytes) -> SealedDraft:
@@ -214,7 +214,7 @@ class Islands:
     async def decoded(
         self, entry: Entry, sealed: Sealed, key: CategoryKey, kind: type[W]
     ) -> tuple[W, str]:
-        """Decrypt a case's text and decode it as ``kind``; return it with its content type.
+        """Decrypt and parse a text such as a referral letter; also return its content type.
 
         A long text is decoded in a thread.
         The caller checks the permission afterwards, since it may end meanwhile.

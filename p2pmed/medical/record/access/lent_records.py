@@ -144,7 +144,7 @@ class LentRecords:
         return now < min(ends, default=now) + LATE_DAYS * DAY_MS
 
     def for_claims(self, patient: bytes, name: bytes) -> bytes:
-        """Find an insurance key that came with a referral which this place has accepted.
+        """Find the encryption key for a patient's insurance claims in an accepted referral.
 
         It serves for as long as this place's records go back: a claim follows the discharge.
         """

@@ -179,7 +179,7 @@ class People:
             return await self.brief(life)
 
     async def details_and_death(self, patient: bytes) -> tuple[bytes | None, str]:
-        """Internal: audit and read a patient's FHIR Patient and date of death together.
+        """Internal: read a patient's demographics and date of death, and log the access.
 
         The results are those of ``details`` and ``died``.
         """

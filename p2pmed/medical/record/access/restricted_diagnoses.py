@@ -1,4 +1,4 @@
-"""``node.restricted``: the diagnoses that somebody restricted by hand, for each patient.
+"""Looks up each patient's diagnoses that a user marked confidential (``node.restricted``).
 
 Every write asks for them, so a record is searched once, and after that only what is newly stored.
 Only restricted entries are decrypted, as upkeep. Nothing is kept on the disk, or beyond a session.
@@ -66,7 +66,7 @@ class _Search(Mutable):
 
 
 class RestrictedDiagnoses:
-    """Finds a patient's manually restricted diagnoses, whose names restrict later entries too."""
+    """Finds a patient's diagnoses marked confidential, to protect new records that mention them."""
 
     def __init__(self, node: Records) -> None:
         self._node = node
@@ -233,7 +233,7 @@ class RestrictedDiagnoses:
 
 
 def may_restrict_others(resource_type: str, raw: bytes) -> bool:
-    """Whether a restricted record is a diagnosis whose name should restrict other entries too.
+    """Whether a confidential record is a diagnosis whose mention makes other records confidential.
 
     That is one that its text alone would not have restricted.
     """

@@ -45,16 +45,16 @@ Beside = Callable[[str, int], int | str]
 
 
 class DecidedResource(Resource):
-    """A resource whose category is final, so that it can be sealed."""
+    """A FHIR resource with its final privacy category, ready for encryption."""
 
 
 def as_chosen(resource: Resource, category: Category) -> DecidedResource:
-    """Return ``resource`` in the category that its writer chose, whatever its content."""
+    """Give a FHIR resource the privacy category that its author chose, whatever its content."""
     return DecidedResource(**{**asdict(resource), "category": category})
 
 
 def by_words(resource: Resource, words: RestrictedWords) -> Resource:
-    """Restrict ``resource`` if it repeats one of a patient's restricted diagnoses."""
+    """Mark a FHIR resource confidential if it mentions a patient's confidential diagnosis."""
     if not words.words or resource.category in SENSITIVE or _is_exempt(resource):
         return resource
     with words.in_force():
@@ -120,7 +120,7 @@ async def decide_entry(
     given: Callable[[ContentsT], Category | None] = lambda _: None,
     inherited: Callable[[], Awaitable[Category | None]] | None = None,
 ) -> DecidedEntry[ContentsT]:
-    """Decide the category of an entry that is no FHIR resource, such as a booking or a dispute.
+    """Decide the privacy category of non-FHIR patient data, such as a booking or a dispute.
 
     ``typed`` judges the writer's own words, and ``given`` the rest; both run with the patient's
     restricted words in force. ``inherited`` is asked only if neither restricts the entry.
@@ -189,8 +189,9 @@ def record_sealer(
 
 
 def with_category(resource: Resource) -> bytes:
-    """Encode a resource with its restriction, for encryption under a key such as a referral's.
+    """Return a resource's FHIR JSON, labelled with its privacy category where necessary.
 
+    It is for encryption under a key such as a referral's.
     Such a key implies no category. The resource's category must have been decided.
     """
     must_be_decided(resource)
@@ -198,7 +199,7 @@ def with_category(resource: Resource) -> bytes:
 
 
 def carrying(raw: bytes, category: Category | None) -> bytes:
-    """Label a resource, if necessary, so that readers can tell its restriction from its bytes.
+    """Add a security label to FHIR JSON if its content does not already imply its privacy category.
 
     ``carried_category`` reads the restriction back.
     Its bytes stay as they came wherever they already say so; else it gets a label.

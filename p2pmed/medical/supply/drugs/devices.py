@@ -1,4 +1,4 @@
-"""Packs that hold a device and no medicine, such as an implant, and the recalls of such devices.
+"""Handles stock and recalls of medical devices, such as implants, in the drug supply chain.
 
 A device is recalled in two ways: as a lot of packs (``drugs recall``), or as equipment, by lot or
 with all lots (``equipment recall``). Both reach the patients who have one.
@@ -32,7 +32,7 @@ DEVICE_UNIT: Final = "device"
 
 
 def is_device(state: Readable, gtin: str) -> bool:
-    """Whether a product was published as a device."""
+    """Whether the product with this GTIN is registered as a medical device rather than a drug."""
     product = product_of(state, gtin)
     return product is not None and singular(product.unit) == DEVICE_UNIT
 
@@ -64,7 +64,7 @@ def as_device(
 
 
 def take_from_shelf(node: Records, records: Together, patient: bytes, code: PackCode) -> None:
-    """Deduct an implant's pack from local stock, if it is there, along with writing ``records``."""
+    """Deduct an implant from local stock, if it is stocked, when its patient records are saved."""
     state, desk = node.state(), node.desk
     row = UNITS.get(state, unit_key(code.gtin, code.serial)) if code.serial else None
     is_here = row and row.state is UnitState.HELD and row.holder in shelf_of(state, desk.key)
@@ -89,7 +89,10 @@ def is_recalled(state: Readable, implant: Implant) -> bool:
 
 
 async def devices_among(items: Iterable[TimelineItem], *, past: bool = False) -> list[Implant]:
-    """The devices in a timeline; with ``past`` also those of withdrawn and corrected records."""
+    """List a patient's implants and other medical devices; ``past`` includes outdated records.
+
+    Those are the withdrawn and the corrected ones.
+    """
     gone = set() if past else {Mark.RETRACTED, Mark.SUPERSEDED}
     own = (e.resource for e in items if e.kind in DEVICE_TYPES and gone.isdisjoint(e.marks))
     return list(dict.fromkeys(implants_in([await parsed(raw) for raw in own if raw])))

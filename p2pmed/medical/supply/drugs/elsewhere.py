@@ -1,4 +1,4 @@
-"""Finds dispensings that this ledger has not applied, whose packs it still counts as stock.
+"""Finds drug packs that were dispensed but that the local ledger still counts as in stock.
 
 Another ledger decides them, or they came from a lost device after its revocation.
 """
@@ -44,10 +44,11 @@ HANDOVERS: Final = View(
 
 
 def handed_elsewhere(desk: Desk, gtin: str, serial: str, row: UnitRow | None) -> list[Entry]:
-    """Find other facilities' dispensings of a pack that this ledger stores but has not applied.
+    """Find records that another facility dispensed a drug pack still counted as in stock.
 
     Dispensings of parts of the pack count too.
     A county executes its villages' hand-overs, so it has none to look for.
+    This ledger stores them, but has not applied them.
     """
     state = desk.state()
     if row is None or row.state is not UnitState.HELD or row.holder in shelf_of(state, desk.key):
@@ -81,7 +82,7 @@ class LateHandOver(Value, kw_only=True):
 
 
 def late_hand_overs(desk: NodeDesk, shelf: Sequence[bytes]) -> Iterator[LateHandOver]:
-    """Find the dispensings that arrived from a store's revoked devices and were not applied."""
+    """Find the drug dispensing records that were ignored because their computer was revoked."""
     state = desk.state()
     for device in shelf:
         for entry in entries_after_end(state, desk.logs, device, HANDOVERS.kinds):
@@ -101,6 +102,6 @@ def late_hand_overs(desk: NodeDesk, shelf: Sequence[bytes]) -> Iterator[LateHand
 
 
 def handed_by_lost_device(desk: NodeDesk, gtin: str, serial: str) -> list[bytes]:
-    """List the ids of revoked devices' unapplied dispensings of a pack still in local stock."""
+    """Find records in which a revoked computer dispensed a drug pack still counted as in stock."""
     late = late_hand_overs(desk, shelf_of(desk.state(), desk.key))
     return [e.entry.id for e in late if e.is_open and (e.gtin, e.serial) == (gtin, serial)]

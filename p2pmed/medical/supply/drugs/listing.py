@@ -59,7 +59,7 @@ def _left(state: Readable, pack: Pack, size: int) -> int:
 
 
 class PackHolding(Value, kw_only=True):
-    """One pack that lies on a shelf, or is on its way there."""
+    """One serialised drug pack that is in a facility's stock or in transit to it."""
 
     gtin: str
     holds: int

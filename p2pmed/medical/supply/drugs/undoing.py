@@ -45,7 +45,10 @@ class PackUndoing:
     async def withdraw_pack(
         self, patient: bytes, record: bytes, dispense: Mapping[str, Any], *, reason: str
     ) -> Receipt | None:
-        """Undo the dispensing of a pack; ``None`` if the record has no pack, or is retracted."""
+        """Undo the dispensing of a serialised drug pack; ``None`` if there is nothing to undo.
+
+        That is so if the record has no pack, or is retracted.
+        """
         row = record_row(self._node.state(), record)
         if row is None or row.retracted or not self.pack_in(dispense):
             return None

@@ -326,7 +326,7 @@ def recalls_of(state: Readable, device: DeviceRegister) -> dict[bytes, str]:
 
 
 def recalled_devices(state: Readable) -> Iterator[DeviceRegister]:
-    """The registered devices of all places that a recall covers, and that were not repaired."""
+    """Yield the recalled, unrepaired medical equipment of all facilities."""
     for gtin in dict.fromkeys(key.partition(b"\0")[0] for key, _ in _RECALLS.scan(state)):
         rows = DEVICES.scan(state, gtin + b"\0")
         yield from (row.device for _, row in rows if recalls_of(state, row.device))

@@ -137,7 +137,7 @@ class Equipment:
         return devices_at(self._desk, at, below=bool(place) or oversees)
 
     def recalled_in_use(self) -> list[str]:
-        """The names of this place's devices that are recalled, and not yet taken out of use."""
+        """List the names of this facility's recalled medical equipment that is still in use."""
         state, place = self._desk.state(), own_place(self._desk)
         found = ((each.name, life(state, each.udi)) for each in recalled_devices(state))
         return [name for name, at in found if at.place == place and at.standing not in OUT_OF_USE]

@@ -213,7 +213,7 @@ def start_in_words(directions: str) -> str:
 
 
 def going_on(wish: Wish) -> Wish:
-    """Prepare an order for repeating: a stepped long-term treatment stays at its last dose."""
+    """Reduce a long-term order with dose steps, such as a taper, to its final dose for a refill."""
     if not (wish.lasting and wish.steps):
         return wish
     return replace(wish, dose=wish.steps[-1].dose, times=wish.steps[-1].times, steps=())

@@ -121,7 +121,7 @@ class Judged(Discreet, kw_only=True):
 
     @property
     def to_check(self) -> tuple[str, ...]:
-        """The warnings about safety checks that could not be made, which a page shows at once.
+        """The prominent warnings about medication safety checks that could not be performed.
 
         The rest of ``unchecked`` is shown under *What was compared*.
         """
@@ -129,7 +129,10 @@ class Judged(Discreet, kw_only=True):
 
     @property
     def advice(self) -> tuple[str, ...]:
-        """The safety checks' notes that a page shows at once, outside the collapsed details."""
+        """The informational notes from the medication safety checks to display prominently.
+
+        A page shows them outside the collapsed details.
+        """
         return tuple(e.text for e in self.whole.found if e.level is Level.NOTE and not e.is_aside)
 
     def passes(self, because: str, *, seconded: bool) -> bool:
@@ -160,9 +163,10 @@ class Giving(Discreet, kw_only=True):
 
     @property
     def unchecked(self) -> tuple[str, ...]:
-        """List what the safety checks could not verify for the given medicines, doubts first.
+        """List what the medication safety checks could not verify for the dispensed medicines.
 
         Each text appears once.
+        Doubts come first.
         """
         notes = (e for one in self.given for e in one.whole.found if e.level is Level.NOTE)
         doubts = (each.text for each in notes if each.is_proposed)

@@ -63,7 +63,10 @@ def running_with(additive: Wish, infusion: Wish | None) -> Wish:
 
 
 def with_whole_infusions(held: Sequence[Judged], every: Sequence[Judged]) -> list[Judged]:
-    """Add to the blocked medicines ``held`` the other parts of their infusions, with a reason."""
+    """Extend a list of blocked medicines with the other ingredients of the same infusions.
+
+    Each is added with a reason.
+    """
     found, wishes = [*held], [each.asked or each.wish for each in every]
     names = [each.asked or each.wish for each in held]
     for order in infusions_in(wishes):

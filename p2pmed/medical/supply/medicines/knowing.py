@@ -42,7 +42,7 @@ async def known_about(
 
 
 async def has_restricted(node: Records, patient: bytes, opened: Opened | None) -> bool:
-    """Whether a patient has a restricted entry that this device can decrypt."""
+    """Whether a patient has a confidential record that this computer can decrypt."""
     opened = await open_for_checks(node, patient, opened)
     return bool(await node.timelines.closed_among(opened.items))
 

@@ -100,7 +100,7 @@ class PastSupply(Discreet, kw_only=True):
 
 
 class Known(Discreet, kw_only=True, dict=True):
-    """The facts of a patient's chart with which a medicine is compared."""
+    """The patient data that medication safety checks use, such as allergies and current drugs."""
 
     allergies: tuple[Allergy, ...] = ()
     asked: bool = False

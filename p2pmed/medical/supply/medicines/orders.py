@@ -133,7 +133,7 @@ class MedicineOrder(Discreet, kw_only=True):
         return sum(each, Fraction()) if self.evening else each[0] * self.times
 
     def counted_in(self, unit: DoseUnit) -> tuple[Fraction | None, Fraction | None]:
-        """The largest dose and a day's doses in ``unit``; ``None`` where they cannot be counted."""
+        """Convert the largest dose and the daily total to ``unit``; ``None`` if impossible."""
         one = self.product.units(Dose(Fraction(1), unit))
         counts = [
             each.number if each.unit is unit else one and (self.product.units(each) or 0) / one

@@ -21,7 +21,7 @@ from p2pmed.web.pages.site import Site
 
 
 def add_medicine_pages(site: Site) -> None:
-    """Add the pages of the medicine list and of the starter set."""
+    """Register the web pages for the formulary and the built-in default clinical data."""
 
     async def parts(request: web.Request) -> dict[str, Any]:
         own = site.node.medicines.starter()

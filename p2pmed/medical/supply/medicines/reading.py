@@ -104,7 +104,7 @@ class ReadWish(Discreet, kw_only=True):
 
 
 def read_wish(wish: Wish, row_of: RowOf) -> ReadWish:
-    """Read a requested medicine from its fields, and from any figures after its name."""
+    """Parse a medicine request, including any dosage typed after the medicine's name."""
     typed = " ".join(wish.medicine.split())
     row, read = row_of(typed, unit_in(typed)), wish
     if is_line := row is None:

@@ -1,4 +1,4 @@
-"""Recalls a lot of goods without serial numbers, and warns if the stock book lacks the lot."""
+"""Recalls a lot of unserialised medicines, and warns if the inventory has no such lot."""
 
 from __future__ import annotations
 

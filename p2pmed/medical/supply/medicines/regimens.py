@@ -1,6 +1,7 @@
-"""Proposes a default regimen for the order form, from the clinic's habits or a sourced rule.
+"""Suggests a default dosage for a medicine, from the clinic's past orders or a dosing guideline.
 
 Rule: a regimen is proposed only for patients of the size that it was given to or written for.
+Only a rule that cites a source is used.
 """
 
 from __future__ import annotations

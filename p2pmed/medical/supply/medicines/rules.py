@@ -136,7 +136,10 @@ def pack_name(state: Readable, place: str, gtin: str) -> str:
 
 
 def is_recalled(state: Readable, code: str, lot: str, place: str) -> bool:
-    """Whether an overseer, or ``place`` itself, has recalled a lot: ``ab12`` is ``AB-12``."""
+    """Whether a medicine lot was recalled by a supervising authority or by the given facility.
+
+    The lot ``ab12`` is ``AB-12``.
+    """
     for start in (f"{by}\0{code}\0".encode() for by in ("", place)):
         rows = ((key.decode().rpartition("\0")[2], e) for key, e in RECALLS.scan(state, start))
         same = (row for name, row in rows if compared_lot(name) == compared_lot(lot))

@@ -863,11 +863,11 @@ class Medicines:
     async def withdraw(
         self, patient: bytes, record: bytes, dispense: Mapping[str, Any], *, reason: str
     ) -> Receipt:
-        """Retract a MedicationDispense, or its whole infusion, and return that to the stock."""
+        """Retract a dispensing record, with the rest of its infusion if any, and restock it."""
         return await undoing.withdraw(self._node, patient, record, dispense, reason=reason)
 
     async def take_back(self, dispense: Mapping[str, Any]) -> None:
-        """Return to stock the unserialised goods that a MedicationDispense took, if any."""
+        """Put a FHIR MedicationDispense's medicine back in stock, if it has no serial number."""
         async with undoing.returning(self._node, [(b"", dispense)]) as rows:
             put_rows(self._node.desk.disk, rows)
             await self._node.desk.flush()

@@ -66,7 +66,7 @@ def read_table(table: Mapping[str, Any], known: Collection[str] = ()) -> Medicin
 
 
 def facts_in_transactions(table: MedicineFacts) -> list[MedicineFacts]:
-    """Split a table of substances into as many transactions as its size needs.
+    """Split a table of drug substances into ledger transactions that fit the size limit.
 
     Raises ``InvalidTransaction``.
     """

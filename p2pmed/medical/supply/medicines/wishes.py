@@ -201,7 +201,7 @@ def unread_of(line: str) -> str:
 
 
 def has_lone_count(line: str) -> bool:
-    """Whether a typed line has an amount of its own between commas, such as "20 tablets"."""
+    """Whether a free-text medicine order has a bare quantity, like "20 tablets", between commas."""
     return any(_COUNT.fullmatch(f", {each.strip()}", 2) for each in line.split(","))
 
 

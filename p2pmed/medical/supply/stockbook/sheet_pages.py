@@ -60,7 +60,10 @@ async def receive_line(site: Site, typed: Form, *, sure: bool = True) -> Told:
 
 
 def filled_fields(typed: Form) -> list[str]:
-    """List the non-empty fields of the delivery form, such as those of rejected lines."""
+    """List the names of the non-empty fields in a submitted stock delivery form.
+
+    Those of rejected lines are an example.
+    """
     names = (f"{name}{at}" for at in range(DELIVERY_LINES_MAX) for name in LINE_FIELDS)
     return [name for name in (*names, "evidence") if typed.get(name)]
 

@@ -103,7 +103,7 @@ def book_of(desk: Desk, place: str, code: str, since: int, most: int) -> Book:
 def not_counted_at(
     desk: NodeDesk, place: str, goods: Goods | None = None, *, below: bool = False
 ) -> Iterator[Step]:
-    """Yield the stock movements that arrived from a facility's devices after their revocation.
+    """Yield the stock movements that are ignored because they came from a revoked computer.
 
     The book leaves them out, since a thief may have written them. A count of the lot settles it.
     """

@@ -114,7 +114,7 @@ def stocked(answer: Mapping[str, Any]) -> list[str]:
 
 
 def late_move(item: str, lot: str, amount: str, day: str) -> str:
-    """Build the warning that a stock movement from a lost computer was not counted."""
+    """Build the warning that a stock movement entered on a lost or stolen computer was ignored."""
     return say(
         "A lost computer booked {0} of {1} on {2}, which is left out here. Count that lot.",
         say(amount),

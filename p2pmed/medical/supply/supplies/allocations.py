@@ -1,4 +1,4 @@
-"""Lists how a donation was allocated to recipients, including by facilities on other ledgers.
+"""Lists how donated supplies were allocated to recipients, across all facilities.
 
 An allocation is executed only by the ledger of the place that made it, so a village has no row of
 its county's. It finds them in a view of the transactions.

@@ -84,5 +84,5 @@ def is_vouched(rule: Rule) -> bool:
 
 
 def doubt(order: Order, text: str) -> Finding:
-    """Make a safety finding that needs confirmation on a web page, but is a note in the API."""
+    """Build a dose warning that web users must confirm, but that API callers get as a mere note."""
     return Finding(level=Level.ASK if order.is_on_page else Level.NOTE, text=text)

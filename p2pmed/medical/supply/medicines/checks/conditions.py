@@ -23,9 +23,10 @@ def is_child(known: Known) -> bool:
 
 
 def is_over(threshold: int, much: Fraction | None, known: Known, per_kg: int = 0) -> bool | None:
-    """Whether an amount is above a rule's threshold, if it has one; ``None`` if nobody can say.
+    """Whether a dose exceeds a safety rule's threshold; ``None`` if dose or weight is unknown.
 
     The threshold is an adult's. A child's is lower: ``per_kg``, or else its share of an adult.
+    True if the rule has no threshold.
     """
     if not threshold or (much and much > threshold):
         return True

@@ -34,7 +34,10 @@ ENTER_ILLNESS: Final = say("If an illness needs it for longer, enter that diagno
 def course_faults(
     order: Order, own: Sequence[Substance], known: Known, book: RuleBook
 ) -> Iterator[tuple[str, bool]]:
-    """Yield each problem with an order's duration or frequency, and whether it blocks API calls."""
+    """Yield each violation of a medicine's duration or frequency limits, and if it is blocking.
+
+    A blocking one stops API calls too.
+    """
     if (regimen := order.regimen) is None:
         return
     rules, name = _rules_for(order, own, known, book), medicine_word(order.medicine)

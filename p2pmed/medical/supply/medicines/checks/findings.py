@@ -278,7 +278,7 @@ def is_local(each: Order | Taken) -> bool:
 
 
 def covers_route(route: RuleRoute, each: Order | Taken) -> bool:
-    """Whether an interaction that is written for ``route`` may hold for a medicine.
+    """Whether a drug interaction rule may apply to a medicine's route of administration.
 
     One for the whole body holds for no local form. An unknown route may be any.
     """

@@ -91,9 +91,10 @@ class RuleRoute(StrEnum):
 
 
 class PlainRule(Wire, kw_only=True):
-    """The fields of a clinical rule that version 1 of ``medicine.rules`` carries.
+    """A medication safety rule in the basic format, without extra conditions or a regimen.
 
     A 0 says nothing; a range includes its start and not its end.
+    These are the fields that version 1 of ``medicine.rules`` carries.
     """
 
     id: Annotated[str, Meta(pattern=ID_PATTERN)]
@@ -242,7 +243,10 @@ class MedicineRules(Wire):
 
 
 class DetailedRules(Wire):
-    """``medicine.rules``, version 2: rules with conditions, regimens or a product's own unit."""
+    """The transaction that publishes medication safety rules in the extended format.
+
+    ``medicine.rules``, version 2: rules with conditions, regimens or a product's own unit.
+    """
 
     rules: Annotated[tuple[Rule, ...], Meta(min_length=1, max_length=RULES_MAX)]
 
@@ -253,13 +257,19 @@ class DetailedRules(Wire):
 
 
 class RuleRow(Newest):
-    """The ledger row with a clinical rule's newest text from ``medicine.rules`` version 1."""
+    """The ledger row that stores a medication safety rule in the basic format.
+
+    It has the rule's newest text from ``medicine.rules`` version 1.
+    """
 
     rule: PlainRule
 
 
 class DetailedRuleRow(Newest):
-    """The ledger row with a clinical rule's newest text from ``medicine.rules`` version 2."""
+    """The ledger row that stores a medication safety rule in the extended format.
+
+    It has the rule's newest text from ``medicine.rules`` version 2.
+    """
 
     rule: Rule
 

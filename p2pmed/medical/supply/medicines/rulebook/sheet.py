@@ -198,7 +198,7 @@ def decimal_of(thousandths: int) -> str:
 
 
 def unit_of_doses(rule: Rule) -> str:
-    """The unit of a rule's amounts: mg, IU, or what a product is counted in."""
+    """Return the unit of a dosing rule's amounts: mg, IU, or a countable unit such as tablets."""
     return rule.counted_in or ("IU" if rule.in_iu else "mg")
 
 
