@@ -2,16 +2,29 @@
 
 from __future__ import annotations
 
+import inspect
+import re
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from functools import partial
+from functools import cache, partial
+from pathlib import Path
 from typing import Any
 
-from docstrings import cell, markdown
-from result_fields import Field, classes_in, fields_of, schema_text, summary, type_text
+import argument_rows
+from docstrings import cell, description
+from result_fields import (
+    Field,
+    choice_meanings,
+    choices_in,
+    classes_in,
+    fields_of,
+    schema_text,
+    summary,
+    type_text,
+)
 
 from p2pmed.functions.answers import Written, schema
-from p2pmed.functions.function import Act, Function, Parameter
+from p2pmed.functions.function import Act, Function
 from p2pmed.functions.roles import ANYBODY
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.node.functions import all_functions
@@ -21,8 +34,8 @@ INDEX = """\
 
 Each operation is a command, a method of a service of the node, and a route of [HTTP](../http.md).
 The roles are those of [staff](../../operate/staff.md).
-Arguments have the types that HTTP takes; [calls from Python](../../library/calls.md) take typed
-values.
+[Arguments](#arguments) and [results](#results) explain the tables of each page;
+[calls from Python](../../library/calls.md) has what differs there.
 
 | function | |
 |---|---|
@@ -41,6 +54,12 @@ Money in *minor units* is counted in the currency's smallest unit, such as fen.
 An operation that writes a transaction answers with these fields too; `id` is the transaction's.
 
 """
+KEY = (
+    "See also the [glossary](../../start/concepts.md#glossary), the "
+    "[staff roles](../../operate/staff.md), and how to read the tables of "
+    "[arguments](index.md#arguments) and [results](index.md#results)."
+)
+MANUAL = ("clinic", "insurance", "operate", "pharmacy", "public-health")
 FIELDS = "field | type | meaning"
 RULES = "transaction | version | written by | rules"
 
@@ -84,6 +103,10 @@ class Results:
         else:
             yield f"Result: {type_text(act.answer, partial(self._link, page))}."
 
+    def fields_link(self, page: str, kind: type) -> str:
+        """A link to the fields of an argument's class; empty if no page has them."""
+        return self._link(page, kind) if kind in self._places else ""
+
     def sections(self, page: str) -> Iterator[str]:
         """The classes that stand at the end of a page."""
         for each, (at, title) in self._places.items():
@@ -103,7 +126,8 @@ class Results:
 
     def _row(self, field: Field, page: str) -> str:
         kind = type_text(field.hint, partial(self._link, page))
-        return f"| `{field.name}` | {kind} | {cell(field.meaning)} |"
+        meaning = f"{field.meaning} {choice_meanings(choices_in(field.hint))}"
+        return f"| `{field.name}` | {kind} | {cell(meaning)} |"
 
     def _link(self, page: str, result: type) -> str:
         at, title = self._places[result]
@@ -130,16 +154,17 @@ def pages() -> dict[str, str]:
         f"| `{name}` | {schema_text(each)} | {cell(each['description'])} |"
         for name, each in schema(Written)["properties"].items()
     )
-    index = f"{INDEX}{''.join(rows)}{RESULTS}{_table(FIELDS, receipt)}\n{tree}"
+    index = f"{INDEX}{''.join(rows)}{argument_rows.EXPLAINED}"
+    index += f"{RESULTS}{_table(FIELDS, receipt)}\n{tree}"
     return {**made, "index.md": index}
 
 
 def _page(name: str, functions: Sequence[Function], results: Results) -> str:
     about = functions[0].help
-    parts = [f"# {name}", f"{about[:1].upper()}{cell(about[1:])}."]
+    parts = [f"# {name}", f"{about[:1].upper()}{cell(about[1:])}.", _guides(functions) + KEY]
     for function in functions:
         for act in function.acts():
-            parts += [*_operation(function, act), *results.of(act, name)]
+            parts += [*_operation(function, act, results), *results.of(act, name)]
     if sections := list(results.sections(name)):
         parts += ["## Types of results", *sections]
     kinds = [kind for each in functions for kind in each.transaction_types() if not kind.until]
@@ -156,42 +181,47 @@ def _page(name: str, functions: Sequence[Function], results: Results) -> str:
     return "\n\n".join(parts) + "\n"
 
 
+def _guides(functions: Sequence[Function]) -> str:
+    """Links to the manual's page that shows most of these commands, and to those that link here."""
+    commands = {act.typed_as for each in functions for act in each.acts()}
+    shown = Counter({path: len(commands & _commands_in(text)) for path, text in _manual().items()})
+    paths = [path for path, count in shown.most_common(1) if count]
+    paths += (e for e, text in _manual().items() if f"functions/{functions[0].name}.md" in text)
+    titles = {path: re.findall(r"(?m)^# (.+)", _manual()[path])[0] for path in paths}
+    links = "; ".join(f"[{title}](../../{path})" for path, title in titles.items())
+    return f"How to use it: {links}.\n" if links else ""
+
+
+@cache
+def _manual() -> dict[str, str]:
+    docs = Path(__file__).parents[1]
+    paths = (path for part in MANUAL for path in sorted((docs / part).glob("*.md")))
+    return {path.relative_to(docs).as_posix(): path.read_text("utf-8") for path in paths}
+
+
+@cache
+def _commands_in(text: str) -> set[str]:
+    found = re.findall(r"(?:p2pmed |`(?!p2pmed ))(([a-z-]+) [a-z-]+)", text)
+    return {words for both in found for words in both}
+
+
 def _writers(kind: Any) -> str:
     return ", ".join(sorted(kind.roles)) or "any member"
 
 
-def _operation(function: Function, act: Act) -> Iterator[str]:
+def _operation(function: Function, act: Act, results: Results) -> Iterator[str]:
     yield f"## {act.operation}"
-    yield markdown(act.text)
+    yield description(act.text)
     service = f'service("{function.attribute}")' if function.context == "machine" else ""
-    called = [f"`node.{service or function.attribute}.{act.method}`"]
-    if act.typed:
-        called.insert(0, f"`{' '.join(f'p2pmed {act.typed_as} {act.example}'.split())}`")
+    wait = "await " if inspect.iscoroutinefunction(getattr(function.load(), act.method)) else ""
+    rows = list(argument_rows.rows(function, act, partial(results.fields_link, function.name)))
+    call = f"{wait}node.{service or function.attribute}.{act.method}({'...' if rows else ''})"
     roles = "anybody" if act.roles == ANYBODY else ", ".join(sorted(act.roles))
-    yield f"{', '.join(called)}. Roles: {roles}."
-    if act.parameters:
-        rows = (f"| `{p.name}` | {_type(p)} | {_about(p)} |" for p in act.parameters)
-        yield _table("argument | type | notes", rows)
-
-
-def _type(parameter: Parameter) -> str:
-    """An argument's JSON type, or its choices."""
-    whole = parameter.schema()
-    one = {"enum": parameter.choices} if parameter.choices else whole.get("items", whole)
-    text = "path" if parameter.is_local else cell(schema_text(one))
-    if "items" not in whole:
-        return text
-    return f"list of ({text})" if "enum" in one else f"list of {text}"
-
-
-def _about(parameter: Parameter) -> str:
-    said = [
-        parameter.says.help,
-        f"in Python `{parameter.argument}`" if parameter.argument != parameter.name else "",
-        "required" if parameter.needed else "optional" if parameter.usual is None else "",
-        f"default {parameter.usual}" if parameter.usual is not None else "",
-    ]
-    return cell("; ".join(filter(None, said)))
+    example = " ".join(f"p2pmed {act.typed_as} {act.example}".split())
+    typed = f"- Example: `{example}`\n" if act.typed else ""
+    yield f"{typed}- Python: `{call}`\n- Staff roles: {roles}"
+    if rows:
+        yield _table(argument_rows.HEAD, rows)
 
 
 def _table(head: str, rows: Iterable[str]) -> str:

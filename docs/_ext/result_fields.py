@@ -13,11 +13,12 @@ import types
 import typing
 from collections.abc import Callable, Iterator, Mapping
 from datetime import datetime
+from enum import Enum
 from functools import cache
 from itertools import pairwise
 from typing import Annotated, Any, NamedTuple
 
-from p2pmed.functions.answers import Written, schema
+from p2pmed.functions.answers import Written, schema, written_choice
 from p2pmed.values import AttributeDict, Value
 
 USUAL = {
@@ -115,6 +116,20 @@ def fields_of(result: type) -> tuple[Field, ...]:
     )
 
 
+def choices_in(hint: Any) -> dict[str, Enum]:
+    """The members of the enumerations that an annotation names, as a result writes them."""
+    if isinstance(hint, type) and issubclass(hint, Enum):
+        return {written_choice(each): each for each in hint}
+    return {word: e for inner in typing.get_args(hint) for word, e in choices_in(inner).items()}
+
+
+def choice_meanings(choices: Mapping[str, Any]) -> str:
+    """Each choice that has a docstring, with its first paragraph."""
+    members = ((word or '""', each) for word, each in choices.items() if isinstance(each, Enum))
+    told = ((word, dict(_docstrings(type(each))).get(each.name)) for word, each in members)
+    return " ".join(f"`{word}`: " + text.partition("\n\n")[0] for word, text in told if text)
+
+
 def summary(result: type) -> str:
     """The first paragraph of a class's own docstring."""
     return (vars(result).get("__doc__") or "").partition("\n\n")[0]
@@ -170,6 +185,8 @@ def _docstrings(base: type) -> Iterator[tuple[str, str]]:
     for field, after in pairwise(found.body if found else ()):
         match field, after:
             case ast.AnnAssign(target=ast.Name(name)), ast.Expr(ast.Constant(str(text))):
+                yield name, text
+            case ast.Assign(targets=[ast.Name(name)]), ast.Expr(ast.Constant(str(text))):
                 yield name, text
 
 

@@ -5,6 +5,8 @@ from pathlib import Path
 
 sys.path.append(str(Path(__file__).parents[2] / "docs" / "_ext"))
 
+import argument_rows
+import docstrings
 import generated
 import result_fields
 from homes import authority, care_authority, opened_at  # noqa: F401
@@ -29,6 +31,19 @@ def test_a_fields_meaning_is_its_docstring_or_that_of_its_class_or_the_usual_one
         result_fields.type_text(fields[e].hint, lambda c: c.__name__) for e in ("good", "gaps")
     ]
     assert kinds == ["boolean", "list of TrialGap"]
+
+
+def test_an_argument_has_its_flag_and_those_of_python_alone_are_listed():
+    acts = {act.operation: (each, act) for each in all_functions() for act in each.acts()}
+    table = "".join(argument_rows.rows(*acts["visits.arrive"], lambda kind: ""))
+    assert "| `patient` | position 1 | `patient: bytes` |" in table
+    assert "| `signs` | `--sign` … | `signs: Sequence[str]` |" in table
+    assert "| `seen` | n/a |" in "".join(argument_rows.rows(*acts["visits.save"], lambda kind: ""))
+
+
+def test_a_restated_summary_is_shown_once():
+    assert docstrings.description("Who waits.\n\nLists the queue.") == "Lists the queue."
+    assert docstrings.description("Bags.\n\nLists those here.") == "Bags. Lists those here."
 
 
 def test_every_result_has_fields_and_every_field_a_meaning():
