@@ -24,6 +24,7 @@ from p2pmed.node.asking import with_answer
 from p2pmed.node.core import events as node_events
 from p2pmed.node.core.anchors.rounds import Anchoring
 from p2pmed.node.core.membership.migration import Migration
+from p2pmed.node.core.membership.restart import RECLAIM_MS, Restart
 from p2pmed.node.core.network.urgent import Urgent
 from p2pmed.wire.codec import Wire
 
@@ -98,8 +99,13 @@ class Reading(Protocol):
 
         Worth calling after many transactions came at once. May be cancelled at any time.
         """
+        if self._lacks_own_spends():
+            await self.inner.until(lambda: not self._lacks_own_spends(), RECLAIM_MS / 1_000)
         while self.inner.core.overlay.approach(CATCH_UP_ENTRIES):
             await give_way()
+
+    def _lacks_own_spends(self) -> bool:
+        return self.inner.core.component(Restart).lacks_own_spends(self.inner.world.clock.now())
 
     def final_state(self) -> Readable:
         """The state with final transactions only; empty while the node has no ledger."""

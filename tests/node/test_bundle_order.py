@@ -256,3 +256,22 @@ async def test_an_erasure_reaches_entries_that_wait(tmp_path):
         await clinic.erasure.shred(patient, reason=ShredReason.UNLAWFUL, staff=two(clinic))
         await answered(clinic, patient)
         assert not list(WAITING.rows(clinic.desk.disk, patient))
+
+
+async def test_a_pack_that_is_shipped_just_after_a_restart_is_still_open(tmp_path, monkeypatch):
+    """The part was given for the old ledger, and counts in the new one only once reclaimed."""
+    monkeypatch.setattr("p2pmed.node.core.membership.restart.LISTEN_MS", 600_000)
+    async with local_network() as network:
+        tam, home = await _village(network, "tam"), network.home("pharmacy", place="shan/mu")
+        async with local_network() as before:
+            await (mu := await before.open(home)).found_mesh()
+        (home / "boot").unlink()  # as after a restore
+        mu = await network.open(home, connect=False)
+        await _carry(tam, mu, tmp_path)
+        await mu.drugs.commission(GTIN, "L", "2040-03-31", ["A"])
+        who = Demographics(patient=mu.patients.new_pseudonym(), names=(PatientName(text="W"),))
+        patient = (await mu.patients.register(who))[0]
+        await mu.drugs.dispense(GTIN, "A", patient, quantity=10, full=50, because="asked")
+        await mu.resume_voting()
+        await (await mu.drugs.ship(tam.key, GTIN, ["A"])).receipt.final()
+        assert [row.left for _, row in OPENED.scan(mu.final_state())] == [40]

@@ -64,6 +64,8 @@ LISTEN_MS: Final = 3_000
 """How long a restored seat listens for neighbours that hold later blocks. Only to save work."""
 CATCH_UP_MS: Final = 30_000
 """How long it waits for the next block that somebody claims to have."""
+RECLAIM_MS: Final = 5_000
+"""How long after a restart calls wait for its reclaims."""
 READ_MAX: Final = 8 * REFS_MAX
 """Entries read in one turn."""
 _READ: Final = b"reclaimed"
@@ -100,6 +102,7 @@ class Restart(Component):
         self._waiting: tuple[bytes, int, Instant] | None = None
         """The ledger and height at which a restart is due, and since when."""
         self._last_reclaim: Entry | None = None
+        self._reclaim_by = Instant(0)
 
     def soon(self, turn: Turn) -> None:
         """Look before long, if this device was restored or its ledger has any successor."""
@@ -184,6 +187,7 @@ class Restart(Component):
         home.forget(home.epoch)
         ledgers.recovered(turn)
         self._disk.stage(Space.LOCAL, CHOSEN, ledger_id(genesis))
+        self._reclaim_by = Instant(turn.now + RECLAIM_MS)
         ledgers.begin_successor(turn, Founding(genesis, (signature,), (identity.chain,)))
 
     # --- between restarts -------------------------------------------------------------------
@@ -239,6 +243,14 @@ class Restart(Component):
                 self._disk.stage(space, ledger + key, None)
 
     # --- reclaims ---------------------------------------------------------------------------
+
+    def lacks_own_spends(self, now: Instant) -> bool:
+        """Whether the ledger has just restarted, and has yet to apply this device's last work.
+
+        Until then a pack that was opened before the restart looks full.
+        """
+        home = self._ledgers.home
+        return now < self._reclaim_by and home is not None and self.has_to_reclaim(home)
 
     def has_to_reclaim(self, home: LocalLedger) -> bool:
         """Whether it has yet to reclaim what its present log has for another ledger."""
