@@ -29,7 +29,16 @@ number or a name. Where Python declares `bytes`, it takes the whole id, also in 
 ### Dates
 
 Type a day as `2027-03-31`, in the clinic's calendar. A time without a zone is the clinic's.
-Where Python declares a day as `int`, it takes a `date`, or days since 1970.
+Where Python declares a day or a time as `int`, the argument's Python name gives the unit:
+
+| Python name | an integer counts | also takes |
+|---|---|---|
+| `at`, `before`, or ending in `_ms` | milliseconds since 1970, UTC | a `datetime` or `date` |
+| any other, such as `day` or `since` | days since 1970 | a `date` |
+
+In place of milliseconds, a `date` means the start of that day for `since_ms`, `before` and any
+argument whose flag is `--at`. For the others, such as `until_ms`, it means the end of that day.
+The exception is `at` of `appointment.offer`: times of day, as minutes after midnight.
 
 ### Files
 

@@ -210,9 +210,10 @@ class StoredRows:
 
 
 class DurableState:
-    """A ledger's key-value state after the last decided block, as its rules read it.
+    """A ledger's committed key-value state, stored on disk.
 
-    Packed application rows are unpacked.
+    The state after the last decided block: a ``Readable`` over the disk.
+    Application rows are stored packed into pages; reading unpacks them.
     """
 
     def __init__(self, disk: Disk, ledger: bytes) -> None:

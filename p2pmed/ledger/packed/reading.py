@@ -47,7 +47,10 @@ class PackedRows:
         self.advance(self.log, {})
 
     def advance(self, log: WriteLog, written: Writes) -> None:
-        """Switch to a newly decided block's write log, and evict the pages that it rewrote."""
+        """Update this reader to the state after a newly committed block.
+
+        Switches to the block's write ``log``, and evicts the cached pages that are in ``written``.
+        """
         log.settle()
         self.log = log
         if log.recent is not self._runs_of:

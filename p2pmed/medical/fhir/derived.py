@@ -23,9 +23,10 @@ _LINKED: Final = re.compile(rb'"(?:basedOn|derivedFrom|result|hasMember)"')
 
 
 def is_linked(resource: Resource) -> bool:
-    """Whether a FHIR test result may reference other resources, such as its order.
+    """Whether a resource is a test result that seems to refer to an order or to other results.
 
-    Its source and a panel's members count too.
+    Searches the unparsed JSON for ``basedOn``, ``derivedFrom``, ``result`` and ``hasMember``,
+    so false positives are possible.
     """
     return resource.type in FINDINGS and bool(_LINKED.search(resource.raw))
 

@@ -105,7 +105,7 @@ def own_village(home: Path) -> Village | None:
 
 
 class Replacement(Wire):
-    """Identifies the ledger and encryption keys of lost laptops, for the one that replaces them."""
+    """A replacement laptop's note of which ledger it continues and which laptops were lost."""
 
     ledger: bytes = b""
     """The village's, which it continues; empty for a laptop that replaces none."""

@@ -156,7 +156,12 @@ class Appointments:
             str, Says(seen_by="members", help="what patients bring along", limit=200)
         ] = "",
     ) -> Offered:
-        """Allocate appointment slots to a village's device; only that device books them."""
+        """Allocate appointment slots to a village's device; only that device books them.
+
+        ``at`` gives each slot's start by the clinic's clock, such as ``09:30``; give the same time
+        twice for two slots at once. ``lasts`` is each slot's length, by default 20 minutes and at
+        most 90 days. Python takes both as minutes, ``at`` counted from midnight: 570 for 09:30.
+        """
         days = self._desk.days
         starts = [
             days.clock_ms(day + 7 * week, minute)

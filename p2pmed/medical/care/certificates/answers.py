@@ -17,9 +17,13 @@ class Standing(StrEnum):
     """What a scanned certificate is worth."""
 
     GENUINE = "genuine"
+    """Signed by a member of this network, and not known to be withdrawn."""
     CHANGED = "changed"
+    """The scanned code is altered, damaged or not a certificate."""
     WITHDRAWN = "withdrawn"
+    """It was withdrawn after it was issued."""
     UNKNOWN_SIGNER = "unknown-signer"
+    """The signing device is unknown here, revoked, or of another network."""
 
 
 class Issued(Written, Discreet, kw_only=True):

@@ -18,8 +18,11 @@ class Phase(IntEnum):
     """A phase of the WHO surgical safety checklist, in the order in which they are done."""
 
     SIGN_IN = 1
+    """Before anaesthesia is induced."""
     TIME_OUT = 2
+    """Before the skin incision."""
     SIGN_OUT = 3
+    """Before the patient leaves the operating room."""
 
 
 class Answer(IntEnum):

@@ -640,7 +640,10 @@ class Vaccines:
         given: Annotated[bool, Says(help="it was given after all")] = False,
         not_given: Annotated[NotVaccinated | None, Says(help="it was not given after all")] = None,
     ) -> Vaccinated:
-        """Correct a dose; the earlier entry stays readable."""
+        """Correct a dose; the earlier entry stays readable.
+
+        Without ``on``, the dose keeps its recorded day; it gets today's only if it has none.
+        """
         entry = self._node.find(record)
         child = await self._child(entry.envelope.subject) if entry else None
         before = (

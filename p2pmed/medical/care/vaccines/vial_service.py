@@ -101,6 +101,8 @@ class VialDesk:
         """Open a vial; later doses take its lot, and it says until when it may be used.
 
         Raises ``CheckFirst`` if its lot is held or has expired, and no reason was given.
+        ``team`` names the outreach team whose stock has the vial, such as ``A``; without it, the
+        vial comes from the clinic's store.
         """
         state, place = self._desk.state(), own_place(self._desk)
         goods = find_goods(self._desk, item, lot)
@@ -156,6 +158,8 @@ class VialDesk:
         """Let a team keep its vials outside the cold chain, for as long as their label allows.
 
         Only once, and at up to 40 °C: check each vial's heat indicator before it is opened.
+        ``team`` is required: the name of an outreach team that has the lot in stock, such as ``A``.
+        The clinic itself cannot keep vials this way.
         """
         goods, holder = find_goods(self._desk, item, lot), _holder(own_place(self._desk), team)
         lot = which_lot(self._desk, goods, holder)
@@ -248,7 +252,8 @@ class VialDesk:
         """End the session: what may not be kept is thrown away, all else goes back to the store.
 
         Closes a day's vaccination session. Unopened vials are returned in the number that the stock
-        book has, so count them.
+        book has, so count them. ``team`` names the outreach team whose session ends; without it,
+        only the clinic's own session ends.
         """
         place, drawn, now = own_place(self._desk), await self._drawn(), self._desk.now_ms()
         holder, store = _holder(place, team), _holder(place, "")

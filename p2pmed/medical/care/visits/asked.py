@@ -27,15 +27,21 @@ class CallResult(StrEnum):
     """The outcome of a telephone call to a patient."""
 
     COMES = "comes"
+    """The patient will come; no call is due before ``until``, if that is given."""
     AGAIN = "again"
+    """Call again tomorrow."""
     UNANSWERED = "unanswered"
+    """Nobody answered; the call is due again tomorrow."""
     ELSEWHERE = "elsewhere"
     """Treated somewhere else."""
     MOVED = "moved"
+    """The patient has moved away; calls about this visit end."""
     UNWILLING = "unwilling"
+    """The patient does not want to come; calls about this visit end."""
     WRONG = "wrong"
     """The number is another's."""
     DIED = "died"
+    """The patient is reported to have died."""
     LIVES = "lives"
     """Somebody had said otherwise."""
 
@@ -64,8 +70,11 @@ class Then(StrEnum):
     """What is to be done after a test result has been read."""
 
     NOTHING = "nothing"
+    """No follow-up is needed."""
     CALL = "call"
+    """Telephone the patient, who stays on the call list until a call or visit is recorded."""
     VISIT = "visit"
+    """The patient should be seen, and is put on the call list too."""
 
 
 class After(int):

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 
 class MedicineCharge(Discreet, kw_only=True):
-    """One line of a medicines bill: a medicine that the caller listed, or the visit's fee."""
+    """One line of a patient's bill: the charge for one medicine, or the fee for the visit."""
 
     item: str
     quantity: int

@@ -29,8 +29,11 @@ class Method(StrEnum):
     """How a patient paid."""
 
     CASH = "cash"
+    """Notes or coins."""
     MOBILE = "mobile"
+    """Mobile money."""
     BANK = "bank"
+    """A payment card or a bank transfer."""
 
 
 class PaidLine(Wire):

@@ -69,7 +69,9 @@ class KnownQualification(Value, kw_only=True):
     until_ms: Moment = field(name="until")
     """When it ends."""
     standing: str
-    """Whether it holds now, or why not."""
+    """Whether it holds now, or why not.
+    One of ``valid``, ``not yet valid``, ``expired``, ``suspended`` (for a time) and ``revoked``.
+    """
     issuer: Device
 
 

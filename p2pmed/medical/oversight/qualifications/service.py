@@ -142,7 +142,19 @@ class Qualifications:
         until_ms: Annotated[Until | None, Says(name="until", help="the last day")] = None,
         days: Annotated[int, Says(help="instead of the last day", limit=36_500)] = 365,
     ) -> Issued:
-        """Issue a qualification for certain tasks."""
+        """Issue a qualification for certain tasks.
+
+        Each of ``scopes`` permits a task: ``record``, writing records; ``refer``, referring or
+        asking a specialist; ``consult``, answering as one; ``prescribe`` and ``dispense``,
+        prescribing and dispensing medicines; ``claim``, claiming from an insurer; ``emergency``,
+        emergency access; ``erase``, erasure without the patient's card.
+
+        ``surgery``, ``anaesthesia`` and ``theatre`` permit signing a surgical checklist as surgeon,
+        anaesthetist and nurse. ``release``, ``cold-chain`` and ``repair`` permit releasing a lot,
+        quarantined goods and a repaired device; ``allocate``, approving a donation.
+        ``arbitrate-claims`` and ``arbitrate-surgery`` permit judging disputes over claims and
+        operations. ``any`` is the widest scope.
+        """
         begin = self._node.desk.now_ms() - DAY_MS if since_ms is None else since_ms
         body = built(
             lambda: QualificationIssue(

@@ -46,9 +46,13 @@ class Tick(IntEnum):
     """What a patient ticked."""
 
     BLANK = 0
+    """The question was left unanswered."""
     YES = 1
+    """The patient answered yes."""
     PARTLY = 2
+    """The patient agreed in part."""
     NO = 3
+    """The patient answered no."""
 
 
 class Slip(Wire):

@@ -39,8 +39,11 @@ class Phase(StrEnum):
     """Where a limit counts."""
 
     ANY = "any"
+    """Both in storage and in transport."""
     STORE = "store"
+    """In storage, such as a refrigerator."""
     SHIPMENT = "shipment"
+    """In transport."""
 
 
 class Releaser(StrEnum):

@@ -408,6 +408,7 @@ class Medicines:
         """What speaks against a medicine for a patient, and what cannot be checked.
 
         Runs the medicine safety checks, such as for allergies, dose and interactions.
+        ``times`` is doses per day; ``quantity`` is the total to hand out, such as 20 tablets.
         """
         wish = Wish(
             medicine=medicine, dose=dose, times=times, days=days, quantity=quantity, lot=lot
@@ -456,6 +457,7 @@ class Medicines:
 
         It is recorded in the patient's chart. Raises ``Against`` until its safety warnings are
         answered.
+        ``times`` is doses per day; ``quantity`` is the total to hand out, such as 20 tablets.
         """
         if card is not None and card.patient != patient:
             raise Invalid("that card is another patient's")
@@ -939,7 +941,8 @@ class Medicines:
         """Confirm clinical rules as they are now, for all villages.
 
         For an authority, a county or a regulator. `ID@SEAL` is refused if the rule has changed
-        since it was listed with that seal.
+        since it was listed with that seal. Name at least one rule (``--rule``): with none, it
+        confirms nothing and raises ``Invalid``.
         """
         return await self.rulebook.confirm(by, rules)
 

@@ -1,4 +1,7 @@
-"""Retract medicines that were never given, and return them to the stock in the same submission."""
+"""Undo a dispensing that was recorded by mistake.
+
+The entry in the patient's record is retracted and the stock is restored, in one submission.
+"""
 
 from __future__ import annotations
 
