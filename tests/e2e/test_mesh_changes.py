@@ -242,7 +242,13 @@ def test_rubbish_changes_nothing_and_is_said_in_a_sentence(
     clinics: Clinics, capfd: pytest.CaptureFixture[str]
 ) -> None:
     """No traceback, a status that is not 0, the word that was wrong; the mesh is as before."""
-    before = clinics.mesh("anna")
+
+    def membership():
+        """Without the height: nodes write health reports on their own timers."""
+        told = clinics.say("anna", "mesh", "status")
+        return clinics.mesh("anna") | {"height": None}, told["motions"], told["expects"]
+
+    before = membership()
     for words, status, said in RUBBISH:
         try:
             done = main(["mesh", *words, "--home", str(clinics.homes["anna"])])
@@ -254,7 +260,7 @@ def test_rubbish_changes_nothing_and_is_said_in_a_sentence(
         assert "Traceback" not in told.err
         assert "\x1b" not in told.err
         assert len(told.err) < 5_000, words[:3]
-    assert clinics.mesh("anna") == before
+    assert membership() == before
 
 
 REFUSED = (
