@@ -5,25 +5,12 @@ from __future__ import annotations
 import re
 import textwrap
 
-_RESTATES = re.compile(
-    r"(Adds up|Asks|Calculates|Cancels|Completes|Finds|Gives|Issues|Lists|Marks|Publishes|Releases"
-    r"|Records (?:an?|which)|Runs|Sets|Shows|Stops|Submits) (?!(those|that|its?|them|only|also)\b)"
-)
-
 
 def description(docstring: str) -> str:
-    """An operation's docstring, opening with one paragraph.
-
-    The first line is the command's short help. Where the next paragraph restates it ("Lists ..."),
-    that replaces its first sentence, unless a colon there brings details.
-    """
+    """An operation's docstring, with its one-line help joined to the next paragraph."""
     first, _, rest = markdown(docstring).partition("\n\n")
-    if rest.startswith(("```", "- ", "* ")):
-        return f"{first}\n\n{rest}"
-    if _RESTATES.match(rest) and ": " not in first:
-        second, gap, later = rest.partition("\n\n")
-        return f"{second} {first.partition('. ')[2]}".strip() + gap + later
-    return f"{first} {rest}".strip()
+    gap = "\n\n" if rest.startswith(("```", "- ", "* ")) else " "
+    return f"{first}{gap}{rest}".strip()
 
 
 def markdown(docstring: str) -> str:

@@ -41,8 +41,8 @@ def test_an_argument_has_its_flag_and_those_of_python_alone_are_listed():
     assert "| `seen` | n/a |" in "".join(argument_rows.rows(*acts["visits.save"], lambda kind: ""))
 
 
-def test_a_restated_summary_is_shown_once():
-    assert docstrings.description("Who waits.\n\nLists the queue.") == "Lists the queue."
+def test_a_description_keeps_its_summary():
+    assert docstrings.description("Who waits.\n\nLists the queue.") == "Who waits. Lists the queue."
     assert docstrings.description("Bags.\n\nLists those here.") == "Bags. Lists those here."
 
 
