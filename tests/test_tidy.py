@@ -796,7 +796,7 @@ SLEEPING_LOOPS = {
     """,
     "it repeats what failed": """
         medical/exchange/fhir_server/subscriptions:_call node/life/running:_outlasting
-        county/store_keeping:_repeat node/orders:read_barrier
+        county/store_keeping:_repeat
     """,
     "a job by the clock, for which nobody waits": """
         medical/care/messages/service:keep medical/care/prescriptions/service:keep

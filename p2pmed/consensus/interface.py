@@ -299,6 +299,10 @@ class ConsensusEngine(Protocol):
         """When to step with ``DeadlineReached``."""
 
     @property
+    def accepts_reads(self) -> bool:
+        """Whether a linearizable read would begin now, and not fail at once."""
+
+    @property
     def next_proposer(self) -> int | None:
         """The seat whose block would be voted on at once; ``None`` while the mesh is not calm."""
 

@@ -30,8 +30,6 @@ if TYPE_CHECKING:
 
 BARRIER_TRY_S = 5
 """One question to the engine; engines answer sooner, so nothing is heard only when one is gone."""
-BARRIER_PAUSE_S = 0.05
-"""After a failed try: a validator that may not vote refuses at once."""
 
 
 class _TryAgain(Exception):
@@ -41,6 +39,12 @@ class _TryAgain(Exception):
 def _is_executing(inner: Inner) -> bool:
     """Whether imported blocks are left: a long past is executed a part at a time."""
     return inner.core.home is not None and inner.core.home.rests
+
+
+def _refuses_reads(inner: Inner) -> bool:
+    """Whether the engine fails each read at once, as it does while it recovers lost votes."""
+    home = inner.core.home
+    return bool(home and home.engine and not home.halted and not home.engine.accepts_reads)
 
 
 class Orders(Protocol):
@@ -124,7 +128,7 @@ class Orders(Protocol):
             while True:
                 with suppress(Unconfirmed, _TryAgain):
                     return await self._confirmed_height()
-                await asyncio.sleep(BARRIER_PAUSE_S)
+                await self.inner.until(lambda: not _refuses_reads(self.inner))
 
     async def _confirmed_height(self) -> int:
         """One try: a new epoch or a restored voice forgets its readers."""

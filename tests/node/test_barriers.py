@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+import asyncio
+
 import pytest
 
+from p2pmed.consensus.bft.engine import BftEngine
+from p2pmed.consensus.bft.reads import Reads
 from p2pmed.errors import LocalProtocolError
 from p2pmed.medical import Recall
 from p2pmed.node.core import events
@@ -106,3 +110,24 @@ async def test_the_facade_gives_up_without_a_quorum() -> None:
             node.inner.shell.set_online(False)
         with pytest.raises(TimeoutError):
             await network.nodes[0].read_barrier(timeout=0.5)
+
+
+async def test_refused_readers_ask_again_only_when_the_engine_accepts_reads(monkeypatch):
+    asked, read = [], Reads.read
+
+    def counted(self, token, now, *, sure):
+        asked.append(sure)
+        read(self, token, now, sure=sure)
+
+    monkeypatch.setattr(Reads, "read", counted)
+    async with local_network("clinic") as network:
+        await network.found_mesh(engine="bft")
+        [node] = network.nodes
+        with monkeypatch.context() as recovering:
+            recovering.setattr(BftEngine, "_knows_its_votes", False)
+            readers = asyncio.gather(node.read_barrier(), node.read_barrier())
+            await asyncio.wait([readers], timeout=0.2)
+            place = await (await node.submit(RECALL)).final(timeout=10)
+        await node.submit(RECALL)  # a step, like the one that ends a recovery
+        assert min(await readers) >= place.height
+        assert asked == [False, False, True, True]

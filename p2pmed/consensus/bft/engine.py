@@ -166,6 +166,15 @@ class BftEngine:
         )
 
     @property
+    def accepts_reads(self) -> bool:
+        """Whether a linearizable read would begin now, and not fail at once."""
+        return self._knows_its_votes and not self._reads.is_full
+
+    @property
+    def _knows_its_votes(self) -> bool:
+        return self._greeting.phase is not Phase.RECOVERING
+
+    @property
     def next_proposer(self) -> int | None:
         """The leader, if all is decided, no view was lost since, and we may vote for its block."""
         ballots, view = self._ballots, self._ballots.view
@@ -187,8 +196,7 @@ class BftEngine:
             case Certified():
                 self._on_certified(event)
             case Read():
-                sure = self._greeting.phase is not Phase.RECOVERING
-                self._reads.read(event.token, now, sure=sure)
+                self._reads.read(event.token, now, sure=self._knows_its_votes)
             case Leave():
                 self._leave()
             case Resumed():

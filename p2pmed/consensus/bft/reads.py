@@ -74,9 +74,14 @@ class Reads:
         self.deadline: Instant | None = None
         """When to look at the round that is out: to ask again, or to give up."""
 
+    @property
+    def is_full(self) -> bool:
+        """Whether the limit on pending linearizable reads has been reached."""
+        return len(self._tokens) + len(self._next) >= READS_MAX
+
     def read(self, token: int, now: Instant, *, sure: bool) -> None:
         """A read; ``sure`` unless our own rows may lack votes (R12)."""
-        if not sure or len(self._tokens) + len(self._next) >= READS_MAX:
+        if not sure or self.is_full:
             self._outbox.put(ReadFailed(token))
             return
         self._next.append(token)

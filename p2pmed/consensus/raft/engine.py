@@ -176,6 +176,11 @@ class RaftEngine:
         return earliest(office, self._reading.deadline)
 
     @property
+    def accepts_reads(self) -> bool:
+        """Whether a linearizable read would begin now, and not fail at once."""
+        return not self._reading.is_full
+
+    @property
     def next_proposer(self) -> int | None:
         """The leader, if every block of the log is decided."""
         r = self._replica

@@ -77,9 +77,14 @@ class Reading:
         """When a question is repeated, or fails."""
         return earliest(self._again_at, next(iter(self._until.values()), None))
 
+    @property
+    def is_full(self) -> bool:
+        """Whether the limit on pending linearizable reads has been reached."""
+        return len(self._until) >= READS_MAX
+
     def ask(self, token: int) -> None:
         """A reader of this node asks."""
-        if len(self._until) >= READS_MAX:
+        if self.is_full:
             self._replica.desk.answer(ReadFailed(token))
             return
         self._until[token] = Instant(self._replica.now + READ_MS)

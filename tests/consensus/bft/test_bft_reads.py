@@ -96,7 +96,9 @@ def test_reads_have_a_limit() -> None:
     """R13: beyond ``READS_MAX`` a read is refused at once."""
     bench = Bench()
     for token in range(READS_MAX):
+        assert bench.engine.accepts_reads
         assert of(bench.step(Read(token)), ReadFailed) == []
+    assert not bench.engine.accepts_reads
     assert of(bench.step(Read(READS_MAX)), ReadFailed) == [ReadFailed(READS_MAX)]
 
 
@@ -104,6 +106,7 @@ def test_an_amnesiac_reads_nothing() -> None:
     """R12, R13: its own vote may be the one that matters, and it forgot it."""
     bench = Bench()
     bench.boot(greeted=False, amnesic=True)
+    assert not bench.engine.accepts_reads
     assert of(bench.step(Read(7)), ReadFailed) == [ReadFailed(7)]
 
 

@@ -213,6 +213,7 @@ def test_readers_are_bounded() -> None:
     """One more than ``READS_MAX`` fails at once; the others wait."""
     core = Core(3)
     for token in range(READS_MAX + 1):
+        assert core.engine.accepts_reads == (token < READS_MAX)
         core.event(Read(token))
     assert answers(core) == [ReadFailed(READS_MAX)]
 
