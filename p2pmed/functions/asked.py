@@ -156,7 +156,9 @@ NamedFacility: TypeAlias = Annotated[
     ),
 ]
 """The same, where every member reads it."""
-Card: TypeAlias = Annotated[Any, Says(form="card")]
+Card: TypeAlias = Annotated[
+    Any, Says(form="card", help="what the scanner reads from the patient’s card")
+]
 """The patient's own keys, from the card on the table."""
 Patient: TypeAlias = Annotated[bytes, Says(help="first digits, card number or name", find=_patient)]
 """A patient's pseudonym (16 bytes)."""

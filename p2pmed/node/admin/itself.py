@@ -223,7 +223,9 @@ class Itself:
         self,
         device: AnyDevice,
         *,
-        reason: RevocationReason = RevocationReason.KEY_COMPROMISED,
+        reason: Annotated[
+            RevocationReason, Says(help="why the device is revoked")
+        ] = RevocationReason.KEY_COMPROMISED,
         text: Annotated[str, Says(help="for people; names no patient", limit=256)] = "",
     ) -> Revoked:
         """Withdraw a device's credential: stolen, copied, replaced, or no longer a member."""

@@ -94,6 +94,7 @@ class Offer(Value, kw_only=True):
     proposer: bytes
     """The key of the device that offered it."""
     name: str
+    """The name that the mesh would have."""
     engine: str
     """The consensus engine."""
     members: int

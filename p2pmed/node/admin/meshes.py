@@ -132,8 +132,10 @@ class Meshes:
             tuple[str, ...], Says(help="names, as `peers` shows them", items=VALIDATORS_MAX)
         ] = (),
         *,
-        engine: MeshEngine = MeshEngine.BFT,
-        name: Annotated[str, Says(limit=64)] = "mesh",
+        engine: Annotated[
+            MeshEngine, Says(help="how the validators reach agreement")
+        ] = MeshEngine.BFT,
+        name: Annotated[str, Says(help="a name for the new mesh", limit=64)] = "mesh",
         patience_s: Annotated[Patience, Says(help="seconds to wait for the others")] = 300,
         successor_of: Annotated[
             str,
@@ -265,7 +267,12 @@ class Meshes:
         return Held(*(Holding.OWN if each else Holding.ALL for each in (scope.limited, is_own)))
 
     @act(ADMINISTRATOR, example="shan/tam", does="Ask")
-    async def fetch(self, place: Annotated[str, Says(limit=256)]) -> Receipt:
+    async def fetch(
+        self,
+        place: Annotated[
+            str, Says(help="the facility: its place, such as shan/county, or a name", limit=256)
+        ],
+    ) -> Receipt:
         """Get another place's entries for a year, to check its papers or send it packs."""
         desk = self._node.desk
         if (place := desk.facility(place)) not in desk.places():
@@ -444,7 +451,9 @@ class Meshes:
     async def elect(
         self,
         *,
-        seats: Annotated[int, Says(limit=VALIDATORS_MAX)] = SEATS_DEFAULT,
+        seats: Annotated[
+            int, Says(help="how many validators to elect", limit=VALIDATORS_MAX)
+        ] = SEATS_DEFAULT,
         liars: Faulty = None,
     ) -> Moved:
         """Count the ballots and make the winners validators; a large mesh does so by itself."""

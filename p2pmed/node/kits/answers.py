@@ -58,6 +58,7 @@ class KitLaptop(Value, kw_only=True):
 
     device: bytes
     name: str
+    """The laptop's name."""
     short: str
     """The start of its short id, as in the names of its backup files."""
 
@@ -66,6 +67,7 @@ class VillageKit(Value, kw_only=True):
     """One clinic or pharmacy, and its kit."""
 
     name: str
+    """The name of the clinic or pharmacy, which the other operations take."""
     village: str
     role: str
     """Whether it is a clinic or a pharmacy."""
@@ -95,6 +97,7 @@ class Slip(Discreet, kw_only=True):
     """What is printed for one kit."""
 
     name: str
+    """The name of the clinic or pharmacy."""
     county: str
     """The county's name."""
     code: str

@@ -52,6 +52,7 @@ class Asking(Value, kw_only=True):
     """The laptop that asks. Its own words, until the first code was typed."""
 
     name: str
+    """The name that the laptop gives itself."""
     roles: tuple[str, ...]
     """The roles that it asks for."""
     code: str

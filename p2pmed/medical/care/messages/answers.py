@@ -43,6 +43,7 @@ class Reminder(Discreet, kw_only=True):
 
     patient: bytes
     name: str
+    """The patient's name."""
     phone: str
     occasion: Occasion
     """What the reminder is about."""
@@ -108,6 +109,7 @@ class Sender(Discreet, kw_only=True):
 
     patient: bytes
     name: str
+    """The patient's name."""
     birth_date: str
 
 

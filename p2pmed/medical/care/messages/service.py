@@ -410,7 +410,11 @@ class Messages:
         return WhyCall.TOO_LATE if is_late else WhyCall.WILL_BE_SENT
 
     @act(DESK, example="3f2a visit", words=words.reminders, does="Save", reads_to="list")
-    async def called(self, patient: Patient, occasion: Occasion) -> Reminders:
+    async def called(
+        self,
+        patient: Patient,
+        occasion: Annotated[Occasion, Says(help="what the reminder is about: `messages due`")],
+    ) -> Reminders:
         """Note that a patient on the list was told by telephone or in person."""
         if occasion is Occasion.RECALL:
             raise ConfigError("a call after a recall is noted there", hint="`p2pmed drugs called`")
@@ -433,7 +437,7 @@ class Messages:
     async def agree(
         self,
         patient: Patient,
-        language: Tongue,
+        language: Annotated[Tongue, Says(help="the language of the messages")],
         *,
         number: Annotated[str, Says(help="which one, if the patient has several", limit=40)] = "",
     ) -> Receipt:

@@ -55,6 +55,7 @@ class HomeAlarm(Discreet, kw_only=True):
 
     patient: bytes
     name: str
+    """The patient's name."""
     phone: str
     reading: HomeReading
     urgency: Urgency
@@ -80,6 +81,7 @@ class DueReading(Discreet, kw_only=True):
 
     patient: bytes
     name: str
+    """The patient's name."""
     phone: str
     measure: Measure
     """What is measured."""
@@ -97,6 +99,7 @@ class AlarmedPatient(Discreet, kw_only=True):
 
     patient: bytes
     name: str
+    """The patient's name."""
     urgency: Urgency
     """How soon somebody must act."""
 

@@ -460,7 +460,7 @@ class Monitoring:
     async def close(
         self,
         reading: Record,
-        done: Done,
+        done: Annotated[Done, Says(help="what was done about the alarm")],
         *,
         note: Annotated[str, Says(help="in your own words", limit=1_000)] = "",
     ) -> Receipt:
@@ -481,7 +481,7 @@ class Monitoring:
     async def plan(
         self,
         patient: Patient,
-        measure: Measure,
+        measure: Annotated[Measure, Says(help="what the patient measures")],
         every: Annotated[int, Says(help="days between readings; 0 ends the plan", limit=366)],
         *,
         until: Annotated[Day | None, Says(help="its last day; else it has no end")] = None,

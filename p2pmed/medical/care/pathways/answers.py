@@ -48,6 +48,7 @@ class Begun(Written, kw_only=True):
     """A patient is on a pathway from now on."""
 
     title: str
+    """The pathway's title."""
     since: str
     """The first day on the pathway."""
 
@@ -87,6 +88,7 @@ class DuePerson(Discreet, kw_only=True):
 
     patient: bytes
     name: str
+    """The patient's name."""
     phone: str
     due: Due
 
@@ -160,7 +162,9 @@ class Deviating(Discreet, kw_only=True):
 
     patient: bytes
     name: str
+    """The patient's name."""
     title: str
+    """The pathway's title."""
     since: str
     """The first day on the pathway."""
     deviations: tuple[str, ...]

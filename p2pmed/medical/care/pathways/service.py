@@ -244,7 +244,12 @@ class Pathways:
     # --- patients -----------------------------------------------------------------------------
 
     @act(CARE, example="3f2a 'Diabetes, first year' 2026-03-01", words=words.begun, reads_to="show")
-    async def begin(self, patient: Patient, pathway: PathwayName, day: Day | None = None) -> Begun:
+    async def begin(
+        self,
+        patient: Patient,
+        pathway: PathwayName,
+        day: Annotated[Day | None, Says(help="the first day on the pathway")] = None,
+    ) -> Begun:
         """Put a patient on a pathway, from today or an earlier day.
 
         A schedule of antenatal contacts begins on the first day of the last period.
@@ -284,7 +289,7 @@ class Pathways:
         patient: Patient,
         pathway: PathwayName,
         step: Annotated[str, Says(help="its title, or its id in the pathway")],
-        reason: str,
+        reason: Annotated[str, Says(help="why the step is not done")],
     ) -> Written:
         """Say why a step of a pathway is not done."""
         plan = await self._plan(pathway)

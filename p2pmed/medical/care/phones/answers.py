@@ -47,6 +47,7 @@ class Alike(Discreet, kw_only=True):
 
     patient: bytes
     name: str
+    """The patient's name."""
     birth_date: str
 
 
@@ -72,6 +73,7 @@ class SavedVisit(Discreet, kw_only=True):
 
     patient: bytes
     name: str
+    """The patient's name."""
     visit: bytes
     check: tuple[str, ...]
     """What to look at: unusual numbers, danger signs, medicines against an allergy."""

@@ -90,6 +90,7 @@ class Shown(NotedAnswer, Discreet, kw_only=True):
     clinic: str
     """Where it was written."""
     phone: str
+    """The prescribing clinic's telephone number."""
     checked: tuple[str, ...]
     unchecked: tuple[str, ...]
     accepted: tuple[str, ...]

@@ -203,7 +203,9 @@ class Imports:
             tuple[str, ...], Says(help="ids on the issuer's list", items=100_000)
         ] = (),
         patient: Patient | None = None,
-        same_person: bool = False,
+        same_person: Annotated[
+            bool, Says(help="compared with the patient, though the file names somebody otherwise")
+        ] = False,
     ) -> TakenCard:
         """Read a SMART Health Card or an EU certificate, and keep it for a patient.
 

@@ -62,6 +62,7 @@ class Source(Value, kw_only=True):
     """A system that sends HL7 v2."""
 
     name: str
+    """The name that ``import source`` gave it."""
     port: int = 0
     """The port on which its MLLP messages are taken."""
     host: str = "127.0.0.1"

@@ -25,6 +25,7 @@ class CountyHead(Value, kw_only=True):
     """How far the province has a county's ledger."""
 
     name: str
+    """The county's name."""
     place: str
     ledger: bytes
     height: int

@@ -86,7 +86,7 @@ class Province:
     @act(ADMINISTRATOR, example="shan.invitation", words=answers.status, does="Save")
     async def join(
         self,
-        invitation: GivenFile,
+        invitation: Annotated[GivenFile, Says(help="the file that `province invite` wrote")],
         *,
         address: Annotated[
             str, Says(help="the province's web address; without it, letters go as files", limit=200)
@@ -120,7 +120,11 @@ class Province:
 
     @act(ADMINISTRATOR, example="east.report east.answer", words=answers.status, does="Save")
     async def answer(
-        self, report: GivenFile, file: NewFile, *, force: Force = False
+        self,
+        report: Annotated[GivenFile, Says(help="the file that `province report` wrote")],
+        file: NewFile,
+        *,
+        force: Force = False,
     ) -> ProvinceStatus:
         """At the province: take in a county's report, and write the answer."""
         answer = await self.answered(await self._node.desk.file(str(report), LETTER_BYTES_MAX))
@@ -128,7 +132,9 @@ class Province:
         return self._at_province(answer=str(file))
 
     @act(ADMINISTRATOR, example="east.answer", words=answers.status, does="Take it in")
-    async def take(self, answer: GivenFile) -> ProvinceStatus:
+    async def take(
+        self, answer: Annotated[GivenFile, Says(help="the file that `province answer` wrote")]
+    ) -> ProvinceStatus:
         """At a county: take in the province's answer; taking it twice changes nothing."""
         await self._heed(await self._node.desk.file(str(answer), LETTER_BYTES_MAX))
         return self.show()

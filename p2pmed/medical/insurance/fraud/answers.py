@@ -32,7 +32,7 @@ class Finding(Discreet, kw_only=True):
     confirmed: bool | None = None
     """What a person found; ``None`` until somebody has looked."""
     review: str = ""
-    """How far its review has come."""
+    """What the reviewer wrote with ``fraud review --words``."""
 
 
 class PlaceTotal(Value, kw_only=True):
@@ -43,15 +43,15 @@ class PlaceTotal(Value, kw_only=True):
     """The rule that found them."""
     currency: str
     open: int
-    """Signs that nobody has answered."""
+    """Unreviewed signs without an innocent explanation."""
     explained: int
-    """Signs that the place has explained."""
+    """Unreviewed signs for which the facts show an innocent explanation."""
     confirmed: int
     """Signs that were confirmed."""
     cleared: int
     """Signs that were cleared."""
     amount: int
-    """The money concerned, in minor units."""
+    """The money concerned by open and confirmed signs, in minor units."""
 
 
 class Summary(Discreet, kw_only=True):

@@ -147,7 +147,7 @@ class Fraud:
         *,
         since: Annotated[Day | None, Says(help="the first day of care; else a year ago")] = None,
         until: Annotated[Day | None, Says(help="the last day of care")] = None,
-        rule: Rule | None = None,
+        rule: Annotated[Rule | None, Says(help="only the signs that this rule finds")] = None,
         place: Annotated[str, Says(help="only this provider's", limit=256)] = "",
         most: Annotated[int, Says(help="the most results to list", limit=100_000)] = 100,
     ) -> Findings:

@@ -35,9 +35,9 @@ class Owed(Value, kw_only=True):
     owed: int
     """What is still owed."""
     in_transit: int
-    """The part of it that is ordered."""
+    """The part of ``owed`` for which a payment is ordered."""
     to_pay: int
-    """The part of it that is not."""
+    """The part of ``owed`` for which no payment is ordered yet."""
     since: str | None
     """The day of the oldest unpaid claim."""
     days: int
@@ -94,7 +94,7 @@ class BankLine(Value, kw_only=True):
 
     line: bytes
     bank: str
-    """The bank's text for it."""
+    """The name of the bank account, as ``--bank`` takes it."""
     day: str
     amount: int
     """The amount, in minor units."""
@@ -114,6 +114,7 @@ class Balance(Value, kw_only=True):
     account: str
     """The account's code."""
     name: str
+    """Which bank account or provider it is, where the account has several."""
     amount: int
     """The balance, in minor units."""
     currency: str

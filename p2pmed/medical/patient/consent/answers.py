@@ -30,6 +30,7 @@ class ReaderRow(Discreet, kw_only=True):
     device: bytes | None
     """``None`` for a facility, a guardian, or two people in an emergency: ``name`` says which."""
     name: str | None
+    """The reader's name."""
     place: str | None
     purpose: str
     until: Moment | None
@@ -48,6 +49,7 @@ class RequestRow(Discreet, kw_only=True):
     request: bytes
     device: bytes
     name: str | None
+    """The name of the device that asks."""
     place: str | None
     purpose: str
     categories: tuple[Category, ...] | None

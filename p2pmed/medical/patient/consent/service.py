@@ -561,7 +561,11 @@ class Consent:
         reads_to="decide",
     )
     async def treat(
-        self, patient: CardHolder, *, card: ShownCard, categories: Ticked = ()
+        self,
+        patient: CardHolder,
+        *,
+        card: Annotated[ShownCard, Says(help="the patient's or a guardian's card, as scanned")],
+        categories: Ticked = (),
     ) -> Receipt:
         """Open a record to this facility for one day, by the patient's or a guardian's card.
 
@@ -703,7 +707,9 @@ class Consent:
         self,
         *,
         card: Card | None = None,
-        guardian_card: Card,
+        guardian_card: Annotated[
+            Card, Says(help="what the scanner reads from the guardian’s card")
+        ],
         until_ms: LeaveEnd = 0,
         may_hand_on: Annotated[bool, Says(help="the guardian may name another")] = False,
     ) -> Delegated:
@@ -824,7 +830,7 @@ class Consent:
         self,
         patient: Patient,
         *,
-        category: AnyCategory,
+        category: Annotated[AnyCategory, Says(help="the part of the record to lock or open")],
         words: Passphrase,
         open: Annotated[
             bool, Says(help="open it now, until the session ends; else the passphrase is set")

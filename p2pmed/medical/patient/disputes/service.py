@@ -105,7 +105,9 @@ class Disputes:
         ward: Annotated[
             Patient | None, Says(help="the patient, if the card is a guardian's")
         ] = None,
-        card: Card | None = None,
+        card: Annotated[
+            Card | None, Says(help="the patient's or a guardian's card, as scanned")
+        ] = None,
     ) -> Raised:
         """Record that the patient disputes a record."""
         if card is None:

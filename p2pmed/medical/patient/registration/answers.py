@@ -46,6 +46,7 @@ class Corrected(Written, kw_only=True):
 
     patient: bytes
     name: str
+    """The patient's name."""
     birth_date: str
     gender: str
     died: str
@@ -60,6 +61,7 @@ class PatientRow(Discreet, kw_only=True):
     readable: bool
     """Whether this device may read who it is; else the rest is empty."""
     name: str
+    """The patient's name."""
     birth_date: str
     gender: str
     died: str

@@ -47,7 +47,10 @@ class Typed(TypedDict, total=False):
     age: Annotated[
         str | None, Says(help="where no birth date is known: 35, or 8m for months", limit=32)
     ]
-    gender: Annotated[str | None, Says(choices={gender: gender for gender in Demographics.GENDERS})]
+    gender: Annotated[
+        str | None,
+        Says(help="the patient's sex", choices={gender: gender for gender in Demographics.GENDERS}),
+    ]
     phones: Annotated[
         tuple[str, ...],
         Says(
@@ -65,7 +68,7 @@ class Typed(TypedDict, total=False):
             limit=32,
         ),
     ]
-    address: Annotated[str | None, Says(seen_by="readers")]
+    address: Annotated[str | None, Says(help="where the patient lives", seen_by="readers")]
     identifiers: Annotated[
         tuple[str, ...],
         Says(

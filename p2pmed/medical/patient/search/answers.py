@@ -16,6 +16,7 @@ class PersonFound(Discreet, kw_only=True):
     score: int
     """0 to 100."""
     name: str
+    """The patient's name."""
     birth_date: str
     gender: str
     died: str

@@ -386,9 +386,12 @@ class Search:
         ] = (),
         *,
         name: Annotated[str, Says(help="the same as an option", limit=256)] = "",
-        birth: Annotated[TextOrDate, Says(metavar="YYYY-MM-DD", limit=32)] = "",
+        birth: Annotated[
+            TextOrDate,
+            Says(help="the date of birth, such as 1985-03-12", metavar="YYYY-MM-DD", limit=32),
+        ] = "",
         identifier: Annotated[str, Says(help="a card's or identity number", limit=256)] = "",
-        phone: Annotated[str, Says(limit=64)] = "",
+        phone: Annotated[str, Says(help="the patient's telephone number", limit=64)] = "",
         limit: Annotated[
             int, Says(help="how many of the best matches to list", limit=FOUND_MAX)
         ] = 20,

@@ -57,6 +57,7 @@ class CodeSaid(Discreet, kw_only=True):
     as_of: str
     """The day on which it was made."""
     name: str
+    """The patient's name."""
     birth_date: str
     gender: str
     allergies: tuple[str, ...]

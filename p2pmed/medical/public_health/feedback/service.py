@@ -174,11 +174,15 @@ class Feedback:
         self,
         slip: Annotated[str, Says(help="the code inside the slip", limit=64)],
         *,
-        respect: Tick = Tick.BLANK,
-        explained: Tick = Tick.BLANK,
-        waiting: Tick = Tick.BLANK,
-        medicines: Tick = Tick.BLANK,
-        harm: Tick = Tick.BLANK,
+        respect: Annotated[Tick, Says(help="were you treated with respect?")] = Tick.BLANK,
+        explained: Annotated[
+            Tick, Says(help="did you understand what you were told?")
+        ] = Tick.BLANK,
+        waiting: Annotated[Tick, Says(help="were you seen soon enough?")] = Tick.BLANK,
+        medicines: Annotated[
+            Tick, Says(help="did you get the medicines that you needed?")
+        ] = Tick.BLANK,
+        harm: Annotated[Tick, Says(help="did a medicine make you feel ill?")] = Tick.BLANK,
         text: Annotated[
             str, Says(help="only the council reads it", limit=900, seen_by="county")
         ] = "",

@@ -111,6 +111,7 @@ class CaseLine(Discreet, kw_only=True):
     """By which its contacts are listed."""
     patient: bytes
     name: str
+    """The patient's name."""
     village: str
     months: int | None
     """The age in months."""
@@ -147,6 +148,7 @@ class Contact(Discreet, kw_only=True):
 
     patient: bytes
     name: str
+    """The patient's name."""
     address: str
     """Where the person lives."""
     case: bytes

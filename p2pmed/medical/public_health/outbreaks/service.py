@@ -403,7 +403,13 @@ class Outbreaks:
         return receipt
 
     @act(CARE | ADMINISTRATOR, example="3f2a9c verified", reads_to="decide")
-    async def mark(self, alert: AlertId, stage: AlertStage) -> Receipt:
+    async def mark(
+        self,
+        alert: AlertId,
+        stage: Annotated[
+            AlertStage, Says(help="the step that was done, or the outcome that closes it")
+        ],
+    ) -> Receipt:
         """Mark an alert as verified or investigated, or close it as true, false or unknown.
 
         Any facility may verify. The rest is for the place that raised it, and its county.
@@ -508,7 +514,7 @@ class Outbreaks:
         patient: Patient,
         illness: Illness,
         case: Annotated[str, Says(help="first digits, from the line list", limit=16)],
-        exposure: Exposure,
+        exposure: Annotated[Exposure, Says(help="how the person was exposed to the case")],
         *,
         day: Annotated[Day | None, Says(help="the day of the last exposure; else today")] = None,
     ) -> Receipt:
@@ -528,7 +534,7 @@ class Outbreaks:
     async def follow(
         self,
         patient: Patient,
-        seen: FollowUp,
+        seen: Annotated[FollowUp, Says(help="how the contact was on that day")],
         *,
         day: Annotated[Day | None, Says(help="else today")] = None,
     ) -> Receipt:

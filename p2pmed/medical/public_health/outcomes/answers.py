@@ -56,6 +56,7 @@ class OutcomeCourse(Discreet, kw_only=True):
     course: bytes
     patient: bytes
     name: str
+    """The patient's name."""
     phone: str
     title: str
     day: str

@@ -57,7 +57,13 @@ class Outcomes:
         """By closed operation: when it took place."""
 
     @act(CARE, words=words.table, reads_to="list")
-    async def show(self, *, since: Day | None = None) -> OutcomeTable:
+    async def show(
+        self,
+        *,
+        since: Annotated[
+            Day | None, Says(help="treatments from this day on; else the last two years")
+        ] = None,
+    ) -> OutcomeTable:
         """Show the outcomes of this facility's patients, each with its response rate."""
         today = self._node.desk.days.this_day()
         first = today - SHOWN_DAYS if since is None else since
@@ -86,10 +92,10 @@ class Outcomes:
     async def begin(
         self,
         patient: Patient,
-        until: Day,
+        until: Annotated[Day, Says(help="the day on which it should end")],
         *,
         of: Annotated[str, Says(help="what it is for", limit=200)] = "",
-        day: Day | None = None,
+        day: Annotated[Day | None, Says(help="the first day; else today")] = None,
     ) -> Receipt:
         """Begin a rehabilitation, with the day on which it should end; again, to move that."""
         desk, first = self._node.desk, await self._node.charts.lived_day(patient, day)
@@ -129,7 +135,7 @@ class Outcomes:
         pain: Annotated[int | None, Says(help="0 is none, 10 the worst")] = None,
         work: Annotated[YesNo | None, Says(help="can do their usual work")] = None,
         regret: Annotated[YesNo | None, Says(help="regrets the treatment")] = None,
-        day: Day | None = None,
+        day: Annotated[Day | None, Says(help="when the patient answered; else today")] = None,
         course: Annotated[str, Says(help="its first digits, if the patient has several")] = "",
     ) -> OutcomeKept:
         """Write down how a patient is, before or after an operation or rehabilitation."""

@@ -128,7 +128,16 @@ class Proofs:
         self,
         id: TransactionDigits,
         *,
-        file: Annotated[Path, Says(option="output o", metavar="FILE", form="new", find=local_path)],
+        file: Annotated[
+            Path,
+            Says(
+                help="the file for the proof",
+                option="output o",
+                metavar="FILE",
+                form="new",
+                find=local_path,
+            ),
+        ],
         open: Annotated[
             bool,
             Says(help="put the content in clear into the file; needs the patient's keys"),

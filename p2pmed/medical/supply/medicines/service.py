@@ -993,7 +993,7 @@ class Medicines:
     @act(PRESCRIBER, example="medicines 'Dr Hla Hla'", does="Confirm", reads_to="decide")
     async def confirm(
         self,
-        part: StarterPart,
+        part: Annotated[StarterPart, Says(help="which table of the starter set")],
         by: Annotated[str, Says(help="who has read it, and answers for it here", limit=160)],
     ) -> Receipt:
         """Confirm a part of the starter set for this place; a clinician does that."""

@@ -86,6 +86,7 @@ class Compared(Value, kw_only=True):
 
     gtin: str
     name: str
+    """The product's or medicine's name."""
     amount: int
     """The price that was asked about."""
     currency: str
@@ -293,7 +294,14 @@ class Prices:
 
     @act(STOCK, example=f"{PACK} A0001 250.00")
     async def paid(
-        self, gtin: Gtin, serial: str | None, amount: Money, *, currency: Currency = ""
+        self,
+        gtin: Gtin,
+        serial: Annotated[
+            str | None, Says(help="the pack's serial number, unless the scan has it")
+        ],
+        amount: Money,
+        *,
+        currency: Currency = "",
     ) -> Written:
         """Note what a pack cost when it last moved: here, or to a patient.
 
@@ -315,7 +323,11 @@ class Prices:
         return Written(receipt=await self._desk.submit(body))
 
     @act(ANYBODY, example=f"{PACK} A0001", words=chain_lines, shows=prices_shown)
-    def chain(self, gtin: Gtin, serial: str = "") -> Chain:
+    def chain(
+        self,
+        gtin: Gtin,
+        serial: Annotated[str, Says(help="the pack's serial number, unless the scan has it")] = "",
+    ) -> Chain:
         """What a pack cost at each step from its maker to the patient."""
         code = read_code(self._desk, gtin, serial=serial, needed=("serial",))
         with self._desk.asking.reading(prices_shown(self._desk, code.gtin, code.serial)) as as_of:

@@ -42,6 +42,7 @@ class Known(Value, kw_only=True):
 
     gtin: str
     name: str
+    """The product's name."""
     unit: str
     """What a pack's content is counted in."""
     units: int
