@@ -40,6 +40,7 @@ class AbsentDevice(Value, kw_only=True):
     """Another computer at this facility whose latest records may not have synced to this one."""
 
     name: str
+    """The device's name."""
     since: Moment
     """The time of its last news; 0 if none has a trustworthy date."""
     old: bool = False

@@ -100,6 +100,7 @@ class Device(Value):
 
     device: bytes
     name: str | None
+    """The device's name."""
     place: str | None
 
 

@@ -50,6 +50,7 @@ class KnownCase(Value, kw_only=True):
 
     device: bytes
     name: str | None
+    """The device's name."""
     place: str | None
     case: bytes
     kind: str
@@ -169,7 +170,9 @@ class Evidence:
     async def settle(
         self,
         case: Annotated[bytes, Says(help="the first digits of the case's number", find=_known)],
-        judgement: Judgement,
+        judgement: Annotated[
+            Judgement, Says(help="restored lifts the suspension; confirmed keeps it")
+        ],
         *,
         device: Annotated[
             bytes | None, Says(help="whose, if the case names several", find=_device, of="case")

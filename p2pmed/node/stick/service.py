@@ -88,7 +88,9 @@ class Bundles:
     )
     async def take_in(
         self,
-        file: Annotated[Path, Says(form="path", find=local_path)],
+        file: Annotated[
+            Path, Says(help="a file that `bundle export` wrote", form="path", find=local_path)
+        ],
         *,
         report: Report = silent,
     ) -> BundleImported:

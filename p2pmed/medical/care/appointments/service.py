@@ -144,7 +144,7 @@ class Appointments:
         service: Annotated[
             str, Says(seen_by="members", help="such as 'Eye clinic' or 'Maternity bed'", limit=80)
         ],
-        day: Day,
+        day: Annotated[Day, Says(help="the day of the first slots")],
         *,
         at: Annotated[
             tuple[int, ...],
@@ -195,7 +195,9 @@ class Appointments:
         return await self._note(slot, Note.WITHDRAWN, reason=reason)
 
     @act(ANYBODY, name="day", words=words.visits, reads_to="list")
-    async def show_day(self, day: Day | None = None) -> Visits:
+    async def show_day(
+        self, day: Annotated[Day | None, Says(help="the day; else today")] = None
+    ) -> Visits:
         """Who comes to this place on a day; else today.
 
         It includes patients who came on this day although booked for another.

@@ -86,7 +86,7 @@ class Certificates:
     async def sick(
         self,
         patient: Patient,
-        until: Day,
+        until: Annotated[Day, Says(help="the last day of sick leave")],
         *,
         since: Annotated[Day | None, Says(help="up to three days ago; else today")] = None,
         light: Annotated[bool, Says(help="light work is possible")] = False,
@@ -102,7 +102,7 @@ class Certificates:
         patient: Patient,
         purpose: Annotated[str, Says(help="what was asked", limit=80)],
         *,
-        result: Fitness = Fitness.FIT,
+        result: Annotated[Fitness, Says(help="what the examination found")] = Fitness.FIT,
         limits: Annotated[str, Says(help="what is not possible", limit=60)] = "",
         sure: Sure = False,
     ) -> Issued:
@@ -142,7 +142,7 @@ class Certificates:
     async def born(
         self,
         mother: Patient,
-        day: Day,
+        day: Annotated[Day, Says(help="the day of the birth")],
         *,
         sex: Annotated[str, Says(help="the child's", limit=20)],
         place: Annotated[str, Says(help="where it was born", limit=60)],
@@ -172,7 +172,7 @@ class Certificates:
     async def died(
         self,
         patient: Patient,
-        day: Day,
+        day: Annotated[Day, Says(help="the day of death")],
         place: Annotated[str, Says(help="where the person died", limit=80)],
         *,
         reported: Annotated[str, Says(help="who says so", limit=80)] = "",

@@ -43,6 +43,7 @@ class AttachedFile(Value):
     """A file that came along."""
 
     name: str
+    """The file's name."""
     type: str
     """Its media type."""
     bytes: int
@@ -72,6 +73,7 @@ class AskedOf(Value, kw_only=True):
     """A specialist or a facility that is asked."""
 
     name: str
+    """The name of the specialist's device, or of the facility."""
     answered: bool
     """Whether it has answered."""
 

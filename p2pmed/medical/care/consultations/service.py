@@ -303,7 +303,10 @@ class Consultations:
         self,
         consult: ConsultationId,
         *,
-        by: Annotated[Hand, Says(name="card", form="card")],
+        by: Annotated[
+            Hand,
+            Says(help="what the scanner reads from the patient’s card", name="card", form="card"),
+        ],
         until_ms: Annotated[Until, Says(name="until", help="a date in the past takes it back")] = 0,
     ) -> Receipt:
         """Record the patient's permission to use a consultation for teaching.
@@ -639,7 +642,9 @@ class Consultations:
 
     @act(CARE, example="77c0 lesson.json", reads_to="show")
     async def copy(
-        self, consult: ConsultationId, file: Annotated[Path, Says(form="new", find=local_path)]
+        self,
+        consult: ConsultationId,
+        file: Annotated[Path, Says(help="a new file", form="new", find=local_path)],
     ) -> WrittenFile:
         """Copy a consultation without identifiers."""
         raw = await self.teaching_copy(consult)

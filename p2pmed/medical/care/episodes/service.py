@@ -151,13 +151,13 @@ class Episodes:
     async def birth(
         self,
         mother: Patient,
-        day: Day,
+        day: Annotated[Day, Says(help="the day of the birth")],
         *,
         name: Annotated[
             str, Says(seen_by="readers", help="the child's, if it has one", limit=80)
         ] = "",
         sex: Annotated[
-            str, Says(choices={each: each for each in Demographics.GENDERS})
+            str, Says(help="the child's sex", choices={each: each for each in Demographics.GENDERS})
         ] = "unknown",
         weight: Annotated[str, Says(help="at birth, such as 3100 g", limit=32)] = "",
         child: Annotated[Patient | None, Says(help="if the child is registered already")] = None,
@@ -197,7 +197,12 @@ class Episodes:
     @act(
         CARE, example="3f2a 2027-03-04 miscarriage", words=words.ended, partly=True, reads_to="show"
     )
-    async def loss(self, mother: Patient, day: Day, how: Loss) -> EpisodeEnded:
+    async def loss(
+        self,
+        mother: Patient,
+        day: Annotated[Day, Says(help="the day on which the pregnancy ended")],
+        how: Annotated[Loss, Says(help="how the pregnancy ended")],
+    ) -> EpisodeEnded:
         """End a pregnancy without a living child."""
         _check_end((await self._mother(mother, day))[1], day)
         written = Together(self._node, mother)

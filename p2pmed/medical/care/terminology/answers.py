@@ -52,6 +52,7 @@ class LoadedWork(Value, kw_only=True):
     url: str
     version: str
     name: str
+    """The name of the code system, value set or map."""
     concepts: int
     """How many concepts it has."""
     outcome: str
@@ -76,6 +77,7 @@ class Shelved(Value, kw_only=True):
     url: str
     version: str
     name: str
+    """The name of the code system, value set or map."""
     package: str
     """The FHIR package that it came in."""
     concepts: int

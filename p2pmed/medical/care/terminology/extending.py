@@ -126,7 +126,9 @@ class LocalCatalogue:
         self,
         text: Annotated[str, Says(help="loose words, in any language", limit=256)] = "",
         *,
-        kind: Annotated[str, Says(choices={each: each for each in KINDS})] = "",
+        kind: Annotated[
+            str, Says(help="list only rows of this kind", choices={each: each for each in KINDS})
+        ] = "",
     ) -> CatalogueRows:
         """List the catalogue's rows, or find those that some words may mean."""
         found, kinds = await self.searchable(), (kind,) if kind else KINDS

@@ -63,6 +63,7 @@ CODES: Final = "type NOT IN ('Questionnaire', 'PlanDefinition')"
 FOUND: Final = 10
 FOUND_MAX: Final = 50
 
+TypedCode: TypeAlias = Annotated[str, Says(help="a code, such as E11.9")]
 System: TypeAlias = Annotated[str, Says(help="the code system: its address or name")]
 Set: TypeAlias = Annotated[str, Says(help="a value set or code system: its address or name")]
 
@@ -171,7 +172,7 @@ class Terminology:
         )
 
     @act(ANYBODY, example="E11.9", words=words.looked_up)
-    async def lookup(self, code: str, *, system: System = "") -> LookedUp:
+    async def lookup(self, code: TypedCode, *, system: System = "") -> LookedUp:
         """What a code means."""
         return await self._desk.library.read(lambda rows: look_up(rows, code, system))
 
@@ -229,7 +230,7 @@ class Terminology:
     )
     async def validate(
         self,
-        code: str,
+        code: TypedCode,
         *,
         system: System = "",
         within: Set = "",
@@ -250,7 +251,7 @@ class Terminology:
     )
     async def translate(
         self,
-        code: str,
+        code: TypedCode,
         system: Annotated[str, Says(help="the code system's address")],
         *,
         target: Annotated[str, Says(help="the other code system's address")] = "",

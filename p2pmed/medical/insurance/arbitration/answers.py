@@ -14,12 +14,17 @@ class Stage(StrEnum):
     """What a dispute waits for."""
 
     PANEL = "panel"
+    """The office must appoint arbiters."""
     ANSWER = "answer"
+    """The other party has not answered, and still has time to."""
     VOTES = "votes"
+    """The arbiters must vote."""
     DECIDED = "decided"
     """The parties may accept or appeal."""
     APPEALED = "appealed"
+    """The office must appoint new arbiters."""
     TO_CLOSE = "to_close"
+    """Nobody can appeal any more, and the office must close it."""
     CLOSED = "closed"
     WITHDRAWN = "withdrawn"
     UNREADABLE = "unreadable"
@@ -31,6 +36,7 @@ class Arbiter(Value, kw_only=True):
 
     person: bytes
     name: str
+    """The arbiter's name."""
     at: Device
     scopes: tuple[str, ...]
     """For which disputes the person is qualified now."""
@@ -82,6 +88,7 @@ class Seat(Discreet, kw_only=True):
     """An arbiter of a panel. How others voted is shown once the panel has decided."""
 
     name: str
+    """The arbiter's name."""
     voted: bool
     """Whether the arbiter has voted."""
     upheld: bool | None = None

@@ -516,7 +516,7 @@ class Arbitration:
         self,
         dispute: DisputeId,
         evidence: Annotated[Record, Says(help="its first digits: `arbitration show`")],
-        file: Annotated[Path, Says(form="new", find=local_path)],
+        file: Annotated[Path, Says(help="a new file", form="new", find=local_path)],
         *,
         card: Card | None = None,
     ) -> SavedFile:

@@ -19,6 +19,7 @@ class ReceiptLine(Discreet, kw_only=True):
     item: str
     """Empty, like ``name``, if the claim tells a secret of the record."""
     name: str
+    """The item's name, as the receipt prints it."""
     quantity: int
     """How many units."""
     listed: int | None

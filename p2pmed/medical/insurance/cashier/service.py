@@ -124,6 +124,7 @@ ReceiptId: TypeAlias = Annotated[bytes, Says(help="first digits of the receipt",
 Reference: TypeAlias = Annotated[
     str, Says(help="the bank's or mobile-money reference", limit=40, seen_by="here")
 ]
+PaymentMethod: TypeAlias = Annotated[Method, Says(help="how the patient pays")]
 Over: TypeAlias = Annotated[bool, Says(help="the patient really pays more than the list")]
 Part: TypeAlias = Annotated[str, Says(help="else all that is left; -5.00 gives back", limit=24)]
 Currency: TypeAlias = Annotated[str, Says(help="such as CNY; else that of the list", limit=3)]
@@ -260,7 +261,7 @@ class Cashier:
         visit: PatientRecord | None = None,
         prices: Prices = (),
         currency: Currency = "",
-        method: Method = Method.CASH,
+        method: PaymentMethod = Method.CASH,
         reference: Reference = "",
         over: Over = False,
         seen: Annotated[str, Says(hidden=True)] = "",
@@ -377,7 +378,7 @@ class Cashier:
         claim: ClaimId,
         *,
         amount: Part = "",
-        method: Method = Method.CASH,
+        method: PaymentMethod = Method.CASH,
         reference: Reference = "",
         over: Over = False,
     ) -> Issued:
@@ -443,7 +444,7 @@ class Cashier:
             ),
         ],
         currency: Currency = "",
-        method: Method = Method.CASH,
+        method: PaymentMethod = Method.CASH,
         reference: Reference = "",
         over: Over = False,
         visit: Annotated[tuple[Sequence[bytes], int] | None, Says(hidden=True)] = None,
@@ -530,7 +531,7 @@ class Cashier:
         )
 
     @act(BILLING, words=words.cash_day, reads_to="list")
-    def day(self, date: Day | None = None) -> CashDay:
+    def day(self, date: Annotated[Day | None, Says(help="the day; else today")] = None) -> CashDay:
         """List a day's receipts, with the takings."""
         days, place = self._desk.days, own_place(self._desk)
         day = days.this_day() if date is None else date

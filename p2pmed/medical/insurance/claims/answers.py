@@ -83,6 +83,7 @@ class InsuranceProduct(Value):
 
     product: bytes
     name: str
+    """The product's name."""
     version: int
     insurer: Device
     """The device of the insurer that offers the product."""

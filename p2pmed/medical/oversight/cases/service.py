@@ -219,7 +219,7 @@ class Cases:
     async def write(
         self,
         case: Annotated[bytes, Says(help="the first digits of its number", find=_case)],
-        file: Annotated[Path, Says(form="new", find=local_path)],
+        file: Annotated[Path, Says(help="a new file", form="new", find=local_path)],
         *,
         reveal: Annotated[
             bool, Says(name="open", help="with the contents this device opens")

@@ -46,7 +46,7 @@ class Contradiction(Value, kw_only=True):
 
     id: bytes
     reason: str
-    """The discrepancy's code."""
+    """The code of the rule that was broken, such as ``unit_dispensed``."""
     meaning: str
     """What happened, as a sentence."""
     first: bytes
@@ -173,12 +173,13 @@ class Discrepancies:
         ruling: Annotated[
             Ruling,
             Says(
+                help="which of the two entries is right",
                 choices={
                     "first": Ruling.FIRST_STANDS,
                     "second": Ruling.SECOND_STANDS,
                     "both": Ruling.BOTH_STAND,
                     "neither": Ruling.NEITHER_STANDS,
-                }
+                },
             ),
         ],
         reason: Annotated[str, Says(help="a code, without spaces")],

@@ -488,7 +488,9 @@ class Attachments:
     async def attach_file(
         self,
         patient: Patient,
-        file: Annotated[Path, Says(form="path", find=local_path)],
+        file: Annotated[
+            Path, Says(help="an image or a document to attach", form="path", find=local_path)
+        ],
         *,
         title: Annotated[str, Says(help="for people; the file's name if not given")] = "",
         type: Annotated[str, Says(help="MIME type; told by the name if not given")] = "",

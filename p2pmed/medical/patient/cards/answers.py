@@ -122,7 +122,7 @@ class ScannedEmergency(Discreet, kw_only=True):
     """What saves a life, as somebody signed it."""
 
     kind: str = "emergency"
-    """What kind of code was scanned."""
+    """Always ``emergency``."""
     issuer: Device
     day: int
     """Since 1970."""

@@ -625,10 +625,14 @@ class Cards:
         self,
         fhir: PatientFile = None,
         *,
-        catchment: Annotated[str, Says(seen_by="members")] = "",
+        catchment: Annotated[
+            str, Says(help="whose patient, such as county/village", seen_by="members")
+        ] = "",
         readers: tuple[ReaderKey, ...] = (),
         pin: NewPin = "",
-        guardian_card: PresentedCard | None = None,
+        guardian_card: Annotated[
+            PresentedCard | None, Says(help="what the scanner reads from the guardian’s card")
+        ] = None,
         another_person: Compared = False,
         close_secrets: CloseSecrets = False,
         clock_behind: ClockBehind = False,
@@ -751,7 +755,9 @@ class Cards:
             Patient | None, Says(help="take allergies and drugs from the chart")
         ] = None,
         blood: Annotated[str, Says(help="blood group", limit=16)] = "",
-        allergies: Annotated[tuple[str, ...], Says(option="allergy", items=8)] = (),
+        allergies: Annotated[
+            tuple[str, ...], Says(help="an allergy, such as penicillin", option="allergy", items=8)
+        ] = (),
         drugs: Annotated[tuple[str, ...], Says(help="taken for long", items=8)] = (),
     ) -> EmergencyCode:
         """Print an emergency card.

@@ -15,9 +15,8 @@ class ChartFact(Discreet, kw_only=True):
     """How much is known of something, and from which records."""
 
     state: State
-    """``known``: recorded; ``maybe``: suggested but unconfirmed; ``conflict``: records disagree;
-    ``none``: known not to apply; ``unknown``: the records do not say; ``closed``: no readable
-    record says so, and some cannot be read here.
+    """``known``: It is recorded. ``none``: It is known not to apply. ``unknown``: The records do
+    not say.
     """
     records: tuple[bytes, ...] = ()
     """The ids of the records that say so."""
@@ -49,6 +48,7 @@ class PatientChart(NotedAnswer, Discreet, kw_only=True):
 
     patient: bytes
     name: str
+    """The patient's name."""
     gender: str
     birth_date: str
     months: tuple[int, int] | None

@@ -41,6 +41,7 @@ class HolderCode(Value, kw_only=True):
     """By which somebody becomes a holder of the emergency key."""
 
     name: str | None
+    """The name of the person who is signed in."""
     holder: str
     """The code to give to whoever makes the emergency key."""
 

@@ -109,6 +109,7 @@ def _holder(desk: Desk, text: str) -> bytes:
 
 Opening: TypeAlias = Annotated[bytes, Says(help="first digits of the emergency", find=_opening)]
 AskId: TypeAlias = Annotated[bytes, Says(help="first digits of the request", find=_ask)]
+OpeningReason: TypeAlias = Annotated[Reason, Says(help="why the record must be opened")]
 Minutes: TypeAlias = Annotated[int, Says(help="how many minutes, at most 240", limit=240)]
 Signer: TypeAlias = Annotated[
     People, Says(help="the key file, instead of whoever is unlocked", items=1)
@@ -545,7 +546,7 @@ class Emergencies:
         self,
         patient: Patient,
         *,
-        reason: Reason,
+        reason: OpeningReason,
         categories: Categories = (),
         minutes: Minutes = 60,
         people: Annotated[People, Says(help="the two who open it")],
@@ -574,7 +575,7 @@ class Emergencies:
         self,
         patient: Patient,
         *,
-        reason: Reason,
+        reason: OpeningReason,
         categories: Categories = (),
         minutes: Minutes = 60,
         wait_s: Annotated[
@@ -665,7 +666,7 @@ class Emergencies:
         self,
         opening: Opening,
         *,
-        finding: Finding,
+        finding: Annotated[Finding, Says(help="whether the access was justified")],
         people: Annotated[People, Says(help="the reviewer", items=1)],
     ) -> Receipt:
         """Review an emergency, by somebody who was not involved."""

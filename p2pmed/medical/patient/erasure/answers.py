@@ -14,6 +14,7 @@ class ReplicaRow(Value, kw_only=True):
 
     device: bytes
     name: str
+    """The device's name."""
     place: str
     revoked: bool
     """Whether the device is revoked."""

@@ -106,6 +106,7 @@ class Erasing(Discreet, kw_only=True):
 
 
 _record = by_digits(RECORDS, "record", WHICH)
+ErasureReason: TypeAlias = Annotated[ShredReason, Says(help="why it is erased")]
 ForGood: TypeAlias = Annotated[bool, Says(help="it cannot be taken back")]
 KeepNameless: TypeAlias = Annotated[
     bool,
@@ -114,7 +115,10 @@ KeepNameless: TypeAlias = Annotated[
         "every member that they were this patient's"
     ),
 ]
-Spoken: TypeAlias = Annotated[Hand | None, Says(name="card", form="card")]
+Spoken: TypeAlias = Annotated[
+    Hand | None,
+    Says(name="card", form="card", help="what the scanner reads from the patient’s card"),
+]
 Two: TypeAlias = Annotated[People, Says(help="two who say it, where the patient does not")]
 
 
@@ -138,7 +142,7 @@ class Erasure:
         self,
         patient: Patient,
         *,
-        reason: ShredReason,
+        reason: ErasureReason,
         for_good: ForGood = False,
         by: Spoken = None,
         people: Two = (),
@@ -173,7 +177,7 @@ class Erasure:
             Says(help="first digits of the record", items=RECORDS_MAX, find=_record),
         ],
         *,
-        reason: ShredReason,
+        reason: ErasureReason,
         for_good: ForGood = False,
         by: Spoken = None,
         people: Two = (),

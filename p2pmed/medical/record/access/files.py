@@ -29,7 +29,14 @@ UNKNOWN: Final = "application/octet-stream"
 
 Files: TypeAlias = Annotated[
     tuple[Attachment | Path, ...],
-    Says(option="attach", metavar="FILE", form="path", items=32, find=local_path),
+    Says(
+        help="an image or a document to attach",
+        option="attach",
+        metavar="FILE",
+        form="path",
+        items=32,
+        find=local_path,
+    ),
 ]
 
 

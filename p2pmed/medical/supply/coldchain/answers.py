@@ -37,7 +37,7 @@ class Beyond(Value, kw_only=True):
     limit: str
     """The limit's code."""
     effect: str
-    """What exceeding it does to the goods."""
+    """What follows for the goods: ``warn``, ``hold`` or ``discard``."""
     since: Moment
     """When it was first exceeded."""
     until: Moment
@@ -57,6 +57,7 @@ class HeldItem(Value, kw_only=True):
 
     gtin: str
     name: str
+    """The product's name."""
     lot: str
     serials: tuple[str, ...]
     """Of packs; empty: all of the lot at the place."""
@@ -66,11 +67,11 @@ class HeldItem(Value, kw_only=True):
     since: Moment
     """Since when it is held."""
     cause: bytes
-    """The id of the transaction that caused the hold."""
+    """The hold's id, which ``cold release`` and ``cold discard`` take."""
     releaser: str
-    """Who may release it."""
+    """Who may release it: ``place`` (the facility that has it), ``authority`` or ``nobody``."""
     evidence: tuple[str, ...]
-    """What the hold rests on."""
+    """The checks that can release it, such as ``shake-test``."""
 
 
 class Warmed(Value, kw_only=True):
@@ -78,6 +79,7 @@ class Warmed(Value, kw_only=True):
 
     gtin: str
     name: str
+    """The product's name."""
     lot: str
     serials: tuple[str, ...]
     """Of packs; empty: all of the lot at the place."""
@@ -144,7 +146,7 @@ class SetAside(Written, kw_only=True):
 
     named: ClassVar[str] = "hold"
     items: int
-    """How many things."""
+    """How many packs and whole lots."""
 
 
 class Fridge(Value, kw_only=True):

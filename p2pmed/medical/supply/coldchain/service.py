@@ -118,7 +118,7 @@ class ColdChain:
     async def read(
         self,
         sensor: Sensor,
-        degrees: Temperature,
+        degrees: Annotated[Temperature, Says(help="the temperature, such as 4.5")],
         *,
         lowest: Annotated[
             Temperature | None, Says(help="since the last reading, if the thermometer shows it")
@@ -215,7 +215,9 @@ class ColdChain:
         return read_out(self._desk, found, spoilt, receipt)
 
     @act(STOCK, name="close", example="fridge-1 sensor-broken", words=words.read_out)
-    async def close(self, sensor: Sensor, why: SensorEnding) -> ReadOut:
+    async def close(
+        self, sensor: Sensor, why: Annotated[SensorEnding, Says(help="why its readings end")]
+    ) -> ReadOut:
         """Stop reading a thermometer: it is lost or broken, or its shipment has arrived."""
         return await self._write(closing(self._desk, sensor, why.value))
 
@@ -237,7 +239,7 @@ class ColdChain:
     async def hold(
         self,
         gtin: Annotated[str, Says(help="14 digits")],
-        lot: str,
+        lot: Annotated[str, Says(help="the lot number on the pack")],
         reason: ReasonCode,
         *,
         serials: Annotated[

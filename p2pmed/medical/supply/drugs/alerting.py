@@ -39,6 +39,7 @@ class SeenElsewhere(Value, kw_only=True):
     id: bytes
     gtin: str
     name: str
+    """The product's name."""
     serial: str
     seen: str
     """The place."""

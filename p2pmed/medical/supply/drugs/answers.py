@@ -399,6 +399,7 @@ class PackPatient(Discreet, kw_only=True):
     """When the pack was handed out, in milliseconds since 1970."""
     patient: bytes | None
     name: str
+    """The patient's name."""
     birth_date: str
     gender: str
     died: str

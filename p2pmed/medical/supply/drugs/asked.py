@@ -28,7 +28,11 @@ Expiry: TypeAlias = Annotated[
     TextOrDate,
     Says(help="the last day of use: 2027-03-31, 2027-03 for its last day, or 270331 as printed"),
 ]
-Serials: TypeAlias = Annotated[tuple[str, ...], Says(metavar="serial", items=UNITS_MAX)]
+LotNumber: TypeAlias = Annotated[str, Says(help="the lot number on the pack")]
+SerialNumber: TypeAlias = Annotated[str, Says(help="the serial number on the pack")]
+Serials: TypeAlias = Annotated[
+    tuple[str, ...], Says(help="the packs' serial numbers", metavar="serial", items=UNITS_MAX)
+]
 Missing: TypeAlias = Annotated[
     tuple[str, ...],
     Says(

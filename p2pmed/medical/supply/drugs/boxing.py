@@ -43,6 +43,7 @@ class InBox(Value, kw_only=True):
 
     gtin: str
     name: str
+    """The product's name."""
     lot: str
     serials: tuple[str, ...]
 

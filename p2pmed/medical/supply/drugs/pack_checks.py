@@ -20,7 +20,7 @@ from p2pmed.medical.supply.coldchain import Item, used_of
 from p2pmed.medical.supply.drugs import dispensed, words
 from p2pmed.medical.supply.drugs.alerts import SEEN, SeenPack, is_elsewhere
 from p2pmed.medical.supply.drugs.answers import Advice, CheckedPack, HandedPack
-from p2pmed.medical.supply.drugs.asked import Expiry, Scanned
+from p2pmed.medical.supply.drugs.asked import Expiry, LotNumber, Scanned, SerialNumber
 from p2pmed.medical.supply.drugs.barring import bars
 from p2pmed.medical.supply.drugs.codes import PackCode
 from p2pmed.medical.supply.drugs.county_lookups import REFUSED_HANDOVER
@@ -74,8 +74,8 @@ class PackChecks:
     async def scan(
         self,
         gtin: Scanned,
-        serial: str = "",
-        lot: str = "",
+        serial: SerialNumber = "",
+        lot: LotNumber = "",
         expiry: Expiry = "",
         *,
         patient: Annotated[

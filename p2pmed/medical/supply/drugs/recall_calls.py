@@ -26,7 +26,7 @@ from p2pmed.medical.supply.drugs.alerts import (
     CallOutcome,
 )
 from p2pmed.medical.supply.drugs.answers import LotPatients, PackPatient
-from p2pmed.medical.supply.drugs.asked import Scanned, ScannedOrNamed
+from p2pmed.medical.supply.drugs.asked import LotNumber, Scanned, ScannedOrNamed
 from p2pmed.medical.supply.drugs.elsewhere import late_hand_overs
 from p2pmed.medical.supply.drugs.handing import tell_patient, told_patient
 from p2pmed.medical.supply.drugs.queries import holders_of_lot, shelf_of
@@ -53,7 +53,7 @@ class CalledOne(Written, kw_only=True):
     reached: int
     """Of all whom this place has to call."""
     patients: int
-    """How many patients were marked as called."""
+    """How many calls this facility has to make in all: one for each dispensing from the lot."""
 
 
 class RecallCalls:
@@ -64,7 +64,7 @@ class RecallCalls:
         self._node = node
 
     @act(STOCK, example=f"{PACK} L1", words=words.patients, ignored=("--wait S",), reads_to="list")
-    async def patients(self, gtin: ScannedOrNamed, lot: str = "") -> LotPatients:
+    async def patients(self, gtin: ScannedOrNamed, lot: LotNumber = "") -> LotPatients:
         """To whom this place gave some of a lot: whom to call after a recall.
 
         Who they are is read from their records, which is audited as any read. Of a recalled lot
@@ -187,7 +187,7 @@ class RecallCalls:
     async def called(
         self,
         gtin: Scanned,
-        lot: str,
+        lot: LotNumber,
         serial: Annotated[str, Says(help="the pack's serial, from `drugs patients`")],
         outcome: Annotated[CallOutcome, Says(help="what came of it")],
         *,

@@ -14,7 +14,7 @@ from p2pmed.functions.desk import Desk, Device
 from p2pmed.functions.finding import built
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import ANYBODY, STOCK
-from p2pmed.medical.supply.drugs.asked import Scanned
+from p2pmed.medical.supply.drugs.asked import LotNumber, Scanned
 from p2pmed.medical.supply.drugs.making import LotRecord, LotRelease, records_of
 from p2pmed.medical.supply.drugs.questions import read_code
 from p2pmed.sentences import say, say_check, say_count
@@ -104,7 +104,7 @@ class Makers:
 
     @act(STOCK, name="record", example=f"{PACK} L1 sterility-test test.pdf", words=_recorded)
     async def commit_record(
-        self, gtin: Scanned, lot: str, step: ReasonCode, file: RecordFile
+        self, gtin: Scanned, lot: LotNumber, step: ReasonCode, file: RecordFile
     ) -> RecordedStep:
         """Commit a production or test record as it is written.
 
@@ -127,7 +127,7 @@ class Makers:
         return RecordedStep(receipt=receipt, records=len(known) + 1)
 
     @act(STOCK, example=f"{PACK} L1", words=_recorded)
-    async def release(self, gtin: Scanned, lot: str) -> RecordedStep:
+    async def release(self, gtin: Scanned, lot: LotNumber) -> RecordedStep:
         """Release a lot for use: you have read all of its records."""
         code = read_code(self._desk, gtin, lot=lot, needed=("lot",))
         known = tuple(each for each, _ in records_of(self._desk.state(), code.gtin, code.lot))
@@ -142,7 +142,7 @@ class Makers:
     async def records(
         self,
         gtin: Scanned,
-        lot: str,
+        lot: LotNumber,
         *,
         file: Annotated[
             str | None, Says(form="path", help="a record that you were given: is it unchanged?")

@@ -47,8 +47,10 @@ from p2pmed.medical.supply.drugs.asked import (
     SEE_STOCK,
     Expiry,
     Full,
+    LotNumber,
     Missing,
     Scanned,
+    SerialNumber,
     Serials,
     Shipment,
     Taker,
@@ -198,7 +200,7 @@ class Drugs:
     async def commission(
         self,
         gtin: Scanned,
-        lot: str = "",
+        lot: LotNumber = "",
         expiry: Expiry = "",
         serials: Serials = (),
         *,
@@ -247,7 +249,7 @@ class Drugs:
         )
 
     @act(STOCK, example=f"{PACK} L1 2027-03-31", words=words.written, refusal=words.written)
-    async def redate(self, gtin: Scanned, lot: str, expiry: Expiry) -> RedatedLot:
+    async def redate(self, gtin: Scanned, lot: LotNumber, expiry: Expiry) -> RedatedLot:
         """Correct a lot's expiry date.
 
         Allowed only if this device registered the lot, and all its packs are still here.
@@ -341,7 +343,7 @@ class Drugs:
     async def recall(
         self,
         gtin: Scanned,
-        lot: str | None,
+        lot: LotNumber | None,
         reason: ReasonCode,
     ) -> RecalledLot:
         """Recall a lot: none of it may be dispensed.
@@ -390,7 +392,7 @@ class Drugs:
     def trace(
         self,
         gtin: Scanned,
-        serial: str = "",
+        serial: SerialNumber = "",
         *,
         lot: Annotated[str, Says(help="instead: who has or had the packs of a lot")] = "",
         backwards: Annotated[bool, Says(help="the newest step first")] = False,
@@ -449,7 +451,7 @@ class Drugs:
     async def dispense(
         self,
         gtin: Scanned,
-        serial: str | None,
+        serial: SerialNumber | None,
         patient: Patient,
         *,
         quantity: Quantity = 0,

@@ -54,6 +54,7 @@ class OrderLine(Value, kw_only=True):
 
     gtin: str
     name: str
+    """The product's name."""
     unit: str
     """What is counted; empty: packs."""
     stock: int
@@ -101,6 +102,7 @@ class Picks(Value, kw_only=True):
     """Which packs to take from the shelf."""
 
     name: str
+    """The product's name."""
     unit: str
     """What a pack's content is counted in."""
     lots: tuple[Picked, ...]

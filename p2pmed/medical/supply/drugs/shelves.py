@@ -14,7 +14,7 @@ from p2pmed.functions.roles import ANYBODY, STOCK
 from p2pmed.kinds.fields import check_body
 from p2pmed.medical.supply.behind import is_behind
 from p2pmed.medical.supply.drugs import shelf_words as words
-from p2pmed.medical.supply.drugs.asked import Full, Scanned, Shipment
+from p2pmed.medical.supply.drugs.asked import Full, LotNumber, Scanned, SerialNumber, Shipment
 from p2pmed.medical.supply.drugs.boxing import scanned_packs
 from p2pmed.medical.supply.drugs.codes import PackCode
 from p2pmed.medical.supply.drugs.contents import CONTENTS, PackContents
@@ -79,7 +79,7 @@ class Shelves:
     async def count(
         self,
         gtin: Scanned,
-        lot: str,
+        lot: LotNumber,
         packs: Annotated[int, Says(help="how many are there", limit=1_000_000)],
         *,
         missing: Annotated[Several, Says(help="packs that are not there")] = (),
@@ -189,7 +189,7 @@ class Shelves:
     async def count_opened(
         self,
         gtin: Scanned,
-        serial: str,
+        serial: SerialNumber,
         left: Annotated[int, Says(help="tablets or doses in it", limit=1_000_000)],
         reason: ReasonCode,
         *,
@@ -215,7 +215,7 @@ class Shelves:
     async def take_back(
         self,
         gtin: Scanned,
-        serial: str | None,
+        serial: SerialNumber | None,
         reason: ReasonCode,
         *,
         on_counter: Annotated[

@@ -18,13 +18,14 @@ class Device(Value, kw_only=True):
     """Its serial, by which people name it."""
     gtin: str
     name: str
+    """The device's name."""
     type: str
     """What kind of device it is."""
     place: str
     ward: str
     """The ward where it is."""
     state: str
-    """How it stands."""
+    """``in use``, ``on its way``, ``faulty``, ``in repair`` or ``retired``."""
     since: str
     """The day on which that began."""
     days: int

@@ -162,7 +162,7 @@ class Equipment:
         ward: Ward = "",
         months: Annotated[int, Says(help="between checks, by its maker", limit=240)] = 0,
         litres: Annotated[int, Says(help="its cold space, in litres", limit=100_000)] = 0,
-        made: Day = 0,
+        made: Annotated[Day, Says(help="the date of manufacture")] = 0,
     ) -> Registered:
         """Register a device; one without a label gets a number."""
         desk = self._desk
