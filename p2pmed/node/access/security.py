@@ -42,6 +42,7 @@ class OpenSession(Value):
     """A person who is signed in."""
 
     name: str
+    """The person's name."""
     age_s: int
     """Seconds since signing in."""
     idle_s: int

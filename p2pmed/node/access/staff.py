@@ -66,7 +66,7 @@ class Words(Value):
     """Words that are told once."""
 
     words: str
-    """The words, which are a secret."""
+    """The secret recovery words, for ``staff regain``."""
 
 
 Name: TypeAlias = Annotated[str, Says(help="the person's name", limit=64)]
@@ -101,7 +101,7 @@ class Session:
     async def unlock(
         self,
         *,
-        words: Pin,
+        words: Annotated[Pin, Says(help="the passphrase, or with --pin the PIN")],
         name: Annotated[str, Says(option="as", help="who, if there are several")] = "",
         by_pin: Annotated[
             bool, Says(option="pin", help="by PIN instead of the passphrase")

@@ -64,6 +64,7 @@ class Token(Value, kw_only=True):
     """A program's right to use this node."""
 
     name: str
+    """The program's name, which ``token revoke`` takes."""
     may: tuple[str, ...]
     """Acts by name, such as ``claim.submit``; ``claim.*`` for all of a function, ``*`` for all."""
     person: bytes

@@ -317,7 +317,12 @@ class Rows:
         self._node = node
 
     @act(ANYBODY, typed=False)
-    async def read(self, key: Annotated[str, Says(limit=256)], *, wait_s: Wait = 0) -> Row:
+    async def read(
+        self,
+        key: Annotated[str, Says(help="the row's key, which begins with x/", limit=256)],
+        *,
+        wait_s: Annotated[Wait, Says(help="the most seconds to wait")] = 0,
+    ) -> Row:
         """One row of the certified state, as the mesh decided it.
 
         With ``wait_s`` the read is linearizable: it shows whatever was final anywhere when it was

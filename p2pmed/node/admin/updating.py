@@ -55,9 +55,13 @@ class Updating:
     async def fetch(
         self,
         *,
-        folder: Annotated[Path | None, Says(form="path", find=local_path)] = None,
-        version: Annotated[str, Says(limit=32)] = "",
-        installed: tuple[str, ...] = (),
+        folder: Annotated[
+            Path | None, Says(help="a folder with a signed release", form="path", find=local_path)
+        ] = None,
+        version: Annotated[str, Says(help="a version of p2pmed, such as 0.6.0", limit=32)] = "",
+        installed: Annotated[
+            tuple[str, ...], Says(help="versions that are installed, and need no download")
+        ] = (),
         report: Report = silent,
     ) -> Fetched:
         """Get the newest release, or a ``version``, from the neighbours; or check a stick's.
@@ -75,7 +79,10 @@ class Updating:
 
     @act(ANYBODY, typed=False, progress="report")
     async def turn(
-        self, *, patience_s: Annotated[int, Says(limit=86_400)] = 600, report: Report = silent
+        self,
+        *,
+        patience_s: Annotated[int, Says(help="the most seconds to wait", limit=86_400)] = 600,
+        report: Report = silent,
     ) -> Turn:
         """Wait until no other seat is being updated."""
         return Turn(
@@ -85,7 +92,9 @@ class Updating:
         )
 
     @act(ANYBODY, typed=False)
-    async def restart(self, version: Annotated[str, Says(limit=32)]) -> Restarts:
+    async def restart(
+        self, version: Annotated[str, Says(help="a version of p2pmed, such as 0.6.0", limit=32)]
+    ) -> Restarts:
         """Close the node and start it with ``version``, which must be installed."""
         if self._node.updates.on_restart is None:
             raise ConfigError(

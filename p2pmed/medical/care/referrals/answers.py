@@ -59,6 +59,7 @@ class ReferralOverview(Discreet, kw_only=True):
     results: int
     """How many results came back."""
     name: str
+    """The patient's name."""
     birth_date: str
     gender: str
     died: str
@@ -114,6 +115,6 @@ class ChangedWindows(Written, kw_only=True):
     """The same, published for this device's place."""
 
     days: Mapping[str, int]
-    """The windows in days, by test."""
+    """For how many days a result counts as recent, by LOINC code."""
     others: int
     """The window in days for all other tests."""

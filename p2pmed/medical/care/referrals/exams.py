@@ -73,6 +73,7 @@ class Warned(Discreet, kw_only=True):
     within: int
     """The window of this code."""
     name: str = field(default=DUPLICATE, name="warning")
+    """The warning's code, ``exam.duplicate``."""
 
     @property
     def is_recent(self) -> bool:

@@ -469,7 +469,7 @@ class Surgery:
         patient: Patient,
         procedure: Annotated[Any, Says(help="what is planned: one FHIR resource"), Resource],
         *,
-        planned_ms: When = None,
+        planned_ms: Annotated[When, Says(help="the planned time; else now")] = None,
         team: Annotated[Iterable[tuple[TeamRole, bytes]], Says(hidden=True)] = (),
         actor: Hidden = b"",
     ) -> Receipt:
@@ -555,7 +555,7 @@ class Surgery:
     async def record_phase(
         self,
         surgery: OperationId,
-        phase: Phase,
+        phase: Annotated[Phase, Says(help="the part of the checklist")],
         *,
         no: Annotated[tuple[str, ...], Says(metavar="ITEM", help="answered no")] = (),
         skip: Annotated[tuple[str, ...], Says(metavar="ITEM", help="not applicable")] = (),
@@ -612,7 +612,7 @@ class Surgery:
     async def note(
         self,
         surgery: OperationId,
-        text: Annotated[str, Says(limit=65_536)],
+        text: Annotated[str, Says(help="in your own words", limit=65_536)],
         *,
         media: Annotated[
             Sequence[bytes],

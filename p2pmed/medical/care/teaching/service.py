@@ -116,7 +116,7 @@ class Teaching:
         self,
         consult: ConsultationId,
         *,
-        card: Card,
+        card: Annotated[Card, Says(help="the scanned card of the patient or a guardian")],
         pictures: Annotated[bool, Says(help="photographs and X-rays too")] = False,
         until_ms: LeaveEnd = 0,
     ) -> Receipt:
@@ -149,7 +149,14 @@ class Teaching:
                 yield terms
 
     @act(CARE, example="81b2 --card card.txt", does="Take back", reads_to="show")
-    async def revoke(self, consult: ConsultationId, *, card: Card | None = None) -> TakenBack:
+    async def revoke(
+        self,
+        consult: ConsultationId,
+        *,
+        card: Annotated[
+            Card | None, Says(help="the scanned card of the patient or a guardian")
+        ] = None,
+    ) -> TakenBack:
         """End the consent: no node opens its cases any longer, once this has reached it.
 
         The patient's word is enough, also by telephone. With the card, every node deletes the

@@ -15,6 +15,7 @@ class BookFormula(Value, kw_only=True):
     """A formula of the book, with each ingredient's amount for a day."""
 
     name: str
+    """The formula's name."""
     ingredients: tuple[str, ...]
     """Each ingredient with its amount."""
 
@@ -29,14 +30,15 @@ class IngredientCheck(Discreet, kw_only=True):
     """What the gate says of one ingredient."""
 
     name: str
+    """The ingredient's name."""
     amount: str
     """For a day."""
     known: bool
     """Whether a table here knows it. If not, it is not checked."""
     against: tuple[str, ...]
-    """What speaks against it."""
+    """Its safety warnings."""
     grave: bool
-    """Whether any of that is grave."""
+    """Whether one of these warnings is serious."""
     notes: tuple[str, ...]
     checked: tuple[str, ...]
     unchecked: tuple[str, ...]

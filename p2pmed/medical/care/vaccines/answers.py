@@ -86,6 +86,7 @@ class VaccineLine(Discreet, kw_only=True):
     vaccine: str
     """The vaccine's code in the schedule."""
     name: str
+    """The vaccine's name."""
     stand: Stand
     """How the next dose stands today."""
     dose: int | None
@@ -106,6 +107,7 @@ class VaccineCard(NotedAnswer, Discreet, kw_only=True):
 
     patient: bytes
     name: str
+    """The patient's name."""
     birth_date: str
     lines: tuple[VaccineLine, ...]
     others: tuple[GivenDose, ...]
@@ -134,7 +136,7 @@ class Vaccinated(Written, Discreet, kw_only=True):
     following: str
     """From which day the next dose of this vaccine is due; empty if there is none."""
     doubts: tuple[str, ...]
-    """What is doubtful about it."""
+    """Warnings about this dose."""
     left: int | None
     """Doses left in the vial."""
     not_given: str = ""
@@ -151,6 +153,7 @@ class DueVaccine(Value, kw_only=True):
     vaccine: str
     """The vaccine's code in the schedule."""
     name: str
+    """The vaccine's name."""
     dose: int
     """Which dose of the course it is."""
     stand: Stand
@@ -162,6 +165,7 @@ class ToVaccinate(Discreet, kw_only=True):
 
     patient: bytes
     name: str
+    """The patient's name."""
     birth_date: str
     phone: str
     address: str
@@ -210,6 +214,7 @@ class TakenOut(Written, kw_only=True):
     """Vials that left the cold chain on purpose."""
 
     name: str
+    """The vaccine's name."""
     lot: str
     team: str
     """The team that took them."""
@@ -225,6 +230,7 @@ class OpenVial(Value, kw_only=True):
     item: str
     """The item's code in the stock book."""
     name: str
+    """The vaccine's name."""
     lot: str
     doses: int
     """How many doses it held."""
@@ -254,13 +260,14 @@ class OpenedVial(Written, kw_only=True):
     vial: str
     """The number to write on it."""
     name: str
+    """The vaccine's name."""
     lot: str
     doses: int
     """How many doses it holds."""
     until: str
     """Until when it may be used."""
     doubts: tuple[str, ...]
-    """What is doubtful about it."""
+    """The warnings that were overridden to open it."""
 
 
 class TeamLine(Value, kw_only=True):
@@ -297,6 +304,7 @@ class TwiceGiven(Discreet, kw_only=True):
 
     patient: bytes
     name: str
+    """The patient's name."""
     phone: str
     vaccine: str
     """The vaccine's name."""
@@ -336,6 +344,7 @@ class Needed(Value, kw_only=True):
     """How much vaccine a plan needs."""
 
     name: str
+    """The vaccine's name."""
     doses: int
     """How many doses are needed."""
     amount: str

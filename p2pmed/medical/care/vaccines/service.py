@@ -535,7 +535,7 @@ class Vaccines:
         *,
         vial: Annotated[str, Says(help="its number, if several are open", limit=64)] = "",
         lot: LotText = "",
-        site: VaccineSite | None = None,
+        site: Annotated[VaccineSite | None, Says(help="where on the body it was given")] = None,
         on: On = None,
         because: Because = "",
         second: Second = (),
@@ -599,7 +599,7 @@ class Vaccines:
         self,
         patient: Patient,
         vaccine: VaccineName,
-        on: Day,
+        on: Annotated[Day, Says(help="the day the dose was given")],
         *,
         source: Annotated[
             str, Says(seen_by="readers", help="what says so", limit=80)
@@ -622,7 +622,12 @@ class Vaccines:
 
     @act(CARE, example="3f2a penta ill", reads_to="decide")
     async def skip(
-        self, patient: Patient, vaccine: VaccineName, reason: NotVaccinated, *, on: On = None
+        self,
+        patient: Patient,
+        vaccine: VaccineName,
+        reason: Annotated[NotVaccinated, Says(help="why the dose was not given")],
+        *,
+        on: On = None,
     ) -> Receipt:
         """Record that a dose was not given, and why."""
         found, day = self.product(vaccine), await self._day(on)
@@ -636,14 +641,11 @@ class Vaccines:
         *,
         vaccine: Annotated[str, Says(help="if it was another one", limit=80)] = "",
         lot: LotText = "",
-        on: On = None,
+        on: Annotated[On, Says(help="the right day; else the recorded one stays")] = None,
         given: Annotated[bool, Says(help="it was given after all")] = False,
         not_given: Annotated[NotVaccinated | None, Says(help="it was not given after all")] = None,
     ) -> Vaccinated:
-        """Correct a dose; the earlier entry stays readable.
-
-        Without ``on``, the dose keeps its recorded day; it gets today's only if it has none.
-        """
+        """Correct a dose; the earlier entry stays readable."""
         entry = self._node.find(record)
         child = await self._child(entry.envelope.subject) if entry else None
         before = (

@@ -82,7 +82,12 @@ class VaccineSums:
         )
 
     @act(ANYBODY, example="--since 2027-03-01 --until 2027-03-31", words=words.use)
-    def use(self, *, since: Day | None = None, until: Day | None = None) -> VaccineUse:
+    def use(
+        self,
+        *,
+        since: Annotated[Day | None, Says(help="the first day")] = None,
+        until: Annotated[Day | None, Says(help="the last day")] = None,
+    ) -> VaccineUse:
         """Vaccine opened, given and wasted: here, and at each place that this office oversees.
 
         Returns totals without patients, for the last 30 days unless a day is given.

@@ -149,7 +149,7 @@ class VialDesk:
         self,
         item: Item,
         *,
-        team: Team,
+        team: Annotated[Team, Says(help="the outreach team that has the vials, such as A")],
         lot: Annotated[str, Says(help="as the vial shows it", limit=80, seen_by="members")] = "",
         peak_indicator: Annotated[
             bool, Says(help="an indicator that changes above 40 °C lies beside them")
@@ -158,8 +158,6 @@ class VialDesk:
         """Let a team keep its vials outside the cold chain, for as long as their label allows.
 
         Only once, and at up to 40 °C: check each vial's heat indicator before it is opened.
-        ``team`` is required: the name of an outreach team that has the lot in stock, such as ``A``.
-        The clinic itself cannot keep vials this way.
         """
         goods, holder = find_goods(self._desk, item, lot), _holder(own_place(self._desk), team)
         lot = which_lot(self._desk, goods, holder)

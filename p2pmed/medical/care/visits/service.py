@@ -276,7 +276,11 @@ class Visits:
 
     @act(DESK, example="3f2a comes --until 2027-03-31", partly=True, reads_to="decide")
     async def call(
-        self, patient: Patient, result: CallResult, *, until: NextVisit = None
+        self,
+        patient: Patient,
+        result: Annotated[CallResult, Says(help="the outcome of the call")],
+        *,
+        until: NextVisit = None,
     ) -> Receipt:
         """Record the outcome of a call to a patient who missed a visit."""
         now = await standing_of(self._node, patient, None)
@@ -293,7 +297,7 @@ class Visits:
         also: Annotated[
             Iterable[Record], Says(help="another item of the same patient", items=SEEN_MAX)
         ] = (),
-        then: Then = Then.NOTHING,
+        then: Annotated[Then, Says(help="what should happen next")] = Then.NOTHING,
         patient: Annotated[
             Patient | None, Says(help="whose it is, if the item names nobody")
         ] = None,
@@ -386,7 +390,11 @@ class Visits:
         return (await written.write())[-1]
 
     @act(CARE, example="3f2a treated", partly=True, reads_to="decide")
-    async def settle(self, patient: Patient, done: Ended) -> Receipt:
+    async def settle(
+        self,
+        patient: Patient,
+        done: Annotated[Ended, Says(help="sent to hospital, treated here, or measured again")],
+    ) -> Receipt:
         """Clear a patient's urgent flag by recording what was done."""
         now = await standing_of(self._node, patient, None)
         written = Together(self._node, patient)

@@ -63,7 +63,9 @@ KINDS: Final = {operation: kind for kind, operation in OPERATIONS.items()}
 KindName: TypeAlias = Annotated[
     str, Says(help="register, statement, meter, logger, or an operation such as price.publish")
 ]
-File: TypeAlias = Annotated[str, Says(form="table", limit=TABLE_BYTES_MAX)]
+File: TypeAlias = Annotated[
+    str, Says(help="the spreadsheet to read", form="table", limit=TABLE_BYTES_MAX)
+]
 
 
 class How(TypedDict, total=False):
@@ -187,7 +189,12 @@ class Tables:
         self,
         kind: KindName,
         file: File,
-        name: Annotated[str, Says(limit=60, seen_by="members")],
+        name: Annotated[
+            str,
+            Says(
+                help="a name for this file format, such as the bank's", limit=60, seen_by="members"
+            ),
+        ],
         *,
         choose: Choose = (),
     ) -> Written:

@@ -37,6 +37,7 @@ class ContractRate(Value, kw_only=True):
 
     gtin: str
     name: str
+    """The product's name."""
     customer: Device | None
     from_packs: int
     """The number of packs from which this rate holds."""

@@ -16,6 +16,7 @@ class Offer(Value, kw_only=True):
     code: str
     """The product's code."""
     name: str
+    """The product's name."""
     version: int
     insurer: str
     """The insurer's name."""
@@ -77,7 +78,7 @@ class Left(Value, kw_only=True):
     what: str
     """``ceiling``, ``deductible``, ``copayment`` or ``cap``."""
     per: str
-    """What the limit is counted by."""
+    """Whether the limit applies to each ``treatment``, ``person`` or ``family``."""
     about: str
     """The care, class and level to which it is limited; empty for all."""
     whole: int
@@ -94,6 +95,7 @@ class Insurance(Discreet, kw_only=True):
     policy: bytes
     product: bytes
     name: str
+    """The product's name."""
     insurer: str
     """The insurer's name."""
     currency: str
@@ -145,6 +147,7 @@ class Unclaimed(Discreet, kw_only=True):
     """Something of the visit that is not in the claim."""
 
     name: str
+    """The name of the medicine, test or service."""
     item: str
     """The item's code, if it has one."""
     why: str

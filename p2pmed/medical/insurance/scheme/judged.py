@@ -79,6 +79,7 @@ class JudgedLine(Discreet, kw_only=True):
     item: str
     """The item's code."""
     name: str
+    """The item's name."""
     kind: str
     """``medicine``, ``consultation``, ``surgery``, ``delivery``, ``antenatal``, ``admission``,
     ``test`` or ``other``; empty if the product does not say."""

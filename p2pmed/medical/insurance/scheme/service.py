@@ -923,8 +923,8 @@ class Scheme:
         product: ProductName,
         fund: Annotated[str, Says(help="in whole currency")],
         *,
-        first: Day,
-        last: Day,
+        first: Annotated[Day, Says(help="the first day")],
+        last: Annotated[Day, Says(help="the last day")],
     ) -> Shares:
         """Divide a fixed fund among providers by their settled claims, and write nothing."""
         found, weights = self._insuring.product(product), Counter[str]()

@@ -18,6 +18,7 @@ class StoppedWork(Value, kw_only=True):
     person: bytes
     """The person's key, or that of a device which acts for nobody in person."""
     name: str
+    """The person's or device's name."""
     place: str
     scopes: tuple[str, ...]
     """What the acts of late need."""
@@ -35,6 +36,7 @@ class Withdrawn(Value, kw_only=True):
     qualification: bytes
     person: bytes
     name: str | None
+    """The person's name, if this device knows it."""
     place: str
     """Of whoever did it."""
     reason: str
@@ -64,6 +66,7 @@ class KnownQualification(Value, kw_only=True):
     scopes: tuple[str, ...]
     """What it permits."""
     place: str
+    """The place in which it is valid; empty if it names none."""
     since_ms: Moment = field(name="since")
     """When it begins."""
     until_ms: Moment = field(name="until")

@@ -95,7 +95,12 @@ Person: TypeAlias = Annotated[
 ]
 Scopes: TypeAlias = Annotated[
     Iterable[str],
-    Says(option="scope", choices={each: each for each in KNOWN_SCOPES}, items=len(KNOWN_SCOPES)),
+    Says(
+        help="a task that it permits, such as prescribe",
+        option="scope",
+        choices={each: each for each in KNOWN_SCOPES},
+        items=len(KNOWN_SCOPES),
+    ),
 ]
 QualificationId: TypeAlias = Annotated[
     bytes, Says(help="its first digits: `qual list`", find=_qualification)

@@ -59,6 +59,7 @@ class StockRow(Value, kw_only=True):
     row: str
     """The row's code."""
     name: str
+    """The item's name."""
     opening: int | None
     """The stock at the beginning."""
     received: int | None
@@ -68,7 +69,7 @@ class StockRow(Value, kw_only=True):
     discarded: int | None
     """What was thrown away."""
     adjusted: int | None
-    """What counts corrected."""
+    """All other changes, such as corrections after a stock count."""
     closing: int | None
     """The stock at the end."""
     days_out: int | None
@@ -123,6 +124,7 @@ class UncountedCase(Discreet, kw_only=True):
 
     patient: bytes
     name: str
+    """The patient's name."""
     day: str
     text: str
     """What the record says."""
@@ -217,6 +219,7 @@ class RegisterLine(Discreet, kw_only=True):
     day: str
     patient: bytes
     name: str
+    """The patient's name."""
     village: str
     months: int | None
     """The age on that day."""

@@ -148,7 +148,9 @@ class Coding:
         *,
         certainty: Annotated[Certainty | None, Says(help="else as it was recorded")] = None,
         patient: Annotated[Patient | None, Says(help="only this patient's entries")] = None,
-        kind: Annotated[str, Says(choices={e: e for e in _ROWS_OF})] = "",
+        kind: Annotated[
+            str, Says(help="only entries of this kind", choices={e: e for e in _ROWS_OF})
+        ] = "",
         keep: Annotated[
             bool, Says(help="as this clinic's name; members read it, unless it is restricted")
         ] = False,

@@ -384,7 +384,14 @@ class Reports:
         return Register(period=span.name, cell=cell, lines=tuple(lines), not_counted=gaps)
 
     @act(CARE, example="2027-03", reads=True, words=words.uncounted, reads_to="list")
-    async def uncounted(self, period: When = "", *, patience_s: Patience = None) -> UncountedCases:
+    async def uncounted(
+        self,
+        period: Annotated[
+            When, Says(help="a month as 2027-03, a week as 2027W9; else the last 90 days")
+        ] = "",
+        *,
+        patience_s: Patience = None,
+    ) -> UncountedCases:
         """Positive or unclear tests without a diagnosis, and imported diagnoses: none counts.
 
         Without a period, those of the last 90 days. Restricted entries are left out.
@@ -570,7 +577,10 @@ class Reports:
     async def files(
         self,
         ids: IdTable,
-        folder: Annotated[Path, Says(form="new", find=local_path)],
+        folder: Annotated[
+            Path,
+            Says(help="a folder, which gets a file for each facility", form="new", find=local_path),
+        ],
         period: When = "",
     ) -> SavedFiles:
         """Save the places' reports as data value sets, for DHIS2's import."""

@@ -16,10 +16,11 @@ class RosterLine(Discreet, kw_only=True):
     state: str
     """``new``, ``registered``, ``known`` already, ``alike`` and so held back, or ``refused``."""
     name: str
+    """The patient's name."""
     birth_date: str = ""
     gender: str = ""
     why: str = ""
-    """The reason for what becomes of it."""
+    """The reason for its ``state``."""
 
 
 class RosterRead(NotedAnswer, Discreet, kw_only=True):

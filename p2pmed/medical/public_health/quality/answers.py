@@ -17,9 +17,9 @@ class Score(Discreet, kw_only=True):
     numerator: int | None
     """The count; ``None`` if it is not known."""
     denominator: int | None
-    """What it is a part of; ``None`` if that is not known."""
+    """The total of which the count is a share; ``None`` if it is not known."""
     percent: float | None
-    """The one as a percentage of the other."""
+    """The numerator as a percentage of the denominator."""
     peers: int = 0
     """Other places with half to twice as many visits."""
     peers_percent: float | None = None
@@ -41,7 +41,7 @@ class Indicator(Discreet, kw_only=True):
     numerator: str
     """What is counted."""
     denominator: str
-    """What it is a part of."""
+    """What the count is divided by."""
     better: str
     """``higher``, ``lower``, or empty if nobody said."""
     target: int | None

@@ -81,10 +81,12 @@ class Reactions:
         patient: Patient,
         what: Annotated[str, Says(help="what happened", limit=1_000)],
         *,
-        medicine: Annotated[str, Says(limit=NAME_CHARS_MAX)] = "",
+        medicine: Annotated[
+            str, Says(help="the suspected medicine's name", limit=NAME_CHARS_MAX)
+        ] = "",
         lot: Annotated[str, Says(help="else the one that the record has", limit=40)] = "",
-        serious: Seriousness | None = None,
-        day: Day | None = None,
+        serious: Annotated[Seriousness | None, Says(help="how serious the event is")] = None,
+        day: Annotated[Day | None, Says(help="the day it began; else today")] = None,
     ) -> ReactionKept:
         """Report a suspected side effect; a report that lacks something is kept all the same."""
         node = self._node

@@ -58,7 +58,12 @@ class Reserves:
         return me is not None and not SUPERVISORS.isdisjoint(me.roles)
 
     @act(ANYBODY, words=words.situation)
-    def show(self, item: Item = "", *, place: Place = "") -> Situation:
+    def show(
+        self,
+        item: Item = "",
+        *,
+        place: Annotated[Place, Says(help="only there and below, such as shan/mu")] = "",
+    ) -> Situation:
         """Show days of stock left at this place and those under it, with transfers."""
         desk, state = self._desk, self._desk.state()
         office = self._place(place, below=True) if place else own_place(desk)
@@ -138,8 +143,8 @@ class Reserves:
         self,
         item: Item,
         quantity: Amount,
-        source: Place,
-        target: Place,
+        source: Annotated[Place, Says(help="the facility that sends the goods")],
+        target: Annotated[Place, Says(help="the facility that receives the goods")],
         *,
         anyway: Annotated[bool, Says(help="also if the giver falls below its minimum")] = False,
     ) -> Receipt:
@@ -212,7 +217,11 @@ class Reserves:
             )
 
     @act(STOCK, example='3f2a91c7 "the road is closed"', reads_to="decide")
-    async def cancel(self, transfer: Order, reason: Annotated[str, Says(limit=160)]) -> Receipt:
+    async def cancel(
+        self,
+        transfer: Order,
+        reason: Annotated[str, Says(help="why the rest will not be sent", limit=160)],
+    ) -> Receipt:
         """Cancel what has not been sent of a transfer; for the officer or the giver."""
         body = ResourceCancel(transfer=transfer, reason=reason.strip())
         return await self._desk.submit(built(lambda: body))

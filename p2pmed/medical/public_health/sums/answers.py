@@ -26,9 +26,9 @@ class Regression(Discreet, kw_only=True):
     """y = intercept + slope * x over the people seen; ``None`` where it is hidden or undefined."""
 
     x: str
-    """The row that explains."""
+    """The independent variable: a row of the question, or ``age``."""
     y: str
-    """The row that is explained."""
+    """The dependent variable: a row of the question."""
     people: int | None = None
     """How many people were counted."""
     slope: float | None = None

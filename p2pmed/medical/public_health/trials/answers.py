@@ -36,7 +36,7 @@ class TrialCounts(Value, kw_only=True):
     missing: int = 0
     """Declared missing, with a reason."""
     silent: int = 0
-    """Forms that are overdue without a word."""
+    """Forms that are over 7 days late, and were not declared missing."""
     awaited: int = 0
     """Forms that can still come in time."""
     withdrawn: int = 0
@@ -99,7 +99,8 @@ class Trial(Value, kw_only=True):
     sites: tuple[str, ...]
     """The places that take part."""
     state: str
-    """How far the trial has come."""
+    """``registered``, ``enrolling``, ``closed`` to new participants, ``overdue``, ``revealed`` by
+    the sponsor, or ``opened`` with the holders' shares."""
     promised: str
     """The day by which all its data will be revealed."""
     visits: tuple[int, ...]
@@ -171,7 +172,7 @@ class TrialVisit(Value, kw_only=True):
     """The visit's number."""
     day: str
     state: str
-    """How its form stands."""
+    """Its form is ``committed``, ``missing``, ``withdrawn``, ``silent`` or ``awaited``."""
     before_withdrawal: bool = False
     """The participant has withdrawn since, and its form may still be typed in."""
     before_version: bool = False
@@ -202,6 +203,7 @@ class TrialParticipant(Discreet, kw_only=True):
     patient: bytes | None
     """``None`` where this device may not know."""
     name: str
+    """The patient's name."""
     version: int
     """To which they consented; 0 after a withdrawal."""
     must_consent: bool

@@ -120,7 +120,12 @@ class Trials:
         )
 
     @act(CARE | ADMINISTRATOR, example="3f2a")
-    def protocol(self, trial: TrialId, *, version: int = 0) -> TrialProtocol:
+    def protocol(
+        self,
+        trial: TrialId,
+        *,
+        version: Annotated[int, Says(help="the version's number; 0 is the newest")] = 0,
+    ) -> TrialProtocol:
         """Read the newest version's text of consent; the sponsor and the board get the protocol."""
         board = self._outline(trial)
         step = self._numbered(board, version or len(board.versions))
@@ -143,11 +148,11 @@ class Trials:
     )
     async def register(
         self,
-        title: Public,
+        title: Annotated[Public, Says(help="the trial's public title")],
         protocol: Protocol,
         form: CaseForm,
         consent: ConsentText,
-        promised: Day,
+        promised: Annotated[Day, Says(help="the deadline for revealing all data")],
         *,
         days: Annotated[tuple[int, ...], Says(help="after enrolment, for each form")],
         sites: tuple[NamedFacility, ...],
@@ -192,7 +197,7 @@ class Trials:
     async def amend(
         self,
         trial: TrialId,
-        reason: Public,
+        reason: Annotated[Public, Says(help="why the trial is changed")],
         *,
         protocol: Protocol = "",
         form: CaseForm = "",
@@ -227,7 +232,11 @@ class Trials:
 
     @act(PRESCRIBER | ADMINISTRATOR, example="3f2a results.json")
     async def reveal(
-        self, trial: TrialId, file: Annotated[Path, Says(form="new", find=local_path)]
+        self,
+        trial: TrialId,
+        file: Annotated[
+            Path, Says(help="a new JSON file for the data", form="new", find=local_path)
+        ],
     ) -> TrialRevealed:
         """Write all data of a trial to a file and announce it: as sponsor, or with three shares."""
         raw = await self.file(trial)
@@ -265,7 +274,9 @@ class Trials:
     # --- at the board, and at a holder --------------------------------------------------------
 
     @act(PRESCRIBER | ADMINISTRATOR, example="3f2a 1", reads_to="decide")
-    async def approve(self, trial: TrialId, version: int) -> Receipt:
+    async def approve(
+        self, trial: TrialId, version: Annotated[int, Says(help="the version's number, from 1")]
+    ) -> Receipt:
         """Approve a version as the ethics board; participants must then consent to it."""
         step = self._numbered(await self._mine(trial, "approve"), version)
         if not self.protocol(trial, version=version).protocol:
@@ -313,10 +324,10 @@ class Trials:
         self,
         patient: Patient,
         trial: TrialId,
-        version: int,
-        by: ConsentBy,
+        version: Annotated[int, Says(help="the version's number, from 1")],
+        by: Annotated[ConsentBy, Says(help="who signed the consent")],
         *,
-        day: Day | None = None,
+        day: Annotated[Day | None, Says(help="the day of consent; else today")] = None,
     ) -> Receipt:
         """Record a patient's consent to a version of a trial; the first one enrols."""
         async with self._writing:
@@ -327,7 +338,7 @@ class Trials:
         self,
         patient: Patient,
         trial: TrialId,
-        visit: int,
+        visit: Annotated[int, Says(help="the visit's number, from 1")],
         answers: Annotated[Mapping[str, Any], Says(help="by linkId", form="json")],
         *,
         reason: Reason = "",
@@ -366,7 +377,11 @@ class Trials:
 
     @act(CARE, example="9c1e 3f2a 2 'did not come'", reads_to="decide")
     async def missing(
-        self, patient: Patient, trial: TrialId, visit: int, reason: Reason
+        self,
+        patient: Patient,
+        trial: TrialId,
+        visit: Annotated[int, Says(help="the visit's number, from 1")],
+        reason: Reason,
     ) -> Receipt:
         """Declare that a visit has no form, and why."""
         async with self._writing:
@@ -374,7 +389,14 @@ class Trials:
 
     @act(CARE, example="9c1e 3f2a", reads_to="decide")
     async def withdraw(
-        self, patient: Patient, trial: TrialId, reason: Reason = "", *, day: Day | None = None
+        self,
+        patient: Patient,
+        trial: TrialId,
+        reason: Reason = "",
+        *,
+        day: Annotated[
+            Day | None, Says(help="the day of leaving; else today, or the day of death")
+        ] = None,
     ) -> Receipt:
         """Record that a participant leaves a trial; what was committed stays counted."""
         async with self._writing:
@@ -397,7 +419,7 @@ class Trials:
         self,
         patient: Patient,
         trial: TrialId,
-        grade: SafetyGrade,
+        grade: Annotated[SafetyGrade, Says(help="how serious the event is")],
         text: Reason,
         *,
         expected: Annotated[bool, Says(help="the protocol names it as a known effect")] = False,

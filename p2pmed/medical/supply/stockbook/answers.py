@@ -40,6 +40,7 @@ class Named(Written, kw_only=True):
     item: str
     """The item's code."""
     name: str
+    """The item's name."""
     units: str
     """Its units, in words."""
 
@@ -120,7 +121,7 @@ class Step(Value, kw_only=True):
     reason: str
     """Why it moved."""
     evidence: str
-    """What the line rests on."""
+    """The supporting document, such as a delivery note's number."""
     by: Device
     undone: bool
     """Whether it was undone."""

@@ -126,7 +126,7 @@ class Stockbook:
     async def item(
         self,
         code: Annotated[str, Says(help="short, without spaces: the national code", limit=64)],
-        name: Annotated[str, Says(limit=40)],
+        name: Annotated[str, Says(help="the name that staff see", limit=40)],
         *,
         unit: Annotated[str, Says(help="the smallest thing that is counted", limit=80)] = "piece",
         packs: Annotated[
@@ -176,7 +176,7 @@ class Stockbook:
         ] = False,
         gift: Gift = None,
         evidence: Evidence = "",
-        day: Day | None = None,
+        day: Annotated[Day | None, Says(help="the day; else today")] = None,
         pack: Annotated[int, Says(help="units in one box or bottle", limit=100_000)] = 0,
         sure: Annotated[bool, Says(hidden=True)] = True,
     ) -> Moved:
@@ -218,7 +218,7 @@ class Stockbook:
         lot: Annotated[LotTyped, Says(seen_by="members")] = "",
         reason: Annotated[Why | None, Says(help="needed for waste")] = None,
         evidence: Annotated[Evidence, Says(seen_by="members")] = "",
-        day: Day | None = None,
+        day: Annotated[Day | None, Says(help="the day; else today")] = None,
         happened: Annotated[
             bool, Says(help="it has gone already, also if nobody should use it")
         ] = False,
@@ -318,7 +318,7 @@ class Stockbook:
         item: Item,
         quantity: Amount,
         *,
-        at: EndTyped = "store",
+        at: Annotated[EndTyped, Says(help="where you counted: store, ward 2 or team A")] = "store",
         lot: LotTyped = "",
         reason: Annotated[Why, Says(help="if it differs from the book")] = Why.COUNT,
         evidence: Evidence = "",
@@ -414,7 +414,7 @@ class Stockbook:
         self,
         item: Item = "",
         *,
-        since: Day = 0,
+        since: Annotated[Day, Says(help="the first day")] = 0,
         steps: Annotated[int, Says(help="how many", limit=1_000)] = STEPS_TOLD,
     ) -> Book:
         """What came, went and was counted here, the newest first.

@@ -99,7 +99,7 @@ class Supplies:
         facts: Annotated[
             tuple[Fact, ...], Says(option="fact", help="what somebody made sure of", items=20)
         ] = (),
-        arrives: Day = 0,
+        arrives: Annotated[Day, Says(help="the expected day of arrival")] = 0,
         carton_kg: Annotated[int, Says(help="its heaviest carton", limit=100_000)] = 0,
         wards: Annotated[
             tuple[str, ...], Says(option="ward", help="the only wards that may get it", items=20)
@@ -232,7 +232,13 @@ class Supplies:
         return await self._allocate(said.pledge, said.item, wanted, said.to, request, second)
 
     @act(STOCK, example="3f2a91c7 net 50 shan/north", words=words.allocated)
-    async def quota(self, gift: GiftId, item: Item, quantity: Amount, place: EndTyped) -> Allocated:
+    async def quota(
+        self,
+        gift: GiftId,
+        item: Item,
+        quantity: Amount,
+        place: Annotated[EndTyped, Says(help="the facility that receives the goods")],
+    ) -> Allocated:
         """Give another facility a quota of a donation, which it can use offline."""
         goods, end = find_goods(self._desk, item), self._end(place)
         if end.place == own_place(self._desk):

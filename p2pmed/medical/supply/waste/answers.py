@@ -14,6 +14,7 @@ class WasteClass(Value, kw_only=True):
     """One class of waste."""
 
     name: str
+    """The name that ``waste seal`` takes, such as ``sharps``."""
     colour: str
     """The colour of its bags."""
     hours: int
@@ -75,7 +76,7 @@ class Bag(Value, kw_only=True):
     holder: str
     """Who has it now."""
     state: str
-    """How far it has come."""
+    """Its last step, such as ``sealed``, ``given``, ``collected`` or ``treated``."""
     sealed: str
     """When, in ISO 8601."""
     missing: tuple[str, ...]

@@ -66,6 +66,7 @@ class ProgramOfDevice(Value, kw_only=True):
     """What another device runs."""
 
     name: str
+    """The device's name."""
     short: str
     """The device's short number."""
     version: str
