@@ -22,6 +22,7 @@ What `p2pmed` exports, what applications build on in `p2pmed.functions`, and the
 The medical services have [a page each](functions/index.md).
 """
 PACKAGES = ("p2pmed", "p2pmed.functions", "p2pmed.testing")
+STREAMS = ("AsyncIterator[", "AsyncGenerator[")
 Definition = ast.FunctionDef | ast.AsyncFunctionDef
 
 
@@ -53,6 +54,8 @@ def _entry(name: str, found: Any) -> str:
     node = _source_of(found)
     assert isinstance(node, ast.ClassDef | Definition)
     parts = [f"### `{name}`"]
+    if isinstance(node, Definition) and node.name != found.__name__:
+        node = _as_wrapper(node, found)
     if isinstance(node, Definition):
         parts.append(f"`{_signature(node)}`")
     parts.append(markdown(ast.get_docstring(node) or ""))
@@ -63,6 +66,15 @@ def _entry(name: str, found: Any) -> str:
             lines = (f"| `{cell(member)}` | {cell(about)} |" for member, about in rows.items())
             parts.append("\n".join(["| member | |", "|---|---|", *lines]))
     return "\n\n".join(filter(None, parts)) + "\n"
+
+
+def _as_wrapper(wrapped: Definition, found: Any) -> Definition:
+    """A renamed wrapper, such as ``connect``, shares only the arguments of what it wraps."""
+    node = ast.parse(textwrap.dedent(inspect.getsource(found.__code__))).body[0]
+    assert isinstance(node, Definition)
+    node.name, node.args = found.__name__, wrapped.args
+    node.body = [ast.Expr(ast.Constant(found.__doc__))]
+    return node
 
 
 def _shows(base: type, found: type) -> bool:
@@ -95,5 +107,7 @@ def _signature(node: Definition) -> str:
     if is_block:
         given = returns.partition("[")[2].removesuffix("]")
         return f"async with {node.name}({arguments}) as {given}"
+    if isinstance(node, ast.AsyncFunctionDef) and returns.startswith(STREAMS):
+        return f"async for ... in {node.name}({arguments}) -> {returns}"
     called = f"{'await ' if isinstance(node, ast.AsyncFunctionDef) else ''}{node.name}({arguments})"
     return called if returns in ("", "None") else f"{called} -> {returns}"

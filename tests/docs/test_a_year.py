@@ -252,14 +252,13 @@ def test_somebody_joins_and_leaves(tmp_path: Path) -> None:
 
 def test_a_laptop_is_lost(tmp_path: Path) -> None:
     """A new one takes the words on the paper, and reads the lost one's patients."""
-    revoke, init, use = printed("operate/lost-devices.md", "A device is lost").splitlines()
+    commands = printed("operate/lost-devices.md", "A device is lost")
+    revoke, init, answer, enrol, use = commands.splitlines()
     shown = typed(
         'ROLE=county clinic county "County" shan\np2pmed run --home county &\nrunning county\n'
         + f"{CLINIC}{RUNS}{PATIENT}until_says equal p2pmed peers --home county\n"
         + "kill -9 $(tr -dc 0-9 < clinic-a/lock)\nrm -r clinic-a\n"
-        + f"{revoke}\n{init}\n"
-        + "p2pmed network answer authority clinic-b/request.txt --out answer.txt\n"
-        + f"p2pmed enrol clinic-b answer.txt > paper\n{use}\n"
+        + f"{revoke}\n{init}\n{answer}\n{enrol} > paper\n{use}\n"
         + "p2pmed run --home clinic-b &\nrunning clinic-b\n"
         + "until_says 'Na Li' p2pmed patient list --home clinic-b\n",
         tmp_path,
