@@ -71,8 +71,10 @@ def test_percentiles_are_values_that_occurred() -> None:
 
 LONG = (
     "catalogue",
+    "claims",
     "clicks",
     "county",
+    "hl7",
     "life",
     "records",
     "machine",
