@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+import argparse
 import re
 from collections.abc import Callable, Iterator
+from itertools import count
 from typing import Any
 
 from docstrings import cell
 from result_fields import choice_meanings, schema_text
 
-from p2pmed.cli.derived import _flags
+from p2pmed.cli.derived import _add
 from p2pmed.cli.table import _parameter
 from p2pmed.functions.function import Act, Function, Parameter, _asked
 
@@ -20,6 +22,7 @@ EXPLAINED = """
 An argument's row gives its name in JSON, its flag or position in the command, its name and type in
 Python, and its type in JSON. *n/a* means that it cannot be given that way.
 Repeat a flag that is followed by … to give several values.
+`--help` also lists the flags that only the command has, such as those for printing a result.
 
 ### Ids
 
@@ -74,25 +77,6 @@ FORMS = {
     "text": _CONTENTS,
 }
 """How each ``Says.form`` is given."""
-USUAL = {
-    "address": "The patient's address",
-    "allergies": "The patient's allergies, in words",
-    "birth": "The date of birth",
-    "card": "The patient's card",
-    "code": "A code of the code system",
-    "degrees": "The temperature",
-    "gender": "The person's sex, as FHIR's `gender`",
-    "guardian_card": "The card of the patient's guardian",
-    "lot": "The lot number",
-    "medicine": "The medicine's name",
-    "patience_s": "The most seconds to wait",
-    "phone": "The telephone number",
-    "reason": "The reason",
-    "serial": "The pack's serial number",
-    "serials": "The packs' serial numbers",
-    "wait_s": "The most seconds to wait",
-}
-"""What an argument of this name means, if it has no help."""
 SPELLED_OUT = {
     "first digits, card number or name": "The patient's [id](index.md#ids), card number or name",
     "first digits of the record": "The [id](index.md#ids) of its entry in the patient's record",
@@ -106,32 +90,29 @@ _FIRST_WORD = re.compile(r"^[a-z][a-z']* (?!or )")
 def rows(function: Function, act: Act, link: Callable[[type], str]) -> Iterator[str]:
     """A row for each argument, those of Python alone last. ``link`` finds a class's fields."""
     own = _asked(getattr(function.load(), act.method), 1)
-    position = 0
+    positions = count(1)
     for each in (*act.parameters, *(each for each in own if each.says.hidden)):
-        typed = _flag(each) if act.typed and not each.says.hidden else "n/a"
-        if not typed:
-            position += 1
-            typed = f"position {position}{' onwards' if each.many else ''}"
+        typed = _typed(each, positions) if act.typed and not each.says.hidden else "n/a"
         python = f"`{each.argument}: {_python_type(each)}`"
         said = " ".join(_sentence(text) for text in _about(each, act, link) if text)
         cells = (f"`{each.name}`", typed, python, _json_type(each), said)
         yield f"| {' | '.join(map(cell, cells))} |"
 
 
-def _flag(parameter: Parameter) -> str:
-    """As ``cli/derived.py`` declares it; empty for a positional argument."""
-    says = parameter.says
-    match says.form:
-        case "card":
-            return f"`--{parameter.name.replace('_', '-')} FILE`"
-        case "people":
-            return "`--sign ROLE=FILE` …" if says.roles else "`--person FILE` …"
-        case "secret" if says.file:
-            return f"`--{says.file} FILE`, or a prompt"
-        case "secret":
-            return "a prompt" if parameter.needed else f"`--{parameter.name}` prompts"
-    flags = _flags(_parameter(parameter))
-    return f"`{flags[0]}`{' …' if parameter.many else ''}" if flags else ""
+def _typed(parameter: Parameter, positions: Iterator[int]) -> str:
+    """The argument's flag or position, as the command's own parser takes it."""
+    parser = argparse.ArgumentParser(add_help=False)
+    _add(parser, row := _parameter(parameter), parameter.name)
+    if not parser._actions:
+        return "a prompt"
+    action = parser._actions[0]
+    if not action.option_strings:
+        return f"position {next(positions)}{' onwards' if parameter.many else ''}"
+    flag = action.option_strings[0]
+    if parameter.says.form == "secret":
+        return f"`{flag}` prompts" if action.nargs == 0 else f"`{flag} FILE`, or a prompt"
+    value = "" if action.metavar in (None, row.get("option", "").upper()) else f" {action.metavar}"
+    return f"`{flag}{value}`{' …' if isinstance(action, argparse._AppendAction) else ''}"
 
 
 def _python_type(parameter: Parameter) -> str:
@@ -157,7 +138,7 @@ def _json_type(parameter: Parameter) -> str:
 
 def _about(parameter: Parameter, act: Act, link: Callable[[type], str]) -> Iterator[str]:
     says = parameter.says
-    yield SPELLED_OUT.get(says.help, says.help) or USUAL.get(parameter.name, "")
+    yield SPELLED_OUT.get(says.help, says.help)
     if parameter.argument == act.progress:
         yield "Called with the amount done and the total, while it works"
     if says.hidden:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import inspect
 import re
+import tomllib
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cache, partial
@@ -32,7 +33,8 @@ from p2pmed.node.functions import all_functions
 INDEX = """\
 # Functions
 
-Each operation is a command, a method of a service of the node, and a route of [HTTP](../http.md).
+Each operation is a method of a service of the node.
+Unless its section says otherwise, it is also a command and a route of [HTTP](../http.md).
 The roles are those of [staff](../../operate/staff.md).
 [Arguments](#arguments) and [results](#results) explain the tables of each page;
 [calls from Python](../../library/calls.md) has what differs there.
@@ -59,6 +61,7 @@ KEY = (
     "[staff roles](../../operate/staff.md), and how to read the tables of "
     "[arguments](index.md#arguments) and [results](index.md#results)."
 )
+INTRODUCTIONS = tomllib.loads(Path(__file__).with_name("introductions.toml").read_text("utf-8"))
 MANUAL = ("clinic", "insurance", "operate", "pharmacy", "public-health")
 FIELDS = "field | type | meaning"
 RULES = "transaction | version | written by | rules"
@@ -160,8 +163,9 @@ def pages() -> dict[str, str]:
 
 
 def _page(name: str, functions: Sequence[Function], results: Results) -> str:
-    about = functions[0].help
-    parts = [f"# {name}", f"{about[:1].upper()}{cell(about[1:])}.", _guides(functions) + KEY]
+    about = cell(functions[0].help)
+    parts = [f"# {name}", f"{about[:1].upper()}{about[1:]}.", INTRODUCTIONS[name].strip()]
+    parts.append(_guides(functions) + KEY)
     for function in functions:
         for act in function.acts():
             parts += [*_operation(function, act, results), *results.of(act, name)]
@@ -218,8 +222,9 @@ def _operation(function: Function, act: Act, results: Results) -> Iterator[str]:
     call = f"{wait}node.{service or function.attribute}.{act.method}({'...' if rows else ''})"
     roles = "anybody" if act.roles == ANYBODY else ", ".join(sorted(act.roles))
     example = " ".join(f"p2pmed {act.typed_as} {act.example}".split())
-    typed = f"- Example: `{example}`\n" if act.typed else ""
-    yield f"{typed}- Python: `{call}`\n- Staff roles: {roles}"
+    typed = f"- Example: `{example}`\n" if act.typed else "- Command: none\n"
+    served = "" if function.is_served else "- HTTP: no route\n"
+    yield f"{typed}- Python: `{call}`\n{served}- Staff roles: {roles}"
     if rows:
         yield _table(argument_rows.HEAD, rows)
 

@@ -41,6 +41,11 @@ def test_an_argument_has_its_flag_and_those_of_python_alone_are_listed():
     assert "| `seen` | n/a |" in "".join(argument_rows.rows(*acts["visits.save"], lambda kind: ""))
 
 
+def test_every_argument_has_a_help_text():
+    acts = [act for function in all_functions() for act in function.acts()]
+    assert not [(act.operation, e.name) for act in acts for e in act.parameters if not e.says.help]
+
+
 def test_a_description_keeps_its_summary():
     assert docstrings.description("Who waits.\n\nLists the queue.") == "Who waits. Lists the queue."
     assert docstrings.description("Bags.\n\nLists those here.") == "Bags. Lists those here."

@@ -64,6 +64,16 @@ def test_every_command_says_what_it_does_and_gives_an_example(command_line: Modu
         assert re.search(r"example:\n\s+p2pmed ", parser.epilog or ""), parser.prog
 
 
+def test_the_introductions_name_only_commands_and_flags_that_exist(command_line):
+    parsers = list(command_line.commands(build_parser()))
+    commands = {" ".join(each.prog.split()[1:3]) for each in parsers}
+    groups = "|".join({each.split()[0] for each in commands if " " in each})
+    flags = {flag for each in parsers for flag in each._option_string_actions}
+    text = (DOCS / "_ext" / "introductions.toml").read_text("utf-8")
+    assert set(re.findall(rf"`(?:p2pmed )?((?:{groups}) [a-z][\w-]*)", text)) - commands == set()
+    assert set(re.findall(r"--[a-z][\w-]*", text)) - flags == set()
+
+
 def test_examples_are_command_lines_that_parse(command_line: ModuleType) -> None:
     """Whoever copies an example is not told that it is wrong."""
     import shlex

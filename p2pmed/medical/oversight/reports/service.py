@@ -107,7 +107,7 @@ When: TypeAlias = Annotated[
     str, Says(help="a month as 2027-03, a week as 2027W9; else the last month", limit=10)
 ]
 File: TypeAlias = Annotated[Path, Says(help="ends in .csv or .xlsx", form="new", find=local_path)]
-Patience: TypeAlias = Annotated[float | None, Says(hidden=True)]
+Patience: TypeAlias = Annotated[float | None, Says(help="the most seconds to wait", hidden=True)]
 """How long a page waits for records that are still being read; ``None``: until all are."""
 IdTable: TypeAlias = Annotated[
     str, Says(help="the ministry's ids", form="table", sheet=dhis2.IDS, limit=500_000)

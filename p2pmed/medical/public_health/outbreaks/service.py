@@ -72,7 +72,7 @@ Illness: TypeAlias = Annotated[
 AlertId: TypeAlias = Annotated[
     str, Says(help="first digits of the alert", limit=32, seen_by="members")
 ]
-Patience: TypeAlias = Annotated[float | None, Says(hidden=True)]
+Patience: TypeAlias = Annotated[float | None, Says(help="the most seconds to wait", hidden=True)]
 
 
 class Outbreaks:
