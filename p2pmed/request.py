@@ -71,7 +71,7 @@ WAYS: Final = (PYTHON, COMMAND, PAGE, PATIENTS_PAGE, FHIR, BACKGROUND)
 
 
 class OpenRequest(Mutable, kw_only=True, eq=False):
-    """A request in progress: one command, page load or program block, with all its operations."""
+    """A request in progress, such as one command or one page load, with all its operations."""
 
     way: WayIn
     require: Callable[[StaffRoles], None] = lambda roles: None

@@ -55,7 +55,7 @@ class AnswerTimeouts(Generic[PeerT]):
         self._timeouts: dict[PeerT, int] = {}
 
     def begin(self, peer: PeerT, now: Instant) -> Instant:
-        """Record a request, and return when it times out."""
+        """Record that a catch-up request was sent to a peer, and return when it times out."""
         self._asked_at[peer] = now
         return Instant(now + self._timeouts.get(peer, self._least_ms))
 

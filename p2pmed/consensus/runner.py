@@ -97,10 +97,10 @@ class EngineHost(Protocol[_StepT_contra, _ReaderT_contra]):
         """Stage the consensus engine's persistent state for the next commit."""
 
     def send(self, step: _StepT_contra, seat: int | None, message: bytes) -> None:
-        """Send a consensus message to one validator, or to all others if ``seat`` is ``None``."""
+        """Send a consensus message to validator number ``seat``; to all others if ``None``."""
 
     def observe(self, step: _StepT_contra, notice: EngineNotice) -> None:
-        """Receive an engine's notice, such as that it lacks blocks."""
+        """React to an event that the consensus engine reports, such as that it lacks blocks."""
 
     def answer_reader(
         self, step: _StepT_contra, reader: _ReaderT_contra, result: ReadResult
@@ -131,7 +131,7 @@ class EngineHost(Protocol[_StepT_contra, _ReaderT_contra]):
         """Stage the deletion of the consensus engine's stored state, and go to the next epoch."""
 
     def start_engine(self, step: _StepT_contra) -> None:
-        """Call ``EngineRunner.start``, if this host may vote in the new epoch."""
+        """Start the consensus engine for a new epoch, if this node is one of its voters."""
 
     def announce_epoch(self, step: _StepT_contra, old: Epoch, decided_here: bool) -> None:
         """Called when the block that ends the epoch ``old`` has become durable."""
@@ -259,7 +259,10 @@ class EngineRunner(Generic[StepT, ReaderT]):
     # --- reads --------------------------------------------------------------------------------
 
     def read(self, step: StepT, reader: ReaderT) -> None:
-        """Begin a linearizable read, which needs a running engine and ``reads`` not full."""
+        """Begin a linearizable read.
+
+        The engine must be running, and ``reads`` must not be full.
+        """
         self.run(step, self.reads.begin(reader, self._host.epoch.number))
 
     def release_readers(self, step: StepT) -> None:

@@ -50,7 +50,7 @@ class PartRequest(Value):
 
 
 class ExtraRequest(Value):
-    """A request for format-specific data that a snapshot needs besides its chunks."""
+    """A request for data that goes with a snapshot, such as the order of earlier transactions."""
 
 
 TransferRequest = OutlineRequest | PartRequest | ExtraRequest
@@ -150,7 +150,7 @@ class SnapshotFetcher(Generic[PeerT, PartT]):
         return earliest(self._look_at, *(Instant(each.until) for each in self._peers.values()))
 
     def requests(self, now: Instant) -> list[tuple[PeerT, TransferRequest]]:
-        """Time out late answers, and return the requests to send now."""
+        """Expire unanswered requests for snapshot parts, and return those to send to peers now."""
         times, requests = self._times, list[tuple[PeerT, TransferRequest]]()
         self._look_at = None
         for peer, source in self._peers.items():

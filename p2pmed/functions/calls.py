@@ -33,15 +33,15 @@ if TYPE_CHECKING:
 
 
 class OperationHost(Protocol):
-    """The interface through which a node hooks into the operation calls of one service."""
+    """Lets a node run its own code, such as plugins' hooks, around a service's operations."""
 
     def around(self, marked: act, call: OperationCall) -> AbstractContextManager[object]:
-        """Return the context manager that wraps a synchronous operation."""
+        """Return a context manager that runs the node's hooks around a synchronous operation."""
 
     def around_awaited(
         self, marked: act, call: OperationCall
     ) -> AbstractAsyncContextManager[object]:
-        """Return the context manager that wraps an asynchronous operation."""
+        """Return a context manager that runs the node's hooks around an awaited operation."""
 
     def must_flush(self, marked: act) -> bool:
         """Whether the disk must be flushed after the operation, to save its local writes.
@@ -53,7 +53,7 @@ class OperationHost(Protocol):
         """Raise ``InvalidArgument`` if ``record`` belongs to a patient other than ``patient``."""
 
     def adopt(self, part: object) -> None:
-        """Register an object to which the service delegates its operations."""
+        """Run the same hooks around the operations of ``part``, a helper object of the service."""
 
 
 HOSTS: Final[WeakValueDictionary[int, OperationHost]] = WeakValueDictionary()
@@ -206,7 +206,7 @@ def checking(
 
 
 def checking_as(method: Callable[..., Any], mark: Callable[[object], act]) -> Callable[..., Any]:
-    """Wrap a method so that calling it triggers the same hooks as a given API operation.
+    """Wrap a method so that plugins treat each call of it as a given API operation.
 
     ``mark`` finds that operation.
     Its result also gets that operation's warnings.

@@ -216,7 +216,7 @@ class Desk(Protocol):
         """Raises ``Denied`` if all of this patient was erased."""
 
     async def prepare_preview(self, patient: bytes) -> None:
-        """Internal: load data to preview which free text about a patient will be confidential.
+        """Internal: preload what a form needs to warn that typed text will be confidential.
 
         The preview itself is synchronous.
         """
@@ -285,7 +285,7 @@ class Desk(Protocol):
         """The ``Receipt`` that tracks a transaction stored on this node."""
 
     def verdict_status(self, entry: Entry) -> VerdictStatus:
-        """Return a transaction's status: applied, rejected, or executed by a different ledger."""
+        """Return whether this ledger applied a transaction, rejected it, or does not judge it."""
 
     @property
     def network(self) -> bytes:

@@ -151,7 +151,7 @@ def mark_of(method: object) -> act | None:
 
 
 def counts_as(sibling: str) -> Callable[[MethodT], MethodT]:
-    """Decorate a service method so that it triggers the same hooks as the method ``sibling``.
+    """Decorate a method so that plugins treat each call of it as the operation ``sibling``.
 
     Applications' hooks see its calls as that operation, and its answer gets the notes.
     ``sibling`` is that operation's name.

@@ -96,7 +96,7 @@ class CheckedSignature:
         return {name for name in bare if name in self._hints and not is_optional(self._hints[name])}
 
     def by_name(self, by_place: Sequence[Any], named: Mapping[str, Any]) -> dict[str, Any]:
-        """A call's arguments by their names."""
+        """Merge a call's positional and keyword arguments into one dict, by parameter name."""
         return {**dict(zip(self._places, by_place, strict=False)), **named}
 
     def converted(

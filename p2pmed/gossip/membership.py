@@ -147,7 +147,7 @@ class Membership:
         return not (owes and now - live.heard_at >= QUIET_MS)
 
     def are_quiet(self, peers: Iterable[bytes], now: Instant) -> bool:
-        """Whether all ``peers`` have gone silent; always false while pings are frequent.
+        """Whether all ``peers`` have been silent long enough to suspect a network outage.
 
         It applies only while pings are sent at a slow rate.
         Pings are then too rare to show an outage in time.

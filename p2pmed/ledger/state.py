@@ -37,7 +37,7 @@ UNSORTED_MAX: Final = 512
 
 
 class VerdictStatus(StrEnum):
-    """A transaction's status: applied, rejected, or executed by a different ledger."""
+    """Whether a ledger applied a transaction, rejected it, or is not the one to judge it."""
 
     APPLIED = "applied"
     REFUSED = "refused"
@@ -80,7 +80,7 @@ class Verdict(Value, kw_only=True):
 
     @property
     def status(self) -> VerdictStatus:
-        """The transaction's status: applied, rejected, or executed by a different ledger."""
+        """Whether the ledger applied the transaction, rejected it, or does not judge it."""
         return VerdictStatus.of(self.code)
 
 

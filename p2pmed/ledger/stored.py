@@ -138,7 +138,7 @@ class StoredRows:
             return value
 
     def load(self, keys: Sequence[bytes]) -> None:
-        """Prefetch short state rows into the cache; all keys must have the same length."""
+        """Prefetch ledger state rows with small values into the cache; keys are of one length."""
         if len(self._cache) + len(keys) > ROWS_CACHED_MAX:
             self._cache.clear()
         new = [key for key in keys if key not in self._cache]
@@ -223,7 +223,7 @@ class DurableState:
 
     @cached_property
     def packed(self) -> PackedRows:
-        """The reader of the application's rows, which loads their write log on first use."""
+        """The reader of application rows, which are stored many to a page; made on first use."""
         return PackedRows(self.stored)
 
     def get(self, key: bytes) -> bytes | None:
@@ -242,7 +242,7 @@ class DurableState:
         return rows
 
     def advance(self, written: dict[bytes, bytes | None], log: WriteLog | None) -> None:
-        """Stage a decided block's state writes for the disk, and switch to its write log.
+        """Stage a committed block's writes for the disk, and make them visible to readers.
 
         ``log`` is ``None`` if the block has packed no rows.
         """

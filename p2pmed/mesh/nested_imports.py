@@ -1,4 +1,4 @@
-"""Track nested ledger merges, where skipping duplicate blocks makes a replay of history inexact.
+"""Detect when chained ledger merges skip blocks, so that original call results are unknown.
 
 Ledger C imports B, which had imported A. If C already has those blocks of A, or is A, it skips
 them. Its replay of B then lacks A's calls, and no longer shows what B's callers were answered.

@@ -724,7 +724,7 @@ class Rules:
         return effect
 
     def note_trace(self, group: bytes, trace: conflicts.Trace) -> None:
-        """Remember what a batch of state machine calls read and wrote, for later conflict checks.
+        """Remember what state machine calls read and wrote, to find conflicts when ledgers merge.
 
         It is kept for the device that made the calls.
         """

@@ -99,7 +99,7 @@ class Application:
     def operation(
         self, node: Node, act: Act, notes: dict[str, Any]
     ) -> AbstractAsyncContextManager[object]:
-        """Return the context manager that this application wraps around each operation.
+        """Override this to run a plugin's code before and after each operation of the node.
 
         ``notes`` are added to the operation's result.
         It is not entered for what an operation calls in turn, for background work, or for a

@@ -441,7 +441,7 @@ class NodeDesk:
         return self._node.receipt(entry_id)
 
     def verdict_status(self, entry: Entry) -> VerdictStatus:
-        """Return a transaction's status: applied, rejected, or executed by a different ledger."""
+        """Return whether this ledger applied a transaction, rejected it, or does not judge it."""
         return self._node.receipt(entry.id).verdict.status
 
     @property
@@ -726,7 +726,7 @@ class NodeDesk:
         """Raises ``Denied`` if all of this patient was erased."""
 
     async def check_public_texts(self, written: Iterable[tuple[bytes, Wire]]) -> None:
-        """Raise ``Invalid`` if a transaction's public text reveals a patient's restricted data."""
+        """Raise ``Invalid`` if unencrypted text would reveal a patient's confidential data."""
 
     def refuse_anothers(self, argument: str, record: bytes, patient: bytes) -> None:
         """Raise ``InvalidArgument`` if ``record`` belongs to a patient other than ``patient``."""
@@ -736,7 +736,7 @@ class NodeDesk:
         return nullcontext()
 
     async def prepare_preview(self, patient: bytes) -> None:
-        """Load the data needed to preview which free text about a patient will be confidential.
+        """Preload what a form needs to warn that typed text will be confidential.
 
         The preview itself is synchronous.
         """

@@ -58,7 +58,7 @@ async def around_operation(node: Node, operation: Act, call: OperationCall) -> A
 
 @asynccontextmanager
 async def counting_as(node: Node, operation: str) -> AsyncIterator[None]:
-    """Run a ``with`` block with the hooks that a call of the named API operation would trigger.
+    """Make plugins treat a ``with`` block as a call of the named API operation.
 
     It is for a server's write that is equivalent to that operation.
     """

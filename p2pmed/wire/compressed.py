@@ -1,4 +1,4 @@
-"""Compress a table that must fit in one signed transaction but is too long uncompressed.
+"""Compress a long reference table, such as a price list, so that it fits in one transaction.
 
 Rule: the bounds are part of the ledger's rules. A table that fits its plain form is written in it,
 since older programs read only that.

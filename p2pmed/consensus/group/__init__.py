@@ -1,1 +1,1 @@
-"""The components of ``Member``, a replicated command log, as specified in ``spec/member.md``."""
+"""The internals of ``Member``, one node of a consensus group; see ``spec/member.md``."""

@@ -40,7 +40,7 @@ class MemberStep:
         self.waiting: deque[Callable[[MemberStep], None]] = deque()
 
     def when_durable(self, then: Callable[[MemberStep], None]) -> None:
-        """Queue the callback ``then`` to run later within the current ``Member`` call."""
+        """Queue the callback ``then`` to run after this step's writes."""
         self.waiting.append(then)
 
 

@@ -206,7 +206,7 @@ class ProposalPool:
                         self._sent += 1
 
     def send(self, receivers: tuple[int, ...]) -> None:
-        """Send this member's batches that ``receivers`` have not been sent yet."""
+        """Send this member's proposed commands to the ``receivers`` that have not got them yet."""
         if receivers != self._receivers:
             self._receivers = receivers
             if not self._rosters.is_bft:

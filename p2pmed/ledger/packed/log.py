@@ -67,7 +67,7 @@ _HEAD: Final = msgspec.msgpack.Decoder(Head)
 
 
 class Checkpoint(Discreet):
-    """The writes that a checkpoint merges into the pages, and their keys in order."""
+    """A checkpoint in progress: the logged writes being copied into the storage pages."""
 
     writes: Writes
     keys: list[bytes]

@@ -1,4 +1,4 @@
-"""Store application rows in sorted pages, each page one row of the state, and index the pages."""
+"""Pack an application's table rows into sorted, indexed pages of the ledger's key-value state."""
 
 from __future__ import annotations
 

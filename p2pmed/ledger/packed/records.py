@@ -23,7 +23,7 @@ _RECORD: Final = msgspec.msgpack.Decoder(tuple[dict[bytes, bytes], Writes])
 
 
 def change_list(prefix: bytes, stamp: bytes, changes: Sequence[Change]) -> bytes:
-    """Encode a list of row changes as one value, from which the changed rows can be rebuilt.
+    """Serialise a list of changed table rows compactly, as one byte string.
 
     Each change stands for the row ``stamp + row`` under ``prefix + key``.
     The value is stored in a table's history.

@@ -62,7 +62,7 @@ class ProductCode(Discreet, kw_only=True):
         return is_brand and self.strength in ("", taken.strength)
 
     def only_mentions(self, codes: Iterable[str]) -> bool:
-        """Whether these drugs are only named in a product's text, and not known ingredients."""
+        """Whether the drugs with these codes are mentioned in the name, but not ingredients."""
         named = (self.suspects | self.groups).intersection(codes)
         return bool(named) and named <= self.mentions
 
@@ -123,7 +123,7 @@ class StoredCodes:
         return self.medicine(concept)
 
     def mentioned(self, words: Collection[str]) -> set[str]:
-        """Find the drug substances that a text mentions; this implementation always finds none.
+        """Return no drug substances for a text: the fallback when no drug tables are loaded.
 
         It has no tables of substances.
         """

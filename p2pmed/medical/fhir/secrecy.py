@@ -126,7 +126,7 @@ class RestrictedWords(Discreet):
 
     @classmethod
     def joined(cls, several: Iterable[RestrictedWords]) -> RestrictedWords:
-        """Merge several sets of restricted words into one."""
+        """Merge several sets of words and codes that would reveal a confidential diagnosis."""
         every = list(several)
         words = dict.fromkeys(word for each in every for word in each.words)
         return cls(tuple(words), tuple(dict.fromkeys(c for each in every for c in each.codes)))

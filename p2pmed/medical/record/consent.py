@@ -282,7 +282,7 @@ def rotation_due(view: Readable, patient: bytes, lost: LostKeys | None = None) -
 
 
 def is_outdated(view: Readable, key: bytes, lost: LostKeys) -> bool:
-    """Whether a facility's encryption key is known to a revoked device and was safely replaced."""
+    """Whether a facility's encryption key is compromised, and has an uncompromised successor."""
     newest = (
         current_facility_key(view, facility_of(view, key) or "") if key in lost.exposed else b""
     )

@@ -75,7 +75,7 @@ class FirstRun(Wire):
 
 
 class Settled(Wire):
-    """A member's statement that the conflict report of a call is resolved."""
+    """A transaction with which a member marks a merge conflict as resolved."""
 
     discrepancy: Bytes32
 
@@ -520,7 +520,7 @@ def _delete(view: View, prefix: bytes, name: bytes) -> None:
 def find_report(
     state: Readable, prefix: bytes, discrepancy: bytes
 ) -> tuple[Report, list[ReportedRow]] | None:
-    """Read a discrepancy's conflict report and rows; ``None`` if it has no such report."""
+    """Read the report of a merge conflict and the rows it affected; ``None`` if there is none."""
     start = prefix + _REPORT + discrepancy
     if (head := state.get(start)) is None:
         return None
@@ -604,7 +604,7 @@ def apply_settled(prefix: bytes, act: Act[Settled], view: View) -> None:
 
 
 def apply_decided(prefix: bytes, act: Act[answers.Decided], view: View) -> None:
-    """Apply a transaction that reports the county server's results of state machine calls.
+    """Record the final results that the county server gave to conflicting state machine calls.
 
     It stores them, and closes the conflict report if that is resolved.
     A member may have settled the discrepancy already.

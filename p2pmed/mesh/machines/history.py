@@ -73,7 +73,7 @@ class History:
 
     @property
     def ledger(self) -> bytes:
-        """The id of the ledger that last ran state machine calls on this table; empty if none."""
+        """The id of the ledger that last wrote to this table; empty if none has."""
         return self._head.ledger
 
     def has_run_in(self, ledger: bytes) -> bool:

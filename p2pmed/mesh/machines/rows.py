@@ -41,7 +41,7 @@ def stamped(raw: bytes | None, time_ms: int) -> bytes:
 
 
 def unstamped(stored: bytes) -> bytes:
-    """Strip the timestamp from a stored row; the result is empty for a deletion."""
+    """Strip the timestamp from a stored row; a deletion marker gives empty bytes."""
     return stored[_TIMED_BYTES:] if stored.startswith(_TIMED) else stored
 
 
@@ -52,7 +52,7 @@ def time_of(stored: bytes) -> int | None:
 
 
 def last_write(state: Readable, prefix: bytes, key: bytes) -> bytes:
-    """Return a stored row, or its deletion's timestamp; empty if there is neither."""
+    """Read a key's latest write: the stored row, a deletion marker, or empty bytes."""
     return state.get(prefix + b"r/" + key) or state.get(prefix + DELETED + key) or b""
 
 

@@ -102,8 +102,9 @@ class MeshMotion(AttributeDict):
 
 
 class MeshStatus(AttributeDict):
-    """What ``node.mesh.status()`` returns: a ``dict`` whose keys are also typed attributes.
+    """The status of a node's ledger: its id, consensus engine, validators and other members.
 
+    ``node.mesh.status()`` returns it: a ``dict`` whose keys are also typed attributes.
     Without a ledger it has only the keys ``ledger`` and ``programs``; other attributes are empty.
     """
 

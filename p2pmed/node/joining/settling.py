@@ -114,7 +114,7 @@ class Replacement(Wire):
 
 
 def own_replacement(home: Path) -> Replacement:
-    """Read from the data directory which ledger and lost laptops this laptop takes over, if any."""
+    """Read which lost laptops this laptop replaces, and the ledger that it continues for them."""
     raw = read_file(home / CONTINUES)
     return codec.decode(raw, Replacement) if raw else Replacement()
 

@@ -211,7 +211,10 @@ class Kits:
         return self._slips(issuer, _unused(found), {each.key for each in new}, qualified)
 
     async def replacement(self, name: str, passphrase: str) -> Slips:
-        """Replace a lost laptop as ``replace_laptop`` does, but write no file."""
+        """Revoke a site's lost laptops, and return the setup kit for their replacement.
+
+        Unlike ``replace_laptop``, it writes no file.
+        """
         issuer = await open_issuing_key(self._node, passphrase)
         async with self._turn:
             site = _named(found := await self._sites(), name)

@@ -43,8 +43,9 @@ def _unwrap(seed: bytes, wrapped: bytes, domain: str, network: bytes) -> bytes:
 def seal_questions(
     questions: Sequence[Question], devices: Iterable[bytes], network: bytes, entropy: Entropy
 ) -> list[Question]:
-    """Encrypt queries for ``devices``, and return the ciphertext as chunks in query messages.
+    """Encrypt the queries that travel on a USB drive, so that only ``devices`` can read them.
 
+    The ciphertext is returned in chunks, each wrapped as a query.
     These have the topic ``sealed``, and the first has the wrapped keys.
     """
     key = entropy.token(sealing.KEY_BYTES)

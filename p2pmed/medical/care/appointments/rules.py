@@ -260,7 +260,7 @@ class SlotNote(Wire):
 
     @property
     def to(self) -> bytes:
-        """The computer to which this note hands over an appointment slot; empty if none."""
+        """The device that takes over the booking of an appointment slot; empty if none does."""
         return self.about if self.what is Note.PASSED else b""
 
 

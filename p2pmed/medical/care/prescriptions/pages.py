@@ -1,4 +1,4 @@
-"""``/p/HANDLE/prescribe``: the visit's form for prescribing, and the patient's prescriptions.
+"""The web page for writing and listing a patient's prescriptions: ``/p/HANDLE/prescribe``.
 
 The released form's fields are still taken here, and make one prescription at once.
 """

@@ -194,7 +194,7 @@ class Agenda:
         return kept(facts, node.desk.days.this_day())
 
     async def as_closed(self, patient: bytes) -> AbstractContextManager[None]:
-        """Return a context in which text naming a patient's confidential diagnoses is sensitive."""
+        """Return a ``with`` block that treats this patient's restricted diagnoses as secret."""
         return (await self._node.restricted.words(patient)).in_force()
 
     def facts(self, patients: Iterable[bytes]) -> dict[bytes, tuple[Fact, ...]]:

@@ -34,7 +34,7 @@ NEWEST: Final = f"""
 
 
 def view_rows(record: OpenedRecord) -> Iterator[tuple[object, ...]]:
-    """Yield the index rows for counting diagnoses: a birth year, or a diagnosis's code."""
+    """Extract from a record what the index of common diagnoses stores: birth year or code."""
     if record.type == "Patient":
         year = plain(parse(record.raw, "record").get("birthDate"))[:4]
         yield from [("day_born", int(year))] if year.isdecimal() else ()

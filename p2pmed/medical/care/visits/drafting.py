@@ -125,7 +125,7 @@ class VisitDraft(Discreet, kw_only=True):
 
     @property
     def next_day(self) -> int | None:
-        """The day of the next visit, counted from 1970."""
+        """The date of the follow-up visit as days since 1970; ``None`` if none is planned."""
         return (self.visit.next_visit - EPOCH).days if self.visit.next_visit else None
 
     @property

@@ -57,7 +57,7 @@ def one_of(typed: Typed, name: str) -> str:
 
 
 def stored_texts(catalogue: Catalogue, visit: ClinicVisit) -> dict[tuple[str, str], str]:
-    """Map each (field, displayed text) of a saved visit to that text with its chosen code."""
+    """Index a visit's coded entries by their text on the form, so that edits keep the codes."""
     texts = {
         "reason": visit.complaints,
         "diagnosis": [diagnosis_text(catalogue, each) for each in visit.diagnoses],

@@ -268,7 +268,7 @@ def _is_among(wish: Wish, judged: Sequence[Judged]) -> bool:
 
 
 def pack_line(wish: Wish) -> str:
-    """Format a scanned pack's medicine and dosage as the text that its record stores."""
+    """Format a scanned pack's medicine and dosage as text for the patient's record."""
     if not wish.medicine.strip():
         return ""
     line = say_as("medicine", wish.medicine)

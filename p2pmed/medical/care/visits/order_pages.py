@@ -135,7 +135,7 @@ async def _answers(site: Site, patient: bytes, typed: Typed) -> list[bytes]:
 
 
 async def record_answers(site: Site, patient: bytes, typed: Typed) -> None:
-    """Save the allergy and pregnancy answers of a form that is not a visit's form."""
+    """Save a form's answers on allergies and pregnancy to the record, outside any visit."""
     if answers := await _answers(site, patient, typed):
         written = Together(site.node, patient)
         for raw in answers:

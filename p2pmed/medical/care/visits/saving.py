@@ -286,7 +286,7 @@ def _before_the_stock(node: Records, now: Standing, given: Sequence[Judged]) -> 
 
 
 async def meanings_of(node: Records, now: Standing, said: VisitWords) -> tuple[Meaning, ...]:
-    """Look up each reason, diagnosis and test in the catalogue, or suggest a match."""
+    """Match a visit's complaints, diagnoses and tests to standard codes, or suggest a match."""
     catalogue, found = now.about.catalogue, []
     who = Who(now.person.gender, now.age.youngest, now.age.oldest)
     for kind, texts in (
@@ -308,7 +308,7 @@ def as_measured(
     receipts: Sequence[Receipt],
     day: str,
 ) -> tuple[Measured, ...]:
-    """The measurements as they were saved, for the confirmation on the page."""
+    """List a visit's saved measurements with their record ids, for display after saving."""
     record = {name: receipts[at].id for at, names in measured.items() for name in names}
     return tuple(
         Measured(

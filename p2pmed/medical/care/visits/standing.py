@@ -181,7 +181,7 @@ def _growth(node: Records) -> GrowthTables | None:
 def read_typed(
     node: Records, typed: Mapping[str, object], now: Standing, *, sure: bool
 ) -> list[Reading]:
-    """Read typed measurements, and compare them with the patient's age and last values."""
+    """Parse the measurements that a user entered, and check them against age and last values."""
     texts = {name: str(text) for name, text in typed.items() if text}
     jin = country_of(node.desk).weighs_in_jin
     return read_numbers(texts, months=now.age, last=now.last, sure=sure, jin=jin)

@@ -203,7 +203,7 @@ def diagnosis_of(catalogue: Catalogue, condition: Members) -> VisitDiagnosis:
 
 
 def test_of(catalogue: Catalogue, members: Members) -> LabTest:
-    """A stored Observation as a visit's test."""
+    """Convert a stored FHIR Observation to a ``LabTest``, with its name and result."""
     meant = result_in(catalogue, members)
     name, result = meant.words, words_of(members.get("valueCodeableConcept")) or meant.said
     if meant.row and typed_result(catalogue, f"{name}: ").row != meant.row:

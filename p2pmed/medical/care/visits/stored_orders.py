@@ -53,7 +53,7 @@ class StoredOrder(Discreet, kw_only=True):
 
 
 def is_ordered(members: Mapping[str, Any]) -> bool:
-    """Whether a FHIR resource records a dispensed medicine that is not a formula's ingredient."""
+    """Whether a FHIR resource is a dispensed medicine of its own, not part of a herbal formula."""
     directions = dosage_text(members.get("dosageInstruction"))
     return is_handed_out(members) and not term_of(directions, "formula")
 

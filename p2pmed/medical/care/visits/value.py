@@ -160,7 +160,7 @@ class Measurements(CheckedValue, kw_only=True):
 
 
 class VisitDiagnosis(CheckedValue):
-    """A diagnosis of a visit: a Condition."""
+    """A diagnosis made during a clinic visit; it is stored as a FHIR Condition."""
 
     name: str
     """The diagnosis in words, or its code."""
@@ -233,7 +233,7 @@ def _check_dosing(value: CheckedValue, doses: tuple[str, ...], counts: tuple[str
 
 
 class DoseStep(CheckedValue, kw_only=True):
-    """A later dose of an order, as in a taper: one more FHIR Dosage."""
+    """A later stage of a medicine order with a different dose, as when tapering a steroid."""
 
     dose: Amount
     """In the order's unit."""
@@ -305,8 +305,9 @@ class Additive(OrderedProduct, kw_only=True):
 
 
 class MedicationOrder(OrderedProduct, kw_only=True):
-    """A medicine of a visit: a MedicationDispense, or a MedicationRequest if it is prescribed.
+    """A medicine that is handed out or prescribed during a clinic visit.
 
+    It is stored as a MedicationDispense, or as a MedicationRequest if it is prescribed.
     An infusion is one order: ``medicine`` is its bag. It is given, held and undone as a whole.
     """
 

@@ -65,7 +65,7 @@ was not saved; it is an unsaved one of earlier."""
 
 
 class FormCheck(Discreet, kw_only=True):
-    """The safety findings, doubts and errors to show on a visit form before it is saved."""
+    """The drug warnings, implausible values and errors to show before a visit form is saved."""
 
     orders: tuple[tuple[Judged, ...], ...] = ()
     """The products of each new or changed order."""

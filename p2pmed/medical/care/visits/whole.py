@@ -380,7 +380,7 @@ class WholeVisits:
 
 
 def other_orders(opened: Opened, whole: Whole) -> list[TimelineItem]:
-    """List the medication orders and dispenses that remain after a visit is withdrawn.
+    """List a visit's medication orders and dispenses that undoing the visit would not retract.
 
     The visit's own prescriptions are not included.
     """

@@ -132,7 +132,7 @@ class Segment(Discreet, kw_only=True):
 
 
 def first_of(segments: Sequence[Segment], name: str, header: Segment) -> Segment:
-    """The first segment of a name, or a blank one."""
+    """Find the first HL7 segment of a type, such as ``PID``; a blank one if there is none."""
     return next((each for each in segments if each.name == name), None) or header.blank()
 
 

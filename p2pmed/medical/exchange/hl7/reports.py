@@ -259,7 +259,7 @@ def _entries(reports: Iterable[SentReport], patient: bytes, source: str) -> Iter
 
 
 def coded(system: str, code: str) -> Members:
-    """A CodeableConcept of one of HL7's own code systems."""
+    """Build a FHIR CodeableConcept from a code and the name of its HL7 code system."""
     return {"coding": [{"system": TERMINOLOGY + system, "code": code}]}
 
 

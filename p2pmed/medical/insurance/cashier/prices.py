@@ -29,7 +29,7 @@ REMEMBERED: Final = 1_000
 
 
 class EarlierPrices(Discreet, kw_only=True):
-    """What this facility has charged lately."""
+    """The price at which this facility last sold each item, and its last fee."""
 
     currency: str
     lines: dict[str, PaidLine]

@@ -414,7 +414,7 @@ class Cashier:
 
     @counts_as("due")
     def bill(self, claim: bytes) -> Bill:
-        """Return the patient's share of an insurance claim, without decrypting her record.
+        """Build the bill for a patient's share of a claim, without decrypting her record.
 
         Unlike ``due`` it is synchronous, and so leaves out the charges outside the claim.
         """

@@ -75,7 +75,7 @@ def in_product(
     in_pack: Callable[[str], int],
     catalogue: Catalogue,
 ) -> Iterator[ListedCharge]:
-    """Pair each charge with its item in the insurer's list.
+    """Match each charge to the item that covers it in the insurance plan ``product``.
 
     ``in_pack`` gives the pieces in a pack of a GTIN, or 0 if nobody has said.
     """

@@ -55,7 +55,7 @@ class NamedIllness(Discreet):
 
 
 def is_diagnosed(illness: NamedIllness, problems: Listed) -> bool:
-    """Whether an illness is merely the presenting complaint of a visit that has a diagnosis.
+    """Whether a presenting complaint is explained by a diagnosis made at the same visit.
 
     Such a complaint needs no code.
     """

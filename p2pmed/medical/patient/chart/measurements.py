@@ -25,8 +25,9 @@ SAME: Final = {
 
 
 def measured_codes(observation: Mapping[str, Any]) -> Iterator[str]:
-    """Yield an observation's canonical codes; none if its specimen is known not to be blood.
+    """Yield the standard codes of what a FHIR Observation measures, such as creatinine.
 
+    There are none if its specimen is known not to be blood.
     A result with uninterpreted fields has none either.
     """
     if has_unread_fields(observation):

@@ -14,8 +14,9 @@ from p2pmed.medical.patient.importing.mentions import Outside
 
 
 def divided(document: Document) -> list[tuple[bytes, bytes]]:
-    """Make a Bundle for each person, paired with her FHIR Patient; none if there is only one.
+    """Split an imported FHIR Bundle that is about several people into one Bundle for each.
 
+    Each is paired with her FHIR Patient. The list is empty if the Bundle is about one person.
     What is about nobody goes with each person whose resources refer to it, and else comes last.
     """
     entries, firsts = document.bundle.entries, {e.index: e.first for e in document.persons}

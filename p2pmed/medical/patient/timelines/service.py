@@ -74,7 +74,7 @@ RECORDS: Final = frozenset({"patient.register", "record.add", AMENDED})
 
 
 class OrdinaryRecords(set[bytes]):
-    """A marker type for a set of record ids that can be fetched directly, skipping a search.
+    """A set of ids of patient records that can be fetched directly, without a slow search.
 
     The search that is skipped is the one for unlinkable entries.
     Pass them to ``of`` as ``only``. The ids are those of ``RECORDS``; the search is slow.

@@ -187,13 +187,13 @@ class Islands:
     def seal_text(
         self, decided: DecidedEntry[T], *, kind: str, key: CategoryKey, patient: bytes
     ) -> SealedDraft:
-        """Encrypt a clinical letter and its privacy category with a referral's or similar key."""
+        """Encrypt a clinical letter, such as a referral, together with its privacy category."""
         text = contents_of(decided)
         raw = text if isinstance(text, bytes) else codec.encode(text)
         return self._seal(raw, kind=sealed_type(kind, decided), key=key, patient=patient)
 
     def seal_result(self, decided: Resource, *, key: CategoryKey, patient: bytes) -> SealedDraft:
-        """Encrypt a FHIR resource and its privacy category with a referral's or similar key."""
+        """Encrypt a FHIR resource that answers a referral, together with its privacy category."""
         return self._seal(with_category(decided), kind=decided.type, key=key, patient=patient)
 
     def _seal(self, content: bytes, *, kind: str, key: CategoryKey, patient: bytes) -> SealedDraft:

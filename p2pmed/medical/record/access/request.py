@@ -1,5 +1,6 @@
-"""The current request's settings for reading and auditing records: ``RequestContext.reading``.
+"""Per-request state for decrypting patient records and logging that access.
 
+It is ``RequestContext.reading``.
 The dispatcher, the pages and the FHIR server begin a request; the reader (``reader.py``) and the
 opener are the only ones that look at it. Who asks is known to ``node.sessions``.
 """

@@ -52,7 +52,7 @@ def implant_of(state: Readable, code: PackCode, name: str = "") -> Implant:
 def as_device(
     node: Records, patient: bytes, handing: dispensed.Handing, implant: Implant
 ) -> dispensed.Handing:
-    """Change a pack's dispensing so that it records an implant instead of a medicine.
+    """Record an item that leaves the stock as an implanted device, not as a dispensed medicine.
 
     The medicine's note is dropped.
     """

@@ -73,7 +73,7 @@ def band_of(age: Age, grams: Fraction | None) -> str:
 
 
 def counted(disk: Disk, given: Judged) -> list[tuple[bytes, bytes | None]]:
-    """Build the row that adds an order to the tally of this clinic's usual regimens.
+    """Build the database write that counts a medicine order among the clinic's usual dosages.
 
     An order that drew a warning is not counted.
     """

@@ -141,7 +141,7 @@ class Orders:
 
 
 def unit_of(line: OrderLine) -> str:
-    """Return the unit of a reorder line, or its GTIN if the pack size is unknown.
+    """Return the key by which order quantities are summed: their unit, else the product's GTIN.
 
     Packs of unknown size add up only within one GTIN.
     """

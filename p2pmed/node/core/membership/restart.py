@@ -245,7 +245,7 @@ class Restart(Component):
     # --- reclaims ---------------------------------------------------------------------------
 
     def lacks_own_spends(self, now: Instant) -> bool:
-        """Whether the ledger has just restarted, and has yet to apply this device's last work.
+        """Whether a ledger restored from backup has yet to replay this device's latest dispenses.
 
         Until then a pack that was opened before the restart looks full.
         """

@@ -406,7 +406,7 @@ class LocalLedger:
 
     @property
     def needs_earlier_class(self) -> bool:
-        """Whether the sole validator needs an application downgrade to replay its stored blocks.
+        """Whether the only validator cannot replay its blocks because the application changed.
 
         It has lost state, and needs the code that first executed those blocks.
         That code is an earlier version of a state machine's class.

@@ -32,7 +32,7 @@ class ValidatorReach(Component):
         """The home ledger and its height when the first peer came."""
 
     def peer_up(self, turn: Turn, up: LinkUp) -> None:
-        """Record the ledger's height when the first peer connects.
+        """Note the block height at the first connection, to tell new blocks from old ones.
 
         Only later blocks are evidence that validators are reachable.
         """

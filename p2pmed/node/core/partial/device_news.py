@@ -161,7 +161,7 @@ class DeviceNews(Component):
     # --- one device -----------------------------------------------------------------------------
 
     def logs_of(self, device: bytes) -> list[Lane]:
-        """List a device's transaction logs, leaving out the auxiliary ones.
+        """List a device's transaction logs, without those that hold only internal bookkeeping.
 
         Those are its anchor and accounting logs.
         """

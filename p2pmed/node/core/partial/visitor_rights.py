@@ -63,7 +63,7 @@ class VisitorRights(Component):
         return any(covers(node.scope.own_place, place) for place in may)
 
     def peer_up(self, turn: Turn, up: LinkUp) -> None:
-        """Recheck visiting patients' grants, which may have ended while this node was offline."""
+        """On reconnecting, check whether access to visiting patients' records has been revoked."""
         if self._node.answers.kept:
             self._begin(turn)
 

@@ -1,4 +1,4 @@
-"""An order's amounts in the unit of a dose rule, for the checks of doses and courses. Pure."""
+"""Convert a medicine order's doses to the unit of a dose rule, so that they compare. Pure."""
 
 from __future__ import annotations
 

@@ -133,7 +133,7 @@ class PlainRule(Wire, kw_only=True):
 
 
 class Rule(PlainRule, kw_only=True):
-    """One clinical rule, with its conditions and its regimen."""
+    """One medication safety rule, such as a dose limit or a drug interaction."""
 
     counted_in: Annotated[str, Meta(max_length=16)] = ""
     """A ``DoseUnit`` such as tablet or ml, of which the doses are thousandths; else empty."""
@@ -169,12 +169,12 @@ class Rule(PlainRule, kw_only=True):
 
     @classmethod
     def of_plain(cls, plain: PlainRule) -> Rule:
-        """Convert a rule from version 1 of ``medicine.rules`` to the full ``Rule`` type."""
+        """Convert a medication safety rule from the older, simpler format."""
         return cls(**msgspec.structs.asdict(plain))
 
     @property
     def plain(self) -> PlainRule | None:
-        """Convert the rule to version 1 of ``medicine.rules``, if nothing is lost by that."""
+        """Convert this safety rule to the older, simpler format; ``None`` if it does not fit."""
         plain = PlainRule(**{name: getattr(self, name) for name in PlainRule.__struct_fields__})
         return plain if Rule.of_plain(plain) == self else None
 
