@@ -14,6 +14,7 @@ from p2pmed.aio import finder as module
 from p2pmed.aio.clock import SystemClock
 from p2pmed.aio.finder import Finder
 from p2pmed.discovery import surroundings
+from p2pmed.discovery.beacon import Sighted
 from p2pmed.discovery.events import Source, Via
 from p2pmed.discovery.peerbook import DIALS_MAX
 from p2pmed.discovery.records import parse_address
@@ -73,3 +74,12 @@ async def test_who_slept_long_ends_every_channel(
         assert await ended.get() == ()
         slept_ms += PEER_SILENT_MS
         assert await ended.get() is None
+
+
+@pytest.mark.promise("threats.md", "false mDNS")
+async def test_beacons_and_adverts_have_the_lowest_rank(monkeypatch: pytest.MonkeyPatch) -> None:
+    finder, hints = make(), []
+    monkeypatch.setattr(finder._dialling, "put", hints.append)
+    finder._on_beacon(Sighted("127.0.0.1", 7420, b"p"))
+    finder._on_advertised(["127.0.0.1"], 7421, b"q")
+    assert [(each.source, each.peer) for each in hints] == [(Source.DISCOVERED, None)] * 2

@@ -49,6 +49,7 @@ class Line(asyncio.Transport):
 
 
 @pytest.mark.parametrize(("callers", "kept"), [(20, 20), (1, HALF_OPEN_PER_ADDRESS_MAX)])
+@pytest.mark.promise("threats.md", "floods of connections")
 async def test_behind_a_proxy_each_caller_has_its_own_limit(callers: int, kept: int) -> None:
     """Twenty villages shake hands at once; one that opens twenty connections keeps its share."""
     gate, lines = AcceptGate(), [Line() for _ in range(20)]

@@ -18,6 +18,7 @@ from nacl import bindings
 
 from p2pmed.aio import links as module
 from p2pmed.aio.links import PATH, SUBPROTOCOL, DialFailed, Frame, LinkDown, Links, LinkUp, TwinSeen
+from p2pmed.aio.listener import PAIRING_PATH, RELAY_PATH
 from p2pmed.discovery.diagnosis import Probe, diagnose
 from p2pmed.engine import Instant
 from p2pmed.errors import ConfigError, CredentialError, LocalProtocolError
@@ -324,6 +325,11 @@ async def test_a_web_page_is_refused() -> None:
             assert response.status == 426
         async with session.get(url + "/") as response:
             assert response.status == 404
+        one.links.pairing = one.links.relaying = lambda *_: asyncio.sleep(0, web.Response())
+        for path in (PAIRING_PATH, RELAY_PATH):
+            with pytest.raises(aiohttp.WSServerHandshakeError) as caught:
+                await session.ws_connect(url + path, protocols=(SUBPROTOCOL,), origin="null")
+            assert caught.value.status == 403
 
 
 async def _hello_socket(address: str, session: aiohttp.ClientSession) -> Any:
@@ -359,6 +365,7 @@ async def test_text_and_oversize_frames_close_the_connection() -> None:
                 assert (await ws.receive()).type is not aiohttp.WSMsgType.BINARY
 
 
+@pytest.mark.promise("threats.md", "long lengths")
 async def test_a_frame_that_says_it_is_endless_is_refused_by_its_head(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -601,6 +608,7 @@ async def test_one_peer_too_many_is_turned_away() -> None:
         assert hub.links.peers == (one.key,)
 
 
+@pytest.mark.promise("threats.md", "patient data in an error")
 def test_no_event_shows_what_it_carries() -> None:
     """Messages and chains stay out of logs."""
     assert "diagnosis" not in repr(Frame(b"k", b"diagnosis"))
@@ -625,6 +633,7 @@ async def test_a_cloned_identity_is_told_and_does_not_push_its_twin_out_for_ever
         assert hub.key in first.links.peers
 
 
+@pytest.mark.promise("threats.md", "one identity or address")
 async def test_ones_own_clone_is_told() -> None:
     """A node that is dialled by its own key from another process says so, and lets nobody in."""
     one, clone = Node(1), Node(1)
@@ -692,3 +701,12 @@ async def test_who_says_what_is_worth_nothing_is_read_less_and_others_are_not() 
         busy.links.send(one.key, b"news", control=False)
         await one.until(lambda: Frame(busy.key, b"news") in one.events)
         assert one.of(Frame) == [Frame(idle.key, b"nothing 0"), Frame(busy.key, b"news")]
+
+
+@pytest.mark.promise("threats.md", "patient data in an error")
+async def test_a_failed_link_logs_only_the_type_of_error(caplog: pytest.LogCaptureFixture) -> None:
+    failed = asyncio.get_running_loop().create_future()
+    failed.set_exception(KeyError("Wang Mei"))
+    Node(1).links._on_task_done(failed)
+    assert "KeyError" in caplog.text
+    assert "Wang" not in caplog.text

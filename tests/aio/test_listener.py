@@ -86,3 +86,12 @@ async def test_who_comes_too_often_is_refused_and_another_address_is_not() -> No
 def test_who_is_a_neighbour(host: str, near: bool) -> None:
     """Link-local and private addresses are; what the internet routes is not."""
     assert is_near(host) is near
+
+
+@pytest.mark.promise("threats.md", "floods of connections")
+async def test_neighbours_over_ipv6_have_a_budget_too(monkeypatch: pytest.MonkeyPatch) -> None:
+    listener, doors = Listener(AcceptGate(), _accept), []
+    monkeypatch.setattr(listener, "_listen", lambda family, address, admits: doors.append(admits))
+    listener._listen_to_neighbours(0)
+    (admits,) = doors
+    assert {admits("::1") for _ in range(3 * KNOCKS_MAX)} == {True, False}

@@ -284,6 +284,7 @@ def test_forgotten_addresses_are_gone() -> None:
     assert len(book.core) == 0
 
 
+@pytest.mark.promise("threats.md", "false mDNS")
 def test_dials_at_once_are_bounded_and_strangers_cannot_take_them_all() -> None:
     """Of 200 adverts a bounded number is tried at once; a typed address still gets its turn."""
     book = Book()
@@ -396,3 +397,16 @@ def test_invariants_hold_in_any_order_of_events(seed: int, script: list[int]) ->
             assert book.core.deadline is None or book.core.deadline > book.now
         traces.append(trace)
     assert traces[0] == traces[1]
+
+
+@pytest.mark.promise("threats.md", "one identity or address")
+def test_hints_for_a_contested_address_do_not_shorten_its_pauses() -> None:
+    def dials(*processes: bytes) -> int:
+        book, count = Book(), 0
+        for turn in range(200):
+            book.now += 1_000
+            count += len(book.step(sighting(HOME, processes[turn % len(processes)])))
+            book.step(DialEnded(HOME))
+        return count
+
+    assert dials(b"p", b"q") < dials(b"p") // 2

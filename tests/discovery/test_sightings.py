@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import pytest
+
 from p2pmed.discovery.sightings import HINT_REST_MS, KNOWN_MAX, NEW_PER_S, Seen, Sightings
 from p2pmed.engine import Instant
 
 HONEST = b"honest 1"
 
 
+@pytest.mark.promise("threats.md", "claims, lists and pages")
 def test_a_patient_flood_fills_a_bounded_place_and_hides_nobody_who_is_heard_again() -> None:
     """For ten minutes as many made-up processes as are looked at, and one honest all the while."""
     sightings, hints = Sightings(Instant(0)), 0

@@ -22,12 +22,18 @@ from p2pmed.ledger.stored import StoredBlock
 from p2pmed.ledger.transaction import open_entry
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX
 from p2pmed.medical import kinds
+from p2pmed.medical.care.appointments.finding import parse_slip
+from p2pmed.medical.care.certificates.papers import parse_certificate
+from p2pmed.medical.care.prescriptions.sheet import parse_sheet
 from p2pmed.medical.exchange.health_cards.covid_certificate import read_covid_certificate
 from p2pmed.medical.exchange.health_cards.issuers import Issuers
+from p2pmed.medical.exchange.hl7.message import read_message
+from p2pmed.medical.fhir.resources import read_resource
 from p2pmed.medical.oversight.cases.file import decode_case
 from p2pmed.medical.oversight.cases.proof import decode_proof
 from p2pmed.medical.patient.summaries.summary_code import parse_code
 from p2pmed.medical.record.cards import parse_card, parse_emergency
+from p2pmed.medical.record.sealed import inflate
 from p2pmed.node.core.network.messages import decode_message
 from p2pmed.quorum.certificate import decode_certificate
 from p2pmed.sync.bundle import BundleReader
@@ -92,6 +98,7 @@ DECODERS: Final[Mapping[str, Callable[[bytes], Any]]] = MappingProxyType(
         "stored block": lambda raw: codec.decode(raw, StoredBlock),
         "certificate": decode_certificate,
         "evidence": decode_evidence,
+        "deflated record": inflate,
         # files, papers and cameras
         "bundle": _bundle,
         "request": open_request,
@@ -102,6 +109,11 @@ DECODERS: Final[Mapping[str, Callable[[bytes], Any]]] = MappingProxyType(
         "manifest": open_manifest,
         "record proof": decode_proof,
         "case": decode_case,
+        "FHIR resource": read_resource,
+        "HL7 message": read_message,
+        "prescription sheet": lambda raw: parse_sheet(_text(raw), network=NETWORK),
+        "appointment slip": lambda raw: parse_slip(_text(raw), network=NETWORK),
+        "medical certificate": lambda raw: parse_certificate(_text(raw)),
         "card": lambda raw: parse_card(_text(raw), network=NETWORK),
         "emergency card": lambda raw: parse_emergency(_text(raw), network=NETWORK),
         "summary code": lambda raw: parse_code(_text(raw)),

@@ -9,7 +9,8 @@ import pytest
 from p2pmed.engine import Instant
 from p2pmed.gossip.antientropy import AntiEntropy
 from p2pmed.gossip.duty import FADE_MS, KEPT, MERIT_MAX, Duty
-from p2pmed.gossip.events import SendMessage
+from p2pmed.gossip.engine import GossipEngine
+from p2pmed.gossip.events import Grew, PeerUp, SendMessage
 from p2pmed.gossip.messages import PLACES, Entries, Want
 from p2pmed.gossip.overlay_messages import Disconnect, Neighbor, Parting, Wish
 from p2pmed.gossip.views import NEIGHBOURS, NEIGHBOURS_MAX, Views
@@ -35,6 +36,7 @@ def test_merit_fades_and_has_an_end() -> None:
     assert not len(duty)
 
 
+@pytest.mark.promise("threats.md", "members that relay nothing")
 def test_only_who_told_first_has_merit() -> None:
     """An echo of what is here is no news; who claims what it cannot give is worth nothing."""
     repair = AntiEntropy(MemoryStore())
@@ -83,9 +85,12 @@ def test_free_riders_never_crowd_out_who_brings_news() -> None:
     assert asked == set(riders)
 
 
+@pytest.mark.promise("threats.md", "members that relay nothing")
 def test_agreeing_unasked_takes_no_place_beyond_the_last() -> None:
     """The cap on neighbours holds against who agrees to nothing; whom we asked gets a place."""
-    views, riders = free_riders(NEIGHBOURS_MAX, {})
+    merits: dict[bytes, int] = {}
+    views, riders = free_riders(NEIGHBOURS_MAX, merits)
+    merits[riders.pop(0)] = 1
     assert len(views.active) == NEIGHBOURS_MAX
     now = Instant(1_000)
     views.linked(TELLER, "x:1", now)
@@ -98,3 +103,12 @@ def test_agreeing_unasked_takes_no_place_beyond_the_last() -> None:
     assert left.peer in riders
     assert TELLER in views.active
     assert len(views.active) == NEIGHBOURS_MAX
+
+
+@pytest.mark.promise("threats.md", "members that relay nothing")
+def test_the_overlay_learns_who_brought_news() -> None:
+    now = Instant(0)
+    engine = GossipEngine(me=ME, store=MemoryStore(), rng=random.Random(1), now=now)
+    for event in (PeerUp(TELLER), PeerUp(ECHO), Grew(((LANE, 1),), (), TELLER)):
+        engine.step(event, now)
+    assert engine.overlay.views._merit(TELLER, now) > engine.overlay.views._merit(ECHO, now)

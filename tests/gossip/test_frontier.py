@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import random
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -135,6 +136,7 @@ def test_equal_tables_have_an_empty_page() -> None:
     assert not more
 
 
+@pytest.mark.promise("threats.md", "claims, lists and pages")
 def test_room_for_foreign_lanes_is_named_and_comes_back() -> None:
     """A peer fills its own room only, and a lane that becomes ours frees a place."""
     table = LaneTable([])

@@ -782,6 +782,7 @@ def test_a_hostile_peer_gains_nothing(seed: int) -> None:
     assert out < 8 * 1024 * 1024
 
 
+@pytest.mark.promise("threats.md", "a member that floods")
 def test_a_flood_is_forgotten_before_it_costs_a_signature_check() -> None:
     """Beyond its budget a peer's pushes do not reach ingest; its budget comes back with time."""
     engine, _, peer = lonely()
@@ -884,6 +885,7 @@ def test_unasked_answers_are_forgotten() -> None:
     assert engine.lacking == 0
 
 
+@pytest.mark.promise("threats.md", "a member that floods")
 def test_a_false_signature_drops_the_peer() -> None:
     """What ingest calls bad ends the channel; messages still queued from it are ignored."""
     engine, _, peer = lonely()
@@ -1070,6 +1072,7 @@ def test_the_store_of_a_test_is_sorted() -> None:
     assert bisect_left(sorted(lanes), lanes[3]) == sorted(lanes).index(lanes[3])
 
 
+@pytest.mark.promise("threats.md", "claims, lists and pages")
 def test_a_frontier_that_leads_backwards_ends_the_exchange() -> None:
     """Pages that tell the same for ever, each asked for at once, would keep us busy for ever."""
     engine, _, liar = lonely()
@@ -1098,6 +1101,7 @@ def test_reading_whole_entries_for_a_byte_each_has_its_price() -> None:
     assert answers <= UNITS_BURST_MAX // READ_UNITS
 
 
+@pytest.mark.promise("threats.md", "a member that floods")
 def test_a_new_channel_brings_no_new_budget() -> None:
     """Who floods, leaves and dials anew goes on where its budget ended."""
     engine, _, liar = lonely()

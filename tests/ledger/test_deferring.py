@@ -243,6 +243,7 @@ def test_a_county_waits_for_the_next_van() -> None:
     assert builder.order() == {nothing.id: "reference_missing", relying.id: "applied"}
 
 
+@pytest.mark.promise("threats.md", "a log that arrives before")
 def test_a_village_that_is_gone_holds_up_a_county_for_a_month() -> None:
     """Its ledger never tells what it ordered: then the log goes on without."""
     clinic = Writer(SEATS[0])
@@ -252,4 +253,15 @@ def test_a_village_that_is_gone_holds_up_a_county_for_a_month() -> None:
     builder.wait(AWAY_MS - 1)
     assert builder.order() == {}
     builder.wait(LOOK_LATER_MS)
+    assert builder.order() == {about.id: "reference_missing"}
+
+
+@pytest.mark.promise("threats.md", "a log that arrives before")
+def test_what_never_reaches_a_quorum_is_waited_for_a_bounded_time() -> None:
+    clinic, away = map(Writer, SEATS[:2])
+    builder = Builder(held={away.lane: 0})
+    named = away.write()
+    builder.node.hold(named, about := clinic.write(refs=(named.id,)))
+    assert builder.order() == {}
+    builder.wait(WAIT_MS + LOOK_MS)
     assert builder.order() == {about.id: "reference_missing"}

@@ -315,6 +315,7 @@ def test_a_raft_fork_names_whoever_attested_both_chains() -> None:
 # --- author logs --------------------------------------------------------------------------------
 
 
+@pytest.mark.promise("threats.md", "a forked author log")
 def test_two_entries_of_one_place_name_their_author() -> None:
     """In whatever order they are told, it is the same evidence."""
     writer = Writer(Device("a"))
@@ -328,6 +329,7 @@ def test_two_entries_of_one_place_name_their_author() -> None:
     assert later.place == case.place
 
 
+@pytest.mark.promise("threats.md", "a forked author log")
 def test_no_two_honest_entries_are_a_fork() -> None:
     """One twice, neighbours, another incarnation, another author, a false signature."""
     writer = Writer(Device("a"))

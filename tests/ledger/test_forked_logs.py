@@ -159,6 +159,7 @@ def test_a_full_table_of_logs_refuses_and_goes_on(monkeypatch: pytest.MonkeyPatc
     assert len(intake.checked(offered.token, [True] * len(offered.checks)).entries) == 1
 
 
+@pytest.mark.promise("threats.md", "claims, lists and pages")
 def test_one_device_cannot_fill_the_table_of_logs() -> None:
     """A device has room for its restored backups, and no more: others' logs must fit."""
     logs = Logs(MemoryDisk(), GENESIS.network)

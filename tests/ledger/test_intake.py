@@ -149,6 +149,7 @@ def test_a_second_entry_at_one_place_freezes_the_log() -> None:
     assert gate.take(*theirs, writer.write()).entries == []
 
 
+@pytest.mark.promise("threats.md", "a forked author log")
 def test_an_entry_that_follows_another_head_is_evidence_too() -> None:
     """The branch may be longer here: its next entry names a predecessor that is not ours."""
     _, shared, mine, theirs = forked()

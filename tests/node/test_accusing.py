@@ -88,6 +88,7 @@ def equivocate(simulation: Simulation, liar: SimNode, victim: SimNode) -> None:
         simulation._step(victim, events.Frame(liar.key, codec.encode(frame)))
 
 
+@pytest.mark.promise("threats.md", "validators that contradict")
 def test_an_equivocating_seat_is_reported_and_votes_no_more() -> None:
     """One validator sees two votes; all learn, the seat is taken, and people may give it back."""
     simulation, nodes = village()
@@ -133,6 +134,7 @@ def test_of_three_clinics_two_go_on_and_people_are_told_what_to_do() -> None:
 
 
 @pytest.mark.parametrize("engine", ["bft", "raft"])
+@pytest.mark.promise("threats.md", "a forked author log")
 def test_a_forked_log_becomes_evidence(engine: Any) -> None:
     """Two entries of one place: each node that sees them can prove it to a stranger."""
     simulation, nodes = village(engine)

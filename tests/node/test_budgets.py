@@ -6,7 +6,7 @@ from typing import Any, get_args
 
 import pytest
 
-from p2pmed.gossip.admission import UNITS_BURST_MAX
+from p2pmed.gossip.admission import BUDGETS_MAX, UNITS_BURST_MAX, Budgets
 from p2pmed.gossip.messages import GossipMessage, Ping
 from p2pmed.gossip.overlay_messages import OverlayMessage
 from p2pmed.node.core import events
@@ -103,3 +103,11 @@ def test_a_list_of_files_that_never_ends_is_cut(monkeypatch: pytest.MonkeyPatch)
         held = tuple((at + n).to_bytes(32, "big") for n in range(CHANGES_MAX))
         neighbours.on_head(step, PEER, ShelfHead(0, bytes(32), 0, False, held, ()))
     assert len(neighbours[PEER].files) == 202
+
+
+@pytest.mark.promise("threats.md", "claims, lists and pages")
+def test_the_table_of_budgets_has_a_limit() -> None:
+    budgets = Budgets(int)
+    for peer in range(BUDGETS_MAX + 5):
+        budgets.admits(peer, 1, 0)
+    assert len(budgets) == BUDGETS_MAX

@@ -24,6 +24,7 @@ def problems(node):
     return {row.place: [each.code for each in row.problems] for row in node.findings.places()}
 
 
+@pytest.mark.promise("privacy.md", "Of each device")
 async def test_the_county_names_the_village_without_a_backup(county, capsys):  # noqa: F811
     """On its page, in its commands and in its metrics; also once it has stopped."""
     office, home = county.office, county.office.sessions.folder
@@ -94,6 +95,13 @@ async def test_a_finding_that_comes_and_goes_fills_no_log(monkeypatch):
             await until(lambda n=number: node.status()["own_next"] > before + min(n, 1), "a report")
             await asyncio.sleep(0.02)
         assert node.status()["own_next"] == before + 2
+        clock = type(node.desk.clock)
+        monkeypatch.setattr(clock, "wall_ms", lambda it, wall=clock.wall_ms: wall(it) + DAY_MS)
+        last = last_report(node.state(), node.key).written_ms
+        await until(
+            lambda: last_report(node.state(), node.key).written_ms > last + DAY_MS // 2,
+            "the next day's report",
+        )
 
 
 async def test_a_mesh_with_older_rules_gets_no_report(monkeypatch):

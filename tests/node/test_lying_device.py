@@ -14,7 +14,7 @@ from p2pmed.errors import CredentialError
 from p2pmed.gossip.faults import SHUN_MS
 from p2pmed.gossip.messages import HEADS_MAX, Push
 from p2pmed.ledger.drafts import Draft
-from p2pmed.ledger.transaction import GENESIS_PREV, Entry, Envelope, sign_entry
+from p2pmed.ledger.transaction import GENESIS_PREV, Entry, Envelope, open_entry, sign_entry
 from p2pmed.medical.supply.drugs.packs import Recall
 from p2pmed.mesh.discrepancies import DiscrepancyReport
 from p2pmed.mesh.membership import LogOpen
@@ -128,6 +128,7 @@ def alarms(node: SimNode, kind: str) -> int:
 @pytest.mark.parametrize("engine", ["bft", "raft"])
 @pytest.mark.parametrize("left", [1, 2, 3])
 @pytest.mark.parametrize("length", [1, 300])
+@pytest.mark.promise("threats.md", "a forked author log")
 def test_a_forked_log_stops_no_validator(engine: Engine, left: int, length: int) -> None:
     """Each validator is given one of two branches; all stay equal, and all learn of the lie."""
     simulation, nodes = village(engine)
@@ -155,6 +156,7 @@ def test_a_forked_log_stops_no_validator(engine: Engine, left: int, length: int)
     assert broken <= {"honest logs do not fork", "final means durable"}, broken
 
 
+@pytest.mark.promise("threats.md", "a forked author log")
 def test_no_peer_can_give_another_branch_than_the_block_means() -> None:
     """An answer is taken for its ids: anything else is not kept, and others are asked."""
     simulation, nodes = village("bft")
@@ -176,6 +178,11 @@ def test_no_peer_can_give_another_branch_than_the_block_means() -> None:
     assert not logs.stands(left.lane, 1, third.id)
     simulation.run_for(30_000)
     assert wish not in logs.wanted, "what nobody has is not looked for for ever"
+    forged = right.raw[:-1] + bytes([right.raw[-1] ^ 1])
+    logs.wanted[left.lane, 1, open_entry(forged, network=victim.replica.identity.network).id] = None
+    for node in nodes[1:] * 2:  # one of them is being asked
+        simulation._step(victim, events.Frame(node.key, codec.encode(BranchEntries((forged,)))))
+    assert not logs.lane(left.lane).frozen
     assert alarms(victim, "fork") == 0
 
 

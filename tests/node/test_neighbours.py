@@ -14,6 +14,7 @@ from prometheus_client.parser import text_string_to_metric_families
 
 import p2pmed
 from p2pmed.aio.links import TwinSeen
+from p2pmed.discovery.events import Contested
 from p2pmed.medical import Recall
 from p2pmed.node.admin.metrics import metrics
 from p2pmed.node.admin.neighbours import Neighbour, NeighbourEvent, Neighbours, changes
@@ -158,3 +159,5 @@ async def test_a_twin_that_the_links_saw_becomes_an_alarm() -> None:
         (node,) = network.nodes
         node.inner.shell._on_link(TwinSeen(node.key, "127.0.0.1"))
         assert node.neighbours.alarms["twin"] == 1
+        node.inner.shell.finder._on_book(Contested("127.0.0.1:7420"))
+        assert node.neighbours.alarms["address"] == 1

@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from p2pmed.aio.threads import LONG_BYTES
 from p2pmed.errors import ConfigError, InvalidTransaction
 from p2pmed.medical import Demographics, PatientName
 from p2pmed.node.home.practice import enrol_to_practise, practice_issuer
@@ -48,6 +49,8 @@ async def test_a_made_up_person_is_taken_into_no_real_network(tmp_path: Path) ->
         assert b"urn:p2pmed:network" not in people[False]
         with pytest.raises(InvalidTransaction, match="made up"):
             await real.patients.register(people[True])
+        with pytest.raises(InvalidTransaction, match="made up"):  # sealed in a thread
+            await real.patients.register(people[True].replace(b"{", b"{" + b" " * LONG_BYTES, 1))
         await learning.patients.register(people[False])
 
 

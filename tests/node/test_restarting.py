@@ -11,6 +11,7 @@ import pytest
 
 from p2pmed.aio.clock import SystemClock
 from p2pmed.engine import DeadlineReached, Instant
+from p2pmed.ledger.intake import Intake
 from p2pmed.medical import Recall
 from p2pmed.node.core.events import Frame
 from p2pmed.node.core.network.dispatch import Dispatcher
@@ -185,6 +186,7 @@ async def test_a_step_is_taken_back_whole_and_what_came_before_stays(tmp_path: P
         assert disk.scan(Space.LOCAL, b"", b"\xff", limit=9) == rows
 
 
+@pytest.mark.promise("threats.md", "patient data in an error")
 def test_last_words_that_fail_are_logged_without_a_word_of_theirs(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
@@ -229,3 +231,29 @@ def test_a_message_that_leaves_nothing_to_do_is_told() -> None:
     for peer, message in ((b"one", b"a question"), (b"two", b"nothing")):
         lives.step(Frame(peer, message), Instant(0))
     assert vain == [b"two"]
+
+
+@pytest.mark.promise("threats.md", "a message that triggers a bug")
+async def test_a_later_failure_blames_the_sender_and_pardons_nobody(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    """Entries are handled in a step of their own, once their signatures are checked."""
+    async with local_network("clinic", "clinic") as network:
+        victim, sender = network.nodes
+        await network.in_sight()
+        old, now, earlier = victim.inner.replica, victim.inner.world.clock.now, bytes(32)
+        old.trust.faults.found(earlier, now())
+        real = Intake.checked
+
+        def checked(intake: Intake, *answer: Any) -> Any:
+            admitted = real(intake, *answer)
+            if any(b"DEADLY" in each.raw for each in admitted.entries):
+                raise KeyError
+            return admitted
+
+        monkeypatch.setattr(Intake, "checked", checked)
+        await sender.submit(recall("DEADLY"))
+        await until(lambda: victim.inner.replica is not old, "a new life")
+        faults = victim.inner.replica.trust.faults
+        assert faults.is_shunned(sender.key, now())
+        assert faults.is_shunned(earlier, now())

@@ -336,6 +336,7 @@ async def test_a_forged_block(
         assert node.inner.replica.chains.height(bytes.fromhex(facts["ledger"])) == facts["height"]
 
 
+@pytest.mark.promise("threats.md", "a forked author log")
 async def test_a_fork_travels(village: Path) -> None:
     """The proof that a device forked its log freezes that log wherever the stick arrives."""
     async with newcomer(village, "insurer") as [node]:

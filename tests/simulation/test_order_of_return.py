@@ -66,6 +66,7 @@ def settle(simulation: Simulation) -> None:
     [("bft", 0), ("raft", 0), ("bft", 1)],
     ids=["who refers returns first, bft", "the same, raft", "who is referred to returns first"],
 )
+@pytest.mark.promise("threats.md", "a log that arrives before")
 def test_what_was_written_about_each_others_patients_is_applied(
     engine: Literal["bft", "raft"], first: int
 ) -> None:
@@ -116,6 +117,7 @@ def test_what_was_refused_for_coming_too_early_is_written_again() -> None:
 
 
 @pytest.mark.parametrize("is_founding_known", [True, False])
+@pytest.mark.promise("threats.md", "a log that arrives before")
 def test_what_a_van_brought_half_of_waits_at_the_county_for_the_other_half(
     is_founding_known: bool,
 ) -> None:

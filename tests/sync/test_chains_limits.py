@@ -113,6 +113,7 @@ def test_a_founding_is_announced_whatever_comes_with_it() -> None:
     assert [type(effect) for effect in effects] == [Founded, Faulty]
 
 
+@pytest.mark.promise("threats.md", "claims, lists and pages")
 def test_one_device_cannot_fill_the_table_of_ledgers() -> None:
     """Of a founder of many ledgers some are carried; nobody is dropped, nobody asks again."""
     chains, liar = new_chains(), Device("liar")

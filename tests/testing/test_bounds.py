@@ -72,6 +72,7 @@ def attach(simulation: Simulation, node: SimNode) -> None:
     simulation.submit(node, Draft(body=AttachmentAdd(file=file, size=size, copies=3)))
 
 
+@pytest.mark.promise("threats.md", "claims, lists and pages")
 def test_no_table_of_the_overlay_is_without_a_cap() -> None:
     """The same of a network that is larger than a cell, with its peer books."""
     found: dict[str, None] = {}

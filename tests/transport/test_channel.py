@@ -517,6 +517,7 @@ def test_each_byte_of_the_signed_offer_is_covered(victim_starts: bool) -> None:
         assert victim.established == []
 
 
+@pytest.mark.promise("threats.md", "impersonation, replay")
 def test_the_highest_common_version_counts_and_the_floor_holds() -> None:
     """A longer offer is fine; a network that pinned a higher floor refuses version 1."""
     for offer, agreed in ((1, 2, 9), 2), ((1,), 1):
@@ -611,6 +612,7 @@ def test_any_mix_of_messages_survives(plan: list[tuple[int, bool, bool]]) -> Non
 
 
 @pytest.mark.promise("near.md", "A neighbour has proved")
+@pytest.mark.promise("threats.md", "impersonation, replay")
 def test_replayed_reordered_or_changed_frames_end_the_channel() -> None:
     """Each direction counts: nothing old, early or edited is ever delivered."""
     for attack in ("replay", "reorder", "edit"):
@@ -686,6 +688,7 @@ def test_malformed_chunks_of_a_member_end_the_channel(plaintext: bytes, reason: 
     assert victim.channel.deadline is None
 
 
+@pytest.mark.promise("threats.md", "claims, lists and pages")
 def test_a_message_without_end_is_cut_at_the_limit() -> None:
     """Parts are bounded in bytes and in number, per lane."""
     victim = Side(1, initiator=True)
@@ -818,6 +821,7 @@ def test_an_identity_too_large_for_a_handshake_is_refused_at_home() -> None:
         )
 
 
+@pytest.mark.promise("threats.md", "patient data in an error")
 def test_no_repr_shows_keys_credentials_or_messages() -> None:
     """Identifiers may be logged, contents may not."""
     one, two = connected()
@@ -829,6 +833,7 @@ def test_no_repr_shows_keys_credentials_or_messages() -> None:
 
 @settings(max_examples=300, deadline=None)
 @given(st.lists(st.binary(max_size=200), max_size=6), st.booleans())
+@pytest.mark.promise("threats.md", "random bytes for any decoder")
 def test_no_bytes_make_step_raise(frames: list[bytes], initiator: bool) -> None:
     """Fuzz before authentication: a channel ends or waits, it never raises."""
     side = Side(1, initiator=initiator)
@@ -840,6 +845,7 @@ def test_no_bytes_make_step_raise(frames: list[bytes], initiator: bool) -> None:
 
 @settings(max_examples=200, deadline=None)
 @given(st.lists(st.binary(min_size=1, max_size=80), max_size=6))
+@pytest.mark.promise("threats.md", "random bytes for any decoder")
 def test_no_plaintext_of_a_member_makes_step_raise(plaintexts: list[bytes]) -> None:
     """Fuzz behind authentication: every plaintext is delivered, ignored or ends the channel."""
     victim = Side(1, initiator=True)

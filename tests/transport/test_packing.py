@@ -27,6 +27,7 @@ def test_other_sizes_travel_as_they_are(size: int) -> None:
     assert Packing().pack(bytes(size)) == b""
 
 
+@pytest.mark.promise("threats.md", "long lengths")
 def test_what_does_not_unpack_to_one_message_is_the_peers_fault() -> None:
     """Neither a bomb, nor a piece, nor something behind the end gets further."""
 

@@ -63,6 +63,7 @@ async def test_a_program_writes_in_the_name_that_its_token_has(served: Any) -> N
     assert [await wrote(each) for each in tokens] == [b"", 401]
 
 
+@pytest.mark.promise("threats.md", "a web page that opens")
 async def test_a_program_does_what_its_token_allows(served: Any) -> None:
     """The answer is that of the command line; everything else is refused in a sentence."""
     node, client = served
@@ -96,6 +97,8 @@ async def test_a_program_does_what_its_token_allows(served: Any) -> None:
             told = await answer.json(content_type="application/problem+json")
             assert (answer.status, told["status"]) == (status, status), (path, told)
             assert said in told["title"]
+    async with client.get("/fhir/metadata", headers=by(made.secret, Origin="null")) as answer:
+        assert answer.status == 403
     with pytest.raises(ConfigError, match=r"no act over HTTP is called claim\.shwo"):
         node.tokens.create("misspelt", may=("claim.shwo",))
     node.tokens.revoke("billing")

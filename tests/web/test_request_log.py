@@ -57,6 +57,7 @@ async def test_the_ports_for_peers_and_metrics_log_no_request(
     assert caplog.text.count("an HTTP request was refused") == 2
 
 
+@pytest.mark.promise("threats.md", "patient data in an error")
 def test_every_server_of_the_package_has_this_log() -> None:
     """So that a new one cannot forget it."""
     makers = ("AppRunner(", "ServerRunner(", "web.Server(", "run_app(")

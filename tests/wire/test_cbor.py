@@ -80,6 +80,7 @@ def test_the_frozen_values_have_their_frozen_spelling(case: dict[str, Any]) -> N
 
 
 @pytest.mark.promise("threats.md", "texts that look alike")
+@pytest.mark.promise("threats.md", "long lengths")
 def test_every_hostile_spelling_is_refused() -> None:
     """Each listed byte string raises ``DecodeError`` and nothing else."""
     accepted = []
@@ -146,6 +147,7 @@ def test_a_changed_spelling_never_gives_the_same_value(value: Any, data: st.Data
     ],
     ids=lambda value: type(value).__name__,
 )
+@pytest.mark.promise("threats.md", "texts that look alike")
 def test_values_outside_the_set_are_not_written(value: object) -> None:
     """The writer is as strict as the reader."""
     with pytest.raises(InvalidTransaction):
@@ -153,6 +155,7 @@ def test_values_outside_the_set_are_not_written(value: object) -> None:
 
 
 @pytest.mark.parametrize("number", [0, 23, 24, 255, 256, 65_535, 65_536, 2**32 - 1, 2**32])
+@pytest.mark.promise("threats.md", "long lengths")
 def test_in_an_array_only_the_shortest_head_is_accepted(number: int) -> None:
     """At each border between two sizes of a head: for numbers, and for lengths of every kind."""
     for major, filler in ((0, b""), (2, b"x"), (3, b"x"), (4, b"\x00")):

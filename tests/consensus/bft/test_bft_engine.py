@@ -175,6 +175,7 @@ def test_a_vote_waits_for_its_flush() -> None:
     assert len(of(effects, Store)) == 1, "now there is a certificate, and a finalize vote"
 
 
+@pytest.mark.promise("threats.md", "validators that contradict")
 def test_the_proposal_may_leave_before_the_flush_but_not_the_leaders_vote() -> None:
     """R2: the body goes first, so that the leader's flush overlaps with everybody's."""
     bench = Bench(seat=1)
@@ -264,6 +265,7 @@ def test_only_the_leader_proposes() -> None:
     assert bench.engine.status()["refused"] == 1
 
 
+@pytest.mark.promise("threats.md", "one-way cuts")
 def test_a_skipped_view_needs_proof() -> None:
     """R3: no vote for a block over a view that was not proved nullified; the proof is asked."""
     bench = Bench()
@@ -323,6 +325,7 @@ def test_missing_bodies_are_waited_for() -> None:
     assert votes(bench.work(5)) == [(N, 1)]
 
 
+@pytest.mark.promise("threats.md", "one-way cuts")
 def test_nullify_excludes_finalize() -> None:
     """R5, R6: who gave the view up never finalizes it, even with a certificate in hand."""
     bench = Bench()
@@ -378,6 +381,7 @@ def test_equivocation_is_evidence_and_neither_vote_counts(kinds: tuple) -> None:
     assert bench.engine.status()["view"] == 1, "the liar's vote made a certificate"
 
 
+@pytest.mark.promise("threats.md", "validators that contradict")
 def test_nullify_and_finalize_together_are_evidence() -> None:
     """R0: no honest validator says both of one view."""
     bench = Bench()
@@ -406,6 +410,7 @@ def test_nothing_a_peer_sends_raises() -> None:
     assert bench.receive(1, Ask(floor=2**53, start=2**53, blocks=())) == []
 
 
+@pytest.mark.promise("threats.md", "claims, lists and pages")
 def test_memory_does_not_follow_a_talkative_liar() -> None:
     """R0: votes outside the window are dropped; inside, one slot per seat, view and kind."""
     bench = Bench()
@@ -789,3 +794,30 @@ def test_messages_to_one_seat_never_go_to_ourselves() -> None:
     bench.work(1)
     bench.work(2)
     assert of(bench.effects, SendTo) == []
+
+
+@pytest.mark.promise("threats.md", "validators that contradict")
+def test_a_view_given_up_before_a_restart_is_not_finalized_after_it() -> None:
+    """R5, R11."""
+    bench = Bench()
+    bench.application.known[5] = None
+    block = bench.block(1, 5)
+    bench.hear_all()
+    bench.propose(block)
+    assert (X, 1) in votes(bench.pass_time(4 * DELTA_MS))
+    bench.boot()
+    bench.hear_all()
+    bench.receive(3, Certificates(certificates=(bench.certificate(N, block),)))
+    assert bench.engine.status()["view"] == 2
+    assert (F, 1) not in votes(bench.effects)
+
+
+@pytest.mark.promise("threats.md", "validators that contradict")
+def test_a_vote_to_nullify_waits_for_its_flush() -> None:
+    """R7."""
+    bench = Bench()
+    bench.hear_all()
+    effects = bench.vote(1, X, 1, sync=False)  # the leader gives its view up
+    assert votes(effects) == []
+    (store,) = of(effects, Store)
+    assert (X, 1) in votes(bench.step(Persisted(store.token)))

@@ -71,6 +71,7 @@ def test_wrong_calls_are_refused_and_change_nothing(world):
 
 
 @pytest.mark.parametrize("request_of", [World.propose, World.read])
+@pytest.mark.promise("threats.md", "claims, lists and pages")
 def test_waiting_requests_are_bounded_and_make_room_again(world, request_of):
     for _ in range(2):
         for _ in range(1_024):

@@ -70,6 +70,7 @@ def test_5_2_a_vote_leaves_only_after_its_flush() -> None:
     assert len(core.take(Vote)) == 1
 
 
+@pytest.mark.promise("threats.md", "validators that contradict")
 def test_5_2_an_own_candidacy_is_durable_before_it_is_announced() -> None:
     """Figure 2: a candidate's vote for itself is a vote; it counts after its flush."""
     core = Core(3)
@@ -109,6 +110,7 @@ def test_5_2_timeouts_are_drawn_anew() -> None:
         ((9, 1), False),
     ],
 )
+@pytest.mark.promise("threats.md", "one-way cuts")
 def test_5_4_1_a_vote_needs_a_log_as_up_to_date(last: tuple[int, int], granted: bool) -> None:
     """5.4.1: first the last term decides, then the length; ours ends at (3, term 2)."""
     core = Core(3, rows=rows_of(2, None, 1, 1, 2))
@@ -117,6 +119,7 @@ def test_5_4_1_a_vote_needs_a_log_as_up_to_date(last: tuple[int, int], granted: 
     assert [v.granted for v in core.take(Vote)] == [granted]
 
 
+@pytest.mark.promise("threats.md", "validators that contradict")
 def test_5_3_an_answer_leaves_only_after_the_flush() -> None:
     """5.3, figure 2: entries are on stable storage before they are confirmed."""
     core = Core(3)
@@ -194,6 +197,7 @@ def test_8_a_leader_begins_with_an_entry_of_its_own() -> None:
     assert any(a.entries for a in appends)
 
 
+@pytest.mark.promise("threats.md", "one-way cuts")
 def test_5_4_2_old_entries_are_not_committed_by_counting() -> None:
     """5.4.2: a majority has an old entry; it is committed only with one of this term."""
     core = Core(3, rows=rows_of(1, None, 1, 1))

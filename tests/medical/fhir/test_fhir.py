@@ -312,6 +312,7 @@ def test_what_a_timeline_needs() -> None:
     assert (bare.id, bare.occurred_ms, bare.patient) == (None, None, None)
 
 
+@pytest.mark.promise("threats.md", "patient data in an error")
 def test_no_repr_shows_contents() -> None:
     """Printing what was read tells nothing of it."""
     bundle = split_bundle(_bundle(_condition(id="canary", code={"text": "canary"}), id="canary"))

@@ -80,3 +80,17 @@ def test_mixed_things_are_in_the_order_of_their_pseudonyms() -> None:
     """So that the order of what is sent together says nothing of when it was made."""
     things = [b"c", b"a", b"b"]
     assert mixed(things, lambda thing: thing) == [b"a", b"b", b"c"]
+
+
+@pytest.mark.promise("privacy.md", "Of each patient")
+async def test_no_detail_of_a_registration_or_a_visit_is_in_the_log(opened_at) -> None:
+    node = await opened_at("mu")
+    patient, _ = await node.patients.register(
+        b'{"resourceType": "Patient", "name": [{"text": "Canary"}], "gender": "female",'
+        b'"birthDate": "1980-01-02", "address": [{"city": "Canary"}],'
+        b'"telecom": [{"system": "phone", "value": "555011201"}]}'
+    )
+    await node.visits.record(patient, diagnoses=("Canary fever",), takes=("Canary drops",))
+    logs, own = node.desk.logs, node.desk.own_log
+    public = b"".join(each.raw for each in logs.entries(own, 0, logs.next_seq(own))).lower()
+    assert [e for e in (b"canary", b"female", b"1980-01", b"555011201") if e in public] == []

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import tracemalloc
 import zlib
 from typing import Any
 
@@ -165,6 +166,7 @@ def test_length_tells_little() -> None:
     assert len(sizes) <= 2
 
 
+@pytest.mark.promise("privacy.md", "Of each patient")
 def test_same_content_looks_different_each_time() -> None:
     """Salt, place and key differ, so equal diagnoses cannot be matched without a key."""
     entropy = Counting()
@@ -209,6 +211,7 @@ def test_false_commitment_is_refused() -> None:
         _open(_sealed_by_hand(_content(b"y", 0), good))
 
 
+@pytest.mark.promise("threats.md", "long lengths")
 def test_bomb_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
     """Deflated content that inflates beyond the limit stops at the limit."""
     monkeypatch.setattr(module, "RECORD_BYTES_MAX", 10_000)
@@ -295,3 +298,16 @@ def test_both_inline_and_in_parts_is_refused() -> None:
     assert not sealed.whole
     with pytest.raises(DecodeError):
         _open(sealed, parts=[Part(index=0, total=2, data=b"x")])
+
+
+@pytest.mark.promise("threats.md", "long lengths")
+def test_a_bomb_takes_no_memory_beyond_the_limit(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(module, "RECORD_BYTES_MAX", 10_000)
+    bomb = zlib.compress(bytes(8_000_000))
+    tracemalloc.start()
+    try:
+        with pytest.raises(DecodeError, match="beyond"):
+            module.inflate(bomb)
+        assert tracemalloc.get_traced_memory()[1] < 4_000_000
+    finally:
+        tracemalloc.stop()

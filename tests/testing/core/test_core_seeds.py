@@ -27,6 +27,7 @@ PLAYS = {"raft": play_raft, "bft": play_bft}
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize("part", first(2, range(PARTS)))
 @pytest.mark.parametrize("engine", PLAYS)
+@pytest.mark.promise("threats.md", "one-way cuts")
 def test_no_seed_breaks_a_promise(
     engine: str,
     part: int,

@@ -218,6 +218,7 @@ async def test_a_patient_objects_and_the_staff_read_it(clinic: Any) -> None:
     assert "The patient disagrees" in problems
 
 
+@pytest.mark.promise("privacy.md", "Patients see the log")
 async def test_a_patient_gives_and_takes_back() -> None:
     """Another clinic may read, until the patient says no."""
     async with local_network() as network:
@@ -235,6 +236,14 @@ async def test_a_patient_gives_and_takes_back() -> None:
             theirs = page.partition("Who can see my record")[2].partition("</section>")[0]
             assert "Tam" in theirs
             assert len(nodes[0].consent.readers(made.patient)) > 1
+            await until(lambda: nodes[1].opener.grants(made.patient), "the grant at Tam")
+            assert await nodes[1].timelines.of(made.patient)
+            told = nodes[1].key, "TREAT"
+            await until(
+                lambda: told in {(e.author, e.purpose) for e in nodes[0].reads.of(made.patient)},
+                "Tam's audit entry",
+            )
+            assert "Tam</bdi></b><br>to treat you" in await clinic.get("/mine")
             _, _, page = await clinic.post("/mine", act="take-back", grant=grants[-1])
             theirs = page.partition("Who can see my record")[2].partition("</ul>")[0]
             assert "Tam" not in theirs

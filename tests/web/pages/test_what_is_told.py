@@ -300,6 +300,7 @@ async def test_a_correction_and_a_history_decrypt_once(clinic: Any, monkeypatch:
     assert len(opened) == 2
 
 
+@pytest.mark.promise("privacy.md", "For safety, these stay open")
 async def test_pages_and_fhir_tell_which_pregnancy_entries_stay_open(
     clinic: Any, monkeypatch: Any, tmp_path: Any
 ) -> None:

@@ -79,6 +79,8 @@ async def test_a_device_trusts_the_clinic_and_signs_in(served: Any) -> None:
             ) as answer:
                 assert answer.url.path == "/today"
                 assert "Secure" in answer.history[0].headers["Set-Cookie"]
+        async with client.get(f"{origin}/phones", ssl=trusting) as answer:
+            assert shared.fingerprint.replace(":", " ") in await answer.text()
         with pytest.raises(aiohttp.ClientConnectorCertificateError):
             await client.get(f"https://127.0.0.1:{port}/")  # a device that does not trust it
         again = await node.pages.share(port=port, name="hill")  # as after a change of address
@@ -104,6 +106,7 @@ async def test_nothing_listens_before_somebody_shares_the_pages(served: Any) -> 
     assert node.pages.shared() is None
 
 
+@pytest.mark.promise("threats.md", "somebody on the clinic's Wi-Fi")
 async def test_a_plain_request_that_names_loopback_gets_no_page(served: Any) -> None:
     """The words for strangers come from a server that has nothing else."""
     node, inner = served
@@ -133,6 +136,7 @@ async def test_a_full_disk_ends_nothing(served: Any, monkeypatch: pytest.MonkeyP
     assert (await node.pages.share(port=free_port(), name="mu")).served
 
 
+@pytest.mark.promise("threats.md", "floods of connections")
 async def test_one_device_cannot_take_every_connection(served: Any) -> None:
     """Who opens more than a browser does is cut off, and the pages go on."""
     node, _ = served

@@ -282,7 +282,11 @@ async def test_the_port_drops_what_does_not_begin_as_mllp(hospital):
     with socket.create_server(("127.0.0.1", 0)) as line:
         port = line.getsockname()[1]
     await hospital.node.intake.set_source("lab", port=port)
-    for before, is_taken in ((b"POST / HTTP/1.1\r\n\r\n", False), (b"\r\n", True)):
+    for before, is_taken in (
+        (b"POST / HTTP/1.1\r\n\r\n", False),
+        (b"\r\nx", False),
+        (b"\r\n", True),
+    ):
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
         writer.write(before + b"\x0b" + WHOLE + b"\x1c\r")
         assert bool(await reader.read(1)) == is_taken

@@ -153,6 +153,7 @@ def steps(face: str) -> list[str]:
 
 
 @pytest.mark.parametrize("face", ["call", "command"])
+@pytest.mark.promise("privacy.md", "Each access is logged")
 async def test_operations_leave_the_recorded_audit(clinic: Any, face: str, caplog: Any) -> None:
     """A program's own call names the patient, where a command or a route names nobody."""
     node, every = clinic[0], operations()
@@ -170,6 +171,7 @@ async def test_operations_leave_the_recorded_audit(clinic: Any, face: str, caplo
     compare(face, day)
 
 
+@pytest.mark.promise("privacy.md", "Each access is logged")
 async def test_pages_leave_the_recorded_audit(clinic: Any, caplog: Any) -> None:
     """Each page that the day's list and a patient's page lead to, and the commonest forms."""
     node, day = clinic[0], Day(*clinic)

@@ -77,6 +77,7 @@ def seen(node: Any, people: Any, person: bytes, since: Any = ()) -> dict[str, se
     return {name: categories for name, categories in found.items() if categories}
 
 
+@pytest.mark.promise("privacy.md", "Each access is logged")
 async def test_each_list_audits_whom_it_shows(clinic: Any) -> None:
     """Each is asked by another program of one nurse, who is audited again for it."""
     (node, people), wrong, found = clinic, {}, {}
@@ -99,6 +100,7 @@ async def test_each_list_audits_whom_it_shows(clinic: Any) -> None:
         assert found[operation] == {name: {"demographics", each} for name, each in more.items()}
 
 
+@pytest.mark.promise("privacy.md", "Each access is logged")
 async def test_synchronous_methods_are_audited(clinic: Any) -> None:
     """Also after the name on a prescription was corrected."""
     node, people = clinic

@@ -152,6 +152,8 @@ async def test_a_colleague_s_reading_at_the_same_device_is_told(opened_at: Any) 
     await clinic.sessions.unlock("words of their own", name="Ma Aye")
     await clinic.search.follow()
     assert clinic.reads.of(patient) == []
+    with pytest.raises(Denied, match="tells of this reading"):
+        clinic.opener.read(clinic.patients.entries(patient)[0])
     await clinic.patients.timeline(patient)
     [event] = clinic.reads.of(patient)
     assert (event.actor, event.author, event.count) == (people["Ma Aye"], clinic.key, 2)

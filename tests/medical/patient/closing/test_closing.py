@@ -161,9 +161,12 @@ async def test_pages_close_before_saving_and_open_afterwards(clinic: Any) -> Non
     assert clinic.node.closing.is_closed(note.id)
     for entry in re.findall(r'href="(/p/\w+/e/\w+)"', await clinic.get(path)):
         if "Open it to all readers" in await clinic.get(entry):
-            assert "Close it to other" in (await clinic.post(f"{entry}/readers", act="open"))[2]
+            opened = (await clinic.post(f"{entry}/readers", act="open"))[2]
+            assert "Close it to other" in opened
     assert not clinic.node.closing.is_closed((await clinic.node.timelines.of(patient))[-1].id)
     assert len(await clinic.node.timelines.of(patient)) == len(items) + 1
+    await clinic.post(re.findall(r'action="(\S+/readers)"', opened)[0], act="close")
+    assert clinic.node.closing.is_closed((await clinic.node.timelines.of(patient))[-1].id)
 
 
 async def test_the_preview_follows_what_is_typed(clinic: Any, browser: Any) -> None:
@@ -180,6 +183,7 @@ async def test_the_preview_follows_what_is_typed(clinic: Any, browser: Any) -> N
     assert "Closed. Read only by: Mu" in await browser.text("[data-audience]")
 
 
+@pytest.mark.promise("privacy.md", "The facility that wrote an entry")
 async def test_prescriptions_bookings_and_packs_are_closed_and_opened(
     places: Any, meet: Any, monkeypatch: Any
 ) -> None:
@@ -343,3 +347,12 @@ async def test_the_laptop_with_the_key_asks_about_what_another_left_open(clinic,
     await clinic.post(entry, act="open")
     assert await asked() == []
     assert "leprous" in await read(node, patient)
+
+
+@pytest.mark.promise("privacy.md", "The facility that wrote an entry")
+async def test_another_laptop_of_the_facility_may_close_an_entry(opened_at: Any, meet: Any) -> None:
+    one, two = [await opened_at(name, place="shan/mu") for name in ("one", "two")]
+    patient = await registered(one, two)
+    written = await one.patients.add(condition(code={"text": "Gout"}), patient=patient)
+    await meet(one, two)
+    assert two.closing.can_refile(written.id)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from p2pmed.medical.fhir.secrecy import secret_of
+from p2pmed.medical.fhir.secrecy import secret_in, secret_of
 from tests.medical.patient.closing.test_closing import read, registered
 
 TOPICS = {
@@ -74,3 +74,40 @@ async def test_every_topic_is_restricted_until_a_policy_hands_it_out(opened_at, 
     await meet(clinic, north)
     for patient, given in ((before, set()), (after, {"mental_health"})):
         assert {key.category for key in north.opener.ring(patient)} & topics == given
+
+
+@pytest.mark.promise("privacy.md", "For safety, these stay open")
+@pytest.mark.promise("privacy.md", "hiv_sti")
+@pytest.mark.promise("privacy.md", "mental_health")
+@pytest.mark.promise("privacy.md", "substance_use")
+@pytest.mark.promise("privacy.md", "reproductive")
+@pytest.mark.parametrize(
+    ("category", "codes"),
+    [
+        ("hiv_sti", "B20 B24 Z21 24467-3 A51.0 A54.0 A60.0 86406008 76272004"),
+        ("mental_health", "F32.1 F20.0 F29 X70 44249-1 44261-6 70274-6 35489007"),
+        ("substance_use", "F10.2 F11.2 F19.1 Z72.1 7200002"),
+        ("reproductive", "Z30.0 2106-3 O04.9 O03.9 N97.9 T74.2 17369002"),
+        (None, "F17.2 Z72.0"),  # tobacco
+        (None, "Z33 Z34.0 Z35.9 O14.1 77386006"),  # an ongoing pregnancy
+    ],
+)
+def test_each_example_has_its_category_by_its_code_alone(category, codes):
+    assert [each for each in codes.split() if secret_of("", [each]) != category] == []
+
+
+@pytest.mark.promise("privacy.md", "After a positive pregnancy test")
+@pytest.mark.parametrize("form", ["arrive", "visit"])
+async def test_the_tick_on_the_form_records_the_pregnancy(clinic, form):
+    patient = await registered(clinic.node)
+    path = f"{await clinic.find('Htun')}/{form}"
+    assert 'name="pregnant" value="1"' in await clinic.get(path)
+    await clinic.post(path, reason="Cough", pregnant="1")
+    assert (await clinic.node.visits.before(patient)).pregnant
+
+
+@pytest.mark.promise("privacy.md", "For safety, these stay open")
+def test_no_word_restricts_what_a_visit_coded_as_a_danger_sign():
+    for kind, system in (("Flag", "urn:p2pmed:danger"), ("Observation", "urn:p2pmed:sign")):
+        code = {"text": "Wants to die", "coding": [{"system": system, "code": "x"}]}
+        assert secret_in({"resourceType": kind, "code": code}) is None

@@ -95,6 +95,7 @@ def guessed(node: Node, patient: bytes) -> set[str]:
 
 @pytest.mark.promise("threats.md", "keys that were kept, or left out")
 @pytest.mark.promise("threats.md", "one person, or one card")
+@pytest.mark.promise("privacy.md", "Modified software could still")
 async def test_erased_opens_to_nobody_with_every_key_and_every_byte(
     opened_at: Any, meet: Meet, tmp_path: Path
 ) -> None:
@@ -194,6 +195,7 @@ def told(erasing: Erasing) -> dict[str, tuple[int, int]]:
     }
 
 
+@pytest.mark.promise("privacy.md", "Modified software could still")
 async def test_one_record_goes_with_its_versions_and_all_that_repeats_it(
     opened_at: Any, meet: Meet, tmp_path: Path
 ) -> None:
@@ -261,6 +263,7 @@ async def test_the_words_of_who_asked_to_read_go_too(opened_at: Any) -> None:
     assert left == 0
 
 
+@pytest.mark.promise("privacy.md", "Modified software could still")
 async def test_a_backup_and_a_stick_from_before_erase_when_they_come_back(
     opened_at: Any, meet: Meet, tmp_path: Path
 ) -> None:
@@ -344,6 +347,7 @@ def test_ledgers_of_the_first_edition_judge_as_before() -> None:
     assert "guardian" not in old[0].rules
 
 
+@pytest.mark.promise("privacy.md", "Modified software could still")
 async def test_erasure_reaches_what_other_places_hold_under_other_names(
     opened_at: Any, meet: Meet
 ) -> None:

@@ -33,6 +33,7 @@ async def referred(opened_at, meet):
     return clinic, hospital, patient, records, sent.receipt.id
 
 
+@pytest.mark.promise("privacy.md", "Each access is logged")
 async def test_a_referral_opens_its_records_until_it_is_closed_and_takes_late_answers(
     referred, meet, monkeypatch
 ):

@@ -11,6 +11,7 @@ from raw_copy import RawCopy, box_of
 
 from p2pmed.errors import Denied
 from p2pmed.identity.revocation import EVERY_SERIAL, Revocation, RevocationReason
+from p2pmed.identity.sealing import box_id
 from p2pmed.medical.patient.consent import service
 from p2pmed.medical.record.consent import current_epoch, rotation_due
 from p2pmed.medical.record.keyring import Category
@@ -162,9 +163,11 @@ async def test_another_writer_uses_the_new_keys_once_it_has_heard(opened_at, mee
     await meet(mu, tam, loi)
     kept = {key.key_id for key in tam.opener.ring(patient)}
     assert loi.body(await add(loi, patient)).sealed.key_id in kept
-    await mu.consent.revoke(patient, grant.id)
+    revoked = (await mu.consent.revoke(patient, grant.id)).entry
+    assert [box_id(each.keys.box_public) in revoked.raw for each in (loi, tam)] == [True, False]
     await meet(mu, loi)
     assert loi.body(await add(loi, patient)).sealed.key_id not in kept
+    assert [each for each in Category if not mu.opener.ring(patient).current(each).epoch] == []
 
 
 @pytest.mark.parametrize("ended", ["grant", "device"])
@@ -195,3 +198,16 @@ def test_keys_change_unasked_within_a_minute_though_the_news_never_pauses(ended)
                 await asyncio.sleep(1.9)
 
     skipping_time.run(story, 0)
+
+
+@pytest.mark.promise("privacy.md", "If a reader ends its own grant")
+async def test_keys_change_before_an_entry_that_is_no_fhir_resource(opened_at, meet):
+    mu, tam = await opened_at("mu"), await opened_at("tam", "clinic", "shan/tam")
+    patient = await register(mu)
+    grant = await mu.consent.grant(patient, tam.keys.box_public)
+    await mu.appointments.offer(mu.key, "Ward", mu.desk.days.this_day() + 7, at=(540,), weeks=1)
+    await meet(mu, tam)
+    await tam.consent.revoke(patient, grant.id)
+    await meet(mu, tam)
+    await mu.appointments.book(patient, mu.appointments.free().times[0].slot, why="Cough")
+    assert not rotation_due(mu.state(), patient)
