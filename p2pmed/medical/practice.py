@@ -10,7 +10,8 @@ from typing import Any, Final
 
 from p2pmed.errors import InvalidTransaction
 from p2pmed.medical.fhir.json import parse, spelled
-from p2pmed.medical.fhir.resources import Resource, read_resource
+from p2pmed.medical.fhir.resources import Resource
+from p2pmed.values import replace
 
 LABEL: Final = {"system": "urn:p2pmed:network", "code": "practice"}
 TEST: Final = {
@@ -42,7 +43,7 @@ def as_registered(person: Resource, *, practice: bool) -> Resource:
     if marked:
         return person
     meta["security"] = [*labels, LABEL, TEST]
-    return read_resource(spelled({**members, "meta": meta}))
+    return replace(person, raw=spelled({**members, "meta": meta}))
 
 
 def _same(label: dict[str, Any]) -> bool:

@@ -38,13 +38,13 @@ async def test_a_made_up_person_is_taken_into_no_real_network(tmp_path: Path) ->
         open_node(home(tmp_path, practice=False), passphrase=PASSPHRASE, network=False) as real,
     ):
         opened = {True: learning, False: real}
-        people = {}
+        people, ids = {}, {}
         for practice, node in opened.items():
             assert node.status()["practice"] is practice
             named = Demographics(patient=node.patients.new_pseudonym(), names=(who,))
             patient, _ = await node.patients.register(named)
             (item,) = await node.patients.timeline(patient)
-            people[practice] = item.resource
+            people[practice], ids[practice] = item.resource, patient
         assert b"urn:p2pmed:network" in people[True]
         assert b"urn:p2pmed:network" not in people[False]
         with pytest.raises(InvalidTransaction, match="made up"):
@@ -52,6 +52,14 @@ async def test_a_made_up_person_is_taken_into_no_real_network(tmp_path: Path) ->
         with pytest.raises(InvalidTransaction, match="made up"):  # sealed in a thread
             await real.patients.register(people[True].replace(b"{", b"{" + b" " * LONG_BYTES, 1))
         await learning.patients.register(people[False])
+
+        whole = Demographics(patient=ids[True], names=(who,), birth_date="1980-01-01")
+        await learning.patients.correct(ids[True], whole)
+        corrected = await learning.people.details(ids[True])
+        with pytest.raises(InvalidTransaction, match="made up"):
+            await real.patients.register(corrected)
+        with pytest.raises(InvalidTransaction, match="made up"):
+            await real.patients.correct(ids[False], corrected, same_person=True)
 
 
 @pytest.mark.promise("threats.md", "people of a practice network")

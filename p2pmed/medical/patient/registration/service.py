@@ -7,7 +7,6 @@ may read. Nothing is written in the clear. Results hold decrypted data: never lo
 from __future__ import annotations
 
 from collections.abc import AsyncGenerator, AsyncIterator, Iterable, Iterator, Mapping, Sequence
-from functools import partial
 from itertools import islice
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias, TypeVar, Unpack
 
@@ -61,7 +60,6 @@ from p2pmed.medical.patient.registration.typed_person import (
 )
 from p2pmed.medical.patient.search import PersonFound
 from p2pmed.medical.patient.timelines.service import TimelineItem
-from p2pmed.medical.practice import as_registered
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.open_details import open_secrets, without_secrets
 from p2pmed.medical.record.access.patient_keys import Custody, at_hand
@@ -203,9 +201,8 @@ class Registration:
         if len(resource.raw) < LONG_BYTES:
             return None
         node, ring = self._node, ring or self.new_ring(pseudonym)
-        marked = partial(as_registered, resource, practice=node.is_practice)
         seal = record_sealer(node, pseudonym, ring)
-        return ring, await by_size(len(resource.raw), lambda: seal(marked()))
+        return ring, await by_size(len(resource.raw), seal, resource)
 
     def registration(
         self,
@@ -228,8 +225,6 @@ class Registration:
         """
         entropy, network = self._node.desk.entropy, self._node.network
         ring, sealed = ahead or (ring, None)
-        if sealed is None:
-            resource = as_registered(resource, practice=self._node.is_practice)
         consent = self._node.consent
         ring = ring or self.new_ring(pseudonym)
         if custody is None:

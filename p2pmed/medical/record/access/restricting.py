@@ -27,6 +27,7 @@ from p2pmed.medical.fhir.labels import (
 )
 from p2pmed.medical.fhir.resources import Resource
 from p2pmed.medical.fhir.secrecy import RestrictedWords, choosing, secret_in
+from p2pmed.medical.practice import as_registered
 from p2pmed.medical.record.access.medicine_names import sealing_key
 from p2pmed.medical.record.access.refiled import kept_in
 from p2pmed.medical.record.decided_entries import ContentsT, DecidedEntry
@@ -175,14 +176,17 @@ def record_sealer(
 ) -> Callable[[Resource], RecordDraft]:
     """Return a function that encrypts categorised resources for a patient's record.
 
-    That function may run in a thread.
+    That function may run in a thread. It labels or refuses a practice network's Patient.
     ``ring`` has the keys of a patient who is not registered yet. Both raise ``Denied``.
     """
     keys = node.opener.ring(patient) if ring is None else ring
     place, entropy = node.opener.place(patient), node.desk.entropy
+    is_practice = node.is_practice
 
     def seal(resource: Resource) -> RecordDraft:
         must_be_decided(resource)
+        if resource.type == "Patient":
+            resource = as_registered(resource, practice=is_practice)
         return seal_record(resource, ring=keys, place=place, entropy=entropy)
 
     return seal
