@@ -1,5 +1,6 @@
-"""The write log of application rows: one record per block, checkpointed into pages in steps.
+"""A write-ahead log that makes each block's changes to an application's tables durable.
 
+It has one record per block, and is checkpointed into the tables' pages in steps.
 Rule: a block's share of the work is in proportion to its own writes, so no block holds the event
 loop for a whole checkpoint. All limits here are rules of the ledger: they change the state root.
 """
