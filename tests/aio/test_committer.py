@@ -5,6 +5,8 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Sequence
 
+import pytest
+
 from p2pmed.aio.committer import Committer
 from p2pmed.errors import DiskFull, StorageError
 
@@ -61,6 +63,7 @@ async def test_idle_commits_at_once_and_load_is_grouped() -> None:
     assert errors == []
 
 
+@pytest.mark.promise("threats.md", "a full disk, a failing flush")
 async def test_failure_is_told_once_and_no_token_after_it() -> None:
     """A failing commit calls ``failed`` once; its tokens and later ones stay unanswered."""
     disk = SlowDisk()

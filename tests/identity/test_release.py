@@ -26,9 +26,10 @@ def test_only_what_a_root_signed_counts() -> None:
     network, roots = ours.network_id, ours.manifest.root_keys
     signed = sign_release(release(network), ours)
     check_release(signed, network=network, roots=roots)
-    older = msgspec.structs.replace(signed.says, version="9.0.0")
+    changes = ({"version": "9.0.0"}, {"files": b"x" * 32}, {"size": signed.says.size + 1})
+    changed = (msgspec.structs.replace(signed.says, **each) for each in changes)
     for forged, sentence in (
-        (msgspec.structs.replace(signed, says=older), "signature"),
+        *((msgspec.structs.replace(signed, says=each), "signature") for each in changed),
         (sign_release(release(network), other), "not signed by a root"),
         (sign_release(release(other.network_id), ours), "another network"),
         (sign_release(release(network, "latest"), ours), "no version"),
@@ -37,6 +38,7 @@ def test_only_what_a_root_signed_counts() -> None:
             check_release(forged, network=network, roots=roots)
 
 
+@pytest.mark.promise("threats.md", "a program that is forged")
 def test_versions_have_an_order() -> None:
     """By numbers and not by letters; what leads to a release comes before it."""
     versions = ["0.2.0.dev9", "0.2.0.dev10", "0.2.0", "0.2.1", "0.10.0", "1.0.0"]

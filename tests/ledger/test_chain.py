@@ -124,6 +124,7 @@ def test_a_summary_that_execution_does_not_confirm_is_invalid(change: dict[str, 
     assert two.chain.check(rewritten(block, **change)) is Check.INVALID
 
 
+@pytest.mark.promise("threats.md", "an invalid block with a valid certificate")
 def test_a_header_that_does_not_fit_is_invalid() -> None:
     """Another height, ledger or content than the bytes say."""
     one, two = pair()
@@ -502,6 +503,7 @@ def test_a_block_as_full_as_a_released_program_builds_it_is_valid(monkeypatch) -
 # --- time -----------------------------------------------------------------------------------
 
 
+@pytest.mark.promise("threats.md", "an invalid block with a valid certificate")
 def test_block_time_only_rises() -> None:
     """A wall clock that goes back costs a millisecond a block, never an order."""
     node, writer = ToyNode(GENESIS), Writer(SEATS[0])
@@ -568,3 +570,15 @@ def test_a_forked_log_is_ordered_up_to_its_fork_and_holds_up_nobody() -> None:
     one.take(proposed(one))
     assert one.propose() is None
     assert not one.chain.pending()
+
+
+@pytest.mark.promise("threats.md", "an invalid block with a valid certificate")
+@pytest.mark.promise("threats.md", "clocks at 1970 or 2090")
+def test_a_raft_leader_s_wrong_clock_gains_a_day_at_most() -> None:
+    genesis = genesis_of(devices(3), engine="raft")
+    one, two = ToyNode(genesis, seat=0), ToyNode(genesis, seat=1)
+    one.wall_ms = CREATED_MS + 20_000 * 86_400_000
+    one.hold(entry := Writer(SEATS[0]).write())
+    two.hold(entry)
+    one.order(two)
+    assert two.chain.time_ms == CREATED_MS + 86_400_000

@@ -266,6 +266,7 @@ def test_a_tail_is_never_a_block() -> None:
     assert chains.take(OLD.ledger, raws([forged])) is None
 
 
+@pytest.mark.promise("threats.md", "false heights, bad blocks")
 def test_a_certified_block_of_an_epoch_that_is_over_is_a_fork() -> None:
     """Old seats that decide on beside their own seal are proved liars, at any height."""
     chains = carrier()

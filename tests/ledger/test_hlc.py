@@ -16,6 +16,7 @@ walls = st.integers(-(2**40), 2**43)
 
 
 @given(walls=st.lists(walls, max_size=30), last=st.integers(0, 2**59))
+@pytest.mark.promise("threats.md", "clocks at 1970 or 2090")
 def test_ticks_only_rise(walls: list[int], last: int) -> None:
     """Whatever the wall clock does, every reading is above all readings before."""
     clock = HybridClock(last)
@@ -49,6 +50,7 @@ def test_a_clock_set_to_2090_is_not_followed() -> None:
     assert clock.observe((NOW + HLC_AHEAD_MS_MAX) << 16, NOW)
 
 
+@pytest.mark.promise("threats.md", "clocks at 1970 or 2090")
 def test_many_small_steps_drag_nobody_further_than_one() -> None:
     """A liar that stays just within the bound, again and again, gets no further than the bound."""
     clock = HybridClock()

@@ -141,6 +141,7 @@ WRONG: dict[str, Callable[[LightBlock], LightBlock]] = {
 
 
 @pytest.mark.parametrize("forge", WRONG.values(), ids=WRONG.keys())
+@pytest.mark.promise("threats.md", "certificates with double signers")
 def test_a_forged_block_is_refused(forge: Callable[[LightBlock], LightBlock]) -> None:
     """Each field of header, summary and certificate is bound."""
     story, block = told()
@@ -204,6 +205,7 @@ HANDOVERS: dict[str, Callable[[Story], list[Handover]]] = {
 
 
 @pytest.mark.parametrize("forge", HANDOVERS.values(), ids=HANDOVERS.keys())
+@pytest.mark.promise("threats.md", "false heights, bad blocks")
 def test_forged_handovers_are_refused(forge: Callable[[Story], list[Handover]]) -> None:
     """Left out, swapped, weakened, or leading to seats that no seal names."""
     story, block = told()
@@ -244,6 +246,7 @@ def test_a_refused_step_changes_nothing() -> None:
     chain.verify(story.handovers, block)
 
 
+@pytest.mark.promise("threats.md", "false heights, bad blocks")
 def test_headers_lead_up_to_a_certificate() -> None:
     """A year of headers needs one certificate; one of another branch leads nowhere."""
     story = Story(devices(4))

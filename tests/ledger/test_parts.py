@@ -154,6 +154,7 @@ def test_an_ordering_says_where_each_entry_stands() -> None:
         {"ids": b""},
     ],
 )
+@pytest.mark.promise("threats.md", "false heights, bad blocks")
 def test_an_ordering_that_the_block_does_not_prove_is_refused(change: dict[str, object]) -> None:
     """Other ids, other verdicts, other logs."""
     import msgspec

@@ -5,6 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.kinds.registry import Registry
 from p2pmed.medical import Demographics, PatientName, kinds
@@ -164,6 +166,7 @@ async def book(clinic: Any, patient: bytes) -> None:
     await clinic.appointments.cancel(booked.receipt.id.hex(), "better")
 
 
+@pytest.mark.promise("threats.md", "joining packs and prescriptions")
 async def test_a_neighbours_disk_tells_of_nothing_whose_it_was(
     opened_at: Any, meet: Any, tmp_path: Path
 ) -> None:

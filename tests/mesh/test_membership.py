@@ -83,6 +83,7 @@ def test_a_revoked_device_stays_out(hamlet: Any) -> None:
     assert reopen(hamlet, "clinic", 1) == "author_revoked"
 
 
+@pytest.mark.promise("threats.md", "a stolen device, also one")
 def test_a_revocation_may_come_before_the_log(hamlet: Any) -> None:
     """It is weighed when the log opens: one that holds marks the member, another does nothing."""
     hamlet.join("county", "county", place="county")
@@ -164,6 +165,7 @@ def below(h: Any, issuer: str, name: str) -> LogOpen:
     return opening
 
 
+@pytest.mark.promise("threats.md", "a stolen device, also one")
 def test_a_stolen_countys_key_makes_no_members_once_it_is_revoked(hamlet: Any) -> None:
     """Whom it had enrolled goes on, also with a new log; who comes later is revoked at once."""
     hamlet.join("authority", "authority", place="county")

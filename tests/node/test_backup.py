@@ -358,6 +358,7 @@ def signers(node: Node, height: int) -> set[int]:
     return {seat for seat in range(20) if stored.certificate.signers >> seat & 1}
 
 
+@pytest.mark.promise("threats.md", "a restored backup, a cloned disk")
 async def test_a_restored_validator_recovers_alone(tmp_path: Path) -> None:
     """While it asks it is silent and says so; with a quorum of others it votes without a word."""
     async with AsyncExitStack() as stack:

@@ -174,6 +174,7 @@ async def _seen_in_any_order(network, villages, folder, forge):
     return [lot.serials for lots in stock for lot in lots], given, sorted(found.values())
 
 
+@pytest.mark.promise("threats.md", "a pack handed out twice")
 async def test_three_villages_take_in_and_give_the_same_pack(tmp_path, forge):
     """Each also has a pack of its own from that lot. Two give the shared one whole."""
     async with local_network() as network:
@@ -191,6 +192,7 @@ async def test_three_villages_take_in_and_give_the_same_pack(tmp_path, forge):
 @pytest.mark.parametrize(
     ("place", "given", "reason"), [("mu", 2, "unit_dispensed"), ("tam", 1, "unit_not_held")]
 )
+@pytest.mark.promise("threats.md", "a pack handed out twice")
 async def test_two_ledgers_give_one_pack(tmp_path, forge, place, given, reason):
     """The second shares the first one's shelf, or has scanned a pack that it never received."""
     async with local_network() as network:

@@ -75,6 +75,7 @@ def damage(findings) -> list[str]:
     return [each["code"] for each in findings if each["check"] == "damage"]
 
 
+@pytest.mark.promise("threats.md", "flipped bits, damaged files")
 def test_a_flipped_bit_in_any_key_of_the_file_is_corrected(home: Path, tmp_path: Path) -> None:
     """In the bytes themselves, so also in an index alone, and with rows out of order."""
     whole, content, tried = rows(home), (home / "node.db").read_bytes(), 0

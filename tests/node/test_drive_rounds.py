@@ -365,6 +365,7 @@ async def test_two_devices_of_counties_serve_each_other(county):
     assert other.desk.logs.of_author(office.key)
 
 
+@pytest.mark.promise("threats.md", "a stolen device, also one")
 async def test_a_village_knows_a_revoked_signer_whose_log_it_lacks(county):
     mu, drive = await county.open("clinic", "shan/mu"), county.drives.new()
     hospital = await county.open("hospital", "shan", found=False)

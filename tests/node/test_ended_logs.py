@@ -136,6 +136,7 @@ class ByStick(Story):
             self.simulation.run_for(500)
 
 
+@pytest.mark.promise("threats.md", "a stolen device, also one")
 def test_a_neighbour_keeps_what_it_held_when_a_stick_tells_of_the_theft() -> None:
     """The patient whom it alone knew stays known, there and at the office to which sticks go."""
     story = ByStick(0)

@@ -55,6 +55,7 @@ def test_a_channel_does_not_cost_the_provisional_state(monkeypatch: pytest.Monke
     assert executed == []
 
 
+@pytest.mark.promise("threats.md", "a stolen device, also one")
 def test_a_revocation_that_is_not_final_counts_also_after_a_restart() -> None:
     """It is found among what the disk holds, without having been heard in this life."""
     simulation, clinic, other, county = alone()

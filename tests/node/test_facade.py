@@ -11,6 +11,7 @@ import pytest
 from p2pmed.aio.verifier import IN_PLACE_MAX, Verifier
 from p2pmed.errors import ConfigError, DiskFull, InvalidTransaction, LocalProtocolError
 from p2pmed.identity.revocation import Revocation, RevocationReason
+from p2pmed.ledger.drafts import Draft
 from p2pmed.medical import Commission, Demographics, Dispense, Encounter, PatientName
 from p2pmed.mesh.discrepancies import DiscrepancyReport
 from p2pmed.node.core.events import Alarm
@@ -230,6 +231,8 @@ async def test_a_full_disk_refuses_records_and_takes_revocations() -> None:
             reason=RevocationReason.KEY_COMPROMISED,
             text="stolen",
         )
+        with pytest.raises(DiskFull, match="full"):
+            await node.submit_drafts([Draft(body=body), Draft(body=report(2))])
         revoked = await node.submit(body)
         assert node.find(kept.id) is not None
         assert node.find(revoked.id) is not None
@@ -237,6 +240,7 @@ async def test_a_full_disk_refuses_records_and_takes_revocations() -> None:
         assert (await node.submit(report(3))).id
 
 
+@pytest.mark.promise("threats.md", "a full disk, a failing flush")
 async def test_a_full_disk_takes_nothing_from_peers_and_asks_again() -> None:
     """Records of others wait where they are until there is room."""
     async with local_network("clinic", "clinic") as network:

@@ -50,7 +50,8 @@ async def test_every_way_shares_one_count_for_a_person(tmp_path: Path) -> None:
             ]
 
         said = await refusals(*every_way(WRONG), *every_way(WRONG), *every_way(WRONG))
-        assert said == ["wrong passphrase"] * FREE_TRIES + [WAITS] * 5
+        assert said == ["wrong passphrase"] * 10 + [WAITS] * 5
+        now[0] += 59
         assert await refusals(*every_way(PASSPHRASE)) == [WAITS] * 5
         await sessions.sign_in("4711", "Aye")
         assert await sessions.unlock_default(PASSPHRASE)
@@ -67,6 +68,7 @@ async def test_every_way_shares_one_count_for_a_person(tmp_path: Path) -> None:
         assert said.count(WAITS) == 12 - FREE_TRIES
 
 
+@pytest.mark.promise("threats.md", "guessed secrets")
 async def test_a_node_that_waits_for_its_passphrase_counts_too() -> None:
     """Before it has any staff member's session."""
     async with local_network() as network:

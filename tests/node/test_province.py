@@ -103,6 +103,7 @@ async def anchored(*receipts: Any) -> None:
     await until(lambda: all(each.level == "anchored" for each in receipts), "anchored")
 
 
+@pytest.mark.promise("threats.md", "a pack handed out twice")
 async def test_what_two_counties_spent_is_a_discrepancy_in_both(land: Land) -> None:
     """A copied pack and a prescription filled twice; one decision serves both. No log passes."""
     mu, nam = land.mu, land.nam

@@ -48,6 +48,7 @@ def is_like(node: Node, other: Node) -> bool:
 
 
 @pytest.mark.timeout(240)
+@pytest.mark.promise("threats.md", "flipped bits, damaged files")
 async def test_a_seat_makes_its_ledger_again_from_any_rotten_row() -> None:
     """A verdict and the last block, found by the scrub or at the start, are whole after the next
     start, and an old block before it; the seat has the others' state and votes, the audit is clean.

@@ -48,6 +48,8 @@ def test_a_revoked_device_loses_its_channels_and_gets_no_new_ones() -> None:
     simulation.run_for(10_000)
     for clinic in clinics[:3]:
         assert clinic.replica is not None
+        with pytest.raises(CredentialError, match="another device"):
+            clinic.replica.authenticate(stolen.key, county.identity.chain)
         with pytest.raises(CredentialError, match="revoked"):
             clinic.replica.authenticate(stolen.key, stolen.identity.chain)
     simulation.crash(clinics[0])

@@ -112,6 +112,7 @@ async def test_a_locked_node_writes_and_reads_nothing_sealed(opened: Open) -> No
     assert [item.kind for item in await node.timelines.of(patient)] == ["Patient"]
 
 
+@pytest.mark.promise("threats.md", "a copy of every disk")
 async def test_the_device_s_own_keys_open_nothing(opened: Open, new_home: Any) -> None:
     """What ``run`` opens with the home's passphrase has no box secret in it."""
     home = new_home()
@@ -212,6 +213,7 @@ async def test_sleep_locks(opened: Open, monkeypatch: pytest.MonkeyPatch) -> Non
 # --- PINs -------------------------------------------------------------------------------------
 
 
+@pytest.mark.promise("threats.md", "guessed secrets")
 async def test_a_pin_works_after_the_passphrase_and_not_before(opened: Open, new_home: Any) -> None:
     """On a machine that was just started a PIN opens nothing: nothing on the disk would let it."""
     home = new_home()
@@ -233,7 +235,7 @@ async def test_ten_wrong_pins_shut_it_and_the_passphrase_opens(opened: Open) -> 
     await node.sessions.new_pin(PIN)
     node.sessions.lock()
     home, file = node.sessions.folder, next(file for file, _ in every_staff(node.sessions.folder))
-    for left in reversed(range(PIN_TRIES_MAX)):
+    for left in reversed(range(10)):
         with pytest.raises(Locked) as caught:
             await node.sessions.unlock("999999", by_pin=True)
         assert str(left) in caught.value.hint
@@ -245,6 +247,7 @@ async def test_ten_wrong_pins_shut_it_and_the_passphrase_opens(opened: Open) -> 
     forget_tries(home, file.person)
 
 
+@pytest.mark.promise("threats.md", "guessed secrets")
 def test_a_try_is_on_the_disk_before_it_is_made(new_home: Any) -> None:
     """Pulling the plug in the middle of a try does not give it back."""
     home = new_home()

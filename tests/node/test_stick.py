@@ -221,6 +221,7 @@ async def test_any_order(
         assert node.inner.replica.chains.height(bytes.fromhex(facts["ledger"])) == facts["height"]
 
 
+@pytest.mark.promise("threats.md", "torn, edited, repeated")
 async def test_torn_anywhere(village: Path, tmp_path: Path, facts: dict[str, Any]) -> None:
     """Of a file that ends early the good prefix is taken; the whole file brings the rest."""
     raw = (village / "whole.bundle").read_bytes()
@@ -256,6 +257,7 @@ async def test_a_flipped_bit(village: Path, tmp_path: Path) -> None:
         assert answer["entries_new"] == answer["entries"] > 0
 
 
+@pytest.mark.promise("threats.md", "torn, edited, repeated")
 async def test_another_network(village: Path, tmp_path: Path) -> None:
     """A bundle of another network is refused at its header; nothing of it is taken."""
     (tmp_path / "other").mkdir()
@@ -313,6 +315,8 @@ async def test_garbage_among_entries(
         assert refusal["log"] == "07" * 32
 
 
+@pytest.mark.promise("threats.md", "false heights, bad blocks")
+@pytest.mark.promise("threats.md", "torn, edited, repeated")
 async def test_a_forged_block(
     village: Path, tmp_path: Path, forge: Forge, facts: dict[str, Any]
 ) -> None:

@@ -45,6 +45,7 @@ async def parted(network, monkeypatch):
 
 
 @pytest.mark.parametrize("caller", ["laptop", "county"])
+@pytest.mark.promise("threats.md", "a stolen device, also one")
 async def test_whoever_dials_a_revoked_device_learns_it(caller, monkeypatch):
     async with local_network("county", "clinic") as network:
         county, laptop = network.nodes
@@ -75,6 +76,7 @@ async def test_a_revoked_only_validator_makes_nothing_final_that_it_calls_refuse
         assert receipt.verdict.code == "author_revoked"
 
 
+@pytest.mark.promise("threats.md", "a stolen device, also one")
 async def test_an_older_program_is_refused_without_a_frame(monkeypatch):
     """Peers of earlier versions refuse so too: the laptop says that, and not "switch them on"."""
     monkeypatch.setattr("p2pmed.transport.proof.VERSIONS", (1, 2, 3))

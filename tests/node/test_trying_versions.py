@@ -9,12 +9,12 @@ import threading
 import time
 from argparse import Namespace
 from pathlib import Path
-from unittest.mock import AsyncMock
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
 import p2pmed
-from p2pmed.cli import run
+from p2pmed.cli import run, update
 from p2pmed.errors import ConfigError, DiskFull
 from p2pmed.node.home.updates import installing, trial
 from p2pmed.node.home.updates.installing import COMPLETE, Installation
@@ -86,6 +86,7 @@ def test_one_that_does_not_is_given_up(
     assert read_trial(tmp_path) == Trial("0.3.0", Standing.FAILED)
 
 
+@pytest.mark.promise("threats.md", "an update that is cut off")
 def test_only_the_version_that_is_tried_ends_its_trial(tmp_path: Path) -> None:
     """A node that runs with the old program says nothing about the new one."""
     begin_trial(tmp_path, "0.3.0")
@@ -128,6 +129,7 @@ def test_a_home_cannot_name_another_program(name: str, tmp_path: Path) -> None:
     assert not Installation(tmp_path).has(name)
 
 
+@pytest.mark.promise("threats.md", "an update that is cut off")
 def test_what_cannot_be_installed_leaves_nothing(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -176,3 +178,20 @@ def test_the_command_tries_a_version_once_and_then_runs_the_node_itself(
         begin_trial(tmp_path, version)
         assert [run.run_other_program(parsed) for _ in range(2)] == [None, None]
     assert starts.read_text() == "0.3.0"
+
+
+@pytest.mark.promise("threats.md", "an update that is cut off")
+async def test_a_version_whose_node_does_not_open_is_not_made_the_installed_one(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Neither by its own start, nor by the next ``update`` command."""
+    for name in ("gc.freeze", "p2pmed.system.memory.shield", "p2pmed.system.processes.on_stop"):
+        monkeypatch.setattr(name, Mock())  # they would change this process
+    monkeypatch.setattr(run, "start_passphrase", AsyncMock(return_value="secret"))
+    version = note.__kwdefaults__["version"]
+    begin_trial(tmp_path, version)
+    with pytest.raises(ConfigError):
+        await run.serve(Namespace(home=tmp_path, idle=0, locked=False, json=False))
+    assert read_trial(tmp_path) == Trial(version, Standing.TRIED)
+    update._completed(tmp_path, place := Mock())
+    place.switch.assert_not_called()

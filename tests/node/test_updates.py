@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from contextlib import AsyncExitStack
 from pathlib import Path, PureWindowsPath
+from unittest.mock import patch
 
 import pytest
 
@@ -118,6 +119,8 @@ async def test_a_release_reaches_a_neighbour(tmp_path: Path) -> None:
         assert (await offered.receipt.final(timeout=20)).verdict.code == "applied"
         await until(lambda: taker.updates.see().offers, "the offer at the other")
         assert [each.version for each in taker.updates.see().offers] == ["9.1.0"]
+        with patch("p2pmed.__version__", "9.1.0"):
+            assert taker.updates.see().offers == ()
 
         path = tmp_path / "packed"
         release = await taker.updates.fetch("", path, report=lambda done, total: None)
@@ -130,6 +133,7 @@ async def test_a_release_reaches_a_neighbour(tmp_path: Path) -> None:
             await taker.updates.signed_in(stick)
 
 
+@pytest.mark.promise("threats.md", "a program that is forged")
 async def test_a_retired_root_offers_nothing(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

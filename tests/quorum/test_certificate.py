@@ -77,6 +77,7 @@ def test_quorums_as_they_are_written_down(members: int, liars: int, quorum: int)
     assert quorum_size(members, liars) == quorum
 
 
+@pytest.mark.promise("threats.md", "certificates with double signers")
 def test_every_quorum_and_no_fewer_make_a_certificate() -> None:
     """Of seven seats with two liars, any five; any four are too few."""
     epoch = epoch_of(SEATS, liars=2)
@@ -128,6 +129,7 @@ def test_a_seat_counts_once() -> None:
             check_certificate(changed(good, signatures=signatures), epoch)
 
 
+@pytest.mark.promise("threats.md", "certificates with double signers")
 def test_bitmap_and_signatures_must_match() -> None:
     """A signer too many, one outside the mesh, or a signature too few is refused."""
     epoch = epoch_of(SEATS, liars=2)
@@ -174,6 +176,7 @@ def test_the_signature_check_is_the_one_handed_in() -> None:
         check_certificate(certificate, epoch, verify=lambda *_: False)
 
 
+@pytest.mark.promise("threats.md", "certificates with double signers")
 def test_an_epoch_that_cannot_be_is_refused() -> None:
     """Too many liars, a device in two seats, one vote key for two."""
     epoch_of(SEATS, liars=2).check()
@@ -202,3 +205,13 @@ def test_bytes_that_are_no_certificate_are_refused() -> None:
             codec.convert(wrong, Certificate)
     with pytest.raises(DecodeError):
         codec.convert([*plain, 0], Certificate)
+
+
+@pytest.mark.parametrize("other", [{"number": 1}, {"ledger": bytes(32)}])
+@pytest.mark.promise("threats.md", "certificates with double signers")
+def test_true_votes_of_the_same_keys_count_nowhere_else(other: dict[str, Any]) -> None:
+    """Every signature holds, so only the comparison with the epoch refuses it."""
+    epoch = epoch_of(SEATS, liars=2)
+    certificate = certificate_of(epoch, SEATS, [0, 1, 2, 3, 4])
+    with pytest.raises(CredentialError, match="another ledger or epoch"):
+        check_certificate(certificate, msgspec.structs.replace(epoch, **other))

@@ -60,6 +60,7 @@ def test_a_frozen_certificate_holds(frozen: Any) -> None:
 
 
 @pytest.mark.parametrize("frozen", FROZEN["invalid"], ids=lambda frozen: frozen["name"])
+@pytest.mark.promise("threats.md", "certificates with double signers")
 def test_a_hostile_certificate_is_refused(frozen: Any) -> None:
     """By its spelling or by what it claims; never accepted."""
     with pytest.raises(P2pmedError):

@@ -376,6 +376,7 @@ def test_a_seat_that_lost_its_vote_keys_says_so_and_votes_again_in_the_next_epoc
     mesh.finish()
 
 
+@pytest.mark.promise("threats.md", "a restored backup, a cloned disk")
 def test_a_restored_raft_home_votes_again_with_a_fresh_key() -> None:
     """Without anybody's word: the others order an epoch in which it has a key that it never used.
 

@@ -23,6 +23,8 @@ from p2pmed.medical.record.shredding import (
     shreds,
 )
 from p2pmed.medical.runtime import shredding
+from p2pmed.node.core.logs.key_backfill import LooseKeys
+from p2pmed.node.core.step import Turn
 from p2pmed.sync.founding import MeshPolicy
 from p2pmed.testing.simulation import SimNode, Simulation
 from p2pmed.testing.workload import Workload
@@ -49,6 +51,7 @@ def written(node: SimNode, patient: bytes) -> list[bytes]:
 
 @pytest.mark.timeout(120)
 @pytest.mark.parametrize("seed", first(4, range(SEEDS)))
+@pytest.mark.promise("threats.md", "keys that were kept, or left out")
 def test_in_any_order_no_replica_opens_what_was_erased(seed: int) -> None:
     """Some patients are erased, of others one record, while links are cut and devices lose power;
     a newcomer joins. After all have met, no loose key of what was erased is anywhere, every device
@@ -140,6 +143,7 @@ def test_a_peer_that_leaves_the_keys_out_costs_nobody_a_record() -> None:
     assert all(entry.is_blank for entry in newcomer.replica.logs.about(gone) if entry.mark)
 
 
+@pytest.mark.promise("threats.md", "keys that were kept, or left out")
 def test_a_power_cut_between_word_and_deed_leaves_nothing_open() -> None:
     """The word is on the disk, the power goes before a key is destroyed: at the next start every
     key is gone before anybody could connect, and the receipt follows.
@@ -270,3 +274,26 @@ def test_the_parts_of_a_long_record_come_back_after_a_refused_erasure(monkeypatc
     simulation.mend()
     simulation.run_for(10_000)
     assert keyed(hasty, record) == len(record[:-1])
+
+
+@pytest.mark.parametrize("is_whole", [False, True])
+@pytest.mark.promise("threats.md", "keys that were kept, or left out")
+def test_a_key_that_a_peer_kept_is_not_taken_back(is_whole: bool) -> None:
+    """Not in an answer about other keys, and not with the entry of an erased patient."""
+    simulation = Simulation(5)
+    clinic = simulation.add_node("clinic")
+    workload = Workload(simulation, [clinic], Random(5))
+    workload._register(clinic)
+    simulation.run_for(1_000)
+    workload._record(clinic)
+    simulation.run_for(1_000)
+    patient, logs = workload._patients[0].pseudonym, clinic.replica.logs
+    (name,) = written(clinic, patient)
+    kept = logs.find(name)
+    shred(simulation, clinic, patient, [] if is_whole else [name])
+    simulation.run_for(2_000)
+    erasures, peer = clinic.replica.shredding, bytes(32)
+    erasures.mending._asked[peer] = b""
+    erasures.mending.take(Turn(simulation.agenda.now), peer, LooseKeys(keys=((name, kept.loose),)))
+    assert logs.find(name).is_blank
+    assert not is_whole or erasures.kept(kept).is_blank

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import json
 
+import pytest
+
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
@@ -60,6 +62,7 @@ class Archive:
         return [each for each in node.replica.logs.about(self.patient) if each.kind in kinds]
 
 
+@pytest.mark.promise("threats.md", "keys that were kept, or left out")
 def test_what_is_kept_of_a_pruned_record_is_erased_with_it() -> None:
     """Whoever let go of a part or two still knows which others belong to the record."""
     story = Archive()

@@ -117,6 +117,7 @@ class Van:
             disk.read_failed = False  # it was a look from outside
 
 
+@pytest.mark.promise("threats.md", "flipped bits, damaged files")
 def test_rotten_blocks_of_a_ledger_that_is_carried_are_fetched_again() -> None:
     """An old one and the last one, while the van goes on; a county would lack them for ever."""
     story = Van()

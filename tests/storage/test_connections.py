@@ -59,6 +59,7 @@ def test_deletes_and_upserts_of_both_tables(connection: sqlite3.Connection) -> N
         assert Reader(connection).scan(space, b"", b"z", limit=9) == [(b"b", b"2"), (b"c", b"3")]
 
 
+@pytest.mark.promise("threats.md", "a power cut, or a kill")
 def test_a_row_moved_to_another_key_is_rotten(connection: sqlite3.Connection) -> None:
     """The checksum covers key and space: a value under the wrong key is not believed."""
     write_batch(Batch(1, {Space.PEER: {b"a": b"1"}}, 2), connection)

@@ -38,6 +38,7 @@ def test_replaced_whole_and_private(tmp_path: Path) -> None:
 
 
 @pytest.mark.linux("resource limits")
+@pytest.mark.promise("threats.md", "a full disk, a failing flush")
 def test_a_failed_replacement_keeps_the_old_bytes(tmp_path: Path) -> None:
     """A write that ends early leaves the old file and no half new one."""
     path = tmp_path / "chain"
@@ -155,6 +156,7 @@ def test_ballast_takes_room_and_gives_it_back(tmp_path: Path) -> None:
     assert list(tmp_path.iterdir()) == []
 
 
+@pytest.mark.promise("threats.md", "a power cut, or a kill")
 def test_a_new_folders_parent_is_flushed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Otherwise a power cut can take the folder with all that was flushed into it."""
     flushed = []

@@ -307,6 +307,7 @@ def test_a_lock_names_only_its_present_owner(tmp_path):
         assert path.read_bytes() == b"%d\n" % os.getpid()
 
 
+@pytest.mark.promise("threats.md", "a power cut, or a kill")
 def test_the_shelf_flushes_its_folder_whenever_a_name_comes_or_goes(tmp_path, monkeypatch):
     monkeypatch.setattr(shelf, "flush_folder", (flushed := []).append)
     made = Shelf(folder := tmp_path / "files")
@@ -315,6 +316,7 @@ def test_the_shelf_flushes_its_folder_whenever_a_name_comes_or_goes(tmp_path, mo
     assert flushed == [tmp_path, folder, folder]
 
 
+@pytest.mark.promise("threats.md", "flipped bits, damaged files")
 def test_a_part_that_is_too_long_is_cut_and_a_wrong_tail_fails_the_check(tmp_path):
     made, (name, whole) = Shelf(tmp_path / "files"), made_file(b"content")
     (part := tmp_path / "files" / (name.hex() + shelf.PART)).write_bytes(whole + b"more")

@@ -175,6 +175,7 @@ async def test_a_backup_of_earlier_runs(home_path: Path, tmp_path: Path, runs_si
         assert home.incarnation == SECOND
 
 
+@pytest.mark.promise("threats.md", "a restored backup, a cloned disk")
 async def test_an_older_boot_file_is_noticed(home_path: Path) -> None:
     """The database ahead of the file: the file is from a backup."""
     await run(home_path)
@@ -197,6 +198,7 @@ async def test_no_boot_file(home_path: Path, content: bytes | None) -> None:
     assert not await run(home_path)
 
 
+@pytest.mark.promise("threats.md", "a restored backup, a cloned disk")
 async def test_a_lost_database_is_noticed(home_path: Path) -> None:
     """The database gone, the file there: the node has forgotten what it voted."""
     await run(home_path)
@@ -250,6 +252,7 @@ WAYS = [cp, cp_a, rsync_inplace, rm_and_cp_a]
 
 @pytest.mark.parametrize("put_back", WAYS)
 @pytest.mark.parametrize("runs_since", [1, 3])
+@pytest.mark.promise("threats.md", "a restored backup, a cloned disk")
 async def test_a_kept_copy_put_back_is_noticed(
     home_path: Path, tmp_path: Path, put_back: Callable[[Path, Path], None], runs_since: int
 ) -> None:
@@ -267,6 +270,7 @@ async def test_a_kept_copy_put_back_is_noticed(
 
 
 @pytest.mark.parametrize("put_back", WAYS)
+@pytest.mark.promise("threats.md", "a restored backup, a cloned disk")
 async def test_a_copy_from_within_a_run_that_was_cut_off(
     home_path: Path, tmp_path: Path, put_back: Callable[[Path, Path], None]
 ) -> None:
@@ -357,6 +361,7 @@ async def test_a_home_of_the_released_version(home_path: Path, tmp_path: Path) -
     assert await run(home_path)
 
 
+@pytest.mark.promise("threats.md", "a restored backup, a cloned disk")
 async def test_another_homes_database_is_noticed(home_path: Path, tmp_path: Path) -> None:
     """The counts agree by chance, the incarnations do not."""
     create_home(tmp_path / "other", {}, incarnation=SECOND)

@@ -143,6 +143,7 @@ async def test_what_is_erased_is_in_no_run_and_no_journal(tmp_path):
         assert [secret for secret in secrets if secret in without_gaps(whole)] == []
 
 
+@pytest.mark.promise("threats.md", "flipped bits, damaged files")
 async def test_a_rotten_row_of_the_journal_stays_rotten_until_it_is_written_again(tmp_path):
     """Sorting it does not give it a checksum that fits; nor is a rotten deletion believed."""
     path = tmp_path / "node.db"

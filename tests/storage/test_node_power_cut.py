@@ -139,6 +139,7 @@ def spans(life: Life, ops: Sequence[power_cut.Op]) -> list[tuple[int, int]]:
 @pytest.mark.timeout(0 if IS_LONG else 240)
 @pytest.mark.parametrize("engine", ["bft", "raft"])
 @pytest.mark.promise("README.md", "stored")
+@pytest.mark.promise("threats.md", "a power cut, or a kill")
 async def test_a_node_goes_on_from_every_power_cut(
     engine: Engine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

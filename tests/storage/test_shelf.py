@@ -7,6 +7,7 @@ import os
 import sys
 from pathlib import Path
 from random import Random
+from unittest.mock import Mock
 
 import pytest
 
@@ -49,6 +50,7 @@ def test_a_file_comes_in_pieces_and_has_its_name_at_the_end(shelf: Shelf, tmp_pa
 
 
 @pytest.mark.parametrize("seed", range(40))
+@pytest.mark.promise("threats.md", "a power cut, or a kill")
 def test_what_a_power_cut_leaves_of_a_part_is_worth_what_it_proves(
     shelf: Shelf, tmp_path: Path, seed: int
 ) -> None:
@@ -123,6 +125,7 @@ def test_a_flipped_bit_is_found_and_the_rest_is_kept(shelf: Shelf, tmp_path: Pat
     assert shelf.begin(NAME, SIZE) == (TAIL, (2,))
 
 
+@pytest.mark.promise("threats.md", "a full disk, a failing flush")
 def test_a_full_disk_refuses_before_the_first_byte(
     shelf: Shelf, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -153,3 +156,26 @@ def test_the_simulated_files_do_as_the_real_ones(shelf: Shelf) -> None:
         files.drop(NAME)
         files.drop(NAME)
         assert files.held() == {}
+
+
+@pytest.mark.linux("other systems flush by other calls")
+@pytest.mark.promise("threats.md", "a power cut, or a kill")
+def test_a_fetched_file_is_flushed_and_then_its_folder(
+    shelf: Shelf, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Others may delete their copies once this node says that it keeps one."""
+    path, flushed = tmp_path / "files" / NAME.hex(), []
+    monkeypatch.setattr(
+        os, "fsync", lambda at: flushed.append((os.fstat(at).st_ino, path.exists()))
+    )
+    test_a_file_comes_in_pieces_and_has_its_name_at_the_end(shelf, tmp_path)
+    assert flushed[-2:] == [(path.stat().st_ino, False), (path.parent.stat().st_ino, True)]
+
+
+@pytest.mark.promise("threats.md", "flipped bits, damaged files")
+def test_a_file_that_cannot_be_read_is_rotten(
+    shelf: Shelf, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    test_a_file_comes_in_pieces_and_has_its_name_at_the_end(shelf, tmp_path)
+    monkeypatch.setattr("p2pmed.storage.shelf.read_at", Mock(side_effect=OSError(errno.EIO, "")))
+    assert not shelf.check(NAME, SIZE, 0, 2)

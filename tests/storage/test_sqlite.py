@@ -305,6 +305,7 @@ async def test_a_failed_commit_breaks_the_disk(tmp_path: Path) -> None:
         await disk.commit()
 
 
+@pytest.mark.promise("threats.md", "a full disk, a failing flush")
 async def test_no_room_in_the_file_is_disk_full(tmp_path: Path) -> None:
     """SQLite's own page limit reads as ``DiskFull``, after the ballast was tried."""
     async with open_disk(tmp_path / "node.db", create=True) as disk:
@@ -363,6 +364,7 @@ async def test_too_much_staged_is_refused(tmp_path: Path) -> None:
 
 
 @pytest.mark.promise("threats.md", "a power cut, or a kill")
+@pytest.mark.promise("threats.md", "flipped bits, damaged files")
 async def test_a_rotten_row_is_an_error_and_the_others_are_read(tmp_path: Path) -> None:
     """One bit flipped inside a value, which SQLite does not notice, is noticed on reading."""
     path = tmp_path / "node.db"

@@ -149,6 +149,7 @@ def test_every_truncation_is_torn_and_keeps_its_good_prefix() -> None:
         assert (reader.fault.frame, reader.fault.offset) == (whole, ends[whole - 1] if whole else 0)
 
 
+@pytest.mark.promise("threats.md", "torn, edited, repeated")
 def test_every_flipped_bit_is_caught_in_its_frame() -> None:
     """Flip each bit of the file: no frame from there on is handed out, and the place is named."""
     starts = [sum(map(len, PIECES[:n])) for n in range(len(PIECES))]
@@ -186,6 +187,7 @@ def test_no_edit_is_accepted(data: st.DataObject) -> None:
 
 @given(st.permutations(range(1, len(PIECES) - 1)))
 @settings(max_examples=40, deadline=None)
+@pytest.mark.promise("threats.md", "torn, edited, repeated")
 def test_frames_cannot_be_swapped_or_dropped(order: list[int]) -> None:
     """The checksum covers the frame's number, so only the written order is read."""
     shuffled = [PIECES[0], *(PIECES[n] for n in order), PIECES[-1]]
@@ -306,6 +308,7 @@ def test_a_second_header_is_damage() -> None:
     assert (reader.status, frames) == (BundleStatus.DAMAGED, WHOLE[:1])
 
 
+@pytest.mark.promise("threats.md", "torn, edited, repeated")
 def test_a_seal_by_another_key_or_network_or_of_other_bytes_is_false() -> None:
     """Complete means: the header's author signed just these bytes for this network."""
 

@@ -240,6 +240,7 @@ def stored(block: Block, **fields: Any) -> StoredBlock:
     ],
 )
 @pytest.mark.promise("threats.md", "false heights, bad blocks")
+@pytest.mark.promise("threats.md", "certificates with double signers")
 def test_a_block_that_does_not_hold_is_refused_and_its_sender_dropped(wrong: Any) -> None:
     """Nothing of the answer is kept from there on, and the peer is named at fault."""
     (good,) = village(1)
@@ -304,6 +305,7 @@ def test_two_certified_blocks_at_one_height_are_a_fork_and_the_first_stays() -> 
     assert chains.height(LEDGER) == 2
 
 
+@pytest.mark.promise("threats.md", "false heights, bad blocks")
 def test_a_certified_child_of_another_parent_is_a_fork_and_not_the_messenger_s_fault() -> None:
     """Who asks upward from its own head sees the other branch from its next block on: finality
     of that block is finality of its parent, which is not ours.

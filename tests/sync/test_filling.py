@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pytest
 from toy_ledger import NETWORK, Writer, devices
 
 from p2pmed.engine import Instant
@@ -13,6 +14,7 @@ from p2pmed.ledger.transaction import Entry
 from p2pmed.storage.memory import MemoryDisk
 from p2pmed.sync.filling import Filling
 from p2pmed.sync.snapshots import Bodies, BodyAsk, Giving
+from p2pmed.values import replace
 from p2pmed.wire import cose
 from p2pmed.world import Space
 
@@ -75,6 +77,7 @@ def test_a_hole_that_opens_while_another_is_filled_is_filled_too() -> None:
     assert not node.gaps.holes
 
 
+@pytest.mark.promise("threats.md", "a record that is called pruned")
 def test_what_a_peer_was_asked_for_when_its_channel_was_cut_is_asked_of_the_next() -> None:
     """Else the log would count as looked through, and the entry would lack for ever."""
     node = Loser()
@@ -86,3 +89,16 @@ def test_what_a_peer_was_asked_for_when_its_channel_was_cut_is_asked_of_the_next
     node.fill(OTHER, node.filling.turn(Instant(0)))
     assert node.has(10)
     assert not node.gaps.holes
+
+
+@pytest.mark.promise("threats.md", "a record that is called pruned")
+@pytest.mark.promise("threats.md", "torn, edited, repeated")
+def test_only_the_signed_entry_with_the_stub_s_id_fills_a_hole() -> None:
+    """Neither another entry of its author at that place, nor its own bytes falsely signed."""
+    node = Loser()
+    node.lose(10)
+    true = node.entries[10]
+    assert not node.gaps.fill(replace(true, id=bytes(32)))
+    for raw, fills in ((true.raw.replace(true.signature, bytes(64)), False), (true.raw, True)):
+        node.filling.take([raw], lambda entry: entry)
+        assert node.has(10) == fills

@@ -143,6 +143,7 @@ class Crossed(Giving):
         return Outline(ledger=LEDGER, height=1, start=b"", parts=told, following=b"")
 
 
+@pytest.mark.promise("threats.md", "false heights, bad blocks")
 def test_parts_that_reach_into_each_other_are_refused() -> None:
     """Their sum is right, and yet putting one in place would delete rows of the other."""
     disk = MemoryDisk()

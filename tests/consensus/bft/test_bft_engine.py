@@ -304,6 +304,7 @@ def test_an_uncertified_parent_is_waited_for() -> None:
 
 
 @pytest.mark.parametrize("fault", ["height", "parent_view", "content"])
+@pytest.mark.promise("threats.md", "an invalid block with a valid certificate")
 def test_a_wrong_block_ends_the_view(fault: str) -> None:
     """R3, R6: a block that can never be right is voted down at once."""
     bench = Bench()
@@ -523,6 +524,7 @@ def test_behind_names_who_proved_it() -> None:
     assert of(bench.receive(2, message), Behind) == [Behind(height=40, seat=2)]
 
 
+@pytest.mark.promise("threats.md", "certificates with double signers")
 def test_a_false_floor_is_refused() -> None:
     """``Decided`` whose certificate is of another header, or too small, moves nothing."""
     bench = Bench()

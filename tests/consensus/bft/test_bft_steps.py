@@ -502,3 +502,12 @@ def test_a_vote_in_advance_does_not_move_the_view_after_a_restart():
     bench.pass_time(2 * DELTA_MS, hear=False)
     bench.boot()
     assert (status(bench, "view"), bench.engine._live.proposals) == ((1,), {})
+
+
+@pytest.mark.promise("threats.md", "an invalid block with a valid certificate")
+def test_a_finalized_block_is_handed_out_only_once_it_is_executed():
+    bench = Bench()
+    block = bench.block(1, 5)
+    bench.receive(1, Certificates(certificates=(bench.certificate(F, block),)))
+    assert of(bench.receive(1, Body(block=block)), Decide) == []
+    assert len(of(bench.work(5), Decide)) == 1

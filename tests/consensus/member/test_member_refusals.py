@@ -155,6 +155,7 @@ def is_request_for_blocks(raw):
     return raw[:1] == b"M" and isinstance(formats.decode_message(raw[9:]), formats.LogRequest)
 
 
+@pytest.mark.promise("threats.md", "false heights, bad blocks")
 def test_blocks_and_rosters_without_their_proof_are_not_taken(world):
     world.change(world.current, world.members | {9: world.join(9).key})
     world.settle(until=lambda: 9 in world.members)

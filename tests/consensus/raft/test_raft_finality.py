@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import pytest
+from msgspec.structs import replace
 from raft_cores import Core, beat, carry, rows_of, take_over
-from raft_simulation import LEDGER, Book, World, ideal_verify, keeping
+from raft_simulation import LEDGER, Book, IdealSigner, World, ideal_verify, keeping
 
 from p2pmed.consensus.interface import Certified, Store
 from p2pmed.consensus.raft.messages import (
@@ -16,7 +17,7 @@ from p2pmed.consensus.raft.messages import (
     Vote,
 )
 from p2pmed.errors import LocalProtocolError, StorageError
-from p2pmed.quorum.certificate import Epoch, check_certificate
+from p2pmed.quorum.certificate import Epoch, check_certificate, signers, vote_bytes
 
 
 def mesh(members: int) -> list[Core]:
@@ -431,3 +432,22 @@ def test_a_heartbeat_of_the_leader_is_answered_under_its_term_only() -> None:
     assert any(isinstance(e, Store) for e in core.effects)
     core.flush()
     assert [a.term for a in core.take(Appended)] == [4]
+
+
+@pytest.mark.parametrize(
+    "other", [{"ledger": bytes(32)}, {"epoch": 1}, {"kind": 1}, {"view": 9}, {"digest": bytes(32)}]
+)
+@pytest.mark.promise("threats.md", "certificates with double signers")
+def test_a_quorum_that_signed_something_else_decides_nothing(other: dict[str, object]) -> None:
+    leader, follower, _ = cores = mesh(3)
+    everybody_hears(cores, 1)
+    carry(cores, drop=lambda a, b, m: isinstance(m, CertificateKnown))
+    true = leader.decided[0].certificate
+    false = replace(true, **other)
+    message = vote_bytes(false.ledger, false.epoch, false.kind, false.view, false.digest)
+    keys = (leader.epoch.validators[seat].vote_key for seat in signers(true))
+    false = replace(false, signatures=tuple(IdealSigner(key).sign(message) for key in keys))
+    for certificate, decided in ((false, 0), (true, 1)):
+        follower.tell(0, CertificateKnown(follower.mesh, 1, certificate))
+        follower.flush()
+        assert len(follower.decided) == decided

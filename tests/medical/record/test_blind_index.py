@@ -69,6 +69,7 @@ def test_another_key_field_or_term_makes_other_tokens() -> None:
         assert own.isdisjoint(others)
 
 
+@pytest.mark.promise("threats.md", "counting search words")
 def test_number_and_order_of_tokens_tell_nothing_of_the_fields() -> None:
     """No term, one or too many: always as many tokens, in the order of their bytes."""
     for count in (0, 1, 5, 40):
@@ -78,6 +79,7 @@ def test_number_and_order_of_tokens_tell_nothing_of_the_fields() -> None:
         assert drawn == sorted(drawn)
 
 
+@pytest.mark.promise("threats.md", "counting search words")
 def test_a_common_term_is_spread() -> None:
     """Of 8,000 people of one family name no token is borne by more than a few."""
     dice = entropy()
@@ -187,6 +189,7 @@ def published(place: str, *, by: str, epoch: int = 0, view: Layer | None = None)
         ("county/village2", "county/village", False),
     ],
 )
+@pytest.mark.promise("threats.md", "an index key handed out")
 def test_keys_of_a_place_come_from_that_place_or_from_above(
     place: str, by: str, allowed: bool
 ) -> None:

@@ -130,6 +130,7 @@ def test_equal_tokens_hardly_tell_relatives(people: list[Villager]) -> None:
     assert shared / len(same) <= 0.05, shared / len(same)
 
 
+@pytest.mark.promise("threats.md", "counting search words")
 def test_nobody_is_told_by_the_number_of_tokens(people: list[Villager]) -> None:
     """One size for all: a person with a telephone and two names, and one without either."""
     assert {len(tokens) for tokens in raw_copy(people[:300])} == {PERSON_TOKENS}

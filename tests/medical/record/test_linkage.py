@@ -107,6 +107,7 @@ def test_what_follows_its_visit_at_once_is_linked() -> None:
     assert success("each", by_time) > 0.95
 
 
+@pytest.mark.promise("threats.md", "joining claims with visits")
 def test_what_is_sent_in_the_order_of_the_visits_is_linked() -> None:
     """A batch alone does not help: its order is that of the day."""
     assert success("batch", by_rank) > 0.95

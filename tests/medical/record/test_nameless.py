@@ -44,6 +44,7 @@ async def mu(opened_at: Any) -> Any:
     return node
 
 
+@pytest.mark.promise("threats.md", "joining packs and prescriptions")
 async def test_packs_of_visits_enter_the_log_after_their_day_in_no_order(
     mu: Any, monkeypatch: Any
 ) -> None:
@@ -262,6 +263,7 @@ async def test_what_a_cut_off_pharmacy_gave_for_an_undone_visit_is_a_discrepancy
     assert found.reason == "prescription_after_end"
 
 
+@pytest.mark.promise("threats.md", "seeing who is read together")
 async def test_a_name_is_found_without_writing_a_pseudonym_while_names_are_being_read(
     mu: Any, monkeypatch: Any
 ) -> None:

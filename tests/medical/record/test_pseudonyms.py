@@ -37,6 +37,7 @@ async def test_the_pseudonym_of_a_registration_is_random(opened_at, monkeypatch)
     assert {plain, enrolled.patient} <= set(drawn)
 
 
+@pytest.mark.promise("threats.md", "joining claims with visits")
 def test_every_purpose_and_audience_has_its_own() -> None:
     """No two of insurer, other insurer, study and statistic know one pseudonym."""
     found = [

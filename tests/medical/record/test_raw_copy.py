@@ -104,6 +104,7 @@ async def village(opened_at: Any, meet: Meet, tmp_path: Path) -> Village:
 @pytest.mark.promise("privacy.md", "Revoking a grant changes the keys")
 @pytest.mark.promise("privacy.md", "Modified software could still open")
 @pytest.mark.promise("privacy.md", "A grant gives chosen keys")
+@pytest.mark.promise("threats.md", "a sealed record moved")
 async def test_the_table_of_who_could_read_what(village: Village) -> None:
     """Grant, revoke, delegate and loss of card: after each, from the bytes alone, the letters of
     the records that each party's own keys open. The page carries the same table.
@@ -213,6 +214,7 @@ def page_table() -> dict[str, list[str]]:
     return {row[0]: row[1:] for row in cells if len(row) == 12}
 
 
+@pytest.mark.promise("threats.md", "a copy of every disk")
 async def test_two_custodians_together_read_and_one_alone_does_not(village: Village) -> None:
     """Any two of clinic, county and family card give the patient's key; each alone nothing."""
     clinic, county = village.clinic, village.county
@@ -313,6 +315,7 @@ async def test_a_passphrase_closes_a_category_to_grantees_too(village: Village) 
     assert all(item.resource for item in await county.patients.timeline(patient))
 
 
+@pytest.mark.promise("threats.md", "a day's grant made permanent")
 async def test_a_delegate_grants_and_the_grant_ends_with_the_delegation(village: Village) -> None:
     """A guardian grants in the child's name, one link deep and no deeper; when the delegation is
     revoked, what was given under it is over at once on every node that heard.
@@ -354,6 +357,7 @@ async def test_a_delegate_grants_and_the_grant_ends_with_the_delegation(village:
 
 
 @pytest.mark.promise("privacy.md", "A grant gives chosen keys")
+@pytest.mark.promise("threats.md", "a copy of every disk")
 async def test_survivors_of_a_revocation_get_their_own_categories_and_no_more(
     village: Village,
 ) -> None:

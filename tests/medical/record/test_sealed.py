@@ -167,6 +167,7 @@ def test_length_tells_little() -> None:
 
 
 @pytest.mark.promise("privacy.md", "Of each patient")
+@pytest.mark.promise("threats.md", "a copy of every disk")
 def test_same_content_looks_different_each_time() -> None:
     """Salt, place and key differ, so equal diagnoses cannot be matched without a key."""
     entropy = Counting()

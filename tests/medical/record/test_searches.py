@@ -46,10 +46,10 @@ def test_each_patient_finds_it_and_nobody_else_does() -> None:
 def test_two_searches_for_the_same_people_look_like_any_two() -> None:
     """No tag comes twice, tags stand in order, and their number tells no more than steps of 64."""
     entropy = SimEntropy(b"two")
-    one, other, few = search([1, 2, 3], entropy), search([1, 2, 3], entropy), search([9], entropy)
+    one, other, few = (search(each, entropy) for each in ([1, 2, 2, 3], [1, 2, 2, 3], [9]))
     tags = [[each.tags[at : at + 8] for at in range(0, len(each.tags), 8)] for each in (one, other)]
     assert set(tags[0]).isdisjoint(tags[1])
-    assert tags[0] == sorted(tags[0])
+    assert tags[0] == sorted(set(tags[0]))
     assert len(one.tags) == len(other.tags) == len(few.tags) == 64 * 8
 
 

@@ -58,6 +58,7 @@ async def enrolled(node: Node, family: str, guardian: bytes = b"") -> Any:
 
 @pytest.mark.promise("threats.md", "values that join two patients")
 @pytest.mark.promise("threats.md", "seeing who is read together")
+@pytest.mark.promise("threats.md", "counting search words")
 async def test_nothing_but_a_guardian_s_key_stands_with_two_patients(
     opened_at: Any, meet: Any
 ) -> None:

@@ -20,7 +20,7 @@ from raw_copy import RawCopy, box_of
 import p2pmed
 from p2pmed.errors import Denied, Invalid, P2pmedError
 from p2pmed.identity.stretching import CHEAP
-from p2pmed.medical import Demographics, PatientName
+from p2pmed.medical import Category, Demographics, PatientName
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.node.home.config import Config
@@ -216,11 +216,15 @@ class World:
     async def grant_as(self, name: str, reader: str) -> None:
         """A member of staff fills in nothing but the reader."""
         key = self.nodes[reader].keys.box_public
+        request = (await self.nodes[reader].consent.ask(self.patient, categories=SENSITIVE)).id
+        await self.meet()
         with self.mu.sessions.serving(self.hired[name]):
             given = await self.mu.consent.share(self.patient, key)
             if name == "Rita":
-                with pytest.raises(Denied):
-                    await self.mu.consent.share(self.patient, key, categories=sorted(SENSITIVE))
+                mixed = ({"categories": [Category.GENERAL, each]} for each in SENSITIVE)
+                for how in ({"categories": sorted(SENSITIVE)}, {"request": request}, *mixed):
+                    with pytest.raises(Denied, match="a restricted category"):
+                        await self.mu.consent.share(self.patient, key, **how)
         (row,) = (e for e in self.mu.consent.readers(self.patient) if e.grant == given.id)
         assert SENSITIVE.isdisjoint(row.categories) == (name == "Rita")
         self.model.grants[given.id] = Grant(reader, frozenset(), is_for_a_day=False)
@@ -241,6 +245,9 @@ class World:
                 self.other_card = await mu.cards.first(other)
                 self.link = (await mu.linking.link(other, self.patient, reason="same-person")).id
         self.model.changes.append(("linked" if self.link else "unlinked", name))
+        line = [each for each in mu.sessions.log.recent if each.event == "access_changed"][-1]
+        kind = "patient.link" if self.link else "patient.unlink"
+        assert (line.about.split()[0], line.who) == (kind, name)
 
     async def grant(self, giver: str, reader: str) -> None:
         key, consent = self.nodes[reader].keys.box_public, self.nodes[giver].consent

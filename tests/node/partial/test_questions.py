@@ -213,6 +213,7 @@ def test_an_answer_of_another_ledger_or_question_or_of_a_revoked_device_is_not_t
     assert not county.mu.core.answers.kept[slot_of(RECORD)].is_answered
 
 
+@pytest.mark.promise("threats.md", "a full disk, a failing flush")
 def test_a_full_disk_takes_no_question_and_no_answer(county, monkeypatch):
     answer, mu = answer_to(county, county.office), county.mu.core
     monkeypatch.setattr(SimDisk, "low", True, raising=False)

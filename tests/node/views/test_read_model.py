@@ -262,6 +262,7 @@ async def test_a_locked_device_says_that_a_copy_is_left_until_it_is_unlocked(pai
     assert stored(pair) == []
 
 
+@pytest.mark.promise("threats.md", "a copy of every disk")
 async def test_a_raw_copy_of_the_home_shows_nothing_of_a_patient(pair):
     """Neither while the node runs, nor afterwards; the views' files hold no pseudonym either."""
     patient, _ = await pair.shared("Quornbury")

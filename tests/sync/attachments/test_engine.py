@@ -77,6 +77,7 @@ def test_no_copy_is_taken_beyond_the_cap() -> None:
 
 @pytest.mark.promise("attachments.md", "Every byte that is read")
 @pytest.mark.parametrize("tail_fits", [False, True])
+@pytest.mark.promise("threats.md", "flipped bits, damaged files")
 def test_a_rotten_copy_is_not_stored_by_another(tail_fits: bool) -> None:
     world = Shelves(1, 1)
     file = world.put(world.nodes[0], 200_000, copies=2)
@@ -363,5 +364,17 @@ def test_who_is_deleting_a_file_keeps_it_for_nobody(is_asked_first: bool) -> Non
     deleter.engine.releasing.start(Step(world.agenda.now), file, 1, [asker.key])
     if not is_asked_first:
         world.step(deleter, question)
+    world.run(100)
+    assert [said.proof for _, _, said in world.sent if isinstance(said, Keep)] == [b""]
+
+
+@pytest.mark.promise("threats.md", "two nodes that delete")
+def test_a_file_that_went_while_its_proof_was_read_is_kept_for_nobody() -> None:
+    world = Shelves(1, 2)
+    asker, deleter = world.nodes
+    file = world.put(asker, 70_000, copies=2)
+    world.run(10_000)
+    world.step(deleter, Received(asker.key, AskKeep(file, b"a" * 16, 0)))
+    deleter.engine._let_go(Step(world.agenda.now), file)
     world.run(100)
     assert [said.proof for _, _, said in world.sent if isinstance(said, Keep)] == [b""]

@@ -28,6 +28,7 @@ async def _handed_out_twice(clinic: Any) -> None:
 
 
 @pytest.mark.parametrize("clinic", [["hospital"]], indirect=True)
+@pytest.mark.promise("threats.md", "a pack handed out twice")
 async def test_a_contradiction_is_decided_and_signed(clinic: Any) -> None:
     """Both sides are shown; a ruling without a reason is asked for again."""
     await _handed_out_twice(clinic)

@@ -90,6 +90,7 @@ async def test_a_device_that_locks_meanwhile_asks_for_its_staff(
 @pytest.mark.promise("threats.md", "guessed secrets, a reused envelope")
 async def test_guesses_at_a_pin_are_counted(clinic: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     """The right one begins the count anew; after too many it opens nothing for a day."""
+    assert reader.TRIES_MAX == 10
     monkeypatch.setattr(reader, "TRIES_MAX", 2)
     made = await _with_card(clinic.node)
     await clinic.post("/patients")

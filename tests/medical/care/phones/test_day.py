@@ -187,6 +187,7 @@ async def test_a_lost_phone_tells_nothing(browser: Any, open_clinic: Any, tmp_pa
     for left in (4, 3, 2, 1):
         await unlock(browser, "000000", made.code)
         assert str(left) in await says(browser, "wrong")
+    await browser.ask("POST", "/refresh")  # which gives no further tries
     await unlock(browser, "000000", made.code)
     await says(browser, "gone")
     assert "1" in await browser.text("#back .waiting")

@@ -16,6 +16,7 @@ from p2pmed.medical.care.phones import carried
 from p2pmed.medical.pages.own import _readers
 from p2pmed.medical.patient.audit.words import reads
 from p2pmed.node.access.staff_roles import StaffRole, keep_roles
+from p2pmed.testing.clock import SimEntropy
 
 
 async def asked(url: str, question: str, name: bytes) -> int:
@@ -108,3 +109,7 @@ def test_a_list_s_key_needs_both_the_pin_and_the_code(monkeypatch: pytest.Monkey
     monkeypatch.setattr(carried, "ROUNDS", 1)
     keys = {carried.keys_of(pin, code)[1] for pin in ("4711", "4712") for code in ("2345", "2346")}
     assert len(keys) == 4
+    entropy = SimEntropy(b"slips")
+    codes = {carried.new_code(entropy) for _ in range(1_000)}
+    assert len({carried.keys_of("4711", code)[1] for code in codes}) == 1_000
+    assert [len(set(letters)) for letters in zip(*codes, strict=True)] == [32] * 10

@@ -370,6 +370,12 @@ async def test_no_value_joins_a_prescription_to_its_patient(opened_at: Any, meet
     record = standing_with(insurer, patient) | {patient}
     assert all(not one & record for one in told)
     assert told[0].isdisjoint(told[1])
+    record |= {entry.id for entry in insurer.desk.about(patient)}
+    for each in issued:
+        for entry in insurer.desk.about(each.receipt.entry.envelope.subject):
+            assert (record - public).isdisjoint(
+                {*entry.envelope.refs, *values(entry.envelope.body)}
+            )
     assert insurer.prescriptions.unfinished(patient=patient).prescriptions == ()
     shown = insurer.prescriptions.show(issued[0].receipt.id.hex())
     assert (shown.patient, shown.quantity) == ("", 10)

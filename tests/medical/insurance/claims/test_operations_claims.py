@@ -159,6 +159,7 @@ def test_a_line_that_is_none_is_shown_how(line: str) -> None:
         claim_line(line)
 
 
+@pytest.mark.promise("threats.md", "joining claims with visits")
 async def test_a_claim_tells_other_members_neither_whose_it_is_nor_for_which_visit(
     opened: Any, ask: Any, carry: Any
 ) -> None:
@@ -232,6 +233,7 @@ async def test_an_insurer_looks_at_what_the_ledger_cannot_see(
 
 
 @pytest.mark.parametrize("nameless", [False, True])
+@pytest.mark.promise("threats.md", "joining claims with visits")
 async def test_claims_and_cover_are_audited_without_the_pseudonym(
     opened: Any, ask: Any, carry: Any, nameless: bool
 ) -> None:

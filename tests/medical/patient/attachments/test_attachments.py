@@ -35,6 +35,7 @@ async def new_patient(node: Node) -> bytes:
 
 
 @pytest.mark.promise("privacy.md", "Nobody without a grant")
+@pytest.mark.promise("threats.md", "a copy of every disk")
 async def test_an_attachment_travels_and_opens_with_its_record(tmp_path: Path) -> None:
     """Three nodes hold its bytes; only who may read the record reads them; ranges are exact."""
     content = picture(300_000)
@@ -168,6 +169,7 @@ async def test_attachments_travel_by_stick(tmp_path: Path) -> None:
 
 @pytest.mark.skipif(sys.platform == "win32", reason="Windows cannot flush a folder")
 @pytest.mark.promise("attachments.md", "What node.attachments.add returned")
+@pytest.mark.promise("threats.md", "a power cut, or a kill")
 async def test_an_added_file_is_flushed_whole_and_then_its_folder(opened_at, tmp_path, monkeypatch):
     """A killed process loses no unflushed bytes, so the tests that kill cannot tell."""
     node, flushed = await opened_at("mu"), []

@@ -196,6 +196,7 @@ def told(erasing: Erasing) -> dict[str, tuple[int, int]]:
 
 
 @pytest.mark.promise("privacy.md", "Modified software could still")
+@pytest.mark.promise("threats.md", "keys that were kept, or left out")
 async def test_one_record_goes_with_its_versions_and_all_that_repeats_it(
     opened_at: Any, meet: Meet, tmp_path: Path
 ) -> None:
@@ -264,6 +265,7 @@ async def test_the_words_of_who_asked_to_read_go_too(opened_at: Any) -> None:
 
 
 @pytest.mark.promise("privacy.md", "Modified software could still")
+@pytest.mark.promise("threats.md", "keys that were kept, or left out")
 async def test_a_backup_and_a_stick_from_before_erase_when_they_come_back(
     opened_at: Any, meet: Meet, tmp_path: Path
 ) -> None:
@@ -380,6 +382,7 @@ async def test_erasure_reaches_what_other_places_hold_under_other_names(
     assert len(clinic.erasure.known()) == 1
 
 
+@pytest.mark.promise("threats.md", "keys that were kept, or left out")
 async def test_no_receipt_comes_while_a_backup_keeps_the_keys_in_the_log(opened_at, monkeypatch):
     """SQLite cannot empty its log under a reader. Other work goes on meanwhile."""
     monkeypatch.setattr("p2pmed.medical.patient.erasure.service.WAIT_S", 2)
@@ -416,3 +419,21 @@ async def test_shred_needs_two_true_signatures_and_logs_unenrolled_keys(opened_a
         await node.erasure.shred(
             other, reason=ShredReason.UNLAWFUL, staff=[nurse, in_the_doctor_s_name]
         )
+
+
+@pytest.mark.promise("threats.md", "one person, or one card")
+async def test_neither_a_replaced_card_nor_signatures_for_another_patient_erase(
+    opened_at: Any,
+) -> None:
+    node, reason = await opened_at("clinic"), ShredReason.PATIENT_WISH
+    made = await node.cards.enrol(person(node, "Wang"), cost=CHEAP)
+    old = await node.cards.open(made.card.text)
+    await node.cards.renew(await node.cards.open(made.card.text), cost=CHEAP)
+    with pytest.raises(Denied, match="proof_invalid"):
+        await node.erasure.shred(made.patient, reason=reason, by=old)
+
+    other, _ = await node.patients.register(person(node, "Li"))
+    signed = node.body((await node.erasure.shred(other, reason=reason, staff=two(node))).entry)
+    again = [SimpleNamespace(countersign=lambda *_, word=word: word) for word in signed.words]
+    with pytest.raises(Denied, match="signature_wrong"):
+        await node.erasure.shred(made.patient, reason=reason, staff=again)

@@ -301,11 +301,12 @@ async def test_new_keys_are_looked_for_once_in_a_large_index(
 
 
 @pytest.mark.promise("threats.md", "an index key handed out")
-async def test_a_neighbour_s_index_key_is_not_used() -> None:
+@pytest.mark.parametrize("place", ["county/other", f"{PLACE}/below"])
+async def test_a_neighbour_s_index_key_is_not_used(place: str) -> None:
     """A key that somebody of another place wraps to this device would let him read its tokens."""
     async with local_network("clinic") as network:
         (node,) = network.nodes
-        home = network.home("clinic", name="stranger", place="county/other")
+        home = network.home("clinic", name="stranger", place=place)
         stranger = await network.open(home)
         ring_of = stranger.search.keys
         with pytest.raises(Denied):

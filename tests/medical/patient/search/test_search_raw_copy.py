@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import hashlib
 
+import pytest
+
 from p2pmed.medical import Demographics, PatientName
 from p2pmed.medical.record.blind_index import IndexEntry, IndexUse, query_tokens
 from p2pmed.medical.record.keyring import Category, CategoryKey
@@ -24,6 +26,7 @@ def every_row(node: Node) -> list[bytes]:
     return rows
 
 
+@pytest.mark.promise("threats.md", "a copy of every disk")
 async def test_no_row_holds_a_term_or_what_can_be_checked_against_a_guess() -> None:
     """Neither the words, nor their folded forms, nor plain hashes of them; and tokens made with
     any key but the index key are not there.

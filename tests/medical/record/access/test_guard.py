@@ -90,6 +90,7 @@ async def test_a_restricted_rows_name_is_known_at_its_facility_only(opened_at, m
 
 @pytest.mark.parametrize("row", ["hiv", "depression", "diabetes"])
 @pytest.mark.parametrize("operation", ["reports.code", "codes.wording"])
+@pytest.mark.promise("threats.md", "a public entry, or a local word")
 async def test_no_pseudonym_follows_a_local_name(opened_at, ask, operation, row):
     """The real bodies, and all that the device writes until it is at rest."""
     mu, words = await opened_at("Mu"), "the long thinness"
@@ -105,6 +106,7 @@ async def test_no_pseudonym_follows_a_local_name(opened_at, ask, operation, row)
     assert words in (await mu.codes.current()).rows[row].names
 
 
+@pytest.mark.promise("threats.md", "a public entry, or a local word")
 async def test_a_public_type_stays_ours_beside_an_applications(opened_at, monkeypatch):
     """An application's type is only logged, and does not excuse one of p2pmed's before it."""
     mu = await opened_at("Mu")
@@ -121,6 +123,7 @@ async def test_a_public_type_stays_ours_beside_an_applications(opened_at, monkey
     assert mu.sessions.log.recent[-1].event == "patient_tied"
 
 
+@pytest.mark.promise("threats.md", "a public entry, or a local word")
 async def test_a_patient_who_is_just_being_registered_counts_as_named(opened_at):
     mu = await opened_at("Mu")
     with mu.reader.operation():
@@ -130,6 +133,7 @@ async def test_a_patient_who_is_just_being_registered_counts_as_named(opened_at)
     assert mu.sessions.log.recent[-1].about == "catalogue.define, patient.register"
 
 
+@pytest.mark.promise("threats.md", "a public entry, or a local word")
 async def test_a_sealed_name_is_public_to_the_guard(opened_at):
     mu = await opened_at("Mu")
     patient = await register(mu)

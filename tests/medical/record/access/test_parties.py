@@ -15,8 +15,9 @@ from p2pmed.identity.sealing import box_id
 from p2pmed.identity.stretching import USUAL
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical import Category, Demographics, PatientName
-from p2pmed.medical.care.referrals.rules import ReferralAccept, ReferralClose
+from p2pmed.medical.care.referrals.rules import ReferralAccept, ReferralClose, ResultReturn
 from p2pmed.medical.record.access.case_texts import facility_parties
+from p2pmed.medical.record.access.parties import shared_key
 from p2pmed.medical.record.consent import AccessRevoke, Purpose, current_epoch, grant_row
 from p2pmed.medical.record.facilities import FacilityKey, FacilityPolicy
 from p2pmed.medical.record.keyring import Wrapped
@@ -110,7 +111,12 @@ async def test_only_who_a_referral_was_sealed_to_answers_it(opened_at, meet):
     late = await opened_at("Late", "hospital", "shan")
     await meet(hospital, mu, tam, late)
     assert tam.opener.lent_records.received(patient) == []
-    for body in (ReferralAccept(referral=sent), ReferralClose(referral=sent, reason="done")):
+    result = ResultReturn(referral=sent, sealed=mu.body(next(iter(mu.desk.about(patient)))).sealed)
+    for body in (
+        ReferralAccept(referral=sent),
+        result,
+        ReferralClose(referral=sent, reason="done"),
+    ):
         codes = [
             await verdict(e, Draft(body=body, subject=patient, refs=e.consent.refs(patient, sent)))
             for e in (tam, late, hospital)
@@ -119,9 +125,9 @@ async def test_only_who_a_referral_was_sealed_to_answers_it(opened_at, meet):
     await meet(hospital, mu, tam, late)
     void = (await mu.consent.earlier()).void_changes
     assert sorted((each.device, each.type, each.patient) for each in void) == [
-        (name, f"referral.{what}", patient)
+        (name, what, patient)
         for name in ("Late", "Tam")
-        for what in ("accept", "close")
+        for what in ("referral.accept", "referral.close", "result.return")
     ]
 
 
@@ -158,6 +164,7 @@ async def test_a_grant_does_not_exceed_the_day_that_it_came_from(opened_at, meet
     assert [(e.device, e.reader) for e in changes if e.what == "void"] == [("Tam", "Tam")] * 3
 
 
+@pytest.mark.promise("threats.md", "a day's grant made permanent")
 async def test_only_a_grant_that_holds_is_passed_on(opened_at, meet):
     """Also by a device that has another, and to a day's grant that has run out."""
     mu, tam = await opened_at("Mu"), await opened_at("Tam", place="shan/tam")
@@ -239,6 +246,7 @@ async def test_a_device_that_is_left_out_keeps_the_keys_that_it_handed_out(opene
     assert [third.receipt(each.id).verdict.code for each in (turned, renewed)] == ["applied"] * 2
 
 
+@pytest.mark.promise("threats.md", "a second device that joins")
 async def test_an_invited_device_is_no_party_beside_an_enrolled_one(
     opened_at, care_authority, tmp_path, meet
 ):
@@ -249,6 +257,11 @@ async def test_an_invited_device_is_no_party_beside_an_enrolled_one(
         assert facility_parties(invited.desk, "shan/mu/east") == [invited.keys.box_public]
         await meet(enrolled, invited)
         assert facility_parties(invited.desk, "shan/mu/east") == [enrolled.keys.box_public]
+        await invited.consent.facility.publish()
+        own = shared_key(invited.desk, invited.key)
+        await meet(enrolled, invited)
+        assert own
+        assert shared_key(enrolled.desk, enrolled.key) is None
 
 
 async def bring(source, target) -> None:
@@ -259,6 +272,7 @@ async def bring(source, target) -> None:
     await target.catch_up()
 
 
+@pytest.mark.promise("threats.md", "a day's grant made permanent")
 async def test_a_visitors_grant_ends_with_a_card_that_its_ledger_learns_of_later(opened_at, meet):
     mu, tam = await opened_at("Mu"), await opened_at("Tam", place="shan/tam")
     desk = await opened_at("Desk", place="shan/tam")
@@ -276,6 +290,7 @@ async def test_a_visitors_grant_ends_with_a_card_that_its_ledger_learns_of_later
 
 
 @pytest.mark.parametrize("whose", ["patient", "guardian"])
+@pytest.mark.promise("threats.md", "a day's grant made permanent")
 async def test_a_blocked_card_grants_nothing_where_that_was_not_known(opened_at, meet, whose):
     mu, tam = await opened_at("Mu"), await opened_at("Tam", place="shan/tam")
     child, mother = [await mu.cards.enrol(somebody(mu)) for _ in range(2)]
@@ -303,3 +318,13 @@ async def test_an_administrator_sees_grants_without_a_recorded_source(opened_at,
     assert await ask(mu, "patient.earlier") == now | {"patients": [made.patient.hex()]}
     (card,) = (await ask(mu, "patient.reads", patient=made.patient.hex()))["cards"]
     assert (card["number"], card["device"]) == (made.card.number, "Mu")
+
+
+@pytest.mark.promise("threats.md", "a device that replaces its facility's key")
+async def test_a_holder_of_an_earlier_key_changes_nothing(opened_at, meet):
+    first, left = await opened_at("First"), await opened_at("Left")
+    await meet(first, left)
+    for holders, code in (([first.key, left.key], "applied"), ([first.key], "not_the_party")):
+        await first.consent.facility.publish(holders)
+        await meet(first, left)
+        assert await verdict(left, Draft(body=FacilityPolicy(rows=()))) == code

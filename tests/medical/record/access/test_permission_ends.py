@@ -81,6 +81,7 @@ async def test_a_lock(shared, monkeypatch):
         hospital.opener.ring(patient)
 
 
+@pytest.mark.promise("threats.md", "a stolen device that goes on")
 async def test_a_devices_revocation_that_comes_ahead_of_its_log(opened_at, meet, monkeypatch):
     """It is urgent, and acts although no log grows: the facility's key goes with it, also within
     a reading that has begun.

@@ -99,6 +99,7 @@ async def test_the_first_entry_after_a_theft_has_new_keys(opened_at, meet, tmp_p
     assert new.isdisjoint(old.values())
 
 
+@pytest.mark.promise("threats.md", "a day's grant made permanent")
 async def test_passed_on_access_gets_new_keys_of_no_more_than_its_giver_had(
     opened_at, meet, monkeypatch
 ):
@@ -172,6 +173,7 @@ async def test_another_writer_uses_the_new_keys_once_it_has_heard(opened_at, mee
 
 @pytest.mark.parametrize("ended", ["grant", "device"])
 @pytest.mark.promise("privacy.md", "If a reader ends its own grant")
+@pytest.mark.promise("threats.md", "a stolen device that goes on")
 def test_keys_change_unasked_within_a_minute_though_the_news_never_pauses(ended):
     async def story(_):
         async with local_network("clinic") as network:

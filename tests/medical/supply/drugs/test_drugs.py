@@ -397,6 +397,7 @@ def _step(h: Any, model: Model, step: tuple[str, str, str, list[str]]) -> tuple[
 
 @settings(max_examples=120, deadline=None, suppress_health_check=list(HealthCheck))
 @given(steps=STEPS)
+@pytest.mark.promise("threats.md", "a pack handed out twice")
 def test_packs_are_conserved(new_hamlet: Any, steps: list[Any]) -> None:
     """Whatever people do in whatever order: one owner at a time, no pack dispensed twice, stock
     adds up, and a second machine that applies the same sequence writes the same bytes.

@@ -41,11 +41,14 @@ async def test_no_value_joins_a_pack_to_its_patient_or_to_another_pack(
     for name in packs:
         entry = insurer.find(name)
         assert entry is not None
-        told.append({entry.envelope.subject, *values(entry.envelope.body)} - public)
+        told.append(
+            {entry.envelope.subject, *entry.envelope.refs, *values(entry.envelope.body)} - public
+        )
         assert patient not in told[-1]
         assert clinic.drugs.patient_of(name) == patient
         assert insurer.drugs.patient_of(name) is None
     record = standing_with(insurer, patient) | {patient}
+    record |= {entry.id for entry in insurer.desk.about(patient)}
     assert all(not one & record for one in told)
     assert told[0].isdisjoint(told[1] | told[2])
     assert {entry.id for entry in dispensed.entries_of(clinic, patient)} == set(packs)

@@ -218,6 +218,7 @@ async def test_a_shipment_with_a_pack_missing(opened: Any, ask: Any, carry: Any)
     assert (rest["verdict"], rest["packs"], rest["missing"]) == ("applied", 1, 0)
 
 
+@pytest.mark.promise("threats.md", "a pack handed out twice")
 async def test_a_contradiction_is_told_with_both_sides_and_resolved(
     opened: Any, ask: Any, carry: Any
 ) -> None:
