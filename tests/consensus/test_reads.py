@@ -1,5 +1,7 @@
 """``ReadBarriers``: which reader is answered when, and how."""
 
+import pytest
+
 from p2pmed.consensus.interface import ReadAt, ReadFailed
 from p2pmed.consensus.reads import READERS_MAX, ReadBarriers, ReadResult
 
@@ -15,6 +17,7 @@ def test_readers_are_bounded_and_answered_once():
     assert (reads.reached(5), reads.reached(6)) == ([(0, ReadResult.CONFIRMED)], [])
 
 
+@pytest.mark.promise("machines.md", "Commands and reads are linearizable")
 def test_an_answer_that_names_the_seal_is_asked_again_in_the_next_epoch():
     """At or above the seal the next epoch's validators may know more; below it, it stands."""
     begun = {}

@@ -120,6 +120,7 @@ async def test_nothing_is_acknowledged_while_the_database_is_full(county):
     await eventually(lambda: not noted_trouble(county.homes[seat]), "the end of the trouble")
 
 
+@pytest.mark.promise("privacy.md", "Nobody without a grant")
 async def test_a_raw_copy_decrypts_nothing(county, server, tmp_path):
     """Neither a dump nor the server's files hold a name or a key; with a clinic's key, the seat's
     disk opens a record and the database does not.
@@ -239,6 +240,7 @@ async def _is_empty(county, query) -> bool:
     return not await county.database.rows(query)
 
 
+@pytest.mark.promise("near.md", "A neighbour has proved")
 async def test_who_gets_a_link_through_a_gateway(county):
     """Not a seat, a device with another way in, or a revoked one; only a county's device relays."""
     seat = await county.seat()

@@ -441,6 +441,7 @@ def test_silence_is_not_rot(access, seaweed, tmp_path, monkeypatch):
     assert not [*(tmp_path / "stored").iterdir()]
 
 
+@pytest.mark.promise("attachments.md", "Each minute")
 def test_what_the_store_spoils_is_found(access, tmp_path):
     """A file stays on the disk while its object is wrong; later rot and loss are reported."""
     shelf, file, size, chunk = shelved(tmp_path, access)

@@ -80,6 +80,7 @@ def test_a_hint_is_dialled_at_once_and_never_twice_at_a_time() -> None:
     assert book.core.deadline is None
 
 
+@pytest.mark.promise("near.md", "Peers on one LAN find each other")
 def test_redialling_never_ends_and_stays_within_the_jitter() -> None:
     """500 failures in a row: each pause is between 0.5 and 60 s, long ones come to prevail."""
     book = Book()
@@ -115,6 +116,7 @@ def test_a_hint_resets_the_pause_but_cannot_hammer() -> None:
     assert book.core.deadline - book.now <= 2 * REDIAL_MS_MIN
 
 
+@pytest.mark.promise("near.md", "Peers on one LAN find each other")
 def test_a_connected_peer_is_not_dialled_and_a_lost_one_is_at_once() -> None:
     """No dial while the peer behind an address is connected; one as soon as it is lost.
 

@@ -65,6 +65,7 @@ def test_a_copied_file_opens_nowhere_else(raw: bytes) -> None:
         opened(raw, device=b"e" * 32)
 
 
+@pytest.mark.promise("privacy.md", "A reader's device keeps")
 def test_a_pin_needs_the_pepper_that_is_under_the_passphrase(raw: bytes, entropy: Any) -> None:
     """All files of the device, its pepper among them, do not let anybody try a PIN."""
     held = opened(raw)
@@ -79,6 +80,7 @@ def test_a_pin_needs_the_pepper_that_is_under_the_passphrase(raw: bytes, entropy
         with_pin(raw, "123", held, entropy=entropy, cost=CHEAP)
 
 
+@pytest.mark.promise("privacy.md", "A reader's device keeps")
 def test_new_words_end_the_old_ones(raw: bytes, entropy: Any) -> None:
     """After a change the old passphrase opens nothing, and the keys are the same."""
     held = opened(raw)

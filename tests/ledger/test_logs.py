@@ -65,6 +65,7 @@ def test_a_log_has_no_gap_and_no_second_head() -> None:
     assert (lane.next_seq, lane.head) == (2, second.id)
 
 
+@pytest.mark.promise("README.md", "replicated(k)")
 def test_others_are_told_of_what_is_durable_only() -> None:
     """Between the append and its flush, an entry is read here and shown to nobody."""
     writer = Writer(Device("a"))

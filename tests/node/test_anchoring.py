@@ -110,6 +110,7 @@ def watched(county: County) -> int:
     return watch.village_height(county.village)
 
 
+@pytest.mark.promise("README.md", "anchored")
 def test_no_clinic_writes_an_anchor_that_others_believe() -> None:
     """Ordered by the county and refused there, it moves nothing, alarms nobody, stops nobody."""
     county = County()
@@ -155,6 +156,7 @@ def test_an_impossible_anchor_holds_up_no_log_and_costs_no_reading(start: int, h
     assert all(0 < each <= BLOCKS_PER_ANCHOR_MAX for each in asked)
 
 
+@pytest.mark.promise("README.md", "anchored")
 def test_anchored_is_said_alike_at_the_village_and_at_the_county() -> None:
     """What is spent in a village is anchored with the anchor of its block, not when it arrives."""
     county = County()

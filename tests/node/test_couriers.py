@@ -243,6 +243,7 @@ async def test_a_stick_as_people_leave_it_and_a_photograph_at_home(network, tmp_
         assert (await theirs.take(tmp_path / str(number))).whole
 
 
+@pytest.mark.promise("attachments.md", "A node takes no copy")
 async def test_images_without_room_are_named_at_both_ends(network, tmp_path, monkeypatch) -> None:
     """Until they have come or are deleted; and so are parcels beyond those that are read."""
     monkeypatch.setattr("p2pmed.sync.attachments.engine.ROOM_MS", 10)

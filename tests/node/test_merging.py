@@ -220,6 +220,7 @@ def count(act, view):
 SPEND = Kind(name="trial.spend", body=Spend, check=lambda act, view: None, apply=count)
 
 
+@pytest.mark.promise("README.md", "anchored")
 async def test_what_an_older_county_cannot_execute_waits_and_is_not_called_anchored():
     """It is executed once when the county has learnt the type."""
     async with local_network() as network:

@@ -180,6 +180,7 @@ async def test_packs_come_from_a_depot_with_their_earlier_holders_and_are_recall
     assert not knows(mu, lo)
 
 
+@pytest.mark.promise("README.md", "anchored")
 async def test_anchors_and_the_countys_refusal_come_without_its_blocks(county):
     """Two villages hand out the same pack."""
     mu, tam = await county.villages("mu", "tam")

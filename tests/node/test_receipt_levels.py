@@ -50,12 +50,14 @@ async def test_a_record_is_in_the_files_of_as_many_nodes_as_its_receipt_says(slo
         homes = [network.home("clinic") for _ in range(3)]
         receipt = await register(await network.open(homes[0]))
         assert is_in_files(homes[0], receipt.entry)
+        assert receipt.level == "stored"
         for copies, home in enumerate(homes[1:], start=1):
             with pytest.raises(TimeoutError):
                 await receipt.replicated(copies, timeout=0)
             await network.open(home)
             assert await receipt.replicated(copies) == copies
             assert is_in_files(home, receipt.entry)
+            assert receipt.level == f"replicated({copies})"
 
 
 @pytest.mark.promise("README.md", "final")
@@ -101,6 +103,8 @@ async def test_anchored_is_only_what_the_countys_ledger_has(tmp_path):
         await village.service("couriers").take(await pack(county, MU, tmp_path))
         await carried.anchored()
         assert (carried.level, later.level, county.find(later.id)) == ("anchored", "final", None)
+        with pytest.raises(TimeoutError):
+            await later.anchored(timeout=0)
 
 
 @pytest.mark.promise("topics.md", "A message is on the sender's disk")
@@ -123,3 +127,13 @@ async def test_a_message_is_stored_alone_and_reaches_a_newcomer_through_another(
             assert await news(carrier) == sent
         async with joined(tmp_path / "c", text, near=[carrier]) as newcomer:
             assert await news(newcomer) == sent
+
+
+@pytest.mark.promise("topics.md", "A message is on the sender's disk")
+@pytest.mark.promise("records.md", "A record is on this disk")
+@pytest.mark.promise("README.md", "stored")
+async def test_submissions_that_come_together_are_each_stored_on_return(tmp_path, slow_disks):
+    """The core has a path of its own for them. Messages of two topics share no transaction."""
+    async with joined(tmp_path / "a", p2pmed.invite(tmp_path / "a")) as node:
+        receipts = await asyncio.gather(*(node.topic(name).publish(b"1") for name in "abc"))
+        assert all(is_in_files(tmp_path / "a", each.entry) for each in receipts)

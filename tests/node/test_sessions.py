@@ -113,6 +113,7 @@ async def test_a_locked_node_writes_and_reads_nothing_sealed(opened: Open) -> No
 
 
 @pytest.mark.promise("threats.md", "a copy of every disk")
+@pytest.mark.promise("privacy.md", "A reader's device keeps")
 async def test_the_device_s_own_keys_open_nothing(opened: Open, new_home: Any) -> None:
     """What ``run`` opens with the home's passphrase has no box secret in it."""
     home = new_home()

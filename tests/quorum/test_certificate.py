@@ -72,12 +72,14 @@ def test_two_quorums_share_an_honest_seat(count: int) -> None:
     ("members", "liars", "quorum"),
     [(1, 0, 1), (2, 0, 2), (3, 0, 2), (4, 0, 3), (4, 1, 3), (5, 1, 4), (7, 2, 5), (20, 6, 14)],
 )
+@pytest.mark.promise("README.md", "final")
 def test_quorums_as_they_are_written_down(members: int, liars: int, quorum: int) -> None:
     """The table of the protocol page."""
     assert quorum_size(members, liars) == quorum
 
 
 @pytest.mark.promise("threats.md", "certificates with double signers")
+@pytest.mark.promise("README.md", "final")
 def test_every_quorum_and_no_fewer_make_a_certificate() -> None:
     """Of seven seats with two liars, any five; any four are too few."""
     epoch = epoch_of(SEATS, liars=2)
@@ -110,6 +112,7 @@ def test_signatures_stand_in_the_order_of_the_seats() -> None:
     ],
 )
 @pytest.mark.promise("threats.md", "certificates with double signers")
+@pytest.mark.promise("README.md", "final")
 def test_votes_hold_for_what_they_were_given_for(field: str, value: Any) -> None:
     """Another ledger, epoch, kind, view, block or seat: the signatures do not hold for it."""
     epoch = epoch_of(SEATS, liars=2)

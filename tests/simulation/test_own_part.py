@@ -148,6 +148,7 @@ def test_an_insurer_follows_only_a_village_that_it_meets() -> None:
     assert insurer.home.ledger == village[0].home.ledger
 
 
+@pytest.mark.promise("README.md", "anchored")
 def test_a_type_that_the_county_lacks_is_not_called_anchored() -> None:
     """What stands behind it in the log is."""
     story = Parts(Simulation(1, extra_kinds=[NOTE]), seats=1)

@@ -116,6 +116,9 @@ def test_a_flipped_bit_is_found_and_the_rest_is_kept(shelf: Shelf, tmp_path: Pat
     test_a_file_comes_in_pieces_and_has_its_name_at_the_end(shelf, tmp_path)
     path = tmp_path / "files" / NAME.hex()
     raw = bytearray(path.read_bytes())
+    for at in (0, SIZE - 1, len(raw) - 1):  # the first chunk, the last one, the tail
+        path.write_bytes(raw[:at] + bytes([raw[at] ^ 1]) + raw[at + 1 :])
+        assert not shelf.check(NAME, SIZE, 0, 6)
     raw[2 * CHUNK_BYTES + 7] ^= 4
     path.write_bytes(raw)
     assert shelf.check(NAME, SIZE, 0, 2)

@@ -86,6 +86,9 @@ async def test_committed_rows_are_there_after_reopening(tmp_path: Path) -> None:
 
 
 @pytest.mark.promise("threats.md", "a power cut, or a kill")
+@pytest.mark.promise("topics.md", "A message is on the sender's disk")
+@pytest.mark.promise("records.md", "A record is on this disk")
+@pytest.mark.promise("README.md", "stored")
 async def test_settings_are_read_back_from_both_connections(tmp_path: Path) -> None:
     """Flushes are full, the log is a WAL, only the writer checkpoints, the reader cannot write."""
     async with open_disk(tmp_path / "node.db", create=True) as disk:

@@ -23,6 +23,7 @@ def test_a_mesh_of_one_reads_at_once() -> None:
     assert of(bench.step(Read(7)), ReadAt) == [ReadAt(7, 1)]
 
 
+@pytest.mark.promise("machines.md", "Commands and reads are linearizable")
 def test_a_read_waits_for_a_quorum() -> None:
     """R13: q - 1 others must say where they stand after the read came."""
     bench = Bench()
@@ -33,6 +34,7 @@ def test_a_read_waits_for_a_quorum() -> None:
     assert bench.engine.deadline is None
 
 
+@pytest.mark.promise("machines.md", "Commands and reads are linearizable")
 def test_a_block_that_a_peer_voted_to_finalize_counts() -> None:
     """R13: whoever put the certificate together may be gone; its voters know the block."""
     bench = Bench()
@@ -42,6 +44,7 @@ def test_a_block_that_a_peer_voted_to_finalize_counts() -> None:
     assert of(stand(bench, 2), ReadAt) == [ReadAt(7, 1)]
 
 
+@pytest.mark.promise("machines.md", "Commands and reads are linearizable")
 def test_our_own_vote_to_finalize_counts() -> None:
     """R13: we are one of the quorum."""
     bench = Bench()

@@ -58,6 +58,7 @@ def test_one_member_decides_each_block_after_one_flush() -> None:
 
 
 @pytest.mark.parametrize("members", [2, 3, 5])
+@pytest.mark.promise("README.md", "final")
 def test_all_decide_the_same_certified_blocks(members: int) -> None:
     """Every member decides every block in order, with a certificate a stranger can check."""
     cores = mesh(members)
@@ -112,6 +113,7 @@ def test_a_leader_checks_each_signature_once_and_its_own_never(
     assert sum(calls.values()) <= 4
 
 
+@pytest.mark.promise("README.md", "final")
 def test_a_forged_signature_is_nobodys() -> None:
     """An attestation that does not verify makes no certificate; the honest one does, later."""
     cores = mesh(3)

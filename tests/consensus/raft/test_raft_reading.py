@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
+import pytest
 from raft_cores import Core, carry, take_over
 from raft_simulation import World
 
@@ -31,6 +32,7 @@ def mesh(members: int) -> list[Core]:
     return cores
 
 
+@pytest.mark.promise("machines.md", "Commands and reads are linearizable")
 def test_a_leader_answers_after_a_round_with_a_quorum() -> None:
     """Section 8: before it answers, a leader exchanges a message with a majority."""
     cores = mesh(5)
@@ -46,6 +48,7 @@ def test_a_leader_answers_after_a_round_with_a_quorum() -> None:
     assert answers(leader) == [ReadAt(7, 0)]
 
 
+@pytest.mark.promise("machines.md", "Commands and reads are linearizable")
 def test_an_answer_to_an_older_round_counts_for_nothing() -> None:
     """A confirmation that was on the way before the question came proves nothing of it."""
     leader = mesh(3)[0]
@@ -69,6 +72,7 @@ def test_alone_a_read_is_answered_at_once() -> None:
     assert answers(core) == [ReadAt(3, 1)]
 
 
+@pytest.mark.promise("machines.md", "Commands and reads are linearizable")
 def test_a_new_leader_waits_for_its_own_entry() -> None:
     """Section 8: until an entry of its term is committed, a leader does not know what is."""
     core = Core(3)
@@ -122,6 +126,7 @@ def test_a_read_sees_what_a_lost_leader_made_final() -> None:
     assert answers(rest[1]) == [ReadAt(1, 1)]
 
 
+@pytest.mark.promise("machines.md", "Commands and reads are linearizable")
 def test_a_deposed_leader_answers_nobody() -> None:
     """A leader cut off from the others fails its reads, however sure it still is of itself."""
     cores = mesh(3)

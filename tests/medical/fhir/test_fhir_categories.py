@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from p2pmed.medical.fhir.categories import LABORATORY_TESTS, amended_category
+from p2pmed.medical.fhir.categories import LABORATORY_TESTS, amended_category, category_of
 from p2pmed.medical.fhir.labels import (
     NARROWEST,
     as_written,
@@ -123,6 +123,7 @@ POLICY = "http://terminology.hl7.org/CodeSystem/v3-ActCode"
         ("http://terminology.hl7.org/CodeSystem/v3-ActReason", "HTEST", False, "N"),
     ],
 )
+@pytest.mark.promise("privacy.md", "Topics are detected")
 def test_a_label_that_may_restrict_does(
     system: str, code: str, is_secret: bool, level: str
 ) -> None:
@@ -146,9 +147,11 @@ def test_a_label_that_may_restrict_does(
         {"resourceType": "DocumentReference", "securityLabel": [{"text": "Restricted"}]},
     ],
 )
+@pytest.mark.promise("privacy.md", "Topics are detected")
 def test_a_label_is_obeyed_wherever_it_stands(members: dict[str, Any]) -> None:
     """A document has elements of its own for it, and some senders write words alone."""
     assert labelled_category(labels_in(members)) is NARROWEST
+    assert category_of(members["resourceType"], members, "") is NARROWEST
     assert confidentiality(members) in "RV"
 
 

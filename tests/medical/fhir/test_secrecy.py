@@ -41,6 +41,7 @@ SECRETS = {
 @pytest.mark.parametrize(
     ("text", "category"), [(text, kind) for kind, texts in SECRETS.items() for text in texts]
 )
+@pytest.mark.promise("privacy.md", "Topics are detected")
 def test_a_secret_is_found_by_code_or_words(text: str, category: Category) -> None:
     """In any script, width, case and spelling of accents; a harmless code opens nothing."""
     assert secret_of(text) is category
@@ -66,6 +67,7 @@ def test_traditional_names_are_as_secret_as_the_others() -> None:
     assert {*map(secret_of, ("肝郁证", "癫痫", "狂犬病"))} == {None}
 
 
+@pytest.mark.promise("privacy.md", "Topics are detected")
 def test_traditional_characters_are_read_as_simplified_ones() -> None:
     """In the words that close, and in the phrases that only look like them."""
     assert {*map(secret_of, ("憂鬱症", "自殺", "焦慮", "思覺失調症"))} == {Category.MENTAL_HEALTH}
@@ -84,6 +86,7 @@ def test_a_medicine_hints_at_a_secret_and_is_none() -> None:
 @pytest.mark.parametrize(
     "markup", ["&#33406;&#28363;&#x75C5;", "S&iacute;filis", "<b>H</b>IV", "<i>HIV</i><i>test</i>"]
 )
+@pytest.mark.promise("privacy.md", "An entry that mentions a sensitive topic")
 def test_markup_hides_no_secret(markup: str) -> None:
     """Many XML writers escape whatever is not ASCII."""
     report = {"resourceType": "DiagnosticReport", "text": {"div": f"<div>{markup}</div>"}}
@@ -139,6 +142,7 @@ def test_a_picture_inside_a_letter_names_no_secret() -> None:
 
 
 @pytest.mark.parametrize(("filler", "secret"), [("archive ", " self harm "), ("咳", "抑郁症")])
+@pytest.mark.promise("privacy.md", "An entry that mentions a sensitive topic")
 def test_a_long_text_is_judged_in_windows_that_split_no_secret(filler, secret) -> None:
     """Nor does a cut make one of a harmless word."""
     text = filler * (2 * WINDOW // len(filler))
@@ -164,6 +168,7 @@ def test_a_long_text_is_judged_in_windows_that_split_no_secret(filler, secret) -
         ("urn:oid:2.16.840.1.113883.6.139", "F10", None),
     ],
 )
+@pytest.mark.promise("privacy.md", "Topics are detected")
 def test_a_code_system_has_several_names(system, code, secret):
     """The last is another system, whose OID only begins like LOINC's."""
     coded = {"coding": [{"system": system, "code": code}]}

@@ -215,6 +215,8 @@ def page_table() -> dict[str, list[str]]:
 
 
 @pytest.mark.promise("threats.md", "a copy of every disk")
+@pytest.mark.promise("records.md", "Only devices that were given")
+@pytest.mark.promise("privacy.md", "Nobody without a grant")
 async def test_two_custodians_together_read_and_one_alone_does_not(village: Village) -> None:
     """Any two of clinic, county and family card give the patient's key; each alone nothing."""
     clinic, county = village.clinic, village.county
@@ -242,6 +244,8 @@ async def test_two_custodians_together_read_and_one_alone_does_not(village: Vill
 
 @pytest.mark.promise("privacy.md", "A grant gives chosen keys")
 @pytest.mark.promise("privacy.md", "Topics are detected")
+@pytest.mark.promise("privacy.md", "The registering clinic gets access")
+@pytest.mark.promise("privacy.md", "By default only the registering device")
 async def test_staff_that_left_get_no_new_epoch(opened_at: Any, meet: Meet, tmp_path: Path) -> None:
     """A facility's key opens on each device of its staff; one that is left out of a renewal, and
     whose patients' keys turned, opens nothing written afterwards; one that joins opens all.
@@ -316,6 +320,7 @@ async def test_a_passphrase_closes_a_category_to_grantees_too(village: Village) 
 
 
 @pytest.mark.promise("threats.md", "a day's grant made permanent")
+@pytest.mark.promise("privacy.md", "What a reader passes on")
 async def test_a_delegate_grants_and_the_grant_ends_with_the_delegation(village: Village) -> None:
     """A guardian grants in the child's name, one link deep and no deeper; when the delegation is
     revoked, what was given under it is over at once on every node that heard.
@@ -433,3 +438,57 @@ async def test_everything_is_closed_without_keys(village: Village) -> None:
     assert not loot.records
     assert not loot.masters
     assert len(EVERY_CATEGORY) == 12
+
+
+@pytest.mark.promise("privacy.md", "A record is encrypted")
+@pytest.mark.promise("privacy.md", "A grant gives chosen keys")
+@pytest.mark.promise("privacy.md", "That clinic, any reader with a grant")
+@pytest.mark.promise("privacy.md", "What a reader passes on")
+async def test_chosen_categories_are_passed_on_and_end_with_the_first_grant(village, opened_at):
+    clinic, *readers = nodes = (*village.all, await opened_at("far", "clinic", "shan/far"))
+    patient, _ = await clinic.patients.register(person(clinic, "Wang"))
+    await village.write("A", patient)
+    taken = (
+        b'{"resourceType":"MedicationStatement","status":"active","subject":{"display":"x"},'
+        b'"medicationCodeableConcept":{"text":"Zinc"}}'
+    )
+    village.records["B"] = (await clinic.patients.add(taken, patient=patient)).id
+    chosen, grants = [Category.MEDICATION, Category.LABORATORY], []
+    for giver, reader, count in zip(nodes, readers, (2, 1, 1), strict=False):
+        key = reader.keys.box_public
+        grants.append(await giver.consent.share(patient, key, categories=chosen[:count]))
+        await village.meet(*nodes)
+    copy = village.copy()
+    assert [village.letters(copy.plunder([box_of(each)])) for each in readers] == ["AB", "B", "B"]
+    assert all(each.opener.grants(patient) for each in readers)
+    await clinic.consent.revoke(patient, grants[0].id)
+    await village.meet(*nodes)
+    assert not any(each.opener.grants(patient) for each in readers)
+
+
+@pytest.mark.promise("records.md", "Only devices that were given")
+@pytest.mark.promise("privacy.md", "A grant gives chosen keys")
+@pytest.mark.promise("privacy.md", "Nobody without a grant")
+@pytest.mark.promise("privacy.md", "The registering clinic gets access")
+async def test_a_named_reader_or_guardian_gets_the_keys_of_one_patient_only(village):
+    """Both ways to register name readers, and no two patients share a key."""
+    clinic, county, stranger = village.all
+    named = (county.keys.box_public,)
+    made = [
+        await clinic.patients.receive(family="Htun", age="30", readers=named),
+        await clinic.cards.register(family="Wang", age="9", readers=named),
+    ]
+    for letter, each in zip("AB", made, strict=True):
+        await village.write(letter, each.patient)
+    card = await clinic.cards.first(made[0].patient)
+    async with clinic.cards.present(card.text) as hand:
+        guardian = stranger.keys.box_public, stranger.key
+        await clinic.consent.delegate(
+            hand.patient, *guardian, by=hand, categories=[Category.IMAGING]
+        )
+    await village.meet(*village.all)
+    loot, wards = (village.copy().plunder([box_of(each)]) for each in (county, stranger))
+    assert village.letters(loot) == "AB"
+    one, other = ({key.key for key in loot.rings[each.patient]} for each in made)
+    assert one.isdisjoint(other)
+    assert {key.category for ring in wards.rings.values() for key in ring} == {Category.IMAGING}

@@ -144,6 +144,9 @@ def test_moved_body_is_refused(field: str) -> None:
         _open(_seal(b"content"), place=Place(**place))
 
 
+@pytest.mark.promise("records.md", "Only devices that were given")
+@pytest.mark.promise("privacy.md", "A record is encrypted")
+@pytest.mark.promise("privacy.md", "Nobody without a grant")
 def test_another_key_of_the_same_name_is_refused() -> None:
     """A key's name is no key."""
     other = CategoryKey(category=KEY.category, epoch=KEY.epoch, key_id=KEY.key_id, key=bytes(32))

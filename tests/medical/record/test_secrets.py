@@ -40,6 +40,7 @@ async def read(node: Any, patient: bytes) -> str:
     return b" ".join(each.resource or b"" for each in await node.timelines.of(patient)).decode()
 
 
+@pytest.mark.promise("privacy.md", "An entry that mentions a sensitive topic")
 async def test_a_neighbour_reads_no_text_that_names_a_secret(
     opened_at: Any, meet: Any, tmp_path: Path
 ) -> None:
@@ -141,6 +142,7 @@ async def test_secret_letters_and_answers_stay_with_the_device_that_asked(
         await second.referrals.letter(closed)
 
 
+@pytest.mark.promise("privacy.md", "An entry that mentions a sensitive topic")
 async def test_a_colleague_with_a_letters_key_reads_none_of_its_secrets(
     opened_at: Any, meet: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -73,6 +73,7 @@ async def seated(count: int, *nodes: p2pmed.Node) -> None:
 
 @pytest.mark.parametrize("engine", ["raft", "bft"])
 @pytest.mark.promise("machines.md", "Commands and reads are linearizable")
+@pytest.mark.promise("machines.md", "A call returns its result when")
 async def test_a_machine_gives_results_and_its_members_change(tmp_path: Path, engine: str) -> None:
     """Concurrent commands each get their own result, a follower reads the newest state, and it
     takes the seat of a member that was removed.
@@ -100,6 +101,9 @@ async def test_a_command_that_raises_changes_nothing(tmp_path: Path) -> None:
     """The caller is told why, also for a limit; wrong arguments are not even written."""
     async with joined(tmp_path / "a", p2pmed.invite(tmp_path / "a"), Counter) as node:
         counter = node.machine(Counter)
+        with pytest.raises(p2pmed.CommandFailed, match="ZeroDivisionError"):
+            await counter.add(0, key="written first")
+        assert await counter.read() == {}
         await counter.add(1), await counter.add(1, key="m")
         for arguments, why in (
             ({"amount": -1}, "only upwards"),
@@ -117,6 +121,7 @@ async def test_a_command_that_raises_changes_nothing(tmp_path: Path) -> None:
         assert await counter.read() == {"m": 1, "n": 1}
 
 
+@pytest.mark.promise("machines.md", "Arguments of the wrong type")
 async def test_json_changes_no_value_in_silence(tmp_path: Path) -> None:
     """NaN and infinity do not become None, nor bytes text, nor text bytes; no order is random."""
     async with joined(tmp_path / "a", p2pmed.invite(tmp_path / "a"), Odd) as node:
@@ -132,6 +137,7 @@ async def test_json_changes_no_value_in_silence(tmp_path: Path) -> None:
         assert await odd.read() == {"n": 4}
 
 
+@pytest.mark.promise("machines.md", "A command that raises")
 async def test_a_command_that_exits_stops_no_node(tmp_path: Path) -> None:
     """SystemExit and CancelledError fail the command like any other exception."""
     async with joined(tmp_path / "a", p2pmed.invite(tmp_path / "a"), Odd) as node:
@@ -349,6 +355,7 @@ async def test_a_reader_resumes_after_a_restart(tmp_path: Path) -> None:
 
 @pytest.mark.promise("topics.md", "Its cursor moves")
 @pytest.mark.promise("topics.md", "One sender's messages come in order")
+@pytest.mark.promise("topics.md", "A named reader gets")
 async def test_messages_that_wait_together_share_a_transaction(tmp_path: Path) -> None:
     """Each has its own id, and a reader resumes inside a group, also after 0.3.0 passed over it."""
     async with joined(tmp_path / "a", p2pmed.invite(tmp_path / "a")) as a:
@@ -566,3 +573,44 @@ async def test_callers_are_served_in_order(tmp_path: Path) -> None:
 
         answers = await asyncio.gather(*(twice() for _ in range(callers)))
     assert sorted(first for first, _ in answers) == list(range(1, callers + 1))
+
+
+@pytest.mark.promise("topics.md", "A named reader gets")
+@pytest.mark.promise("topics.md", "One sender's messages come in order")
+async def test_each_reader_of_each_topic_gets_all_in_order_whatever_their_sizes(tmp_path):
+    sent = [b"3" * 40_000, b"2" * 40_000, b"1" * 65_536, b"9", b"0"]
+    async with joined(tmp_path / "a", p2pmed.invite(tmp_path / "a")) as node:
+        await asyncio.gather(*(node.topic(name).publish(data) for name in "xy" for data in sent))
+        for name, reader in (("y", "screen"), ("y", "printer"), ("x", "printer")):
+            async with (
+                asyncio.timeout(20),
+                aclosing(node.topic(name).subscribe(reader)) as messages,
+            ):
+                for data in sent:
+                    assert (await anext(messages)).data == data
+
+
+@pytest.mark.promise("topics.md", "It reaches members that were off")
+async def test_no_message_expires_before_its_days_are_over(tmp_path, days):
+    async with joined(tmp_path / "a", p2pmed.invite(tmp_path / "a"), keep_days=3) as node:
+        news = node.topic("news")
+        sent = [
+            await news.publish(b"alone"),
+            *await asyncio.gather(*map(news.publish, (b"1", b"2"))),
+        ]
+        await sent[-1].final()
+        for is_kept in (True, True, False):
+            days()
+            await (await news.publish(b"newer")).final()
+            await node.prune()
+            assert [node.find(each.entry.id) is not None for each in sent] == [is_kept] * 3
+
+
+@pytest.mark.promise("machines.md", "Each call runs at most once")
+async def test_calls_whose_arguments_overflow_a_group_keep_their_order(tmp_path):
+    async with joined(tmp_path / "a", p2pmed.invite(tmp_path / "a"), Odd) as node:
+        odd = node.machine(Odd)
+        async with aclosing(odd.watch()) as changes:
+            await asyncio.gather(*(odd.square(n, "x" * 15_000) for n in range(1, 15)))
+            for number in range(1, 15):
+                assert (await anext(changes)).value == number * number

@@ -233,8 +233,12 @@ async def test_calls_that_wait_together_share_a_transaction(tmp_path, caplog):
         assert isinstance(failure.__cause__, KeyError)
         assert "return self.rows.pop(key)" in caplog.text
         assert "none" not in caplog.text
+        assert [e.name for e in caplog.records if "Traceback" in e.message] == ["p2pmed.node"]
         pads = await asyncio.gather(*(store.pad(15_000) for _ in range(30)))
         assert [number for number, _ in pads] == list(range(1, 31))
+        for _ in range(2):  # groups grow again
+            answers = await asyncio.gather(*(store.add.with_receipt("n") for _ in range(100)))
+        assert len({each.receipt.id for each in answers}) == 1
 
 
 @pytest.mark.parametrize("engine", ["raft", "bft"])
@@ -252,6 +256,7 @@ async def test_a_long_group_runs_whole_on_every_seat(tmp_path, engine):
         assert len(await a.read()) == 101
 
 
+@pytest.mark.promise("machines.md", "Calls that wait together")
 async def test_callers_that_call_again_at_once_join_those_that_waited(tmp_path):
     async with Network(tmp_path, engine="raft") as net:
         store = await net.start("a", Store)
@@ -280,6 +285,7 @@ async def test_a_raft_follower_learns_why_its_call_failed(tmp_path):
             assert isinstance(failure.value.__cause__, KeyError)
 
 
+@pytest.mark.promise("machines.md", "Each call runs at most once")
 async def test_a_key_makes_a_call_run_once(tmp_path):
     """Also after a restart, and from another node; with other arguments it is refused."""
     async with Network(tmp_path) as net:
@@ -478,6 +484,7 @@ async def test_a_rotten_page_or_piece_of_the_log_is_made_again(tmp_path):
             assert not damaged_rows(db)
 
 
+@pytest.mark.promise("machines.md", "A command that raises")
 async def test_commands_run_without_a_node():
     """On the object's own rows, with a node's checks."""
     store = Store()
@@ -534,6 +541,7 @@ def test_a_snapshot_beyond_the_givers_budget_comes_without_a_timeout(tmp_path, m
 
 @pytest.mark.promise("machines.md", "A call returns its result")
 @pytest.mark.promise("machines.md", "Commands and reads are linearizable")
+@pytest.mark.promise("topics.md", "A message is on the sender's disk")
 def test_without_a_quorum_neither_seat_nor_follower_answers_a_read_or_a_call(tmp_path):
     async def cut_off(_):
         async with Network(tmp_path, engine="raft", seats=2) as net:
@@ -545,10 +553,13 @@ def test_without_a_quorum_neither_seat_nor_follower_answers_a_read_or_a_call(tmp
             for work in (
                 seat.read,
                 follower.read,
+                lambda: seat.get("n"),
                 lambda: seat.add("n"),
                 lambda: follower.add("n"),
             ):
                 with pytest.raises(TimeoutError):
                     await asyncio.wait_for(work(), 10)
+            for name in "ac":  # a message needs none
+                await asyncio.wait_for(net.nodes[name].topic("news").publish(b"1"), 10)
 
     skipping_time.run(cut_off, 0)

@@ -96,6 +96,7 @@ def test_a_rotten_copy_is_not_stored_by_another(tail_fits: bool) -> None:
     assert all(byte in (0, right) for byte, right in zip(part, sound, strict=True))
 
 
+@pytest.mark.promise("attachments.md", "A node takes no copy")
 def test_one_attempt_gets_one_proof() -> None:
     """A question that comes by two gateways would make one copy count as two."""
     world = Shelves(1, 2)
@@ -161,6 +162,7 @@ def test_copies_are_for_those_who_follow_the_author() -> None:
     assert world.copies(own) == 3
 
 
+@pytest.mark.promise("attachments.md", "A node takes no copy")
 def test_who_follows_an_author_no_more_hands_its_copies_on() -> None:
     """They go once three others hold them, not before; with too few others they stay."""
     world = Shelves(5, 5)
@@ -264,6 +266,7 @@ def test_copies_outlive_faults(seed: int) -> None:
 
 @pytest.mark.parametrize("seed", range(100, 106))
 @pytest.mark.promise("threats.md", "two nodes that delete the last copies")
+@pytest.mark.promise("attachments.md", "A node takes no copy")
 def test_the_last_copy_outlives_faults_where_members_crowd_each_other(seed: int) -> None:
     """Shares let go of copies below the wanted number, never of the last; all return with room."""
     storm(seed, members=True)
@@ -350,6 +353,7 @@ def test_no_file_is_forgotten_however_many_there_are() -> None:
 
 @pytest.mark.promise("threats.md", "two nodes that delete the last copies")
 @pytest.mark.parametrize("is_asked_first", [False, True])
+@pytest.mark.promise("attachments.md", "A node takes no copy")
 def test_who_is_deleting_a_file_keeps_it_for_nobody(is_asked_first: bool) -> None:
     """Also if its own attempt begins while it reads the chunk for the proof."""
     world = Shelves(1, 2)
@@ -378,3 +382,20 @@ def test_a_file_that_went_while_its_proof_was_read_is_kept_for_nobody() -> None:
     deleter.engine._let_go(Step(world.agenda.now), file)
     world.run(100)
     assert [said.proof for _, _, said in world.sent if isinstance(said, Keep)] == [b""]
+
+
+@pytest.mark.promise("attachments.md", "A node takes no copy")
+def test_a_copy_stays_unless_another_proves_its_own() -> None:
+    world = Shelves(1, 2)
+    deleter, other = world.nodes
+    file = world.put(deleter, 1_000, copies=2)
+    world.run(10_000)
+    releasing, step = deleter.engine.releasing, Step(world.agenda.now)
+    releasing.start(step, file, 1, [other.key])
+    attempt = releasing._attempts[file]
+    attempt.proof = b"p" * 32
+    for nonce, proof in ((attempt.nonce, b"x" * 32), (bytes(16), attempt.proof)):
+        releasing.on_keep(step, other.key, Keep(file, nonce, proof))
+        assert file in deleter.engine.held
+    releasing.on_keep(step, other.key, Keep(file, attempt.nonce, attempt.proof))
+    assert file not in deleter.engine.held

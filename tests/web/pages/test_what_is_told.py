@@ -370,7 +370,8 @@ async def test_pages_name_the_readers_and_keep_a_choice_when_shown_again(clinic:
     node = clinic.node
     patient = (await node.patients.receive(family="Htun", age="30")).patient
     page = await clinic.find("Htun")
-    for each in ("reaction", "outcome", "certificate", "traditional", "allergy", "visit", "file"):
+    forms = "reaction", "outcome", "certificate", "traditional", "allergy", "visit", "file"
+    for each in (*forms, "arrive"):
         below = (await clinic.get(f"{page}/{each}")).partition("Who will read this")[2]
         assert "<button" in below.partition("</form>")[0], each
     typed = {"diagnoses": "Damp heat", "close_text": "Damp heat", "act": "check"}

@@ -52,6 +52,7 @@ async def test_a_nurse_reads_them_and_is_audited_and_a_storekeeper_neither(place
             assert (added.person in readers) == is_read
 
 
+@pytest.mark.promise("privacy.md", "An entry that mentions a sensitive topic")
 async def test_a_secret_is_listed_for_its_writer_and_the_county(places, meet):
     """Another device of the clinic gets only what its writer left open, also by ``report``."""
     office, clinic, tablet = places

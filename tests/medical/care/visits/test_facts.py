@@ -122,6 +122,7 @@ def test_lists_show_usual_danger_signs_only(words, shown):
     assert (row.level, row.danger) == ("first", (shown,))
 
 
+@pytest.mark.promise("privacy.md", "An entry that mentions a sensitive topic")
 def test_every_text_of_a_visit_is_closed_by_what_it_says():
     """A medicine by the illness that it names, and the open mark repeats no secret sign."""
     for make in (fhir.note, fhir.sign, fhir.test, fhir.condition, handed, fhir.taken):

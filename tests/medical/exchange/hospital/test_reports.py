@@ -216,6 +216,7 @@ def test_a_stay_takes_its_diagnoses_along_and_an_allergy_can_be_taken_back():
     assert not sent(kind="ADT^A31", pid=PID + "|" * 21 + "00000000|N").of("Observation")
 
 
+@pytest.mark.promise("privacy.md", "An entry that mentions a sensitive topic")
 def test_a_report_is_kept_as_restricted_as_its_lines():
     def categories(*lines, **how):
         bundle = part_in(message(*lines, **how).encode(), Source(name="lab")).bundle(bytes(16))

@@ -354,6 +354,7 @@ async def test_an_entry_that_is_closed_later_closes_the_claim_in_its_dispute(mad
     assert "X-ray" in await text(acts, dispute)
 
 
+@pytest.mark.promise("privacy.md", "An entry that mentions a sensitive topic")
 async def test_a_secret_in_a_dispute_is_as_closed_as_in_the_record(made, opened_at, meet):
     """Neither a clerk nor a laptop without the key reads it, and nobody reads an erased entry."""
     it, second = await made(1), await opened_at("Second laptop", "clinic", "shan/mu")

@@ -19,6 +19,7 @@ from p2pmed.node.stick.contents import read_known
 from p2pmed.node.stick.reading import import_bundle
 from p2pmed.node.stick.writing import export_bundle
 from p2pmed.testing.homes import local_network, until
+from p2pmed.wire.chunks import CHUNK_BYTES, chunk_hash
 
 
 def picture(size: int) -> bytes:
@@ -175,8 +176,39 @@ async def test_an_added_file_is_flushed_whole_and_then_its_folder(opened_at, tmp
     node, flushed = await opened_at("mu"), []
     (source := tmp_path / "wound.jpg").write_bytes(picture(1_000))
     monkeypatch.setattr("p2pmed.system.files.flush", lambda file: flushed.append(os.fstat(file)))
+    submit, written = type(node).submit_drafts, []
+
+    async def slowly(*arguments, **options):
+        await asyncio.sleep(0.1)
+        written.extend(await submit(*arguments, **options))
+        return written
+
+    monkeypatch.setattr(type(node), "submit_drafts", slowly)
     path = tmp_path / "mu" / "files" / (await node.attachments.add(source)).link.file.hex()
+    assert [node.body(each.entry).file.hex() for each in written] == [path.name]
     inodes = [each.st_ino for each in flushed]
     at = inodes.index(path.stat().st_ino)
     assert flushed[at].st_size == path.stat().st_size
     assert path.parent.stat().st_ino in inodes[at:]
+
+
+@pytest.mark.promise("privacy.md", "Nobody without a grant")
+async def test_equal_files_get_different_secrets(opened_at):
+    node = await opened_at("mu")
+    one, other = [await node.attachments.add(_once(b"the same")) for _ in range(2)]
+    assert one.link.secret != other.link.secret
+
+
+@pytest.mark.promise("attachments.md", "Every byte that is read")
+async def test_a_rotten_copy_is_not_taken_from_a_bundle(opened_at, tmp_path, monkeypatch):
+    monkeypatch.setattr("p2pmed.storage.shelf.Shelf.check", lambda *_: True)  # no scrub
+    here, there = await opened_at("mu"), await opened_at("li")
+    name = (await here.attachments.add(_once(picture(100_000)))).link.file.hex()
+    sound = (path := tmp_path / "mu" / "files" / name).read_bytes()
+    rotten = bytes(16) + sound[16:]
+    fitting_tail = rotten.replace(chunk_hash(sound[:CHUNK_BYTES]), chunk_hash(rotten[:CHUNK_BYTES]))
+    for number, raw in enumerate((rotten, fitting_tail, sound)):
+        path.write_bytes(raw)
+        bundle = tmp_path / f"{number}.bundle"
+        assert (await export_bundle(here, bundle, attachments=True))["attachments"] == 1
+        assert (await import_bundle(there, bundle))["attachments_new"] == (raw is sound)

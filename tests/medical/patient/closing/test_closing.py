@@ -356,3 +356,18 @@ async def test_another_laptop_of_the_facility_may_close_an_entry(opened_at: Any,
     written = await one.patients.add(condition(code={"text": "Gout"}), patient=patient)
     await meet(one, two)
     assert two.closing.can_refile(written.id)
+
+
+@pytest.mark.promise("privacy.md", "A patient's forms say")
+async def test_a_visit_names_both_circles_of_readers_and_its_tick_opens_a_text(clinic: Any) -> None:
+    node = clinic.node
+    patient = await registered(node)
+    await node.consent.facility.publish([node.key])
+    await node.consent.grant(patient, node.consent.own_key(), categories=[Category.GENERAL])
+    path, audience = await clinic.find("Htun"), node.closing.audience(patient)
+    assert audience.open_to != audience.closed_to
+    shown = re.findall("Who will read [^<]*<bdi>([^<]*)", await clinic.get(f"{path}/visit"))
+    assert shown == [", ".join(audience.open_to), ", ".join(audience.closed_to)]
+    await clinic.post(f"{path}/visit", note="HIV leaflet", open_text="HIV leaflet")
+    (note,) = (each for each in await node.timelines.of(patient) if b"leaflet" in each.resource)
+    assert not node.closing.is_closed(note.id)

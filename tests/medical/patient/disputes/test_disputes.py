@@ -149,6 +149,7 @@ async def test_a_guardian_speaks_for_a_child_while_the_delegation_stands(opened_
     assert late.verdict.code == "delegation_unknown"
 
 
+@pytest.mark.promise("privacy.md", "An entry that mentions a sensitive topic")
 async def test_words_that_name_a_secret_are_closed(opened_at: Any) -> None:
     """An answer is as closed as its dispute, and both as the record has become."""
     node = await opened_at("clinic")

@@ -185,6 +185,7 @@ async def test_only_what_was_named_opens(ward: Any) -> None:
     assert (items[note], items[hidden]) == (NOTE, None)
 
 
+@pytest.mark.promise("privacy.md", "Two staff members can open")
 async def test_rules_refuse_by_name(ward: Any) -> None:
     """The same person twice, a forged word, a fifth hour, and somebody without a share."""
     _, night, staff, patient, *_ = ward
@@ -197,11 +198,17 @@ async def test_rules_refuse_by_name(ward: Any) -> None:
     one, other = staff[:2]
     now = night.opener.now_ms()
 
-    async def verdict(first: PersonKeys, second: PersonKeys, until: int, said: int) -> str:
+    async def verdict(
+        first: PersonKeys, second: PersonKeys, until: int, said: int, forged: int | None = None
+    ) -> str:
         message = open_digest(patient, night.key, Reason.UNCONSCIOUS, EVERY_CATEGORY, said)
         words = [
             each.countersign(night.network, "emergency.open", message) for each in (first, second)
         ]
+        if forged is not None:
+            words[forged] = (first, second)[forged].countersign(
+                night.network, "emergency.open", bytes(32)
+            )
         body = EmergencyOpen(
             reason=Reason.UNCONSCIOUS,
             categories=EVERY_CATEGORY,
@@ -215,6 +222,8 @@ async def test_rules_refuse_by_name(ward: Any) -> None:
     hour = now + 3_600_000
     assert await verdict(one, one, hour, hour) == "signer_repeated"
     assert await verdict(one, other, hour, hour + 1) == "signature_wrong"
+    for forged in (0, 1):
+        assert await verdict(one, other, hour, hour, forged) == "signature_wrong"
     late = now + EMERGENCY_MS_MAX + 60_000
     assert await verdict(one, other, late, late) == "malformed"
     assert await verdict(one, other, now - 1, now - 1) == "malformed"
@@ -310,6 +319,7 @@ async def test_the_card_shows_it(opened_at: Any, meet: Any) -> None:
     assert Purpose.EMERGENCY == "ETREAT"
 
 
+@pytest.mark.promise("privacy.md", "Two staff members can open")
 async def test_the_second_signs_at_another_device(ward: Any, opened_at: Any, meet: Any) -> None:
     """A request is seen elsewhere with who, whom and why, and seconded there by somebody else; then
     it opens where it was asked, under both names. What was given opens no other patient, and
@@ -353,6 +363,7 @@ async def test_the_second_signs_at_another_device(ward: Any, opened_at: Any, mee
         night.opener.ring(patient)
 
 
+@pytest.mark.promise("privacy.md", "Two staff members can open")
 async def test_whoever_is_unlocked_needs_no_key_file(opened_at: Any, meet: Any) -> None:
     """Two members of staff, each unlocked at their own device, are holders by their codes."""
     desk, night = await opened_at("desk"), await opened_at("night")
@@ -375,6 +386,7 @@ async def test_whoever_is_unlocked_needs_no_key_file(opened_at: Any, meet: Any) 
     assert items[note.id] == NOTE
 
 
+@pytest.mark.promise("privacy.md", "Two staff members can open")
 async def test_a_hospital_that_never_saw_the_patient_asks_where_she_is_at_home(
     ward: Any, opened_at: Any, meet: Any
 ) -> None:

@@ -318,6 +318,7 @@ def own(node):
     return list(node.desk.logs.entries(log, 0, node.desk.logs.next_seq(log)))
 
 
+@pytest.mark.promise("privacy.md", "An entry that mentions a sensitive topic")
 async def test_a_secret_trial_is_closed_and_an_erasure_reaches_it(net, meet):
     """Another reader of the record finds no trace of it; the erased form is counted as erased."""
     patient = await person(net.mu)

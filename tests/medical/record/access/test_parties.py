@@ -132,6 +132,7 @@ async def test_only_who_a_referral_was_sealed_to_answers_it(opened_at, meet):
 
 
 @pytest.mark.promise("threats.md", "a day's grant made permanent")
+@pytest.mark.promise("privacy.md", "What a reader passes on")
 async def test_a_grant_does_not_exceed_the_day_that_it_came_from(opened_at, meet):
     mu, tam = await opened_at("Mu"), await opened_at("Tam", place="shan/tam")
     made = await mu.cards.enrol(somebody(mu))
@@ -165,6 +166,7 @@ async def test_a_grant_does_not_exceed_the_day_that_it_came_from(opened_at, meet
 
 
 @pytest.mark.promise("threats.md", "a day's grant made permanent")
+@pytest.mark.promise("privacy.md", "What a reader passes on")
 async def test_only_a_grant_that_holds_is_passed_on(opened_at, meet):
     """Also by a device that has another, and to a day's grant that has run out."""
     mu, tam = await opened_at("Mu"), await opened_at("Tam", place="shan/tam")
@@ -184,6 +186,7 @@ async def test_only_a_grant_that_holds_is_passed_on(opened_at, meet):
 
 
 @pytest.mark.promise("threats.md", "a day's grant made permanent")
+@pytest.mark.promise("privacy.md", "What a reader passes on")
 async def test_the_rules_cut_a_referral_that_its_sender_did_not(opened_at, meet, monkeypatch):
     mu, tam = await opened_at("Mu"), await opened_at("Tam", place="shan/tam")
     made = await mu.cards.enrol(somebody(mu))
@@ -273,6 +276,7 @@ async def bring(source, target) -> None:
 
 
 @pytest.mark.promise("threats.md", "a day's grant made permanent")
+@pytest.mark.promise("privacy.md", "What a reader passes on")
 async def test_a_visitors_grant_ends_with_a_card_that_its_ledger_learns_of_later(opened_at, meet):
     mu, tam = await opened_at("Mu"), await opened_at("Tam", place="shan/tam")
     desk = await opened_at("Desk", place="shan/tam")
@@ -291,6 +295,7 @@ async def test_a_visitors_grant_ends_with_a_card_that_its_ledger_learns_of_later
 
 @pytest.mark.parametrize("whose", ["patient", "guardian"])
 @pytest.mark.promise("threats.md", "a day's grant made permanent")
+@pytest.mark.promise("privacy.md", "What a reader passes on")
 async def test_a_blocked_card_grants_nothing_where_that_was_not_known(opened_at, meet, whose):
     mu, tam = await opened_at("Mu"), await opened_at("Tam", place="shan/tam")
     child, mother = [await mu.cards.enrol(somebody(mu)) for _ in range(2)]
