@@ -361,6 +361,9 @@ async def test_no_value_joins_a_prescription_to_its_patient(opened_at: Any, meet
         for medicine in ("Amoxicillin 250 mg", "Metformin 500 mg")
     ]
     await clinic.prescriptions.give(issued[0].code, 4, box_empty=True)
+    await clinic.medicines.adopt()
+    await clinic.stock.receive("Metformin 500 mg", "100", lot="L1", expiry="2099-03")
+    await clinic.prescriptions.give(issued[1].code, 4, box_empty=True)  # from loose stock
     await meet(clinic, insurer)
     public, told = known_to_all(insurer), []
     for each in issued:
