@@ -369,10 +369,11 @@ async def test_pages_name_the_readers_and_keep_a_choice_when_shown_again(clinic:
     """A preview of too much text is refused."""
     node = clinic.node
     patient = (await node.patients.receive(family="Htun", age="30")).patient
+    await node.medicines.adopt()
     page = await clinic.find("Htun")
     forms = "reaction", "outcome", "certificate", "traditional", "allergy", "visit", "file"
-    for each in (*forms, "arrive"):
-        below = (await clinic.get(f"{page}/{each}")).partition("Who will read this")[2]
+    for each in (*forms, "arrive", "readings", "who", "vaccines", "end", "operate"):
+        below = (await clinic.get(f"{page}/{each}")).partition("will read this")[2]
         assert "<button" in below.partition("</form>")[0], each
     typed = {"diagnoses": "Damp heat", "close_text": "Damp heat", "act": "check"}
     _, _, again = await clinic.post(f"{page}/traditional", **typed, ingredients="Da Zao 3 g")
