@@ -28,7 +28,7 @@ async def refusals(*tries: Any) -> list[str]:
 async def test_every_way_shares_one_count_for_a_person(tmp_path: Path) -> None:
     """Then one try a minute; the PIN and colleagues go on, and the right words start over."""
     async with local_network() as network:
-        node, now = await network.open(network.home("clinic")), [0.0]
+        node, now = await network.open(network.home("clinic")), [1000.0]
         sessions = node.sessions
         sessions.guesses, sessions._cost = Guesses(lambda: now[0]), CHEAP
         await sessions.add("Aye", PASSPHRASE)
