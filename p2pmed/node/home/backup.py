@@ -373,12 +373,12 @@ def restore_home(source: Path, home: Path, *, end_tokens: bool = False) -> dict[
         with _sqlite("reading the backup"):
             files = _check_backup(source)
             with closing(open_backup(source)) as backup:
-                damaged = rotten_rows(backup)
+                damaged, copies = rotten_rows(backup), 2 if _has_attachments(backup) else 1
     except StorageError as error:
         if isinstance(error.__cause__, sqlite3.DatabaseError):  # not the disk of this home
             error.hint = _COPY_AGAIN
         raise
-    _refuse_if_short(home.absolute().parent, source.stat().st_size)
+    _refuse_if_short(home.absolute().parent, copies * source.stat().st_size)
     if (home / SITE).is_dir() and is_vacant(home):  # a power cut ended an earlier try
         delete(home)
     make_folder(home)
@@ -507,6 +507,11 @@ def _read_files(connection: sqlite3.Connection, source: Path) -> dict[str, bytes
     return found
 
 
+def _has_attachments(backup: sqlite3.Connection) -> bool:
+    """If so, a restore holds everything twice while it takes them out of the database."""
+    return bool(backup.execute("SELECT 1 FROM sqlite_schema WHERE name = ?", (TABLE,)).fetchone())
+
+
 def _put_back(source: Path, database: Path) -> int:
     """The database, and the attachments that came with it; how many."""
     compact = temporary_name(database)
@@ -518,7 +523,7 @@ def _put_back(source: Path, database: Path) -> int:
         target.execute("PRAGMA journal_mode = OFF")  # a restore that fails is deleted whole
         target.execute("DROP TABLE home_file")
         whole = 0
-        if backup.execute("SELECT 1 FROM sqlite_schema WHERE name = ?", (TABLE,)).fetchone():
+        if _has_attachments(backup):
             whole = put_files(backup, database.parent)
             target.execute(f"DROP TABLE {TABLE}")
             # Frees the attachments' pages. A plain VACUUM needs two copies, one outside the home.
