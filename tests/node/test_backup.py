@@ -20,7 +20,14 @@ from p2pmed.errors import ConfigError, DiskFull, LocalProtocolError, StorageErro
 from p2pmed.medical import LogOpen, Recall
 from p2pmed.node.audit import audit_home
 from p2pmed.node.home.at_rest import status_at_rest
-from p2pmed.node.home.backup import back_up_stopped, copy_home, is_running, place_of, restore_home
+from p2pmed.node.home.backup import (
+    ROOM_SPARE_BYTES,
+    back_up_stopped,
+    copy_home,
+    is_running,
+    place_of,
+    restore_home,
+)
 from p2pmed.node.home.config import Config
 from p2pmed.node.home.envelope import make_envelope, open_envelope
 from p2pmed.node.home.setup import request_text
@@ -452,7 +459,14 @@ async def test_a_picture_that_only_this_device_has(
         told = await asyncio.to_thread(copy_home, home, tmp_path / "kept")
     assert (told["attachments"], told["attachments_elsewhere"]) == (1, 1)
     shutil.rmtree(home)
-    assert restore_home(tmp_path / "kept", tmp_path / "again")["attachments"] == 1
+    needed = 2 * (tmp_path / "kept").stat().st_size + ROOM_SPARE_BYTES
+    usage = shutil.disk_usage(tmp_path)
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(shutil, "disk_usage", lambda path: usage._replace(free=needed - 1))
+        with pytest.raises(DiskFull, match="MiB of room"):
+            restore_home(tmp_path / "kept", tmp_path / "again")
+        patch.setattr(shutil, "disk_usage", lambda path: usage._replace(free=needed))
+        assert restore_home(tmp_path / "kept", tmp_path / "again")["attachments"] == 1
     assert audit_home(tmp_path / "again").total == 0
     assert (tmp_path / "again" / "node.db").stat().st_size < len(picture)
     async with (
