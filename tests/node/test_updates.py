@@ -119,8 +119,9 @@ async def test_a_release_reaches_a_neighbour(tmp_path: Path) -> None:
         assert (await offered.receipt.final(timeout=20)).verdict.code == "applied"
         await until(lambda: taker.updates.see().offers, "the offer at the other")
         assert [each.version for each in taker.updates.see().offers] == ["9.1.0"]
-        with patch("p2pmed.__version__", "9.1.0"):
-            assert taker.updates.see().offers == ()
+        for own in ("9.1.0", "9.1.1", "10.0.0"):
+            with patch("p2pmed.__version__", own):
+                assert taker.updates.see().offers == (), own
 
         path = tmp_path / "packed"
         release = await taker.updates.fetch("", path, report=lambda done, total: None)

@@ -392,3 +392,19 @@ async def test_a_home_does_not_show_its_files(home_path: Path) -> None:
     """``repr`` has the place and the run, no contents."""
     async with open_home(home_path) as home:
         assert repr(home) == f"<Home {home_path}, run 1>"
+
+
+@pytest.mark.parametrize("name", ["node.db", "boot"])
+@pytest.mark.promise("threats.md", "a restored backup, a cloned disk")
+async def test_counters_that_differ_by_one_are_noticed_without_the_marks(
+    home_path: Path, monkeypatch: pytest.MonkeyPatch, name: str
+) -> None:
+    """The marks notice most copies first, which would hide a fault in comparing the counters."""
+    monkeypatch.setattr(mark.Traces, "tell_of_copy", lambda *_: False)
+    await run(home_path)
+    shutil.copy(home_path / name, older := home_path.with_name("older"))
+    await run_and_crash(home_path)  # counts once, where an orderly run counts twice
+    if name == "node.db":
+        (home_path / "node.db-wal").unlink(missing_ok=True)  # it would bring the new count back
+    put_back(older, home_path / name)
+    assert await run(home_path)

@@ -11,6 +11,7 @@ import threading
 from collections.abc import Iterator
 from pathlib import Path
 from random import Random
+from unittest.mock import patch
 
 import pytest
 
@@ -471,3 +472,19 @@ async def test_no_commit_waits_for_a_program_that_reads_what_was_erased(
                 await asyncio.sleep(0.01)
         disk.stage(Space.ENTRY, row(3), b"another")
         assert await disk.commit() == 1
+
+
+@pytest.mark.parametrize("name", ["SQLITE_IOERR_FSYNC", "SQLITE_IOERR_DIR_FSYNC"])
+@pytest.mark.parametrize("size", [1_000, 500_000])
+@pytest.mark.promise("threats.md", "a full disk, a failing flush")
+async def test_a_failed_flush_is_not_tried_again(tmp_path: Path, name: str, size: int) -> None:
+    """A second flush may report success although the first one's pages were dropped."""
+    error = sqlite3.OperationalError("disk I/O error")
+    error.sqlite_errorname = name
+    async with open_disk(tmp_path / "node.db", create=True) as disk:
+        fill(disk, 1, size)
+        with patch.object(sqlite_module, "transact", side_effect=[error, 0.0]) as transact:
+            for _ in range(2):
+                with pytest.raises(StorageError, match=name):
+                    await disk.commit()
+        assert transact.call_count == 1

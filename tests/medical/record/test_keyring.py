@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -161,3 +162,17 @@ def test_no_repr_shows_a_key(entropy: Any) -> None:
         for secret in (key.key, key.key_id):
             assert repr(secret)[2:-1] not in shown
             assert secret.hex() not in shown
+
+
+@pytest.mark.promise("threats.md", "a copy of every disk")
+def test_a_key_follows_from_nothing_that_is_public(entropy: Any) -> None:
+    """Each key is a random draw of its own; its id, which stands in every record, is another."""
+    drawn: list[bytes] = []
+
+    def token(size: int) -> bytes:
+        drawn.append(entropy.token(size))
+        return drawn[-1]
+
+    noting: Any = SimpleNamespace(token=token)
+    ring = KeyRing.generate(PATIENT, noting).rotated(noting, epoch=1)
+    assert sorted(part for key in ring for part in (key.key_id, key.key)) == sorted(drawn)

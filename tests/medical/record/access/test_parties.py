@@ -333,3 +333,22 @@ async def test_a_holder_of_an_earlier_key_changes_nothing(opened_at, meet):
         await first.consent.facility.publish(holders)
         await meet(first, left)
         assert await verdict(left, Draft(body=FacilityPolicy(rows=()))) == code
+
+
+@pytest.mark.promise("threats.md", "a day's grant made permanent")
+@pytest.mark.promise("privacy.md", "What a reader passes on")
+async def test_a_grant_ends_with_its_source_however_often_it_was_passed_on(opened_at, meet):
+    mu, tam = await opened_at("Mu"), await opened_at("Tam", place="shan/tam")
+    patient, own = (await mu.patients.register(somebody(mu)))[0], tam.keys.box_public
+    chain = [(await mu.consent.grant(patient, own)).id]
+    await meet(mu, tam)
+    draft = tam.consent.grant_draft(patient, own, categories=[Category.GENERAL])
+    for _ in range(3):
+        refs = tam.consent.refs(patient, chain[-1])
+        (given,) = await tam.submit_drafts([replace(draft, refs=refs)])
+        chain.append(given.id)
+    await meet(mu, tam)
+    assert {*chain} <= {each.grant for each in mu.consent.readers(patient)}
+    await mu.consent.revoke(patient, chain[0])
+    await meet(mu, tam)
+    assert not {*chain} & {each.grant for each in mu.consent.readers(patient)}

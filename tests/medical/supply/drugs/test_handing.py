@@ -120,3 +120,22 @@ async def test_a_program_has_packs_and_contradictions_as_typed_answers(opened_at
     settled = await hospital.contradictions.resolve(row.id, Ruling.FIRST_STANDS, "scanned-twice")
     assert settled.receipt.verdict.code == "applied"
     assert hospital.contradictions.unresolved().discrepancies == ()
+
+
+@pytest.mark.promise("threats.md", "joining packs and prescriptions")
+async def test_a_pharmacy_without_the_patient_s_keys_names_nobody_either(
+    opened_at: Any, meet: Any
+) -> None:
+    clinic, shop = await opened_at("clinic"), await opened_at("shop", "pharmacy", "city")
+    who = Demographics(patient=clinic.patients.new_pseudonym(), names=(PatientName(family="Wang"),))
+    patient, _ = await clinic.patients.register(who)
+    await shop.submit(
+        Commission(gtin=GTIN, lot="L1", expiry=40_000, serials=("A", "B"), maker=shop.key)
+    )
+    await meet(clinic, shop)
+    seen = standing_with(shop, patient) | {patient, *(e.id for e in shop.desk.about(patient))}
+    for serial in "AB":
+        envelope = (await shop.drugs.dispense(GTIN, serial, patient)).receipt.entry.envelope
+        told = {envelope.subject, *envelope.refs, *values(envelope.body)} - known_to_all(shop)
+        assert not told & seen
+        seen |= told
