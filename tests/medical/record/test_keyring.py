@@ -176,3 +176,17 @@ def test_a_key_follows_from_nothing_that_is_public(entropy: Any) -> None:
     noting: Any = SimpleNamespace(token=token)
     ring = KeyRing.generate(PATIENT, noting).rotated(noting, epoch=1)
     assert sorted(part for key in ring for part in (key.key_id, key.key)) == sorted(drawn)
+
+
+@pytest.mark.promise("privacy.md", "Nobody without a grant")
+def test_each_key_is_a_random_draw_of_its_own(entropy: Any) -> None:
+    """So nothing that is in clear, such as its name or the pseudonym, gives a part of it."""
+    drawn = []
+
+    class Noting:
+        def token(self, size: int) -> bytes:
+            drawn.append(entropy.token(size))
+            return drawn[-1]
+
+    ring = KeyRing.generate(PATIENT, Noting()).rotated(Noting(), epoch=1)
+    assert sorted(part for key in ring for part in (key.key_id, key.key)) == sorted(drawn)

@@ -563,3 +563,18 @@ def test_without_a_quorum_neither_seat_nor_follower_answers_a_read_or_a_call(tmp
                 await asyncio.wait_for(net.nodes[name].topic("news").publish(b"1"), 10)
 
     skipping_time.run(cut_off, 0)
+
+
+@pytest.mark.promise("machines.md", "A call returns its result when")
+async def test_a_caller_that_gives_up_leaves_the_others_their_own_results(tmp_path):
+    """The first call is cancelled before its group leaves, and the third after that."""
+    async with Network(tmp_path, engine="raft") as net:
+        store = await net.start("a", Store)
+        await store.add("other")
+        calls = [asyncio.create_task(store.add("n")) for _ in range(5)]
+        await asyncio.sleep(0)
+        assert calls[0].cancel()
+        await asyncio.sleep(0)
+        assert calls[2].cancel()
+        assert [await calls[at] for at in (1, 3, 4)] == [1, 3, 4]
+        assert await store.get("n") == 4

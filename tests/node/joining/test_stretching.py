@@ -44,3 +44,17 @@ async def test_kept_keys_admit_no_other_passphrase_and_expire(tmp_path, monkeypa
 def test_no_key_is_kept_without_a_loop_that_would_delete_it(tmp_path):
     p2pmed.invite(tmp_path, role="county", place="shan", passphrase=WORDS)
     assert not recent_keys.take(tmp_path)
+
+
+@pytest.mark.promise("privacy.md", "A reader's device keeps its keys")
+async def test_no_medical_home_is_made_or_opened_without_a_passphrase(tmp_path):
+    first, newcomer = tmp_path / "first", tmp_path / "newcomer"
+    for role in ("clinic", "hospital", "county"):
+        with pytest.raises(p2pmed.ConfigError, match="a passphrase is needed"):
+            p2pmed.invite(first, role=role, place="shan")
+    text = p2pmed.invite(first, role="clinic", place="shan", passphrase=WORDS)
+    for home in (first, newcomer):
+        with pytest.raises(p2pmed.ConfigError, match="a passphrase is needed"):
+            async with asyncio.timeout(10), p2pmed.join(home, text, loopback=True):
+                pass
+    assert not newcomer.exists()

@@ -60,7 +60,7 @@ def test_a_minute_checks_at_most_four_mebibytes_and_one_file_in_sixty(
         return True
 
     monkeypatch.setattr(node.files, "check", check)
-    world.run(65 * 60_000)
+    world.run(130 * 60_000)  # two rounds: in one, the large file begins after a small one
     assert max(map(sum, checked.values())) == 4 << 20
     assert max(map(len, checked.values())) == 2
 
@@ -76,17 +76,20 @@ def test_no_copy_is_taken_beyond_the_cap() -> None:
 
 
 @pytest.mark.promise("attachments.md", "Every byte that is read")
-@pytest.mark.parametrize("tail_fits", [False, True])
+@pytest.mark.parametrize("damage", ["first", "middle", "last", "tail fits", "misplaced"])
 @pytest.mark.promise("threats.md", "flipped bits, damaged files")
-def test_a_rotten_copy_is_not_stored_by_another(tail_fits: bool) -> None:
+def test_a_rotten_copy_is_not_stored_by_another(damage: str) -> None:
     world = Shelves(1, 1)
     file = world.put(world.nodes[0], 200_000, copies=2)
     world.run(1_000)
     held = world.nodes[0].files.whole[file][1]
     sound = bytes(held)
     leaf = chunk_hash(held[CHUNK_BYTES : 2 * CHUNK_BYTES])
-    held[100_000] ^= 1
-    if tail_fits:  # then only the file's name tells
+    if damage == "misplaced":
+        held[:CHUNK_BYTES] = sound[CHUNK_BYTES : 2 * CHUNK_BYTES]
+    else:
+        held[{"first": 0, "last": 199_999}.get(damage, 100_000)] ^= 1
+    if damage == "tail fits":  # then only the file's name tells
         held[:] = held.replace(leaf, chunk_hash(held[CHUNK_BYTES : 2 * CHUNK_BYTES]))
     other = world.add()
     world.run(30_000)

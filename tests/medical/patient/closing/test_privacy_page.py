@@ -32,7 +32,32 @@ def test_each_example_has_its_category():
 @pytest.mark.promise("privacy.md", "Topics are detected")
 def test_a_topic_is_found_in_six_languages():
     words = ("Miscarriage", "Fausse couche", "Aborto espontáneo", "流产", "إجهاض", "ကိုယ်ဝန်ပျက်")
-    assert {each: secret_of(each) for each in words} == dict.fromkeys(words, "reproductive")
+    texts = [e.format(word) for word in words for e in ("{}", "2019: {}", "G2 {} in May", "有 {}")]
+    assert {each: secret_of(each) for each in texts} == dict.fromkeys(texts, "reproductive")
+
+
+@pytest.mark.promise("privacy.md", "An entry that mentions a sensitive topic")
+def test_a_topic_is_found_in_each_kind_of_free_text():
+    for name in (
+        *("text", "display", "title", "description", "summary", "conclusion", "comment", "detail"),
+        *("div", "disposition", "instruction", "patientInstruction"),
+        *("valueString", "valueMarkdown"),
+    ):
+        said = {name: "HIV test: negative"}
+        for members in (said, {"contained": [said]}):
+            assert secret_in({"resourceType": "DiagnosticReport", **members}) == "hiv_sti", name
+
+
+@pytest.mark.promise("privacy.md", "The registering clinic gets access")
+async def test_named_readers_come_beside_the_clinics_own(opened_at, meet):
+    desk, nurse = await opened_at("desk"), await opened_at("nurse")
+    north = await opened_at("north", place="shan/north")
+    await meet(desk, nurse)
+    await desk.consent.facility.publish([desk.key, nurse.key])
+    patient = await registered(desk, north)
+    await meet(desk, nurse, north)
+    for node in (desk, nurse, north):
+        assert "Htun" in await read(node, patient)
 
 
 @pytest.mark.promise("privacy.md", "An entry that mentions a sensitive topic")
