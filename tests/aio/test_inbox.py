@@ -83,3 +83,14 @@ def test_what_concerns_one_peer_stays_in_order() -> None:
     taken = [inbox.take() for _ in range(len(inbox))]
     assert [each for each in taken if "other" not in each] == ["up", "one", "down", "up again"]
     assert not inbox
+
+
+@pytest.mark.promise("threats.md", "a member that floods")
+def test_the_bytes_of_a_peers_waiting_messages_add_up() -> None:
+    inbox: Inbox[int] = Inbox()
+    for number in range(8):
+        assert not inbox.is_full(FLOODER)
+        inbox.put(number, FLOODER, OF_PEER_BYTES_MAX // 4)
+        if len(inbox) == 4:
+            assert inbox.is_full(FLOODER)
+            inbox.take()

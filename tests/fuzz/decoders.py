@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import zlib
 from collections.abc import Callable, Mapping
 from types import MappingProxyType
 from typing import Any, Final
@@ -42,6 +43,7 @@ from p2pmed.transport.packing import Packing
 from p2pmed.transport.pairing import Message as PairingMessage
 from p2pmed.transport.proof import open_proof
 from p2pmed.wire import cbor, codec
+from p2pmed.wire.compressed import decompress
 
 NETWORK: Final = bytes(range(32))
 TAG: Final = "cb2f5160fc1f7e05"
@@ -99,6 +101,8 @@ DECODERS: Final[Mapping[str, Callable[[bytes], Any]]] = MappingProxyType(
         "certificate": decode_certificate,
         "evidence": decode_evidence,
         "deflated record": inflate,
+        "compressed table": lambda raw: decompress(raw, StoredBlock),
+        "inside of a compressed table": lambda raw: decompress(zlib.compress(raw), StoredBlock),
         # files, papers and cameras
         "bundle": _bundle,
         "request": open_request,

@@ -69,10 +69,13 @@ def free_riders(count: int, merits: dict[bytes, int]) -> tuple[Views, list[bytes
 
 
 @pytest.mark.promise("threats.md", "members that relay nothing")
-def test_free_riders_never_crowd_out_who_brings_news() -> None:
-    """For a day more neighbours than sought are asked to leave, and never the ones with news."""
+@pytest.mark.parametrize("little", [0, 1])
+def test_free_riders_never_crowd_out_who_brings_news(little: int) -> None:
+    """For a day more neighbours than sought are asked to leave, and never those with most news."""
     useful = [b"u" + bytes([n]) * 31 for n in range(KEPT)]
-    views, riders = free_riders(NEIGHBOURS, dict.fromkeys(useful, 1))
+    merits = dict.fromkeys(useful, little + 1)
+    views, riders = free_riders(NEIGHBOURS, merits)
+    merits.update(dict.fromkeys(riders, little))
     for peer in useful:
         views.linked(peer, "", Instant(0))
         views.neighbor(peer, Neighbor(Wish.URGE, 0), Instant(0))

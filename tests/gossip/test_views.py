@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import random
 
+import pytest
+
 from p2pmed.engine import Instant
 from p2pmed.gossip.contacts import MEMBERS_MAX, PASSIVE_MAX
 from p2pmed.gossip.events import Dial, SendMessage
@@ -185,6 +187,7 @@ def test_the_answer_to_a_shuffle_goes_back_the_way_it_came() -> None:
     assert PEERS[30] in between.contacts.members
 
 
+@pytest.mark.promise("threats.md", "claims, lists and pages without end")
 def test_members_that_somebody_invents_crowd_out_no_neighbour() -> None:
     """A flood of contacts fills the outer rings to their bounds and goes no further."""
     one = views(NEIGHBOURS)

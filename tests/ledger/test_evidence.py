@@ -407,3 +407,13 @@ def test_unknown_and_misplaced_parts_are_refused() -> None:
         with pytest.raises((CredentialError, DecodeError)):
             check_evidence(each)
     assert isinstance(story.epoch, Epoch)
+
+
+@pytest.mark.promise("threats.md", "a forked author log")
+@pytest.mark.parametrize("side", ["first", "second"])
+def test_a_fork_needs_the_authors_signature_on_both_entries(side: str) -> None:
+    one, two = (Writer(Device("a")).write(body=[b"k", each]) for each in (b"1", b"2"))
+    evidence = log_fork(NETWORK, one.raw, two.raw)
+    raw = getattr(evidence, side)
+    with pytest.raises(CredentialError, match="did not sign"):
+        check_evidence(replace(evidence, **{side: raw[:-1] + bytes([raw[-1] ^ 1])}))

@@ -112,6 +112,9 @@ async def _scrapes(node: p2pmed.Node, home: Path) -> None:
             ({}, 401),
             ({"Authorization": "Bearer x"}, 401),
             ({**good, "Origin": "http://127.0.0.1"}, 403),
+            ({**good, "Origin": f"http://127.0.0.1:{port}"}, 403),
+            ({**good, "Origin": "null"}, 403),
+            ({**good, "Origin": ""}, 403),
             ({**good, "Host": "evil.example"}, 421),
         ):
             url = f"http://127.0.0.1:{port}/metrics"

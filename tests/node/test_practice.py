@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from pathlib import Path
 from typing import Any
 
@@ -10,6 +11,8 @@ import pytest
 from p2pmed.aio.threads import LONG_BYTES
 from p2pmed.errors import ConfigError, InvalidTransaction
 from p2pmed.medical import Demographics, PatientName
+from p2pmed.medical.fhir.resources import read_resource
+from p2pmed.medical.practice import LABEL, as_registered
 from p2pmed.node.home.practice import enrol_to_practise, practice_issuer
 from p2pmed.node.home.setup import create_network, init_home, self_enrol
 from p2pmed.node.node import open_node
@@ -74,3 +77,13 @@ def test_whoever_gives_one_name_practises_in_one_network() -> None:
     network = practice_issuer("Shan county health").network_id.hex()
     assert network == "fc9ce0d906086c8daf633321ecf07c04ab088faef3c50188a6b7a2643ee041ef"
     assert practice_issuer("Mu").network_id.hex() != network
+
+
+@pytest.mark.promise("threats.md", "people of a practice network")
+def test_the_mark_is_set_and_found_among_other_labels() -> None:
+    other = {"system": "urn:example:labels", "code": "practice"}
+    for labels in ([other], [LABEL, other], [other, {**LABEL, "display": "Practice"}]):
+        raw = json.dumps({"resourceType": "Patient", "meta": {"security": labels}}).encode()
+        made_up = as_registered(read_resource(raw), practice=True)
+        with pytest.raises(InvalidTransaction, match="made up"):
+            as_registered(made_up, practice=False)
