@@ -184,16 +184,14 @@ class Consent:
         refuse_dead(self._node.state(), named := tuple(named))
         policy, dead = own_policy(self._node.desk), lost_keys(self._node.state()).dead
         device, facility = self._node.keys.box_public, self.own_key()
-        audiences = {device: Audience.DEVICE, **dict.fromkeys(named, Audience.READERS)}
+        audiences = [(device, Audience.DEVICE), *((key, Audience.READERS) for key in named)]
         if box_id(facility) not in dead:
-            audiences.setdefault(facility, Audience.FACILITY)
+            audiences.append((facility, Audience.FACILITY))
         emergency = emergency_key(self._node.desk, self._node.key)
         if emergency is not None:
-            audiences.setdefault(emergency, Audience.EMERGENCY)
-        scopes = {
-            key: tuple(each for each in ALL if audience in policy[each])
-            for key, audience in audiences.items()
-        }
+            audiences.append((emergency, Audience.EMERGENCY))
+        given = {(key, e) for key, audience in audiences for e in ALL if audience in policy[e]}
+        scopes = {key: tuple(e for e in ALL if (key, e) in given) for key, _ in audiences}
         return {key: scope for key, scope in scopes.items() if scope}
 
     # --- giving -----------------------------------------------------------------------------

@@ -60,6 +60,14 @@ async def test_named_readers_come_beside_the_clinics_own(opened_at, meet):
         assert "Htun" in await read(node, patient)
 
 
+@pytest.mark.promise("privacy.md", "By default only the registering device")
+async def test_a_device_that_names_itself_as_a_reader_keeps_every_category(opened_at):
+    desk = await opened_at("desk")
+    patient = await registered(desk, desk)
+    await desk.visits.record(patient, tests=("HIV test: negative",))
+    assert "HIV" in await read(desk, patient)
+
+
 @pytest.mark.promise("privacy.md", "An entry that mentions a sensitive topic")
 @pytest.mark.promise("privacy.md", "By default only the registering device")
 @pytest.mark.promise("privacy.md", "For safety, these stay open")
