@@ -87,6 +87,8 @@ class Sheet(Value, kw_only=True):
     """Of p2pmed's own tables: which rows of ``importing/vocabulary.csv`` translate it."""
     example_at: Callable[[Desk], str] | None = None
     """Replaces ``example`` on the pages, where it depends on the place, such as on its country."""
+    prepare_at: Callable[[Desk], Callable[[Mapped], None]] | None = None
+    """Replaces ``prepare`` in a load, where it depends on what the ledger has already."""
 
     @property
     def head(self) -> tuple[str, ...]:
@@ -190,8 +192,12 @@ class Sheet(Value, kw_only=True):
         return [dict(row) for row in _find_example(*declared).rows] if self.example else []
 
     def at(self, desk: Desk) -> Sheet:
-        """The same with the example that loads on this device."""
-        return replace(self, example=self.example_at(desk)) if self.example_at else self
+        """The same table with the example and the ``prepare`` step for this device."""
+        return replace(
+            self,
+            example=self.example_at(desk) if self.example_at else self.example,
+            prepare=self.prepare_at(desk) if self.prepare_at else self.prepare,
+        )
 
     def template(self, ending: str, language: str = "", label: Label | None = None) -> bytes:
         """``template_lines`` as ``csv`` or ``xlsx``."""

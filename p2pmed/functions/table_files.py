@@ -194,7 +194,9 @@ def _doubt(
 ) -> str | bool:
     """Whether to ask about a column without a meaning; otherwise it is skipped and named."""
     absent = [each for each in table.fields.fields if not table.places[each]]
-    slip = _slip(table, at, absent)
+    has_digits = any(map(str.isdecimal, "".join(table.distinct(at))))
+    is_words = table.shapes[at] == "text" and not has_digits  # so "Form" is no slip for "from"
+    slip = _slip(table, at, [each for each in absent if not (is_words and each in dates)])
     if not table.choices.is_shown:
         return slip
     may_be_date = table.shapes[at] == "date" and any(each in absent for each in dates)

@@ -211,15 +211,19 @@ class Mapped:
         """Ask for the one value that a field without a column has in all lines."""
         asked = say("no column has {0}: what holds for all lines?", repr(field))
         if value := self.choices.ask(f"{field}/all", asked, (), holds_for="file"):
-            at = self.width  # further cells of a line stay behind the table's own
-            self.width += 1
-            self.places = {e: [n + (n >= at) for n in some] for e, some in self.places.items()}
-            self.places[field] = [at]
-            self.head.insert(at, field)
-            self.keys.insert(at, f"{field}/all")
-            self.shapes.insert(at, grids.shape_of(value))
-            for row in self.rows:
-                row.cells.insert(at, value)
+            self.add_column(field, value)
+
+    def add_column(self, field: str, value: str = "") -> None:
+        """Add a column for a field that the file lacks, with ``value`` in every line."""
+        at = self.width  # further cells of a line stay behind the table's own
+        self.width += 1
+        self.places = {e: [n + (n >= at) for n in some] for e, some in self.places.items()}
+        self.places[field] = [at]
+        self.head.insert(at, field)
+        self.keys.insert(at, f"{field}/all")
+        self.shapes.insert(at, grids.shape_of(value))
+        for row in self.rows:
+            row.cells.insert(at, value)
 
     def ask_for_column(self, fields: Sequence[str], question: str) -> int | None:
         """In a preview: which unread column has one of ``fields``, if most lines lack them."""

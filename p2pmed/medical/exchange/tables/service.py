@@ -281,13 +281,20 @@ class Tables:
                 async with run.writing():  # it asks whether that is meant
                     return {}
             try:
-                return await load(text)
+                return _with_skipped(await load(text), found)
             except (ConfigError, InvalidTransaction) as refused:
                 if refused.code == "open-question" or run.has_begun:
                     raise
                 if refused.field in others and not lines_refused(refused):
                     raise
                 found = await without_refused(found, refused, rehearse)
+
+
+def _with_skipped(answer: dict[str, Any], found: Table) -> dict[str, Any]:
+    """Name the file's skipped columns, which the operation never saw."""
+    if isinstance(answer.get("left_out"), dict):
+        answer["left_out"]["columns"] = list(found.left_out.columns)
+    return answer
 
 
 def _values(operation: Act, how: How) -> dict[str, Any]:

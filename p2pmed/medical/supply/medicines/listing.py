@@ -50,6 +50,7 @@ from p2pmed.medical.supply.medicines.tables import Substance
 from p2pmed.medical.supply.products import gtin_in, products, singular
 from p2pmed.medical.supply.stockbook import StockItem, items, own_place, shortened
 from p2pmed.medical.supply.stockbook import Unit as CountedIn
+from p2pmed.medical.supply.stockbook.stock_lists import HAS_STRENGTH
 from p2pmed.sentences import say
 from p2pmed.values import Value
 
@@ -58,7 +59,6 @@ _FORM: Final = re.compile(
     r"|comprimidos?|gelules?|capsulas?|اقراص|كبسولات)\b|片|胶囊"
 )
 _PERCENT_FIRST: Final = re.compile(r"\A\s*([\d.,]+ ?[%％])(\D+)")
-_HAS_STRENGTH: Final = re.compile(r"\d ?(?:mg|mcg|[µμu]g|iu|毫克)(?![a-z])", re.IGNORECASE)
 _TAKEN_AS: Final = ("tab", "cap", "pill", "sachet", "ampoule", "vial", "dose", "suppositor", "片")
 """How units begin in which only medicines are counted."""
 NAMES_MAX: Final = 5
@@ -113,17 +113,19 @@ def medicines_at(state: Readable, place: str) -> dict[str, Medicine]:
 def _of_item(item: StockItem, tables: Mapping[str, Substance]) -> Medicine | None:
     """``None`` for gloves and the like."""
     one = item.units[0].one
-    is_taken = one.casefold().startswith(_TAKEN_AS) or _HAS_STRENGTH.search(item.name)
+    is_taken = one.casefold().startswith(_TAKEN_AS) or HAS_STRENGTH.search(item.name)
     if not is_taken and not named_in(item.name, tables):
         return None
     unit = _unit(item.name, one)
     return Medicine(code=item.item, name=item.name, unit=unit, gtins=item.gtins, source=_STOCK_BOOK)
 
 
-def as_item(row: Medicine) -> StockItem:
-    """The row as the stock book names it."""
+def as_item(row: Medicine, others: Iterable[str] = ()) -> StockItem:
+    """Convert a listed medicine to a stock item, whose short name differs from ``others``."""
     unit = CountedIn(one=row.unit.word(1), many=row.unit.word(2), size=1)
-    return StockItem(item=row.code, name=shortened(row.name), units=(unit,), gtins=row.gtins[:20])
+    return StockItem(
+        item=row.code, name=shortened(row.name, others), units=(unit,), gtins=row.gtins[:20]
+    )
 
 
 def _unit(name: str, counted: str) -> Unit:
@@ -131,7 +133,7 @@ def _unit(name: str, counted: str) -> Unit:
     word = singular(counted.casefold())
     if word in ("", Unit.PIECE):
         by_name = unit_for(name, "", None)
-        is_solid = by_name is not Unit.ML and (unit_in(name) or _HAS_STRENGTH.search(name))
+        is_solid = by_name is not Unit.ML and (unit_in(name) or HAS_STRENGTH.search(name))
         return by_name if is_solid or not word else Unit.PIECE
     return Unit(word) if word in tuple(Unit) else Unit.PIECE
 

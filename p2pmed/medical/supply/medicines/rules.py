@@ -28,7 +28,8 @@ from p2pmed.wire.codec import Wire
 ROWS_MAX: Final = 200
 """In one transaction."""
 
-Name = Annotated[str, msgspec.Meta(min_length=2, max_length=80)]
+NAME_CHARS_MAX: Final = 80
+Name = Annotated[str, msgspec.Meta(min_length=2, max_length=NAME_CHARS_MAX)]
 Short = Annotated[str, msgspec.Meta(max_length=40)]
 Line = Annotated[str, msgspec.Meta(max_length=160)]
 

@@ -18,7 +18,7 @@ from p2pmed.functions.table_files import LeftOut
 from p2pmed.kinds.fields import check_types, gtin_check_digit
 from p2pmed.medical.supply.medicines.listing import MedicineIndex, row_for
 from p2pmed.medical.supply.medicines.rulebook.in_force import known_substances
-from p2pmed.medical.supply.medicines.rules import Medicine, MedicineList
+from p2pmed.medical.supply.medicines.rules import NAME_CHARS_MAX, Medicine, MedicineList
 from p2pmed.medical.supply.prices.rules import ListPrice
 from p2pmed.medical.supply.products import gtin_in
 from p2pmed.sentences import say
@@ -115,6 +115,8 @@ def _read_price(
     row = named_in(listed, line[column], line.where)
     if row is None and _is_name(line):
         said = say("no medicine of the list is called {0}", repr(line[column][:60]))
+        if len(line[column]) > NAME_CHARS_MAX:
+            said = say("{0}: longer than {1} characters", column, NAME_CHARS_MAX)
         raise Invalid(said, hint="write its GTIN, or its name as the list has it", field=column)
     place = "/".join(filter(None, map(str.strip, line["place"].split("/"))))
     alike = {each for each in places if each.casefold() == place.casefold()}

@@ -17,6 +17,7 @@ from p2pmed.medical.supply.medicines.listing import medicines_at
 from p2pmed.medical.supply.stockbook.answers import ON_ITS_WAY
 from p2pmed.medical.supply.stockbook.queries import item_of, items
 from p2pmed.medical.supply.stockbook.rules import End, Kept, StockItem
+from p2pmed.medical.supply.stockbook.stock_lists import NAME_CHARS_MAX, code_for
 from p2pmed.sentences import say
 from p2pmed.values import Value, replace
 
@@ -104,6 +105,8 @@ def _scanned(desk: Desk, text: str) -> Goods:
 def _named(desk: Desk, text: str) -> Goods:
     wanted = text.strip().casefold()
     known = item_of(desk.state(), text.strip())
+    if known is None and len(wanted) > NAME_CHARS_MAX:  # its name in the book is shortened
+        known = item_of(desk.state(), code_for(" ".join(wanted.split())))
     if known is None and wanted:
         every = list(items(desk.state()))
         same = [each for each in every if wanted in (each.item.casefold(), each.name.casefold())]

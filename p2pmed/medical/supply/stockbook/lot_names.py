@@ -11,6 +11,8 @@ from typing import Final
 
 from p2pmed.functions.finding import day_text
 
+DATED_NUMBER_MAX: Final = 13
+"""The characters of a lot number that leave room for a date: a lot's name has up to 20."""
 _DATE_SUFFIX: Final = re.compile(r"\*\d{6}\Z")
 
 

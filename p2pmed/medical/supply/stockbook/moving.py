@@ -10,6 +10,7 @@ from p2pmed.functions.finding import built, day_text, own_place
 from p2pmed.medical.supply.stockbook.answers import Moved
 from p2pmed.medical.supply.stockbook.finding import Goods, end_text
 from p2pmed.medical.supply.stockbook.keeping import unfit, which_lot
+from p2pmed.medical.supply.stockbook.lot_names import dated_lot
 from p2pmed.medical.supply.stockbook.patients import had_before, tell_place
 from p2pmed.medical.supply.stockbook.publishing import write
 from p2pmed.medical.supply.stockbook.quantities import counted
@@ -18,7 +19,7 @@ from p2pmed.medical.supply.stockbook.reasons import Why, usual_reason
 from p2pmed.medical.supply.stockbook.rules import SHELVES, End, Kept, StockMove
 from p2pmed.medical.supply.stockbook.sharing import moves_of
 from p2pmed.sentences import say
-from p2pmed.values import Discreet
+from p2pmed.values import Discreet, replace
 
 
 class Asked(Discreet, kw_only=True):
@@ -48,6 +49,14 @@ class ExpiryInDoubt(Conflict):
     """A delivery's date contradicts the book, or has passed, and nobody has looked again."""
 
     code = "expiry-in-doubt"
+
+
+def in_dated_lot(desk: Desk, goods: Goods) -> Goods:
+    """Assign a delivery to the lot that the stock book keeps apart for its expiry date, if any."""
+    state, dated = desk.state(), dated_lot(goods.lot, goods.expiry)
+    is_other = goods.expiry not in (0, expiry_of(state, goods.code, goods.lot))
+    is_kept = is_other and expiry_of(state, goods.code, dated) == goods.expiry
+    return replace(goods, lot=dated) if is_kept else goods
 
 
 def expiry_doubts(desk: Desk, goods: Goods, day: int | None) -> Iterator[str]:

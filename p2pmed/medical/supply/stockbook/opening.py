@@ -26,7 +26,7 @@ from p2pmed.functions.sheet_tables import LIST_CHARS_MAX, LIST_LINES_MAX, Sheet
 from p2pmed.functions.table_files import LeftOut, left_out_lines
 from p2pmed.medical.supply.drugs import typed_code, typed_expiry
 from p2pmed.medical.supply.products import gtin_in
-from p2pmed.medical.supply.stockbook.lot_names import dated_lot
+from p2pmed.medical.supply.stockbook.lot_names import DATED_NUMBER_MAX, dated_lot
 from p2pmed.medical.supply.stockbook.quantities import counted, read_quantity, read_unit
 from p2pmed.medical.supply.stockbook.queries import expiry_of, items
 from p2pmed.medical.supply.stockbook.reasons import Why, usual_reason
@@ -92,6 +92,9 @@ def _plan(desk: Desk, text: str) -> _Plan:
         if expiry in dates:
             raise Invalid("this item and lot stand twice", hint="add them up in one line")
         lot, is_booked = _book_lot(desk, store, item.item, number, expiry, is_first=not dates)
+        if lot != number and len(number) > DATED_NUMBER_MAX:
+            why = say("a lot number of over {0} characters takes one expiry date", DATED_NUMBER_MAX)
+            raise Invalid(why, hint="add them up in one line, with the earlier date")
         dates.add(expiry)
         if item.item not in named.exactly:
             named.add(item)
@@ -225,6 +228,7 @@ SHEET: Final[Sheet] = Sheet(
     dates=("expiry",),
     instead=(("item", "name"),),
     prepare=prepare,
+    prepare_at=lambda desk: partial(prepare, booked=tuple(items(desk.state()))),
     loaded_by="stock.opening",
 )
 

@@ -41,6 +41,7 @@ from p2pmed.medical.supply.stockbook.moving import (
     ExpiryInDoubt,
     expiry_doubts,
     fit_lot,
+    in_dated_lot,
     record,
 )
 from p2pmed.medical.supply.stockbook.opening import OpeningStock
@@ -187,6 +188,7 @@ class Stockbook:
         """
         place = own_place(self._desk)
         goods, assumed = await self._goods(item, lot, expiry), tuple[str, ...]()
+        goods = in_dated_lot(self._desk, goods)
         doubts = tuple(expiry_doubts(self._desk, goods, day))
         if doubts and not sure:
             hint = "look at the packs; another lot needs its own number"
@@ -309,7 +311,8 @@ class Stockbook:
         if item_of(state, row.code) is None:
             if any(text.strip().casefold() in each.name.casefold() for each in items(state)):
                 return find_goods(self._desk, text, lot, expiry)
-            await write(self._desk, as_item(row))
+            listed = (each.name for each in self._node.medicines.rows().values())
+            await write(self._desk, as_item(row, (*listed, *(e.name for e in items(state)))))
         return find_goods(self._desk, row.code, lot, expiry)
 
     @act(STOCK, example="gloves-m 280", words=words.counted)

@@ -7,15 +7,25 @@ from __future__ import annotations
 
 import re
 from collections import defaultdict
-from typing import Final
+from collections.abc import Callable, Collection, Iterable
+from functools import cache
+from typing import TYPE_CHECKING, Final
 
+from p2pmed.functions.importing.fields import SKIP
 from p2pmed.functions.importing.mapping import Mapped, Row
 from p2pmed.functions.importing.spellings import respell
 from p2pmed.sentences import say
 from p2pmed.wire.hashing import digest
 
+if TYPE_CHECKING:
+    from p2pmed.medical.supply.stockbook.rules import StockItem
+
 NAME_CHARS_MAX: Final = 40
 """Of an item's name in the ledger."""
+CODE_CHARS_MAX: Final = 64
+TAIL_CHARS_MAX: Final = 28
+"""How much of its end a shortened name keeps, to differ from another."""
+HAS_STRENGTH: Final = re.compile(r"\d ?(?:mg|mcg|[µμu]g|iu|毫克)(?![a-z])", re.IGNORECASE)
 _STRENGTH: Final = re.compile(r"\d[\d.,]* ?[^\W\d]*%?(?: ?[/+] ?[\d.,]* ?[^\W\d]*%?)*")
 """The first number of a name, with its unit: ``250 mg/5 ml``."""
 _CONTAINER: Final = re.compile(
@@ -27,17 +37,21 @@ def code_for(name: str) -> str:
     """The code of an item that a list only names: its words, and a hash where they lose some."""
     plain = name.casefold()
     words = "-".join(re.findall("[a-z0-9]+", plain))
-    if words == plain.replace(" ", "-"):
+    if words == plain.replace(" ", "-") and len(words) <= CODE_CHARS_MAX:
         return words
     return f"{words[:40]}-{digest('stock', plain.encode()).hex()[:6]}".lstrip("-")
 
 
-def prepare(table: Mapped) -> None:
-    """Ask, and rewrite the lines by the answers."""
+def prepare(table: Mapped, booked: Collection[StockItem] = ()) -> None:
+    """Ask about a stock list's names, units and lots, and rewrite its lines by the answers.
+
+    ``booked`` are the items that the stock book has already.
+    """
     if table.places["name"] and not table.places["unit"]:
         table.ask_for_all("unit")
     if table.places["name"]:
-        _fit_names(table)
+        _add_strengths(table)
+        _fit_names(table, booked)
     respell(table, "unit", "sizes", _without_size)
     respell(table, "lot", "spaces", lambda lot: "".join(lot.split()))
     _add_up(table)
@@ -50,7 +64,26 @@ def _without_size(unit: str) -> str:
     return found[1].lower() if (found := _CONTAINER.search(unit)) else "pack"
 
 
-def _fit_names(table: Mapped) -> None:
+def _add_strengths(table: Mapped) -> None:
+    """Ask about a spare column that alone tells two strengths of a medicine apart."""
+    name_at, uncoded = table.places["name"][0], [e for e in table.rows if not table.cell(e, "item")]
+    for at in list(table.places[SKIP]):
+        strengths = {
+            (row.cells[name_at].casefold(), "".join(row.cells[at].casefold().split()))
+            for row in uncoded
+            if HAS_STRENGTH.search(row.cells[at])
+        }
+        if len(strengths) == len(dict(sorted(strengths))):
+            continue
+        key = table.keys[at]
+        asked = say("the column {0} gives one name several strengths: add it to the names?", key)
+        if table.choices.ask(f"{key}/in-name", asked, ("yes", "no")) == "yes":
+            table.places[SKIP].remove(at)
+            for row in uncoded:
+                row.cells[name_at] += f" {row.cells[at]}"
+
+
+def _fit_names(table: Mapped, booked: Collection[StockItem]) -> None:
     """Give each item a name of its own that the book takes."""
     at, codes = table.places["name"][0], defaultdict[str, dict[str, None]](dict)
     key, ask = table.keys[at], table.choices.ask
@@ -68,40 +101,71 @@ def _fit_names(table: Mapped) -> None:
             "{0} has more than {1} characters: shorten such names?", long[0], NAME_CHARS_MAX
         )
         long *= ask(f"{key}/long", asked, ("yes", "no")) == "yes"
-    coded, cut, taken = set(shared), set(long), {each.casefold() for each in names}
-    fitted = dict[tuple[str, str], str]()
+    if shared or long:
+        _rename(table, booked, coded=set(shared), cut=set(long))
+
+
+def _rename(
+    table: Mapped, booked: Collection[StockItem], *, coded: set[str], cut: set[str]
+) -> None:
+    """Shorten the names in ``cut``, and add its code to those in ``coded``.
+
+    A line without a code gets that of its whole name, so that two long names stay two items.
+    """
+    if not table.places["item"]:
+        table.add_column("item")
+    at, code_at = table.columns("name", "item")
+    taken = {each.casefold() for each in table.distinct(at)}
+    owners = {each.name.casefold(): each.item for each in booked}
+    names = {each.item: each.name for each in booked}
+
+    @cache
+    def fit(name: str, given: str) -> tuple[str, str]:
+        code = given or code_for(name)
+
+        def is_free(short: str) -> bool:  # in older books, an item has its short name's code
+            own = (code.casefold(), code_for(short))
+            return short not in taken and owners.get(short, code).casefold() in own
+
+        if not given and code in names:
+            return names[code], code
+        short = _short(name, given, is_free, with_code=name in coded)
+        taken.add(short.casefold())
+        return short, given or owners.get(short.casefold(), code)
+
+    spellings = dict[str, str]()
     for row in table.rows:
-        name, code = row.cells[at], table.cell(row, "item")
-        if name in coded or name in cut:
-            if (same := (name.casefold(), code)) not in fitted:
-                fitted[same] = _short(name, code, taken, with_code=name in coded)
-                taken.add(fitted[same].casefold())
-            row.cells[at] = fitted[same]
+        if (name := row.cells[at]) in coded or name in cut:
+            first = spellings.setdefault(name.casefold(), name)
+            row.cells[at], row.cells[code_at] = fit(first, row.cells[code_at])
 
 
-def shortened(name: str) -> str:
+def shortened(name: str, others: Iterable[str] = ()) -> str:
     """Shorten an item's name to the stock book's limit, keeping the strength.
 
-    ``…`` shows where the name was cut.
+    ``…`` shows where the name was cut. It differs from how the names in ``others`` are shortened.
     """
     if len(name) <= NAME_CHARS_MAX:
         return name
-    return _short(name, "", set(), with_code=False)
+    taken = {shortened(each).casefold() for each in others if each != name}
+    return _short(name, "", lambda short: short not in taken, with_code=False)
 
 
-def _short(name: str, code: str, taken: set[str], *, with_code: bool) -> str:
+def _short(name: str, code: str, is_free: Callable[[str], bool], *, with_code: bool) -> str:
     """``name`` within the limit. It loses its end, or else its middle: never half of a number."""
     mark = f" ({code[:20] or code_for(name)[-6:]})"
     words = name.split()
     strength = found[0] if (found := _STRENGTH.search(name)) else ""
     kept = strength if found and found.end() >= NAME_CHARS_MAX else ""
-    ends = (kept, "", *(" ".join(words[-tail:]) for tail in (1, 2)), mark)
+    long_tail = name[-TAIL_CHARS_MAX - 1 :].partition(" ")[2]
+    tails = (" ".join(words[-tail:]) for tail in (1, 2))
+    ends = (kept, long_tail if kept and kept in long_tail else "", "", *tails, mark)
     for end in ends[-1:] if with_code else ends:
         room = NAME_CHARS_MAX - len(end)
         start = name[:room] if len(name) <= room else name[: max(room - 1, 0)]
         if start != name:
             start = re.sub(r"[\d.,/ ]*$", "", start) + "…"
-        if (short := start + end).casefold() not in taken and len(short) <= NAME_CHARS_MAX:
+        if is_free((short := start + end).casefold()) and len(short) <= NAME_CHARS_MAX:
             return short
     return name  # it is asked about by itself
 

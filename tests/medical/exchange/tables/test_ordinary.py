@@ -136,7 +136,7 @@ async def test_another_programs_stock_list_is_asked_about_and_loaded(opened_at):
     choose += ["quantity@many=9", "/unread=skip"]
     shown = await node.tables.preview("stock.opening", text, choose=(*choose,))
     assert [each.line for each in shown.left_out] == ["5", "7"]
-    assert [row[3] for row in shown.summary.rows[1:]] == ["5", "7", "5", "9"]
+    assert [row[4] for row in shown.summary.rows] == ["quantity", "5", "7", "5", "9"]
     assert (await node.tables.load("stock.opening", text, choose=(*choose,))).answer["lots"] == 4
     assert len({each.name for each in items(node.state())}) == 4
 

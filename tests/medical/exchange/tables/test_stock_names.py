@@ -1,0 +1,109 @@
+"""Items and lots that differ stay apart, whatever is shortened or skipped."""
+
+from __future__ import annotations
+
+import pytest
+
+from p2pmed.errors import ConfigError
+from p2pmed.functions.finding import day_text, own_place
+from p2pmed.medical.supply.stockbook.queries import items, shelves
+
+from .test_loads import asked
+
+FORCEPS = "Artery forceps stainless steel Halsted mosquito {} 14 cm"
+LONG_NAMES = (
+    FORCEPS,
+    "Artery forceps of stainless steel for minor surgery {} with a long handle and a lock",
+    "Forceps 14 cm, stainless steel, Halsted mosquito, {}",
+)
+
+
+def lots(node):
+    return list(shelves(node.state(), own_place(node.desk)))
+
+
+def stock(node):
+    names = {each.item: each.name for each in items(node.state())}
+    return {names[each.item]: each.quantity for each in lots(node)}
+
+
+async def load(node, *lines):
+    text = "".join(f'"{name}",piece,{count},A\n' for name, count in lines)
+    await node.tables.load(
+        "stock.opening", f"name,unit,quantity,lot\n{text}", choose=("name/long=yes",)
+    )
+
+
+@pytest.mark.parametrize("name", LONG_NAMES)
+async def test_long_names_of_two_files_stay_two_items_and_are_found(opened_at, name):
+    node, lines = await opened_at("Mu"), [(name.format("straight"), 5), (name.format("curved"), 7)]
+    for line in lines:
+        await load(node, line)
+    await load(node, *reversed(lines), ("Tape", 1))
+    await node.stock.receive(name.format("Curved"), "10", lot="A")
+    assert sorted(stock(node).values()) == [1, 5, 17]
+
+
+async def test_a_list_that_an_earlier_version_shortened_is_not_booked_twice(opened_at):
+    node, short = await opened_at("Mu"), "Forceps 14 cm, stainless steel, Halsted…"
+    await node.stock.opening(f'name,unit,quantity,lot\n"{short}",piece,5,A\n')
+    await load(node, (LONG_NAMES[2].format("curved"), 5), ("Tape", 1))
+    assert stock(node) == {short: 5, "Tape": 1}
+
+
+async def test_two_listed_medicines_keep_the_words_in_which_they_differ(opened_at):
+    node = await opened_at("Mu")
+    name = "Ceftriaxone sodium powder for solution for {} injection 1 g".format
+    for route in ("intravenous", "intramuscular"):
+        await node.medicines.add(name(route))
+    for route, count in (("intravenous", "5"), ("intramuscular", "7")):
+        await node.stock.receive(name(route), count)
+    assert stock(node) == {
+        "Ceftriaxone so…intravenous injection 1 g": 5,
+        "Ceftriaxone…intramuscular injection 1 g": 7,
+    }
+
+
+async def test_strengths_in_a_spare_column_are_asked_about_and_other_columns_named(opened_at):
+    node = await opened_at("Mu")
+    text = "name,Strength,quantity,unit,lot,Supplier\nWarfarin,1 mg,5,tablet,A,X\n"
+    same, other = (f"{text}Warfarin,{each},7,tablet,B,Y\n" for each in ("1MG", "5 mg"))
+    assert (await node.tables.preview("stock.opening", same)).ready
+    assert asked(await node.tables.preview("stock.opening", other)) == ["Strength/in-name"]
+    loaded = await node.tables.load("stock.opening", other, choose=("Strength/in-name=yes",))
+    assert stock(node) == {"Warfarin 1 mg": 5, "Warfarin 5 mg": 7}
+    assert "CAREFUL: columns that were not read: Supplier" in loaded.told
+
+
+def two_dates(number):
+    return (
+        f"name,unit,quantity,lot,expiry\nSwab,piece,100,{number},2037-06-30\n"
+        f"Swab,piece,50,{number},2038-12-31\n"
+    )
+
+
+@pytest.mark.parametrize("number", ["", "L1", "A" * 13])
+async def test_a_delivery_joins_the_lot_of_its_own_date(opened_at, number):
+    node = await opened_at("Mu")
+    await node.stock.opening(two_dates(number))
+    for count, day in (("10", "2038-12-31"), ("1", "2037-06-30")):
+        assert not (await node.stock.receive("Swab", count, lot=number, expiry=day)).warnings
+    dated = {day_text(each.expiry): each.quantity for each in lots(node)}
+    assert dated == {"2037-06-30": 101, "2038-12-31": 60}
+
+
+async def test_a_limit_is_named_as_the_cause(opened):
+    node = await opened("Office", "county", "shan")
+    with pytest.raises(ConfigError, match="line 3: a lot number of over 13 characters"):
+        await node.stock.opening(two_dates("A" * 14))
+    for length, said in ((80, "no medicine of the list"), (81, "longer than 80 characters")):
+        with pytest.raises(ConfigError, match=said):
+            await node.prices.publish(f"name,amount,currency\n{'Z' * length},1,CNY\n")
+
+
+async def test_a_column_of_words_is_no_misspelt_date(opened):
+    prices = (await opened("Office", "county", "shan")).prices
+    text = "gtin,amount,currency,Form\n09506000134352,2.50,CNY,{}\n"
+    assert (await prices.publish(text.format("tablet"))).left_out.columns == ("Form",)
+    with pytest.raises(ConfigError, match="nothing is called 'form'"):
+        await prices.publish(text.format("1 March 2037"))
