@@ -28,6 +28,7 @@ from p2pmed.medical.supply.medicines.quantities import (
     says_form,
     spelled,
     strength_of,
+    unit_in,
 )
 from p2pmed.sentences import say, say_amount
 from p2pmed.values import Value
@@ -233,6 +234,8 @@ class MedicineProduct(Value, kw_only=True):
     """Of a liquid that is counted in millilitres and comes in vials of one dose, what one holds."""
     is_taken_whole: bool = False
     """A capsule, or a tablet whose coat or slow release is lost when it is split."""
+    is_oral_by_name: bool = False
+    """Its name says a form such as tablets or syrup, even if it is counted in boxes."""
 
     @property
     def route(self) -> Route | None:
@@ -355,6 +358,7 @@ def product_named(
         parts=tuple(Fraction(each) * 1_000 for each in mixed[1].split("/")) if mixed else (),
         is_taken_whole=unit is Unit.CAPSULE
         or (unit is Unit.TABLET and bool(_SLOW.search(f"{form} {name}"))),
+        is_oral_by_name=found is _UNKNOWN and bool(unit_in(words) and _routes(_BY_MOUTH, words)),
         vial_ml=vial_ml,
         strength=mass,
         iu=iu,

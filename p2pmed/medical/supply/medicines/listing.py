@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import re
 from collections import defaultdict
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from functools import lru_cache
 from typing import Any, Final
@@ -30,6 +30,8 @@ from p2pmed.medical.supply.medicines import starter
 from p2pmed.medical.supply.medicines.alike import plainly
 from p2pmed.medical.supply.medicines.names import named_in, names_of
 from p2pmed.medical.supply.medicines.quantities import (
+    NO_TABLET,
+    SWALLOWED,
     Strength,
     Unit,
     strength_of,
@@ -50,7 +52,7 @@ from p2pmed.medical.supply.medicines.tables import Substance
 from p2pmed.medical.supply.products import gtin_in, products, singular
 from p2pmed.medical.supply.stockbook import StockItem, items, own_place, shortened
 from p2pmed.medical.supply.stockbook import Unit as CountedIn
-from p2pmed.medical.supply.stockbook.stock_lists import HAS_STRENGTH
+from p2pmed.medical.supply.stockbook.quantities import names_pack, read_quantity
 from p2pmed.sentences import say
 from p2pmed.values import Value
 
@@ -59,6 +61,7 @@ _FORM: Final = re.compile(
     r"|comprimidos?|gelules?|capsulas?|اقراص|كبسولات)\b|片|胶囊"
 )
 _PERCENT_FIRST: Final = re.compile(r"\A\s*([\d.,]+ ?[%％])(\D+)")
+_HAS_STRENGTH: Final = re.compile(r"\d ?(?:mg|mcg|[µμu]g|iu|毫克)(?![a-z])", re.IGNORECASE)
 _TAKEN_AS: Final = ("tab", "cap", "pill", "sachet", "ampoule", "vial", "dose", "suppositor", "片")
 """How units begin in which only medicines are counted."""
 NAMES_MAX: Final = 5
@@ -83,6 +86,8 @@ def medicines_at(state: Readable, place: str) -> dict[str, Medicine]:
     tables = known_substances(state, place) if is_wider else {}
     others = (each for each in found.values() if each.code not in stocked) if is_wider else ()
     unstocked = {(_bare_name(each.name), each.unit): each for each in others}
+    solid = (each for each in found.values() if each.unit in SWALLOWED) if is_wider else ()
+    forms = {name: each.unit.value for each in solid for name in _bare_names(each)}
     for code, item in stocked.items():
         if code in found or (row := _of_item(item, tables)) is None:
             continue
@@ -90,6 +95,8 @@ def medicines_at(state: Readable, place: str) -> dict[str, Medicine]:
             # The book has it under a code of its own: that is where its stock is.
             gtins = (*found.pop(alike.code).gtins, *row.gtins)
             row = msgspec.structs.replace(alike, code=code, gtins=gtins)
+        elif row.unit is Unit.PIECE and not NO_TABLET.search(f"{row.name} {item.units[0].one}"):
+            row = msgspec.structs.replace(row, form=forms.get(_bare_name(row.name), ""))
         found[code] = row
     coded = {gtin for each in found.values() for gtin in each.gtins}
     unlisted = [each for each, certain in products(state) if certain and each.gtin not in coded]
@@ -113,7 +120,7 @@ def medicines_at(state: Readable, place: str) -> dict[str, Medicine]:
 def _of_item(item: StockItem, tables: Mapping[str, Substance]) -> Medicine | None:
     """``None`` for gloves and the like."""
     one = item.units[0].one
-    is_taken = one.casefold().startswith(_TAKEN_AS) or HAS_STRENGTH.search(item.name)
+    is_taken = one.casefold().startswith(_TAKEN_AS) or _HAS_STRENGTH.search(item.name)
     if not is_taken and not named_in(item.name, tables):
         return None
     unit = _unit(item.name, one)
@@ -131,9 +138,10 @@ def as_item(row: Medicine, others: Iterable[str] = ()) -> StockItem:
 def _unit(name: str, counted: str) -> Unit:
     """A piece of what is a tablet by its name is a tablet; a box or a bottle is a piece."""
     word = singular(counted.casefold())
-    if word in ("", Unit.PIECE):
+    is_spelled_otherwise = word not in tuple(Unit) and unit_in(counted) in SWALLOWED
+    if word in ("", Unit.PIECE) or (is_spelled_otherwise and not names_pack(counted)):
         by_name = unit_for(name, "", None)
-        is_solid = by_name is not Unit.ML and (unit_in(name) or HAS_STRENGTH.search(name))
+        is_solid = by_name is not Unit.ML and (unit_in(name) or _HAS_STRENGTH.search(name))
         return by_name if is_solid or not word else Unit.PIECE
     return Unit(word) if word in tuple(Unit) else Unit.PIECE
 
@@ -186,6 +194,24 @@ def meant(rows: Iterable[Medicine], text: str) -> list[Medicine]:
     return found if len(found) == 1 else []
 
 
+def one_of(
+    rows: Sequence[Medicine], unit: Unit | None, in_stock: Callable[[], Collection[str]]
+) -> Medicine | None:
+    """Choose among the medicines that a name fits: by ``unit``, else the only one in stock.
+
+    Stock of the same name that is counted in boxes is chosen too, so that its lots are checked.
+    """
+    alike = {Unit.PIECE, *(SWALLOWED if unit in SWALLOWED else ())}
+    found = [e for e in rows if unit in (None, e.unit)] or [e for e in rows if e.unit in alike]
+    names = {each.name.casefold() for each in found if each.unit is not Unit.PIECE}
+    boxed = [each for each in rows if each.unit is Unit.PIECE and each.name.casefold() in names]
+    if len(found) > 1 or boxed:
+        codes = in_stock()
+        stocked = [e for e in found if e.code in codes] or [e for e in boxed if e.code in codes]
+        found = stocked or found
+    return found[0] if len(found) == 1 else None
+
+
 class MedicineIndex:
     """An index for looking up many names in a medicine list quickly.
 
@@ -205,6 +231,22 @@ class MedicineIndex:
         places = sorted({at for name in (bare, whole) for at in self._by_name.get(name, ())})
         found = meant((self._rows[at] for at in places), text)
         return found or (meant(self._rows, text) if bare[-1:].isdecimal() else [])
+
+
+def translated_code(index: MedicineIndex, name: str, counted: str) -> str:
+    """Find the code of the listed medicine that a stock line names in another language.
+
+    Empty unless one medicine fits the name, and is counted in that unit.
+    """
+
+    def is_counted_so(row: Medicine) -> bool:
+        with suppress(ConfigError):
+            return bool(read_quantity(f"1 {counted}", as_item(row)))
+        return _unit(name, counted) is row.unit is not Unit.PIECE
+
+    named = (row for row in index.meant(name) if _bare(name) != _bare_name(row.name))
+    found = [row for row in named if unit_in(name) in (None, row.unit) and is_counted_so(row)]
+    return found[0].code if len(found) == 1 else ""
 
 
 def _other_names(row: Medicine, tables: Mapping[str, Substance]) -> tuple[str, ...]:

@@ -102,7 +102,8 @@ class MedicineOrder(Discreet, kw_only=True):
     @property
     def likely_route(self) -> Route | None:
         """What the safety checks assume; it is never recorded."""
-        return self.route or self.product.route
+        by_name = Route.ORAL if self.product.is_oral_by_name else None
+        return self.route or self.product.route or by_name
 
     @property
     def is_route_picked(self) -> bool:

@@ -112,7 +112,6 @@ from p2pmed.medical.supply.medicines.planning import (
     taken_beside,
 )
 from p2pmed.medical.supply.medicines.quantities import (
-    SWALLOWED,
     Unit,
 )
 from p2pmed.medical.supply.medicines.reading import product_of
@@ -256,14 +255,7 @@ class Medicines:
         Of several forms, choose the one in ``unit``, else the only one in stock.
         """
         found = listing.meant(self.rows().values(), text)
-        alike = {Unit.PIECE, *(SWALLOWED if unit in SWALLOWED else ())}
-        found = [row for row in found if unit in (None, row.unit)] or [
-            row for row in found if row.unit in alike
-        ]
-        if len(found) > 1:
-            lying = self.loose.lying(self.loose.store)
-            found = [row for row in found if row.code in lying]
-        return found[0] if len(found) == 1 else None
+        return listing.one_of(found, unit, lambda: self.loose.lying(self.loose.store))
 
     def code_of(self, text: str) -> str:
         """The code of the listed medicine that a code, a name or a typed line means; else empty."""

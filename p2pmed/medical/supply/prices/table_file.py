@@ -19,10 +19,19 @@ from p2pmed.kinds.fields import check_types, gtin_check_digit
 from p2pmed.medical.supply.medicines.listing import MedicineIndex, row_for
 from p2pmed.medical.supply.medicines.rulebook.in_force import known_substances
 from p2pmed.medical.supply.medicines.rules import NAME_CHARS_MAX, Medicine, MedicineList
+from p2pmed.medical.supply.medicines.spare_columns import add_strengths, ask_about_pack_prices
 from p2pmed.medical.supply.prices.rules import ListPrice
 from p2pmed.medical.supply.products import gtin_in
 from p2pmed.sentences import say
 from p2pmed.wire.hashing import digest
+
+
+def _prepare(table: Mapped) -> None:
+    if by_name := [e for e in table.rows if table.cell(e, "name") and not table.cell(e, "gtin")]:
+        add_strengths(table, by_name)
+        ask_about_pack_prices(table, by_name)
+        table.choices.settle()
+    _ask_about_repeats(table)
 
 
 def _ask_about_repeats(table: Mapped) -> None:
@@ -44,7 +53,7 @@ SHEET: Final[Sheet] = Sheet(
     needed=("gtin", "amount", "currency"),
     example="gtin,amount,currency,from\n09506000134352,250.00,CNY,2027-01-01\n",
     lines_max=LIST_LINES_MAX,
-    prepare=_ask_about_repeats,
+    prepare=_prepare,
     amounts=("amount",),
     dates=("from", "until"),
     instead=(("gtin", "name"),),
@@ -114,9 +123,11 @@ def _read_price(
     column = _product_column(line)
     row = named_in(listed, line[column], line.where)
     if row is None and _is_name(line):
-        said = say("no medicine of the list is called {0}", repr(line[column][:60]))
         if len(line[column]) > NAME_CHARS_MAX:
-            said = say("{0}: longer than {1} characters", column, NAME_CHARS_MAX)
+            raise Invalid(
+                say("{0}: longer than {1} characters", column, NAME_CHARS_MAX), field=column
+            )
+        said = say("no medicine of the list is called {0}", repr(line[column][:60]))
         raise Invalid(said, hint="write its GTIN, or its name as the list has it", field=column)
     place = "/".join(filter(None, map(str.strip, line["place"].split("/"))))
     alike = {each for each in places if each.casefold() == place.casefold()}

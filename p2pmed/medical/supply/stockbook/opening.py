@@ -25,6 +25,7 @@ from p2pmed.functions.roles import STOCK
 from p2pmed.functions.sheet_tables import LIST_CHARS_MAX, LIST_LINES_MAX, Sheet
 from p2pmed.functions.table_files import LeftOut, left_out_lines
 from p2pmed.medical.supply.drugs import typed_code, typed_expiry
+from p2pmed.medical.supply.medicines.listing import MedicineIndex, listed, translated_code
 from p2pmed.medical.supply.products import gtin_in
 from p2pmed.medical.supply.stockbook.lot_names import DATED_NUMBER_MAX, dated_lot
 from p2pmed.medical.supply.stockbook.quantities import counted, read_quantity, read_unit
@@ -32,7 +33,7 @@ from p2pmed.medical.supply.stockbook.queries import expiry_of, items
 from p2pmed.medical.supply.stockbook.reasons import Why, usual_reason
 from p2pmed.medical.supply.stockbook.rules import MOVED, End, Kept, StockItem, StockMove, StockUndo
 from p2pmed.medical.supply.stockbook.sharing import moves_of
-from p2pmed.medical.supply.stockbook.stock_lists import code_for, prepare
+from p2pmed.medical.supply.stockbook.stock_lists import item_code, prepare
 from p2pmed.medical.supply.stockbook.views import moves_of_lot
 from p2pmed.sentences import say, say_check
 from p2pmed.values import Value
@@ -50,6 +51,8 @@ class Opened(Written, kw_only=True):
     expired: tuple[str, ...]
     """The lots that have expired already."""
     left_out: LeftOut
+    shortened: tuple[str, ...] = ()
+    """The new items' names that were shortened to fit the stock book."""
 
 
 class _Plan(Value):
@@ -81,11 +84,11 @@ def _plan(desk: Desk, text: str) -> _Plan:
     table = SHEET.find(text)
     state, place, today = desk.state(), own_place(desk), desk.days.this_day()
     outside, store = End(place=place, kind=Kept.OUTSIDE), End(place=place, kind=Kept.STORE)
-    named = _Items(items(state))
+    named, medicines = _Items(items(state)), MedicineIndex(listed(state, place).values())
     plan, seen = _Plan([], [], [], [], table.left_out), defaultdict[tuple[str, str], set[int]](set)
 
     def add(row: Cells) -> None:
-        item, number = _item(row, named), _lot(row["lot"])
+        item, number = _item(row, named, medicines), _lot(row["lot"])
         quantity = read_quantity(_quantity(row), item)
         expiry = typed_expiry(row["expiry"], desk.days) if row["expiry"] else 0
         dates = seen[item.item, number]
@@ -93,8 +96,10 @@ def _plan(desk: Desk, text: str) -> _Plan:
             raise Invalid("this item and lot stand twice", hint="add them up in one line")
         lot, is_booked = _book_lot(desk, store, item.item, number, expiry, is_first=not dates)
         if lot != number and len(number) > DATED_NUMBER_MAX:
-            why = say("a lot number of over {0} characters takes one expiry date", DATED_NUMBER_MAX)
-            raise Invalid(why, hint="add them up in one line, with the earlier date")
+            raise Invalid(
+                say("a lot number of over {0} characters takes one expiry date", DATED_NUMBER_MAX),
+                hint="add them up in one line, with the earlier date",
+            )
         dates.add(expiry)
         if item.item not in named.exactly:
             named.add(item)
@@ -168,13 +173,15 @@ def _quantity(row: Mapping[str, str]) -> str:
     return f"{row['quantity']} {unit}" if row["quantity"][-1:].isdecimal() else row["quantity"]
 
 
-def _item(row: Mapping[str, str], named: _Items) -> StockItem:
+def _item(row: Mapping[str, str], named: _Items, medicines: MedicineIndex) -> StockItem:
     """The item whose code or whole name the line has, or the new one that it describes."""
     code, name = row["item"], " ".join(row["name"].split())
     by_code = named.by_code[code.casefold()]
     by_name = named.by_name[(name or code).casefold()]
     if name and not code:
-        code = by_name[0].item if by_name else code_for(name)
+        code = by_name[0].item if by_name else translated_code(medicines, name, row["unit"])
+        name = named.exactly[code].name if code in named.exactly else name
+        code = code or item_code(name, row["unit"])
         by_code = named.by_code[code.casefold()]
     if name and by_name and by_name != by_code:
         raise Conflict.of("name", "the item {0} is called so", by_name[0].item)
@@ -213,6 +220,8 @@ def opened(answer: Mapping[str, Any]) -> list[str]:
         lines.append(say_check("CAREFUL: in the book already, and left as they are: {0}", named))
     if answer["expired"]:
         lines.append(say_check("CAREFUL: expired: {0}", ", ".join(answer["expired"])))
+    if short := answer.get("shortened"):
+        lines.append(say("names that were shortened: {0}, such as {1}", len(short), short[0]))
     return [*lines, *left_out_lines(answer), *verdict_lines(answer)]
 
 
@@ -262,6 +271,7 @@ class OpeningStock:
             known=tuple(plan.known),
             expired=tuple(plan.expired),
             left_out=plan.left_out,
+            shortened=tuple(each.name for each in plan.items if "…" in each.name),
         )
 
     async def take_back(self, load: Load) -> list[str]:

@@ -7,13 +7,16 @@ from __future__ import annotations
 
 import re
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Collection, Iterable, Iterator
 from functools import cache
+from itertools import chain
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.functions.importing.fields import SKIP
 from p2pmed.functions.importing.mapping import Mapped, Row
 from p2pmed.functions.importing.spellings import respell
+from p2pmed.medical.supply.medicines.quantities import unit_in
+from p2pmed.medical.supply.medicines.spare_columns import add_strengths
+from p2pmed.medical.supply.stockbook.quantities import names_pack
 from p2pmed.sentences import say
 from p2pmed.wire.hashing import digest
 
@@ -25,7 +28,6 @@ NAME_CHARS_MAX: Final = 40
 CODE_CHARS_MAX: Final = 64
 TAIL_CHARS_MAX: Final = 28
 """How much of its end a shortened name keeps, to differ from another."""
-HAS_STRENGTH: Final = re.compile(r"\d ?(?:mg|mcg|[µμu]g|iu|毫克)(?![a-z])", re.IGNORECASE)
 _STRENGTH: Final = re.compile(r"\d[\d.,]* ?[^\W\d]*%?(?: ?[/+] ?[\d.,]* ?[^\W\d]*%?)*")
 """The first number of a name, with its unit: ``250 mg/5 ml``."""
 _CONTAINER: Final = re.compile(
@@ -42,6 +44,15 @@ def code_for(name: str) -> str:
     return f"{words[:40]}-{digest('stock', plain.encode()).hex()[:6]}".lstrip("-")
 
 
+def item_code(name: str, unit: str) -> str:
+    """Make the code of a stock item that a spreadsheet gives only a name and a unit.
+
+    Tablets that are counted in boxes must not get the code of the listed medicine: each tablet
+    that is given would take a box.
+    """
+    return code_for(f"{name} pack" if unit_in(name) and names_pack(unit) else name)
+
+
 def prepare(table: Mapped, booked: Collection[StockItem] = ()) -> None:
     """Ask about a stock list's names, units and lots, and rewrite its lines by the answers.
 
@@ -50,7 +61,8 @@ def prepare(table: Mapped, booked: Collection[StockItem] = ()) -> None:
     if table.places["name"] and not table.places["unit"]:
         table.ask_for_all("unit")
     if table.places["name"]:
-        _add_strengths(table)
+        uncoded = [each for each in table.rows if not table.cell(each, "item")]
+        add_strengths(table, uncoded, {each.name.casefold() for each in booked})
         _fit_names(table, booked)
     respell(table, "unit", "sizes", _without_size)
     respell(table, "lot", "spaces", lambda lot: "".join(lot.split()))
@@ -62,25 +74,6 @@ def _without_size(unit: str) -> str:
     if "=" in unit or not re.search(r"\d", unit):
         return unit
     return found[1].lower() if (found := _CONTAINER.search(unit)) else "pack"
-
-
-def _add_strengths(table: Mapped) -> None:
-    """Ask about a spare column that alone tells two strengths of a medicine apart."""
-    name_at, uncoded = table.places["name"][0], [e for e in table.rows if not table.cell(e, "item")]
-    for at in list(table.places[SKIP]):
-        strengths = {
-            (row.cells[name_at].casefold(), "".join(row.cells[at].casefold().split()))
-            for row in uncoded
-            if HAS_STRENGTH.search(row.cells[at])
-        }
-        if len(strengths) == len(dict(sorted(strengths))):
-            continue
-        key = table.keys[at]
-        asked = say("the column {0} gives one name several strengths: add it to the names?", key)
-        if table.choices.ask(f"{key}/in-name", asked, ("yes", "no")) == "yes":
-            table.places[SKIP].remove(at)
-            for row in uncoded:
-                row.cells[name_at] += f" {row.cells[at]}"
 
 
 def _fit_names(table: Mapped, booked: Collection[StockItem]) -> None:
@@ -120,24 +113,26 @@ def _rename(
     names = {each.item: each.name for each in booked}
 
     @cache
-    def fit(name: str, given: str) -> tuple[str, str]:
-        code = given or code_for(name)
-
-        def is_free(short: str) -> bool:  # in older books, an item has its short name's code
-            own = (code.casefold(), code_for(short))
-            return short not in taken and owners.get(short, code).casefold() in own
-
+    def fit(name: str, given: str, unit: str) -> tuple[str, str]:
+        code = given or item_code(name, unit)
         if not given and code in names:
             return names[code], code
-        short = _short(name, given, is_free, with_code=name in coded)
+        free = [
+            e
+            for e in _short_names(name, given, with_code=name in coded)
+            if e.casefold() not in taken
+        ]
+        # In older books, an item without a code of its own has that of its short name.
+        own = (e for e in free if owners.get(e.casefold()) == (given or code_for(e)))
+        short = next(chain(own, (e for e in free if e.casefold() not in owners)), name)
         taken.add(short.casefold())
         return short, given or owners.get(short.casefold(), code)
 
-    spellings = dict[str, str]()
+    firsts = dict[str, tuple[str, str]]()
     for row in table.rows:
         if (name := row.cells[at]) in coded or name in cut:
-            first = spellings.setdefault(name.casefold(), name)
-            row.cells[at], row.cells[code_at] = fit(first, row.cells[code_at])
+            name, unit = firsts.setdefault(name.casefold(), (name, table.cell(row, "unit")))
+            row.cells[at], row.cells[code_at] = fit(name, row.cells[code_at], unit)
 
 
 def shortened(name: str, others: Iterable[str] = ()) -> str:
@@ -148,15 +143,16 @@ def shortened(name: str, others: Iterable[str] = ()) -> str:
     if len(name) <= NAME_CHARS_MAX:
         return name
     taken = {shortened(each).casefold() for each in others if each != name}
-    return _short(name, "", lambda short: short not in taken, with_code=False)
+    return next((e for e in _short_names(name) if e.casefold() not in taken), name)
 
 
-def _short(name: str, code: str, is_free: Callable[[str], bool], *, with_code: bool) -> str:
-    """``name`` within the limit. It loses its end, or else its middle: never half of a number."""
+def _short_names(name: str, code: str = "", *, with_code: bool = False) -> Iterator[str]:
+    """Yield ways to shorten a name, the best first. None keeps half of a number."""
     mark = f" ({code[:20] or code_for(name)[-6:]})"
     words = name.split()
     strength = found[0] if (found := _STRENGTH.search(name)) else ""
     kept = strength if found and found.end() >= NAME_CHARS_MAX else ""
+    kept = kept or (words[-1] if words[-1][:1].isdecimal() else "")  # a size, such as 2-0
     long_tail = name[-TAIL_CHARS_MAX - 1 :].partition(" ")[2]
     tails = (" ".join(words[-tail:]) for tail in (1, 2))
     ends = (kept, long_tail if kept and kept in long_tail else "", "", *tails, mark)
@@ -165,9 +161,8 @@ def _short(name: str, code: str, is_free: Callable[[str], bool], *, with_code: b
         start = name[:room] if len(name) <= room else name[: max(room - 1, 0)]
         if start != name:
             start = re.sub(r"[\d.,/ ]*$", "", start) + "…"
-        if is_free((short := start + end).casefold()) and len(short) <= NAME_CHARS_MAX:
-            return short
-    return name  # it is asked about by itself
+        if len(start + end) <= NAME_CHARS_MAX:
+            yield start + end
 
 
 def _add_up(table: Mapped) -> None:

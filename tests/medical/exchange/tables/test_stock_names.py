@@ -29,7 +29,7 @@ def stock(node):
 
 async def load(node, *lines):
     text = "".join(f'"{name}",piece,{count},A\n' for name, count in lines)
-    await node.tables.load(
+    return await node.tables.load(
         "stock.opening", f"name,unit,quantity,lot\n{text}", choose=("name/long=yes",)
     )
 
@@ -107,3 +107,63 @@ async def test_a_column_of_words_is_no_misspelt_date(opened):
     assert (await prices.publish(text.format("tablet"))).left_out.columns == ("Form",)
     with pytest.raises(ConfigError, match="nothing is called 'form'"):
         await prices.publish(text.format("1 March 2037"))
+
+
+async def test_a_shortened_name_keeps_its_size_and_the_load_says_so(opened_at):
+    node, short = await opened_at("Mu"), "Suture polyglactin 910 braided absor…2-0"
+    loaded = await load(node, ("Suture polyglactin 910 braided absorbable, size 2-0", 5))
+    assert stock(node) == {short: 5}
+    assert f"names that were shortened: 1, such as {short}" in loaded.told
+
+
+async def test_a_second_files_strength_is_asked_about_unless_its_column_is_skipped(opened_at):
+    tables = (await opened_at("Mu")).tables
+    text = "name,规格,quantity,unit,lot\n阿莫西林胶囊,{},5,粒,{}\n".format
+    await tables.load("stock.opening", text("0.25g", "A"))
+    assert asked(await tables.preview("stock.opening", text("0.5g", "B"))) == ["规格/in-name"]
+    assert (await tables.preview("stock.opening", text("0.5g", "B"), choose=("规格=skip",))).ready
+
+
+async def test_a_price_lists_strengths_and_packs_are_asked_about(opened):
+    node = await opened("Office", "county", "shan")
+    text = (
+        "name,Strength,Unit,amount,currency\nZifi tablet,100 mg,tablet,0.10,CNY\n"
+        "Zifi tablet,200 mg,tablet,0.20,CNY\nZifi tablet,400 mg,box of 100,40.00,CNY\n"
+    )
+    shown = await node.tables.preview("price.publish", text)
+    assert asked(shown) == ["Strength/in-name", "Unit/packs"]
+    choose = ("Strength/in-name=yes", "Unit/packs=skip", "/unlisted=yes")
+    assert (await node.tables.load("price.publish", text, choose=choose)).answer["prices"] == 2
+    assert node.prices.check("Zifi tablet 200 mg", "1").listed == 20
+
+
+@pytest.mark.parametrize(
+    ("name", "unit", "left"),
+    [
+        ("阿莫西林胶囊 0.25g", "粒", 47),
+        ("Amoxicilline 250 mg gélule", "gélule", 47),
+        ("Amoxicillin 250mg caps", "Caps", 47),
+        ("阿莫西林胶囊 0.25g", "盒", 50),
+        ("Amoxicillin 250 mg capsule", "box", 50),
+        ("Amoxicillin 250mg", "EA", 50),
+        ("Amoxicillin 200 mg tablet", "strip", 50),
+    ],
+)
+async def test_loaded_stock_keeps_the_oral_limit_and_no_capsule_takes_a_box(
+    opened_at, name, unit, left
+):
+    node = await opened_at("Mu")
+    await node.medicines.country("cn")
+    await node.medicines.adopt()
+    listed = len(node.medicines.rows())
+    patient = (await node.patients.receive(family="Li", age="40")).patient
+    await node.stock.opening(f"name,quantity,unit,lot\n{name},50,{unit},K\n")
+    assert len(node.medicines.rows()) == listed + (left == 50)
+    with pytest.raises(ConfigError, match=r"mg a day is .* the most"):
+        await node.medicines.give(patient, name, "12", times=4, days=1)
+    given = await node.medicines.give(patient, name, "1", times=3, days=1)
+    assert [each.quantity for each in node.stock.show().lying] == [left]
+    assert ("not lowered" in str(given.check.unchecked)) == (left == 50)
+    await node.medicines.recall(node.stock.show().lying[0].code, "K", "contamination")
+    with pytest.raises(ConfigError, match="recalled"):
+        await node.medicines.give(patient, name, "1", times=3, days=1)
