@@ -6,6 +6,9 @@ import pytest
 
 from p2pmed.errors import ConfigError
 from p2pmed.functions.finding import day_text, own_place
+from p2pmed.medical.supply.medicines.listing import one_of
+from p2pmed.medical.supply.medicines.quantities import SWALLOWED, Unit
+from p2pmed.medical.supply.medicines.rules import Medicine
 from p2pmed.medical.supply.stockbook.queries import items, shelves
 
 from .test_loads import asked
@@ -167,3 +170,19 @@ async def test_loaded_stock_keeps_the_oral_limit_and_no_capsule_takes_a_box(
     await node.medicines.recall(node.stock.show().lying[0].code, "K", "contamination")
     with pytest.raises(ConfigError, match="recalled"):
         await node.medicines.give(patient, name, "1", times=3, days=1)
+
+
+@pytest.mark.parametrize("name", LONG_NAMES)
+async def test_long_names_of_one_file_stay_two_items(opened_at, name):
+    node = await opened_at("Mu")
+    await load(node, (name.format("straight"), 5), (name.format("curved"), 7))
+    assert sorted(stock(node).values()) == [5, 7]
+
+
+def test_a_name_of_several_forms_means_that_of_its_unit_or_the_one_in_stock():
+    tablet, capsule = (Medicine(code=e.value, name=f"Zifi {e}", unit=e) for e in SWALLOWED)
+    assert one_of([tablet, capsule], None, lambda: ["capsule"]) == capsule
+    assert one_of([tablet, capsule], None, list) is None
+    assert one_of([tablet, capsule], Unit.TABLET, lambda: ["capsule"]) == tablet
+    assert one_of([capsule], Unit.TABLET, list) == capsule
+    assert one_of([capsule], Unit.ML, list) is None
