@@ -190,8 +190,8 @@ class Consent:
         emergency = emergency_key(self._node.desk, self._node.key)
         if emergency is not None:
             audiences.append((emergency, Audience.EMERGENCY))
-        given = {(key, e) for key, audience in audiences for e in ALL if audience in policy[e]}
-        scopes = {key: tuple(e for e in ALL if (key, e) in given) for key, _ in audiences}
+        pairs = {(key, e) for key, audience in audiences for e in ALL if audience in policy[e]}
+        scopes = {key: tuple(e for e in ALL if (key, e) in pairs) for key, _ in audiences}
         return {key: scope for key, scope in scopes.items() if scope}
 
     # --- giving -----------------------------------------------------------------------------
