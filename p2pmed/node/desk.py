@@ -736,7 +736,7 @@ class NodeDesk:
         return nullcontext()
 
     async def prepare_preview(self, patient: bytes) -> None:
-        """Preload what a form needs to warn that typed text will be confidential.
+        """Load a patient's confidential terms, so that a form can flag text that uses them.
 
         The preview itself is synchronous.
         """

@@ -62,7 +62,7 @@ class ProductCode(Discreet, kw_only=True):
         return is_brand and self.strength in ("", taken.strength)
 
     def only_mentions(self, codes: Iterable[str]) -> bool:
-        """Whether the drugs with these codes are mentioned in the name, but not ingredients."""
+        """Whether this product's name mentions these drugs, though none is a known ingredient."""
         named = (self.suspects | self.groups).intersection(codes)
         return bool(named) and named <= self.mentions
 

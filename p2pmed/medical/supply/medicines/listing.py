@@ -52,7 +52,7 @@ from p2pmed.medical.supply.medicines.tables import Substance
 from p2pmed.medical.supply.products import gtin_in, products, singular
 from p2pmed.medical.supply.stockbook import StockItem, items, own_place, shortened
 from p2pmed.medical.supply.stockbook import Unit as CountedIn
-from p2pmed.medical.supply.stockbook.quantities import names_pack, read_quantity
+from p2pmed.medical.supply.stockbook.quantities import is_pack_unit, read_quantity
 from p2pmed.sentences import say
 from p2pmed.values import Value
 
@@ -139,7 +139,7 @@ def _unit(name: str, counted: str) -> Unit:
     """A piece of what is a tablet by its name is a tablet; a box or a bottle is a piece."""
     word = singular(counted.casefold())
     is_spelled_otherwise = word not in tuple(Unit) and unit_in(counted) in SWALLOWED
-    if word in ("", Unit.PIECE) or (is_spelled_otherwise and not names_pack(counted)):
+    if word in ("", Unit.PIECE) or (is_spelled_otherwise and not is_pack_unit(counted)):
         by_name = unit_for(name, "", None)
         is_solid = by_name is not Unit.ML and (unit_in(name) or _HAS_STRENGTH.search(name))
         return by_name if is_solid or not word else Unit.PIECE

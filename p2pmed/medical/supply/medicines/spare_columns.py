@@ -12,7 +12,7 @@ from typing import Final
 from p2pmed.functions.importing.fields import SKIP, folded
 from p2pmed.functions.importing.mapping import Mapped, Row
 from p2pmed.medical.supply.medicines.quantities import MASSES, SWALLOWED, in_symbols, unit_in
-from p2pmed.medical.supply.stockbook.quantities import names_pack
+from p2pmed.medical.supply.stockbook.quantities import is_pack_unit
 from p2pmed.sentences import say
 
 _STRENGTH: Final = re.compile(rf"\d ?(?:{MASSES}|iu)\b", re.IGNORECASE)
@@ -53,7 +53,7 @@ def add_strengths(table: Mapped, rows: Sequence[Row], taken: Collection[str] = (
 def ask_about_pack_prices(table: Mapped, rows: Sequence[Row]) -> None:
     """Ask before a price is taken for one tablet's, if an unread column names a box beside it."""
     for at in table.places[SKIP]:
-        packs = set(filter(names_pack, table.distinct(at)))
+        packs = set(filter(is_pack_unit, table.distinct(at)))
         packed = (each for each in rows if each.cells[at] in packs)
         doubted = [each for each in packed if unit_in(table.cell(each, "name")) in SWALLOWED]
         if not doubted:

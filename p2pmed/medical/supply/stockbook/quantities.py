@@ -91,7 +91,7 @@ def pack_in(text: str, item: StockItem | None) -> Unit | None:
     return next((each for each in _PACKS if each.one in _MEANS.get(word, ())), None)
 
 
-def names_pack(text: str) -> bool:
+def is_pack_unit(text: str) -> bool:
     """Whether a unit such as ``Box of 10`` names a pack of several tablets or millilitres."""
     words = map(singular, re.findall(r"[^\W\d]+", text.casefold()))
     return any(word in ("pack", "strip", "tin") or pack_in(f"1 {word}", None) for word in words)

@@ -16,7 +16,7 @@ from p2pmed.functions.importing.mapping import Mapped, Row
 from p2pmed.functions.importing.spellings import respell
 from p2pmed.medical.supply.medicines.quantities import unit_in
 from p2pmed.medical.supply.medicines.spare_columns import add_strengths
-from p2pmed.medical.supply.stockbook.quantities import names_pack
+from p2pmed.medical.supply.stockbook.quantities import is_pack_unit
 from p2pmed.sentences import say
 from p2pmed.wire.hashing import digest
 
@@ -50,7 +50,7 @@ def item_code(name: str, unit: str) -> str:
     Tablets that are counted in boxes must not get the code of the listed medicine: each tablet
     that is given would take a box.
     """
-    return code_for(f"{name} pack" if unit_in(name) and names_pack(unit) else name)
+    return code_for(f"{name} pack" if unit_in(name) and is_pack_unit(unit) else name)
 
 
 def prepare(table: Mapped, booked: Collection[StockItem] = ()) -> None:
