@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from p2pmed.engine import Instant
 from p2pmed.gossip.events import LeavesOut, SendMessage
 from p2pmed.gossip.frontier import LaneTable, Mirror
@@ -104,3 +106,21 @@ def test_a_log_that_is_new_is_judged_soon() -> None:
     scopes.grew(B, NOW, new=True)
     assert scopes.deadline() == NEW_MS
     assert pages(scopes.turn([PEER], Instant(NEW_MS)))
+
+
+@pytest.mark.promise("threats.md", "claims, lists and pages")
+def test_pages_without_end_fill_no_table_of_a_peer_s_scope(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Of logs left out, shown or opened; invented ones use up no room for those left out."""
+    monkeypatch.setattr("p2pmed.gossip.scopes.LEFT_OUT_MAX", 3)
+    monkeypatch.setattr("p2pmed.gossip.scopes.LANES_MAX", 4)
+    lanes = [LaneKey(bytes([number]) * 32, bytes(16)) for number in range(12)]
+    known = lanes[6:]
+    table = LaneTable([(lane, 9) for lane in known])
+    scopes, mirror = Scopes(table, lambda lane: 0), Mirror(table)
+    for lane in lanes:
+        scopes.heard(PEER, Frontier(0, (mark(lane, 1),), False, bytes(32)), mirror)
+        scopes.heard(PEER, opened_page({lane: 1}), mirror)
+        scopes.show(PEER, [lane], mirror)
+    assert list(scopes.hidden(PEER)) == known[:3]
+    assert scopes.views[PEER].shown == dict.fromkeys(lanes[:4])
+    assert list(scopes.opened[PEER]) == lanes[-1:]
