@@ -118,7 +118,9 @@ def _born(site: Site, fields: Fields) -> tuple[str, dict[str, str]]:
         if error.code == "not-a-date":  # its hint is about one field, and here are three
             return "", {"year": "no-day"}
         return "", {"year": error.with_hint}
-    if aged and abs(int(aged[:4]) - int(born[:4])) > 1:
+    # Some people count a year more from each New Year on, so the age may be that of the year's end.
+    by_age = (aged, age_date(fields["years"], day.replace(month=12, day=31))) if aged else ()
+    if by_age and all(abs(int(each[:4]) - int(born[:4])) > 1 for each in by_age):
         return "", {"years": "unfit"}
     return born, {}
 

@@ -375,8 +375,11 @@ async def test_a_child_without_a_day_of_birth_is_advised_and_listed(opened_at: A
     assert (card.missing, card.birth_date) == ("", month)
     assert (await clinic.vaccines.give(baby, "penta", lot="L42")).verdict is Verdict.VALID
     await clinic.vaccines.elsewhere(child, "bcg", (date(day.year - 3, 1, 2) - EPOCH).days)
+    years_end = (date(day.year - 1, 12, 31) - EPOCH).days
     with pytest.raises(CheckFirst, match="No exact birth date"):
-        await clinic.vaccines.give(await registered(str(day.year)), "penta", lot="L42")
+        await clinic.vaccines.give(
+            await registered(str(day.year - 1)), "penta", lot="L42", on=years_end
+        )
 
 
 async def test_a_live_vaccine_is_asked_about_in_pregnancy(opened_at: Any) -> None:
