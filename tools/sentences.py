@@ -22,7 +22,6 @@ from p2pmed.functions.finding import several
 from p2pmed.functions.roles import StaffRole
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.medical import kinds
-from p2pmed.medical.care.prescriptions.service import OTHER_UNIT
 from p2pmed.medical.countries import countries
 from p2pmed.medical.fhir.display.findings import WARNED
 from p2pmed.medical.patient.cards.words import scanned
@@ -34,7 +33,12 @@ from p2pmed.medical.supply.medicines.checks import (
     ON_THE_CARD,
 )
 from p2pmed.medical.supply.medicines.checks.doses import HOW_OLD, NO_TABLE, NO_WEIGHT
-from p2pmed.medical.supply.medicines.checks.findings import AWAITED, CLOSED, ERASED
+from p2pmed.medical.supply.medicines.checks.findings import (
+    AWAITED,
+    CLOSED,
+    ERASED,
+    OTHER_STOCK_UNIT,
+)
 from p2pmed.medical.supply.medicines.gate import CONSIDERED
 from p2pmed.medical.supply.medicines.planning import NO_UNIT
 from p2pmed.medical.supply.medicines.service import CAME_LATER, NO_COUNT, NO_LOT
@@ -268,7 +272,7 @@ def warnings() -> Iterator[str]:
         NO_COUNT,
         NO_UNIT,
         CAME_LATER,
-        OTHER_UNIT,
+        OTHER_STOCK_UNIT,
         "The book has too few. Count them.",
         "DO NOT GIVE IT ALONE",
         "Look at the decimal point.",

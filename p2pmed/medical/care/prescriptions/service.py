@@ -128,8 +128,9 @@ from p2pmed.medical.supply.medicines.asked import (
     Second,
     with_options,
 )
-from p2pmed.medical.supply.medicines.booking import NUMBER_BYTES
+from p2pmed.medical.supply.medicines.booking import NUMBER_BYTES, lowers_stock
 from p2pmed.medical.supply.medicines.checks import ASK, Finding
+from p2pmed.medical.supply.medicines.checks.findings import OTHER_STOCK_UNIT
 from p2pmed.medical.supply.medicines.forms import Dose, DoseUnit
 from p2pmed.medical.supply.medicines.gate import Against, Judged, quoted
 from p2pmed.medical.supply.medicines.orders import Frequency, MedicineOrder
@@ -177,7 +178,6 @@ Prescription: TypeAlias = Annotated[
     str, Says(help="the code on its sheet, or its number", limit=4_096)
 ]
 
-OTHER_UNIT: Final = "stock: it is counted in another unit here, so it is not lowered"
 NOT_IN_STOCK: Final = say("stock: the book has none of it, so it is not lowered")
 LINES_MAX: Final = 8
 """Of what could not be checked, on a prescription."""
@@ -944,12 +944,12 @@ class Prescriptions:
         units = _in_stock_units(row, said.unit, count)
         count = units or count
         lots, against = medicines.loose.pick(
-            row.code, count, lot=typed_code(lot), source=store, day=day, days=0
+            row.code, count, unit=row.unit, lot=typed_code(lot), source=store, day=day, days=0
         )
         if told := quoted(against):
             raise Against(say("DO NOT GIVE IT: {0}", told), hint="take another one", grave=True)
-        if not units:  # bottles, say, for millilitres
-            return undeducted, (OTHER_UNIT,)
+        if not (units and lowers_stock(lots)):  # bottles, say, for millilitres
+            return undeducted, (OTHER_STOCK_UNIT,)
         return [
             medicines.loose.row(self._booking(found), row.code, lots, source=store, day=day)
         ], ()

@@ -92,7 +92,7 @@ class MedicineCheck(NotedAnswer, Discreet, kw_only=True):
     quantity: str
     """In words; empty if nobody has said."""
     lots: tuple[str, ...]
-    """From which it is taken; none if the stock is not lowered."""
+    """The lots from which it is taken, if the stock book has any."""
     against: tuple[str, ...]
     """The findings for which a prescriber must give a reason."""
     grave: bool

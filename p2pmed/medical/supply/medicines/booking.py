@@ -35,6 +35,7 @@ from p2pmed.medical.supply.stockbook import (
     Why,
     expiry_of,
     history,
+    item_of,
     moves_of,
     own_place,
     shelves,
@@ -42,6 +43,7 @@ from p2pmed.medical.supply.stockbook import (
 )
 from p2pmed.medical.supply.stockbook.keeping import unfit
 from p2pmed.medical.supply.stockbook.patients import had_before, tell_place, told_patient
+from p2pmed.medical.supply.stockbook.quantities import is_counted_in
 from p2pmed.medical.supply.stockbook.rules import COUNTS, AnyLot, Quantity, goods_key
 from p2pmed.medical.supply.stockbook.undeducted import SUPPLIED
 from p2pmed.medical.supply.stockbook.views import lots_after
@@ -143,6 +145,7 @@ class LooseGoods:
         item: str,
         quantity: int,
         *,
+        unit: str,
         lot: str,
         source: End,
         day: int,
@@ -152,7 +155,8 @@ class LooseGoods:
         """The lots to take from, and what speaks against them: the one that is named, else what
         was warm or ends first. Nothing of an item that did not lie there on ``day``.
 
-        ``returned`` comes back to the shelf in the same step.
+        ``returned`` comes back to the shelf in the same step. If the book does not count the item
+        in ``unit``, one lot is still checked and named, with the quantity 0.
         """
         desk, lying = self._node.desk, self.lying(source, returned)
         is_past = day < desk.days.this_day() and not lot
@@ -170,6 +174,8 @@ class LooseGoods:
             if why
         ]
         taken = dict(_shares(good or names[:1], there, quantity))
+        if not is_counted_in(item_of(desk.state(), item), unit):
+            taken = dict.fromkeys([*taken][:1], 0)
         for name in taken:
             left, last = there.get(name, (0, NEVER))
             if name in good and last < day + days - 1:
@@ -317,6 +323,11 @@ class LooseGoods:
                 await desk.submit(StockUndo(moved=entry_id, reason="mistake"))
             booked |= found
         return booked
+
+
+def lowers_stock(lots: Lots) -> bool:
+    """Whether any quantity is taken from the chosen lots."""
+    return any(quantity for _, quantity in lots)
 
 
 def _shares(

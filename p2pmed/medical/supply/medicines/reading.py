@@ -268,7 +268,12 @@ def _unit(word: str, product: MedicineProduct) -> DoseUnit | None:
         units = (*units, *DoseUnit)
     elif product.form is INJECTION:
         units = (*units, DoseUnit.IU)
-    return next((e for e in units if re.fullmatch(_UNIT_WORDS[e], word, re.IGNORECASE)), None)
+    return next((each for each in units if is_word_for(word, each)), None)
+
+
+def is_word_for(word: str, unit: DoseUnit) -> bool:
+    """Whether a word, such as ``tabs`` or 片, can name this unit of a medicine."""
+    return bool(re.fullmatch(_UNIT_WORDS[unit], word, re.IGNORECASE))
 
 
 def _in_units(dose: Dose | None, product: MedicineProduct) -> Dose | None:

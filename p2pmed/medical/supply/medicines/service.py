@@ -76,7 +76,7 @@ from p2pmed.medical.supply.medicines.asked import (
     Second,
     with_options,
 )
-from p2pmed.medical.supply.medicines.booking import NUMBER_BYTES, LooseGoods, Lots
+from p2pmed.medical.supply.medicines.booking import NUMBER_BYTES, LooseGoods, Lots, lowers_stock
 from p2pmed.medical.supply.medicines.booking import Taken as Shelved
 from p2pmed.medical.supply.medicines.checks import (
     Checked,
@@ -84,7 +84,7 @@ from p2pmed.medical.supply.medicines.checks import (
     Order,
     check,
 )
-from p2pmed.medical.supply.medicines.checks.findings import CAME_LATER, NO_LOT
+from p2pmed.medical.supply.medicines.checks.findings import CAME_LATER, NO_LOT, OTHER_STOCK_UNIT
 from p2pmed.medical.supply.medicines.dosage import wishes_in
 from p2pmed.medical.supply.medicines.gate import (
     Giving,
@@ -538,7 +538,7 @@ class Medicines:
         for each in (e for e in judged if all(e.asked != one.asked for one in stopped)):
             passes = each.passes(because, seconded=bool(second))
             why = because + self.seconded(second, each) if passes and each.grave else because
-            number = self._node.desk.entropy.token(NUMBER_BYTES) if each.lots else b""
+            number = self._node.desk.entropy.token(NUMBER_BYTES) if lowers_stock(each.lots) else b""
             written.local += regimens.counted(self._node.desk.disk, each)
             written.offer(
                 fhir.dispense_json(
@@ -552,7 +552,7 @@ class Medicines:
                     because=why,
                 )
             )
-            if each.row is not None and each.lots:
+            if each.row is not None and number:
                 when = {"source": source, "day": (day - EPOCH).days, "patient": patient}
                 written.local.append(self.loose.row(number, each.row.code, each.lots, **when))  # type: ignore[arg-type]
             elif each.row is not None or each.unread_line:
@@ -693,13 +693,15 @@ class Medicines:
         lots, found = self.loose.pick(
             one.row.code,
             amounts.quantity,
+            unit=one.row.unit,
             lot=one.wish.lot,
             source=source,
             day=(day - EPOCH).days,
             days=amounts.days,
             returned=returned,
         )
-        return lots, found, () if lots else (CAME_LATER if amounts.quantity else NO_COUNT,)
+        why = OTHER_STOCK_UNIT if lots else CAME_LATER if amounts.quantity else NO_COUNT
+        return lots, found, () if lowers_stock(lots) else (why,)
 
     def _why_no_lot(self, one: Judged, source: End) -> str:
         """A name without its strength means no row, though lots of that substance may lie here."""

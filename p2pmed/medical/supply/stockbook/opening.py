@@ -33,7 +33,7 @@ from p2pmed.medical.supply.stockbook.queries import expiry_of, items
 from p2pmed.medical.supply.stockbook.reasons import Why, usual_reason
 from p2pmed.medical.supply.stockbook.rules import MOVED, End, Kept, StockItem, StockMove, StockUndo
 from p2pmed.medical.supply.stockbook.sharing import moves_of
-from p2pmed.medical.supply.stockbook.stock_lists import item_code, prepare
+from p2pmed.medical.supply.stockbook.stock_lists import code_for, prepare
 from p2pmed.medical.supply.stockbook.views import moves_of_lot
 from p2pmed.sentences import say, say_check
 from p2pmed.values import Value
@@ -181,7 +181,7 @@ def _item(row: Mapping[str, str], named: _Items, medicines: MedicineIndex) -> St
     if name and not code:
         code = by_name[0].item if by_name else translated_code(medicines, name, row["unit"])
         name = named.exactly[code].name if code in named.exactly else name
-        code = code or item_code(name, row["unit"])
+        code = code or code_for(name)
         by_code = named.by_code[code.casefold()]
     if name and by_name and by_name != by_code:
         raise Conflict.of("name", "the item {0} is called so", by_name[0].item)

@@ -12,7 +12,9 @@ from typing import Final
 
 from p2pmed.errors import Invalid
 from p2pmed.functions.typed_numbers import whole_number
-from p2pmed.medical.supply.medicines.forms import container_of
+from p2pmed.medical.supply.medicines.forms import DoseUnit, container_of
+from p2pmed.medical.supply.medicines.quantities import in_symbols
+from p2pmed.medical.supply.medicines.reading import is_word_for
 from p2pmed.medical.supply.products import singular
 from p2pmed.medical.supply.stockbook.rules import QUANTITY_MAX, StockItem, Unit
 from p2pmed.sentences import say, say_amount
@@ -32,6 +34,9 @@ _MEANS: Final = {
     "毫升": ("ml",),
 }
 """The units of a medicine that a word can mean, the likeliest first."""
+_SINGLE: Final = ("piece", "pc", "pcs", "each", "ea", "unit", "dose")
+"""What stock lists call one tablet, sachet or ampoule, whichever it is."""
+_COUNTABLE: Final = (DoseUnit.TABLET, DoseUnit.CAPSULE, DoseUnit.SACHET, DoseUnit.AMPOULE)
 _HISSING: Final = ("s", "x", "ch", "sh")
 
 
@@ -89,6 +94,19 @@ def pack_in(text: str, item: StockItem | None) -> Unit | None:
     if item and (unit := _meant(word, item.units, item.name)):
         return unit if unit is not item.units[0] else None
     return next((each for each in _PACKS if each.one in _MEANS.get(word, ())), None)
+
+
+def is_counted_in(item: StockItem | None, unit: str) -> bool:
+    """Whether the stock book counts an item in the ``unit`` in which a medicine is handed out.
+
+    An unknown word may name a carton, so it counts as another unit. Anything can be a piece.
+    """
+    if item is None or unit in (item.units[0].one, DoseUnit.PIECE):
+        return True
+    word = item.units[0].one.casefold().removesuffix(".")
+    if singular(word) in _SINGLE:
+        return unit in _COUNTABLE
+    return is_word_for(in_symbols(f"1{word}")[1:].strip(), DoseUnit(unit))
 
 
 def is_pack_unit(text: str) -> bool:

@@ -14,9 +14,7 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.functions.importing.mapping import Mapped, Row
 from p2pmed.functions.importing.spellings import respell
-from p2pmed.medical.supply.medicines.quantities import unit_in
 from p2pmed.medical.supply.medicines.spare_columns import add_strengths
-from p2pmed.medical.supply.stockbook.quantities import is_pack_unit
 from p2pmed.sentences import say
 from p2pmed.wire.hashing import digest
 
@@ -42,15 +40,6 @@ def code_for(name: str) -> str:
     if words == plain.replace(" ", "-") and len(words) <= CODE_CHARS_MAX:
         return words
     return f"{words[:40]}-{digest('stock', plain.encode()).hex()[:6]}".lstrip("-")
-
-
-def item_code(name: str, unit: str) -> str:
-    """Make the code of a stock item that a spreadsheet gives only a name and a unit.
-
-    Tablets that are counted in boxes must not get the code of the listed medicine: each tablet
-    that is given would take a box.
-    """
-    return code_for(f"{name} pack" if unit_in(name) and is_pack_unit(unit) else name)
 
 
 def prepare(table: Mapped, booked: Collection[StockItem] = ()) -> None:
@@ -113,8 +102,8 @@ def _rename(
     names = {each.item: each.name for each in booked}
 
     @cache
-    def fit(name: str, given: str, unit: str) -> tuple[str, str]:
-        code = given or item_code(name, unit)
+    def fit(name: str, given: str) -> tuple[str, str]:
+        code = given or code_for(name)
         if not given and code in names:
             return names[code], code
         free = [
@@ -128,11 +117,11 @@ def _rename(
         taken.add(short.casefold())
         return short, given or owners.get(short.casefold(), code)
 
-    firsts = dict[str, tuple[str, str]]()
+    firsts = dict[str, str]()
     for row in table.rows:
         if (name := row.cells[at]) in coded or name in cut:
-            name, unit = firsts.setdefault(name.casefold(), (name, table.cell(row, "unit")))
-            row.cells[at], row.cells[code_at] = fit(name, row.cells[code_at], unit)
+            name = firsts.setdefault(name.casefold(), name)
+            row.cells[at], row.cells[code_at] = fit(name, row.cells[code_at])
 
 
 def shortened(name: str, others: Iterable[str] = ()) -> str:

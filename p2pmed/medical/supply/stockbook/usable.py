@@ -17,7 +17,8 @@ from p2pmed.functions.finding import own_place
 from p2pmed.medical.supply.drugs import packs_at
 from p2pmed.medical.supply.products import product_of, singular
 from p2pmed.medical.supply.stockbook.keeping import is_held
-from p2pmed.medical.supply.stockbook.queries import Shelf, shelves
+from p2pmed.medical.supply.stockbook.quantities import is_counted_in
+from p2pmed.medical.supply.stockbook.queries import Shelf, item_of, shelves
 from p2pmed.medical.supply.stockbook.rules import End, Kept
 from p2pmed.values import Value, replace
 
@@ -141,6 +142,8 @@ def in_store(
     The amount is ``None`` if the store has nothing that is counted so, not even a barred lot.
     """
     amount, packs = stock.loose[code].in_store if code in stock.loose else None, 0
+    if amount and not is_counted_in(item_of(desk.state(), code), unit):
+        amount, packs = None, amount
     for gtin in (each for each in dict.fromkeys(gtins) if each in stock.packs):
         product, there = product_of(desk.state(), gtin), stock.packs[gtin]
         units = {singular(product.unit), unit} if product and product.units else set()

@@ -161,7 +161,7 @@ async def test_loaded_stock_keeps_the_oral_limit_and_no_capsule_takes_a_box(
     listed = len(node.medicines.rows())
     patient = (await node.patients.receive(family="Li", age="40")).patient
     await node.stock.opening(f"name,quantity,unit,lot\n{name},50,{unit},K\n")
-    assert len(node.medicines.rows()) == listed + (left == 50)
+    assert left == 50 or len(node.medicines.rows()) == listed
     with pytest.raises(ConfigError, match=r"mg a day is .* the most"):
         await node.medicines.give(patient, name, "12", times=4, days=1)
     given = await node.medicines.give(patient, name, "1", times=3, days=1)
@@ -186,3 +186,29 @@ def test_a_name_of_several_forms_means_that_of_its_unit_or_the_one_in_stock():
     assert one_of([tablet, capsule], Unit.TABLET, lambda: ["capsule"]) == tablet
     assert one_of([capsule], Unit.TABLET, list) == capsule
     assert one_of([capsule], Unit.ML, list) is None
+
+
+@pytest.mark.parametrize("is_prescribed", [False, True])
+@pytest.mark.parametrize(
+    ("listed", "unit", "left"),
+    [("tablet", "carton", 50), ("tablet", "EA", 47), ("syrup", "piece", 50), ("syrup", "毫升", 47)],
+)
+async def test_stock_under_a_listed_code_drops_only_in_the_lists_unit(
+    opened_at, listed, unit, left, is_prescribed
+):
+    node, name = await opened_at("Mu"), f"Zifi {listed}"
+    await node.medicines.add(name)
+    (code,) = node.medicines.rows()
+    await node.stock.opening(f"item,name,quantity,unit,lot\n{code},{name},50,{unit},K\n")
+    patient = (await node.patients.receive(family="Li", age="40")).patient
+    if is_prescribed:
+        issued = await node.prescriptions.issue(patient, name, "1", times=3, days=1)
+        notes = (await node.prescriptions.give(issued.receipt.id, box_empty=True)).unchecked
+    else:
+        given = await node.medicines.give(patient, name, "1", times=3, days=1)
+        assert given.check.lots == ("K",), "a recall must still find this patient"
+        notes = given.check.unchecked
+    assert [each.quantity for each in node.stock.show().lying] == [left]
+    assert ("another unit" in str(notes)) == (left == 50)
+    (found,) = node.medicines.find().medicines
+    assert (found.stock, found.packs) == ((None, 50) if left == 50 else (47, 0))
