@@ -32,17 +32,18 @@ $(VENV)/.tested: $(VENV)/.installed
 demo: $(VENV)/.installed
 	$(BIN)/p2pmed demo $(DEMO)
 
-PYTEST := $(BIN)/pytest -q -n $(JOBS) --dist worksteal -m "not slow"
+PYTEST := $(BIN)/pytest -q -n $(JOBS) --dist worksteal
 QUICK  := $(addprefix tests/,$(shell grep '^[a-z]' tests/quick.txt))
 
 test: $(VENV)/.tested
 	@$(BIN)/python tools/run.py test -n $(JOBS)
 
-# Browsers, servers, simulators and all else. The simulators play for P2PMED_SEEDS_S seconds.
+# Browsers, servers and simulators, without the lengthy tests. Seeds play for P2PMED_SEEDS_S seconds.
 test-rest: $(VENV)/.tested
-	@$(PYTEST) $(addprefix --ignore=,$(QUICK))
+	@$(PYTEST) -m "not slow and not lengthy" $(addprefix --ignore=,$(QUICK))
 
 test-all: test test-rest
+	@$(PYTEST) -m "lengthy and not slow"
 
 # What a contributor runs before each commit.
 check: lint test

@@ -85,6 +85,7 @@ LONG = (
 """Benches that fill a home first, so that even their smallest size takes long."""
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize(
     "name",
     [

@@ -47,6 +47,7 @@ def home(tmp_path: Path) -> Path:
     return folder
 
 
+@pytest.mark.lengthy
 def test_a_card_is_shown_then_kept_with_its_proof(home):
     """Without a patient nothing is kept; with one, the doses and the card itself are; a patient
     with another birth date needs a person's word; an unknown issuer is refused.

@@ -134,6 +134,7 @@ def test_claims_are_named_when_they_cannot_be(typed: Typed, tmp_path: Path) -> N
     assert "0 products have a number that begins" in typed("claim approve 0000", status=1)
 
 
+@pytest.mark.lengthy
 def test_every_command_of_these_families_has_a_help_with_an_example(
     capsys: pytest.CaptureFixture[str],
 ) -> None:

@@ -119,6 +119,7 @@ FAULTY: dict[str, tuple[bytes, str]] = {
 }
 
 
+@pytest.mark.lengthy
 def test_rubbish_is_refused_by_name_and_the_rest_is_kept(home: Path, tmp_path: Path) -> None:
     """Status 1, a sentence for each file or resource with the field's path; all others are in."""
     inbox = tmp_path / "inbox"
@@ -210,6 +211,7 @@ def _until(question: Callable[[], bool], process: subprocess.Popen[str]) -> None
         time.sleep(0.002)
 
 
+@pytest.mark.lengthy
 def test_an_import_killed_half_way_is_completed_without_doubles(home: Path, tmp_path: Path) -> None:
     """SIGKILL at three places; the next run goes on, and every resource is there once."""
     inbox = tmp_path / "inbox"

@@ -29,6 +29,7 @@ from p2pmed.errors import ConfigError
 from p2pmed.node.home.config import Config
 
 
+@pytest.mark.lengthy
 async def test_a_restart_and_a_failover_that_lost_commits(tmp_path):
     """A village is anchored, its home is deleted, and the standby never heard of it: the seat
     writes all again, and still has the keys and the attachment.

@@ -143,6 +143,7 @@ async def hanging(*pids):
             os.kill(pid, signal.SIGCONT)
 
 
+@pytest.mark.lengthy
 async def test_what_was_dropped_reads_as_before(county, access):
     """Rows, a timeline, a proof, a new village's sync and an audit; and all comes back to the disk
     when the seat leaves the store. Within its window, or without a database, it drops nothing.
@@ -236,6 +237,7 @@ async def test_a_start_makes_lost_pieces_again_before_their_turn(county, access,
     await eventually(lambda: not seats.lost_history(store, home), "all made again")
 
 
+@pytest.mark.lengthy
 async def test_work_goes_on_while_both_copies_are_out_of_reach(access, seaweed, tmp_path):
     """The database is down and the store hangs. Reads say so, a village is anchored, and an
     erasure's receipt waits.
@@ -307,6 +309,7 @@ async def test_an_erasure_reaches_what_was_dropped(county, access):
     assert [e.loose for e in seat.desk.logs.about(kept) if e.loose] == keys[kept]
 
 
+@pytest.mark.lengthy
 async def test_a_failover_that_lost_dropped_rows_loses_nothing(access):
     """The standby never saw them, and the seat no longer has them: they come from the store."""
     need_postgres()
@@ -347,6 +350,7 @@ def standby_has(standby) -> int:
     return 0
 
 
+@pytest.mark.lengthy
 async def test_an_empty_disk_is_rebuilt_from_the_store_and_the_database(county, access, tmp_path):
     """The only seat: its backup has the state, and the database what came after that."""
     seat, home = await new_seat(county, access)
@@ -415,6 +419,7 @@ main(["run", "--home", sys.argv[2]])
 """
 
 
+@pytest.mark.lengthy
 async def test_killing_any_process_while_it_drops_loses_nothing(tmp_path, monkeypatch):
     """The seat at each step of a drop; then the store and the database, just as they have
     confirmed their copies. Each copy alone then gives every row.
@@ -506,6 +511,7 @@ async def test_a_wrong_or_damaged_span_of_the_index_is_found_and_made_again(coun
     assert not (await asyncio.to_thread(audit_home, home)).found
 
 
+@pytest.mark.lengthy
 async def test_villages_with_their_own_part_are_served_in_an_outage(county, access, monkeypatch):
     """Their patient is shared, a new one contradicts an old pack, and a recall goes out."""
     seat, _ = await new_seat(county, access, "county")

@@ -135,6 +135,7 @@ async def check_nothing_vital_is_refused(seat, who: str) -> None:
     await ask(seat, "episodes.death", patient=who, cause="Cholera")
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize("were_lists_made", [False, True])
 async def test_new_work_goes_on_and_what_lacks_records_says_so(
     access, seaweed, tmp_path, were_lists_made
@@ -207,6 +208,7 @@ async def test_new_work_goes_on_and_what_lacks_records_says_so(
         assert seat.inner.shell.lives.number == 1
 
 
+@pytest.mark.lengthy
 async def test_a_seat_keeps_its_own_part_so_that_its_work_is_whole(access, seaweed):
     """Its own patient, one opened to it before the village wrote, and one opened after the drop.
 

@@ -141,6 +141,7 @@ async def test_a_record_without_its_key_is_missing_and_not_erased(
     assert "keys_missing" not in found(tam)
 
 
+@pytest.mark.lengthy
 async def test_any_backup_goes_on_with_the_database(county, access, tmp_path, monkeypatch):
     """Twice the same, so that both successors follow one ledger. Until the seat has compared
     itself with the database, its records may be incomplete.
@@ -184,6 +185,7 @@ async def test_any_backup_goes_on_with_the_database(county, access, tmp_path, mo
     await eventually(lambda: [bool(e["executed"]) for e in progress()] == [True] * 2, "anchored")
 
 
+@pytest.mark.lengthy
 async def test_findings_end_with_the_outage(county, tmp_path, monkeypatch):
     """A try that failed at its first question has cost nothing, so no long rest follows it."""
     monkeypatch.setattr(store_keeping, "REST", 10**6)

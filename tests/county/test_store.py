@@ -686,6 +686,7 @@ def all_rows(file: Path) -> list[list[tuple]]:
         return [sorted(connection.execute(f"SELECT * FROM {table}")) for table in ("kv", "bulk")]
 
 
+@pytest.mark.lengthy
 async def test_a_day_uploads_what_it_wrote_and_transfers_go_on(run, access, tmp_path):
     """A line that fails after two pieces costs those no second time, up or down. The rows are
     exactly the home's, without the deleted; a restored seat and a damaged catalogue go on too.

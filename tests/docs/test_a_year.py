@@ -161,6 +161,7 @@ PATIENT = "p2pmed patient register --home clinic-a --family Li --given Na --birt
 RUNS = "p2pmed run --home clinic-a &\nrunning clinic-a\n"
 
 
+@pytest.mark.lengthy
 def test_a_second_computer(tmp_path: Path) -> None:
     """It reads the patients that were registered before it came."""
     commands = printed("operate/computers.md", "A second computer")
@@ -176,6 +177,7 @@ def test_a_second_computer(tmp_path: Path) -> None:
     must_show("operate/computers.md", "patient facility", shown)
 
 
+@pytest.mark.lengthy
 def test_a_new_laptop(tmp_path: Path) -> None:
     """The home goes on there, with its records and passphrase."""
     away, _, there = printed("operate/computers.md", "A new laptop").partition("\n")
@@ -188,6 +190,7 @@ def test_a_new_laptop(tmp_path: Path) -> None:
     must_show("operate/restore.md", "restore", shown)
 
 
+@pytest.mark.lengthy
 def test_two_networks_by_mistake(tmp_path: Path) -> None:
     """The doctor says so, and the records of one go over to the other."""
     shown = typed(
@@ -223,6 +226,7 @@ def test_a_backup_each_day(tmp_path: Path) -> None:
     assert "same disk as the home" in shown
 
 
+@pytest.mark.lengthy
 def test_nobody_remembers_the_passphrase(tmp_path: Path) -> None:
     """The words that enrolling showed give the home a new one."""
     shown = typed(
@@ -234,6 +238,7 @@ def test_nobody_remembers_the_passphrase(tmp_path: Path) -> None:
     assert "Na Li" in shown
 
 
+@pytest.mark.lengthy
 def test_somebody_joins_and_leaves(tmp_path: Path) -> None:
     """Who has left neither unlocks the device nor starts its node."""
     shown = typed(
@@ -286,6 +291,7 @@ def test_a_node_starts_with_the_machine(tmp_path: Path, on_disk: Path) -> None:
     )
 
 
+@pytest.mark.lengthy
 def test_a_card_is_lost(tmp_path: Path) -> None:
     """It is blocked, and two custodians make a new one."""
     shown = typed(

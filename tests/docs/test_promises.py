@@ -89,14 +89,15 @@ def ties() -> list[Tie]:
     for path in sorted((ROOT / "tests").rglob("test_*.py")):
         if "\n@pytest.mark.promise(" not in (source := read(path)):
             continue
-        is_all_slow = bool(re.search(r"^pytestmark = .*mark\.slow", source, re.MULTILINE))
+        is_all_slow = bool(re.search(r"^pytestmark = .*mark\.(slow|lengthy)", source, re.MULTILINE))
         for test in ast.parse(source).body:
             marks = {ast.unparse(each): each for each in getattr(test, "decorator_list", ())}
+            is_slow = not marks.keys().isdisjoint(("pytest.mark.slow", "pytest.mark.lengthy"))
             for text, mark in marks.items():
                 if text.startswith("pytest.mark.promise(") and test.name.startswith("test_"):
                     page, words = map(ast.literal_eval, mark.args)
                     name = f"{path.relative_to(ROOT).as_posix()}::{test.name}"
-                    found.append(Tie(page, words, name, is_all_slow or "pytest.mark.slow" in marks))
+                    found.append(Tie(page, words, name, is_all_slow or is_slow))
     return found
 
 

@@ -81,6 +81,7 @@ def test_a_folder_without_records_is_refused_in_one_sentence(tmp_path: Path) -> 
     assert "Traceback" not in done.stderr
 
 
+@pytest.mark.lengthy
 @pytest.mark.timeout(SECONDS)
 @pytest.mark.parametrize(
     ("number", "through"),

@@ -104,6 +104,7 @@ def chosen(tmp_path: Path, count: int) -> Path:
     return inbox
 
 
+@pytest.mark.lengthy
 @pytest.mark.timeout(300)
 async def test_eight_lives_are_equal_at_a_second_node(tmp_path: Path) -> None:
     """From the shortest to one of the longest; closed before the grant, equal after it."""

@@ -207,6 +207,7 @@ def records(clinics: Clinics) -> list[str]:
     return records
 
 
+@pytest.mark.lengthy
 @pytest.mark.timeout(180)
 def test_a_mesh_changes_its_members_while_one_is_killed(clinics: Clinics, records) -> None:
     """All agree."""

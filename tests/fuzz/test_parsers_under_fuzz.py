@@ -121,6 +121,7 @@ def test_a_parser_refuses_by_name_whatever_it_is_fed(name: str) -> None:
     fuzz(name, parser.read, (parser.grown(2), *parser.samples), parser.limit, parser.slower)
 
 
+@pytest.mark.lengthy
 async def test_every_declared_table_refuses_by_name_whatever_it_is_fed(opened: Any) -> None:  # noqa: F811
     """From the example that its declaration has."""
     node = await opened("County", "county", "shan")

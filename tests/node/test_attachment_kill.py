@@ -57,6 +57,7 @@ def running(home: Path) -> Iterator[subprocess.Popen[bytes]]:
             process.kill()
 
 
+@pytest.mark.lengthy
 async def test_a_killed_fetch_goes_on_where_it_was() -> None:
     """Equal bytes at the end, and of each giver at most one chunk was given twice."""
     async with local_network("clinic", "hospital") as network:

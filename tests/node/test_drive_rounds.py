@@ -222,6 +222,7 @@ async def test_villages_without_a_county_and_a_carrier_pass_records_on(county):
     assert has_all(mu, office)
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize(("size", "count"), [(96 * 1024, 2), (192 * 1024, 4)])
 async def test_each_round_of_a_tiny_drive_brings_every_village_forward(county, size, count):
     """Nobody fails for want of room, and a good part of the drive carries news."""
@@ -241,6 +242,7 @@ async def test_each_round_of_a_tiny_drive_brings_every_village_forward(county, s
     pytest.fail("not anchored")
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize(
     ("size", "busy", "idle", "absent"),
     [(88 * 1024, 2, 1, 0), (256 * 1024, 1, 0, 3)],

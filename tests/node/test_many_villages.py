@@ -42,6 +42,7 @@ def large() -> tuple[Road, Core, list[Core]]:
     return county_of(260)
 
 
+@pytest.mark.lengthy
 def test_villages_are_anchored_together_in_a_log_of_their_own(large) -> None:
     """260 villages take two blocks; the county's other log has none, and keeps its vote keys."""
     _, county, hamlets = large

@@ -57,6 +57,7 @@ async def read(history: History, node: RealNode, wait_s: int) -> None:
         history.end(begun, "ok", bytes.fromhex(told["value"] or "").decode())
 
 
+@pytest.mark.lengthy
 @pytest.mark.netns
 @pytest.mark.timeout(240)
 async def test_a_stale_read_behind_a_cut_is_refused_and_would_be_found(tmp_path: Path) -> None:

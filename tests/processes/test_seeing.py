@@ -242,6 +242,7 @@ async def doctor(wires: Lan, node: RealNode, *addresses: str) -> dict[str, str]:
     return told
 
 
+@pytest.mark.lengthy
 async def test_the_doctor_says_what_is_between_two_nodes(tmp_path: Path) -> None:
     """Each cause is made on a real LAN, and the sentence names it."""
     (tmp_path / "ours").mkdir()

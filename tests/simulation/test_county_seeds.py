@@ -13,6 +13,7 @@ CUT_AS_IT_BECAME_FINAL = 98_000_005
 """In this one the power fails everywhere before any node can say that a block is final."""
 
 
+@pytest.mark.lengthy
 @pytest.mark.timeout(300)
 @pytest.mark.parametrize("seed", [*first(1, (1, 0, *range(2, SEEDS))), CUT_AS_IT_BECAME_FINAL])
 def test_what_two_villages_did_apart_is_anchored_and_contradictions_are_told(seed: int) -> None:

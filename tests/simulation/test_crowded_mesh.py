@@ -84,6 +84,7 @@ class Crowd:
         )
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize(("engine", "counts"), [("bft", 1), ("raft", 4)])
 def test_a_mesh_elects_others_in_the_place_of_who_is_gone_for_good(
     engine: Literal["bft", "raft"], counts: int

@@ -160,6 +160,7 @@ def test_of_two_changes_at_once_one_takes_effect(engine: Engine) -> None:
     mesh.finish()
 
 
+@pytest.mark.lengthy
 @both
 @pytest.mark.parametrize("wait_ms", [0, 5, 15, 30, 45, 60, 90, 130, 200, 400])
 def test_a_power_cut_at_any_moment_of_a_change_is_survived(engine: Engine, wait_ms: int) -> None:
@@ -184,6 +185,7 @@ def test_a_power_cut_at_any_moment_of_a_change_is_survived(engine: Engine, wait_
     mesh.finish()
 
 
+@pytest.mark.lengthy
 @both
 def test_devices_that_fall_one_by_one_during_a_change_agree(engine: Engine) -> None:
     """Each falls for a while at another moment; all end in one epoch with one state."""
@@ -612,6 +614,7 @@ def test_who_follows_a_successor_unasked(
     assert sum(node.home.ledger != old for node in left) == 1 + followers
 
 
+@pytest.mark.lengthy
 def test_two_elections_among_fifteen_through_a_partition() -> None:
     """Thirteen seats, fifteen members: people's ballots decide twice, and the mesh counts them by
     itself; a part without a quorum waits."""

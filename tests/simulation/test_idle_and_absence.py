@@ -31,6 +31,7 @@ def _village(engine: Literal["bft", "raft"]) -> Village:
     return village
 
 
+@pytest.mark.lengthy
 @pytest.mark.timeout(300)
 @pytest.mark.parametrize("engine", ["bft", "raft"])
 def test_an_idle_village_writes_nothing(engine: Literal["bft", "raft"]) -> None:

@@ -31,6 +31,7 @@ def linked(node: SimNode) -> set[bytes]:
     return set(node.replica.links)
 
 
+@pytest.mark.lengthy
 def test_three_of_a_village_carry_its_traffic_outside() -> None:
     """Near each other all are linked, far ones only with uplinks; and everything reaches all."""
     simulation = Simulation(seed=3)

@@ -299,6 +299,7 @@ def test_a_proof_that_comes_before_its_block_is_announced_with_the_block(monkeyp
     assert any(isinstance(each, events.AnchorsMoved) for each in mate.notices)
 
 
+@pytest.mark.lengthy
 def test_an_anchor_that_an_entry_overtook_is_soon_written_again():
     """In this seed a commissioning is ordered between planning and deciding, at all three seats."""
     assert not play(810010, SeedOptions()).violations

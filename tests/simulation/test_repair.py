@@ -45,6 +45,7 @@ def repaired(simulation: Simulation, node: SimNode, space: Space, ledger: bytes 
             simulation.oracle.heights[name, ledger] = 0
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize("engine", ["bft", "raft"])
 def test_a_repaired_seat_never_votes_twice(engine: Literal["bft", "raft"]) -> None:
     """Seats die just after they sent a vote, and forget it; no two votes exclude each other, the
@@ -193,6 +194,7 @@ def ledger_of(node: SimNode) -> bytes:
     return node.home.ledger
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize("engine", ["bft", "raft"])
 @pytest.mark.parametrize("lost", ["the successor", "both"])
 def test_a_seat_of_a_successor_makes_its_state_again(
@@ -231,6 +233,7 @@ def test_a_seat_of_a_successor_makes_its_state_again(
     assert simulation.oracle.violations == []
 
 
+@pytest.mark.lengthy
 def test_a_seat_that_comes_back_to_a_successor_by_snapshot_votes_again() -> None:
     """Its records were pruned, so it cannot execute the old ledger; a Raft seat needs a new key."""
     simulation, left, workload, old = succeeded("raft")

@@ -58,6 +58,7 @@ def snapshots(node: SimNode) -> list[int]:
     return [each.height for each in node.notices if isinstance(each, events.SnapshotPlaced)]
 
 
+@pytest.mark.lengthy
 @both
 def test_who_was_away_for_long_begins_with_a_snapshot(engine: Engine) -> None:
     """It has the others' state without executing their past, and goes on with them."""
@@ -70,6 +71,7 @@ def test_who_was_away_for_long_begins_with_a_snapshot(engine: Engine) -> None:
     assert story.away.height == story.village.nodes[0].height
 
 
+@pytest.mark.lengthy
 @both
 def test_power_cuts_while_it_joins_change_nothing(engine: Engine) -> None:
     """What was fetched is kept, what was half in place is put in place: the end is the same."""
@@ -242,6 +244,7 @@ def test_a_defect_in_snapshots_is_found_by_the_general_checkers(name: str) -> No
     assert plant(name).promise in told
 
 
+@pytest.mark.lengthy
 @both
 def test_a_seat_that_was_away_keeps_its_votes_and_votes_again(engine: Engine) -> None:
     """Its state comes by snapshot, its memory of what it signed from its own disk."""

@@ -166,6 +166,7 @@ def test_who_does_not_know_the_rules_carries_the_ledger_and_votes_again_when_upd
     mesh.simulation.check_everywhere()
 
 
+@pytest.mark.lengthy
 @both
 def test_a_seat_that_went_back_by_its_backup_votes_again_when_updated(engine) -> None:
     """The ledger refuses the vote keys that it published before it knew of the newer rules."""
@@ -186,6 +187,7 @@ def test_a_seat_that_went_back_by_its_backup_votes_again_when_updated(engine) ->
     mesh.round()
 
 
+@pytest.mark.lengthy
 @both
 @pytest.mark.parametrize("ending", ["updated", "updated first", "silent", "overruled"])
 def test_new_rules_wait_for_a_follower_that_was_heard_lately(engine, ending, monkeypatch) -> None:

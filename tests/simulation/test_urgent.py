@@ -119,6 +119,7 @@ def test_an_urgent_entry_written_during_the_backlog_does_not_wait() -> None:
     assert length(clinic, clinic) - length(county, clinic) > 200
 
 
+@pytest.mark.lengthy
 def test_the_newest_of_a_device_come_ahead_however_many_came_before() -> None:
     """Its oldest make way, so that a log which never comes hides no new warning."""
     simulation, clinic, county = village(backlog=4_000)

@@ -48,6 +48,7 @@ def test_a_village_keeps_its_promises(
     record_property("village seeds", counted)
 
 
+@pytest.mark.lengthy
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize("part", first(1, range(RESTORED_PARTS)))
 def test_a_village_with_a_disk_that_goes_back_in_time_keeps_its_promises(
@@ -64,18 +65,21 @@ def test_a_village_with_a_disk_that_goes_back_in_time_keeps_its_promises(
     record_property("restored village seeds", played)
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize("seed", FOUND)
 def test_what_a_seed_once_found_stays_mended(seed: int) -> None:
     """Each of these ended a node by its own fault."""
     assert run_village(seed, engine=ENGINES[seed % 2]).violations == ()
 
 
+@pytest.mark.lengthy
 @pytest.mark.timeout(300)
 def test_a_record_that_was_refused_below_a_snapshot_is_written_again() -> None:
     """In this seed its author never hears of the block that ordered it before its patient."""
     assert restored_village.play(2_700_053, SeedOptions()).violations == ()
 
 
+@pytest.mark.lengthy
 @pytest.mark.timeout(300)
 @pytest.mark.parametrize("engine", first(1, ENGINES))
 def test_the_same_seed_gives_the_same_trace_under_any_hash_seed(

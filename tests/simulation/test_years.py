@@ -15,6 +15,7 @@ FIRST_SEED = {"other branch awaited": 28}
 """It needs a fork whose branches differ in a certain way, which the seeds before have not."""
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize("seed", range(4))
 def test_no_ledger_halts_and_nothing_that_survived_is_lost(seed):
     report = play(seed, SeedOptions())
@@ -23,6 +24,7 @@ def test_no_ledger_halts_and_nothing_that_survived_is_lost(seed):
     assert report.commits > 40
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize("name", DEFECTS)
 def test_a_planted_fault_is_found(name):
     defect = DEFECTS[name]

@@ -50,6 +50,7 @@ def _calm(engine: Engine) -> str:
     return _story("", engine).simulation.trace_digest
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize("kind", first(4, BFT_KINDS))
 def test_a_fault_is_counted_and_changes_what_happens(kind: str) -> None:
     """A kind that did nothing would prove nothing, however often it is counted."""
@@ -77,6 +78,7 @@ def test_there_are_more_kinds_than_two_dozen() -> None:
     assert len(LIES) >= 12
 
 
+@pytest.mark.lengthy
 def test_a_fault_left_out_changes_no_other_dice() -> None:
     """Steps have dice of their own: the stories that are left are the same."""
     whole = Village(8)

@@ -9,6 +9,7 @@ from p2pmed.testing.liars import ENGINE_LIES
 from p2pmed.testing.scenario import SeedOptions
 
 
+@pytest.mark.lengthy
 @pytest.mark.timeout(300)
 @pytest.mark.parametrize("seed", range(len(CRAFTS)), ids=list(CRAFTS))
 def test_a_village_withstands_one_liar(seed: int) -> None:

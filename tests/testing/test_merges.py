@@ -9,6 +9,7 @@ from p2pmed.testing.merges import DEFECTS, play
 from p2pmed.testing.scenario import SeedOptions
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize("seed", [0, 6, 9, 44, 2712682])
 def test_nothing_is_lost_or_doubled(seed):
     """A device moves or misses two merges, a clinic closes, or a faulty validator is removed."""
@@ -17,6 +18,7 @@ def test_nothing_is_lost_or_doubled(seed):
     assert report.notes["tickets"] > 10
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize("name", first(2, DEFECTS))
 def test_a_planted_defect_is_found(name):
     """Each breaks one rule of ``spec/merging.md``."""

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import pytest
+
 from p2pmed.testing.supply import Supply
 
 
+@pytest.mark.lengthy
 def test_what_is_spent_twice_is_seen_at_both_places() -> None:
     """Copies that were handed out or scanned, and the patients of a recalled lot. The full size is
     ``tox -e supply``.

@@ -69,6 +69,7 @@ def test_a_seat_ends(engine: Engine, kind: str) -> None:
     assert len(calm.seats()) == 4
 
 
+@pytest.mark.lengthy
 @both
 def test_an_election_changes_the_seats(engine: Engine) -> None:
     """Ballots are written and counted."""

@@ -83,6 +83,7 @@ async def ask(client: Any, act: str, **asked: Any) -> Any:
     return answer
 
 
+@pytest.mark.lengthy
 async def test_a_program_registers_a_patient_and_records_a_visit(generated: Any) -> None:
     """Who was registered, and each finding as it was read, come back."""
     given = {"family": "Wang", "given": ["Mei"], "birth_date": "1985-03-12"}

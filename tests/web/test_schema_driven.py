@@ -77,6 +77,7 @@ def asked(operation: Any, there: dict[str, str], ask: Callable[[Any], int]) -> N
     every()
 
 
+@pytest.mark.lengthy
 @pytest.mark.timeout(600)
 async def test_no_question_of_the_schema_breaks_the_node(tmp_path: Path) -> None:
     """An answer, or a refusal that says whose fault it was."""

@@ -51,6 +51,7 @@ def most_absent(seats: int) -> int:
 # --- any number of validators ------------------------------------------------------------
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize("seats", range(1, 21))
 def test_any_number_of_validators_agrees_with_any_number_of_liars_allowed(seats: int) -> None:
     """n = 1..20, every f <= (n - 1) // 3: with n - q seats away, work is decided by all."""

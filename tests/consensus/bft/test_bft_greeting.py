@@ -329,6 +329,7 @@ class _Amnesic(BftEngine):
         super().__init__(amnesic=True, **given)
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize("seats", [3, 4, 7])
 def test_a_wiped_validator_comes_back_alone(seats: int) -> None:
     """R12: a disk is lost amid traffic; the seat recovers, votes, and contradicts nothing."""

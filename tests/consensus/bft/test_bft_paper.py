@@ -358,6 +358,7 @@ def test_back_after_thirty_days_and_ten_thousand_blocks() -> None:
     bench.decide(view, 10_001, parent=chain[-1])
 
 
+@pytest.mark.lengthy
 def test_who_returns_costs_the_others_no_view() -> None:
     """A mesh of four goes on at its pace while the fourth comes back and catches up."""
     mesh = Mesh(BftEngine, seats=4, seed=6, weather=Weather(item_every=20))

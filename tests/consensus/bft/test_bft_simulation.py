@@ -39,6 +39,7 @@ CASES += [(seats, kind) for seats in (4, 5, 7) for kind in ("twins", "disrupter"
 CASES += [(7, "both")]
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize(("seats", "kind"), CASES)
 def test_safe_always_and_alive_when_faults_cease(seats: int, kind: str) -> None:
     """Crashes, loss, partitions, slow disks and f liars: no rule is broken, all is decided."""

@@ -106,6 +106,7 @@ PLANTED = {
 """Each fault, with a seed that finds it."""
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize("name", PLANTED)
 def test_a_planted_fault_is_found(name, monkeypatch):
     fault, seed = PLANTED[name]

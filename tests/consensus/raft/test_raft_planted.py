@@ -56,6 +56,7 @@ BY_SCENARIO: dict[str, Callable[..., Any]] = {
 }
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize(("name", "seed"), BY_CHAOS.items(), ids=BY_CHAOS)
 def test_chaos_finds(name: str, seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
     """With this bug planted a seed fails."""

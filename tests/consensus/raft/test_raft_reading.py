@@ -237,6 +237,7 @@ def test_a_question_whose_readers_gave_up_is_not_repeated() -> None:
     assert len(follower.take(AskRead)) == 1
 
 
+@pytest.mark.lengthy
 def test_reads_are_linearizable_in_chaos() -> None:
     """Whatever was final anywhere before a read began is at or below its answer (60 seeds)."""
     answered = 0

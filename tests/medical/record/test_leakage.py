@@ -98,6 +98,7 @@ def test_frequencies_of_tokens_hardly_tell_a_family_name(people: list[Villager])
     assert found <= blind + 0.02, (found, blind)
 
 
+@pytest.mark.lengthy
 def test_the_attack_works_where_tokens_are_not_spread(
     people: list[Villager], monkeypatch: pytest.MonkeyPatch
 ) -> None:

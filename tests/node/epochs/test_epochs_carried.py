@@ -54,6 +54,7 @@ def blocks_of(path: Path) -> list[BlockFrame]:
     return [frame for frame in frames if isinstance(frame, BlockFrame)]
 
 
+@pytest.mark.lengthy
 def test_the_story_is_the_one_that_is_meant(village: Village) -> None:
     """Three seals; in BFT the last one is final through a tail, and by nothing else."""
     assert len(village.facts["begun"]) == 4

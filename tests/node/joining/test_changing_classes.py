@@ -131,6 +131,7 @@ async def test_a_class_begins_though_the_validators_differ_in_what_else_they_add
         assert await asyncio.wait_for(call, 60) == "Li"
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize("first", [(Beds,), (Beds, Log)], ids=["both updated", "one is new"])
 async def test_ledgers_that_began_apart_merge_after_a_class_was_added(first):
     async with Clinic() as clinic:
@@ -145,6 +146,7 @@ async def test_ledgers_that_began_apart_merge_after_a_class_was_added(first):
         assert {"east", "west"} <= (await west.machine(Log).read()).keys()
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize("names", [("east", "west"), ("west", "east")], ids=["older", "younger"])
 async def test_ledgers_that_began_apart_merge_though_one_has_dropped_a_class(names):
     async with Clinic() as clinic:
@@ -176,6 +178,7 @@ async def test_a_laptop_without_topics_becomes_a_validator_of_a_ledger_that_has_
         await (await clinic.nodes["east"].topic("t").publish(b"")).final(timeout=60)
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize("county_has", [(), (Beds,)], ids=["plain", "older"])
 async def test_a_county_anchors_a_village_whose_classes_change(county_has):
     """The county gains the new class last."""

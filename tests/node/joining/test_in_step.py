@@ -46,6 +46,7 @@ async def anchored(node, machine, bed, who):
     return answer.value
 
 
+@pytest.mark.lengthy
 async def test_a_county_that_ran_without_the_class_takes_the_rows_and_judges_again(mu, monkeypatch):
     """The rows go in several pieces, while two laptops go on calling."""
     monkeypatch.setattr(restating, "PIECE_BYTES", 400)
@@ -185,6 +186,7 @@ async def call_without_a_place(county, mu, name):
         await answer.receipt.anchored(timeout=60)
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize("laptops", [("east",), ("east", "west")], ids=["alone", "merged"])
 async def test_rows_of_a_village_that_stated_no_place_move_to_it(mu, laptops):
     async with joined("shan", None, Beds) as county, AsyncExitStack() as stack:

@@ -313,6 +313,7 @@ async def test_a_released_validator_with_other_laptops_is_told_to_recover(monkey
             assert west.ledger == east.ledger
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize(("engine", "seats"), [("bft", 1), ("raft", 3)])
 async def test_released_laptops_go_on_by_themselves_once_all_lack_the_class(
     tmp_path, monkeypatch, engine, seats
@@ -343,6 +344,7 @@ async def test_released_laptops_go_on_by_themselves_once_all_lack_the_class(
         await net.seated()
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize(("engine", "seats"), [("bft", 1), ("raft", 3)])
 async def test_a_released_laptop_follows_without_a_vote_until_it_learns_the_rules(
     tmp_path, monkeypatch, engine, seats

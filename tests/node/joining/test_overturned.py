@@ -260,6 +260,7 @@ async def test_a_county_keeps_villages_apart_and_reports_what_it_decides_otherwi
             assert b"Wang" not in decided(county)[0].raw, "every village holds the county's log"
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize("anchored_before", [(), ("east",), ("west", "east")])
 async def test_a_county_ends_with_the_rows_of_a_village_that_has_merged(anchored_before):
     invite("shan", "county", "shan")

@@ -96,6 +96,7 @@ def seats(node: p2pmed.Node) -> int:
     return len(node.mesh.status()["seats"])
 
 
+@pytest.mark.lengthy
 async def test_laptops_that_founded_apart_form_one_mesh_for_each_village() -> None:
     """Three of one village merge, also with another role; a second village stays apart, and the
     county anchors what each wrote alone. Machines and topics there are unknown to the county.
@@ -170,6 +171,7 @@ async def test_a_county_closes_one_villages_invitation(monkeypatch: pytest.Monke
     assert invite("shan", "clinic", "shan/mu") != mu
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize(("engine", "wanted"), [("raft", 3), ("bft", 1)])
 async def test_one_call_recovers_a_lost_quorum(engine: str, wanted: int) -> None:
     """Two of three seats are lost, or the only one. A follower and a newcomer come along, and so
@@ -482,6 +484,7 @@ async def test_a_county_that_was_enrolled_invites(by: str) -> None:
         assert (await (await county.close_invitation()).final(timeout=90)).verdict.applied
 
 
+@pytest.mark.lengthy
 async def test_adopted_homes_have_the_countys_people_and_passphrase() -> None:
     """Also where the county's passphrase changed while they did not run, as by its envelope."""
     words, new = "plum kettle river moss", "otter lantern gravel song"

@@ -590,6 +590,7 @@ class Story:
             await self.pair.carry()
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize(
     "seed", [0, 1, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(2, 30))]
 )

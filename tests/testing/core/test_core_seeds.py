@@ -82,6 +82,7 @@ def test_a_report_names_no_amnesia_where_nobody_forgets() -> None:
     assert "lonely amnesia" not in faults
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize("strategy", STRATEGIES)
 def test_every_strategy_lies_and_is_withstood(strategy: str) -> None:
     """With f liars of one kind nothing forks, and progress returns; and they did lie."""
@@ -119,6 +120,7 @@ def test_a_planted_defect_is_found(name: str) -> None:
     assert any(report.violations for report in reports)
 
 
+@pytest.mark.lengthy
 def test_every_defect_can_be_planted_and_taken_out() -> None:
     """None is stale: each replaces what is there; afterwards the seed passes again."""
     for name, defect in DEFECTS.items():

@@ -41,6 +41,7 @@ def test_the_same_seed_is_the_same_trace_under_any_hash_seed() -> None:
     assert digests == {play(22, SeedOptions()).digest + "\n"}
 
 
+@pytest.mark.lengthy
 def test_sixty_nodes_reach_all_who_live() -> None:
     """With a half and nine tenths of them killed at once: nothing is missed."""
     report = play(1, SeedOptions(nodes=60))

@@ -162,6 +162,7 @@ async def started(home):
             await asyncio.gather(running, return_exceptions=True)
 
 
+@pytest.mark.lengthy
 @pytest.mark.timeout(300)
 async def test_a_county_and_a_laptop_that_is_switched_off_half_way(browser, tmp_path, media):
     """Both end signed in, with a ledger, words, a backup and the starter set."""

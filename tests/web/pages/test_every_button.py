@@ -163,7 +163,10 @@ async def fill(node):
 
 
 @pytest.mark.parametrize("is_filled", [False, True])
-@pytest.mark.parametrize("role", StaffRole)
+@pytest.mark.parametrize(
+    "role",
+    [pytest.param(e, marks=() if e is StaffRole.NURSE else pytest.mark.lengthy) for e in StaffRole],
+)
 async def test_no_link_or_button_leads_astray(clinic, role, is_filled):
     if is_filled:
         await fill(clinic.node)

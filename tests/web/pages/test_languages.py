@@ -69,6 +69,7 @@ def template() -> Any:
     return messages.template()
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize("code", sorted(LANGUAGES.keys() - catalogues.BEGUN - {"en"}))
 def test_every_sentence_is_translated(code: str, template: Any) -> None:
     """With each of its blanks; ``python tools/messages.py`` adds what is new."""

@@ -8,6 +8,8 @@ import sys
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 DAY = Path(__file__).parents[2] / "harness" / "clinic_day.py"
 
 
@@ -24,6 +26,7 @@ def _day(folder: Path, language: str) -> Any:
     return json.loads(done.stdout)
 
 
+@pytest.mark.lengthy
 def test_a_clinics_day_is_the_same_in_other_words(tmp_path: Path) -> None:
     """The same pages, warnings, marked fields, error codes and transactions."""
     english, pseudo = _day(tmp_path, "english"), _day(tmp_path, "pseudo")

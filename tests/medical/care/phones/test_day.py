@@ -70,6 +70,7 @@ async def tap(browser: Any, css: str) -> None:
 LIST = "#people:not([hidden]) #rows"
 
 
+@pytest.mark.lengthy
 async def test_a_day_without_the_clinic(browser: Any, open_clinic: Any) -> None:
     """Two visits, one of somebody new, are in the records once, also after a double tap, and though
     the clinic could not take the first at once; the phone keeps nothing.

@@ -108,6 +108,7 @@ def without(raw, is_dropped):
     return packets.file_of(bytes.fromhex(file.trial), kept)
 
 
+@pytest.mark.lengthy
 async def test_a_sponsor_who_drops_five_bad_results_is_found_out(
     net, meet, later, opened_at, monkeypatch
 ):

@@ -6,6 +6,8 @@ import subprocess
 import sys
 from itertools import count
 
+import pytest
+
 from p2pmed.medical.supply.medicines.rulebook.rule import RULES_MAX
 from p2pmed.node.home.setup import init_home, self_enrol
 from p2pmed.node.node import open_node
@@ -40,6 +42,7 @@ def loaded(node):
     return len(node.medicines.rules("own.").rules)
 
 
+@pytest.mark.lengthy
 async def test_all_of_a_killed_load_applies_or_none(care_authority, tmp_path):
     """Killed after each commit, up to the first with a rule. Three transactions hold them."""
     first, seen = tmp_path / "home", []
