@@ -14,7 +14,7 @@ from toy_ledger import CREATED_MS, ToyNode, Writer, devices, genesis_of
 from p2pmed.consensus.interface import Block, Check, header_digest
 from p2pmed.errors import InvariantError
 from p2pmed.ledger import lthash
-from p2pmed.ledger.block import Body, content_hash, decode_body, tips_root
+from p2pmed.ledger.block import Body, content_hash, decode_body, tips_root, verdict_leaf
 from p2pmed.ledger.merkle import merkle_root
 from p2pmed.ledger.state import Verdict
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX, BLOCK_ENTRIES_MAX, PROPOSED_ENTRIES_MAX
@@ -246,6 +246,22 @@ def test_a_refused_entry_blocks_none_behind_it() -> None:
         assert chain.verdict_of(third) == Verdict(code="applied")
         assert chain.height_of(second) == 2
         assert chain.state.get(b"toyk") == b"v"
+
+
+@pytest.mark.promise("README.md", "final")
+def test_the_header_that_voters_sign_covers_each_place_and_verdict() -> None:
+    """Also those of a refused entry."""
+    node, writer = ToyNode(GENESIS), Writer(SEATS[0])
+    entries = [writer.write("toy.once", [name, b""]) for name in (b"pack", b"pack", b"other")]
+    node.hold(*entries)
+    node.take(block := proposed(node))
+    ids, summary = [entry.id for entry in entries], body_of(block).summary
+    applied = Verdict(code="applied")
+    verdicts = [applied, Verdict(code="taken", other=ids[0]), applied]
+    assert [node.chain.verdict_of(entry) for entry in entries] == verdicts
+    assert summary.entries == merkle_root(ids)
+    assert summary.verdicts == merkle_root(list(map(verdict_leaf, ids, verdicts)))
+    assert block.header.content == content_hash(summary)
 
 
 def reopened(node: ToyNode) -> ToyNode:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import builtins
 import json
 import math
 import subprocess
@@ -114,9 +115,9 @@ async def test_a_command_that_raises_changes_nothing(tmp_path: Path) -> None:
             with pytest.raises(p2pmed.CommandFailed, match=why):
                 await counter.add(**arguments)
         written = node.status()["own_next"]
-        for arguments in ({"amount": "1"}, {"amount": 1, "key": "k" * 20_000}):
+        for amount, key in (("1", "n"), (object(), "n"), (1, "\ud800"), (1, "k" * 20_000)):
             with pytest.raises(p2pmed.InvalidTransaction):
-                await counter.add(**arguments)
+                await counter.add(amount, key=key)
         assert node.status()["own_next"] == written
         assert await counter.read() == {"m": 1, "n": 1}
 
@@ -145,6 +146,26 @@ async def test_a_command_that_exits_stops_no_node(tmp_path: Path) -> None:
             with pytest.raises(p2pmed.CommandFailed, match=why):
                 await asyncio.wait_for(node.machine(Odd).stop(cancel), 60)
         assert await node.machine(Odd).read() == {}
+
+
+@pytest.mark.promise("machines.md", "A command that raises")
+async def test_built_in_errors_fail_only_the_command() -> None:
+    """All but MemoryError, which counts as the node's own trouble."""
+
+    class Raising(p2pmed.Machine[int]):
+        @p2pmed.command
+        def fail(self, name: str) -> None:
+            self.rows["n"] = 1
+            error = getattr(builtins, name)
+            raise error.__new__(error)  # some constructors need arguments
+
+    machine = Raising()
+    for name in sorted(
+        {each for each in dir(builtins) if each.endswith("Error")} - {"MemoryError"}
+    ):
+        with pytest.raises(p2pmed.CommandFailed, match=getattr(builtins, name).__name__):
+            await machine.fail(name)
+    assert machine.rows == {}
 
 
 async def test_a_backup_without_a_passphrase_is_not_called_safe(

@@ -63,6 +63,7 @@ async def test_what_one_wrote_since_the_start_needs_no_entry(shared):
     assert audits(clinic) == before
 
 
+@pytest.mark.promise("privacy.md", "Each access is logged")
 async def test_a_case_is_audited_under_its_own_name_or_without_a_pseudonym(shared):
     _, hospital, patient, record = shared
     await hospital.reader.reading([record], about=patient, under=b"c" * 32)
