@@ -56,6 +56,7 @@ async def test_a_team_signs_the_whole_list(clinic: Any) -> None:
     _, _, page = await clinic.post(at, act="close", **surgeon)
     assert "The record is complete." in page
     assert "Appendix &lt;b&gt;inflamed&lt;/b&gt;" in page
+    assert f"Anaesthetist: <bdi>{TEAM[2]}</bdi>" in page
     assert "No operation is open." in await clinic.get("/theatre")
     assert clinic.node.sessions.status()["staff"] == "keeper"
 
