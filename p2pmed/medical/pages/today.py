@@ -18,6 +18,7 @@ from p2pmed.functions.finding import day_text
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.roles import CARE
 from p2pmed.medical import Correction
+from p2pmed.medical.care.forms.pages import begun_forms
 from p2pmed.medical.care.monitoring.answers import AlarmedPatients, Watchlist
 from p2pmed.medical.care.visits.answers import ClinicDay, Listed, Recorded
 from p2pmed.medical.care.visits.asked import CallResult, Ended, Then
@@ -99,12 +100,9 @@ def add_today(site: Site, saved: Saved) -> None:
         from_home = await _from_home(site)  # first: a message may be a question
         day = await visits.today(limit=SHOWN_MAX if "all" in request.query else SHOWN)
         news = saved.news() if site.node.desk.reads_records() else b""
-        unfinished = visits.unfinished.all()
         waiting = visits.withheld().entries if site.may("visits.withheld") else ()
         withheld = dict.fromkeys(each.patient for each in waiting)
-        people = await visits.people([*unfinished, *withheld, *filter(None, [news])])
-        known = {who: at for who, at in unfinished.items() if who in people}
-        begun = [(people[who], site.handles.handle(who), at) for who, at in known.items()]
+        people = await visits.people([*withheld, *filter(None, [news])])
         return site.show(
             request,
             "today.html",
@@ -114,7 +112,7 @@ def add_today(site: Site, saved: Saved) -> None:
             news_handle=site.handles.handle(news) if news else "",
             visit=saved.visit(news) if news else None,
             coming=coming(site.node, saved.visit(news)) if news else (),
-            unfinished=begun,
+            unfinished=await _unfinished(site),
             withheld=[(people.get(patient), site.handles.handle(patient)) for patient in withheld],
             unsigned=await _unsigned(site),
             to_review=await _to_review(site),
@@ -148,6 +146,19 @@ def add_today(site: Site, saved: Saved) -> None:
         "/today", shown, changes=decided, of="visits", does="visits.call", readers="visits.today"
     )
     site.add("/awake", _awake, readers=SIGNED_IN)
+
+
+async def _unfinished(site: Site) -> list[tuple[object, str, int, str]]:
+    """List begun visits and forms: the patient, their handle, when it was kept, and its page."""
+    forms = {who: at for at, who, _ in begun_forms(site)} if site.may(CARE) else {}
+    visits = site.node.visits.unfinished.all()
+    people = await site.node.visits.people([*visits, *forms])
+    return [
+        (people[who], site.handles.handle(who), at, page)
+        for page, begun in (("visit", visits), ("form", forms))
+        for who, at in begun.items()
+        if who in people
+    ]
 
 
 async def objections_here(site: Site) -> list[tuple[str, str]]:
@@ -222,6 +233,9 @@ async def _decide(site: Site, form: Mapping[str, str]) -> None:
             await visits.leave(patient)
         case {"died": _}:
             await node.patients.correct(patient, Correction(died=DIED), reason="died")
+        case {"drop": "form"}:
+            for mark in (mark for _, who, mark in begun_forms(site) if who == patient):
+                await visits.unfinished.drop(patient, mark)
         case {"drop": _}:
             await visits.unfinished.drop(patient)
         case _:

@@ -1,8 +1,8 @@
 """Forms: ``/forms`` lists and loads them, ``/p/HANDLE/form`` fills them in for a patient.
 
 Rule: *Save* saves, unless an answer is wrong, is doubted, or opens a further question. What the
-form works out and advises is shown afterwards. What was typed when the device locked is there again
-after signing in.
+form works out and advises is shown afterwards. What was typed when the device locked, or came back
+unsaved, is kept as a draft.
 """
 
 from __future__ import annotations
@@ -26,11 +26,14 @@ from p2pmed.medical.clinic_time import today
 from p2pmed.medical.pages.person import Person
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.sentences import say
+from p2pmed.web.pages.drafts import texts_sent
+from p2pmed.web.pages.filling import Typed
 from p2pmed.web.pages.site import Site
-from p2pmed.web.pages.uploads import sent
+from p2pmed.web.pages.uploads import CLOSE, LEAVE_OPEN, chosen_texts, sent
 
 TIMES_MAX: Final = 100
 """Of a group that repeats."""
+MARK_BYTES: Final = 8
 
 
 def add_forms(site: Site) -> None:
@@ -70,7 +73,10 @@ def add_forms(site: Site) -> None:
         person = await site.person(request)
         earlier = await _earlier(site, person, await site.node.forms.form(_url(request)))
         filled = await _filled(site, request, answers_of(typed) or earlier.answers, seen)
-        return await _show(site, request, filled, person=person)
+        texts = tuple(
+            (name, text) for name in (CLOSE, LEAVE_OPEN) for text in fields.get(name, ()) if text
+        )
+        return await _show(site, request, filled, person=person, chosen=texts)
 
     def draft(request: web.Request) -> bytes:
         return _mark(_url(request))
@@ -99,7 +105,23 @@ def _url(request: web.Request) -> str:
 
 def _mark(url: str) -> bytes:
     """Of a form among those that were begun."""
-    return sha256(url.encode()).digest()[:8]
+    return sha256(url.encode()).digest()[:MARK_BYTES]
+
+
+def _has_answers(typed: Typed) -> bool:
+    return any(name.startswith("[") and any(values) for name, values in typed.items())
+
+
+def begun_forms(site: Site) -> list[tuple[int, bytes, bytes]]:
+    """List the recent drafts that have answers, oldest first: when kept, patient, form's mark."""
+    drafts = site.node.visits.unfinished
+    marks = {mark for _, mark in drafts.forms(b"") if len(mark) == MARK_BYTES}
+    return sorted(
+        (kept_ms, patient, mark)
+        for mark in marks
+        for patient, kept_ms in drafts.all(mark).items()
+        if _has_answers(drafts.fields(patient, mark))
+    )
 
 
 def _not_ours() -> ConfigError:
@@ -173,10 +195,13 @@ async def _show(
     more: bool = False,
     fault: Invalid | None = None,
     person: Person | None = None,
+    chosen: tuple[tuple[str, str], ...] = (),
 ) -> web.StreamResponse:
     """The form; faults are told of fields that were ``seen``. ``more``: there is something new."""
     status = 400 if seen and not more else 200
     person = person or await site.person(request)
+    if request.method == "POST" and _has_answers(typed := await texts_sent(request)):
+        await site.drafts.keep(request, typed, site.node.sessions.person, _mark(_url(request)))
     filled.shorten_lists()
     return site.show(
         request,
@@ -187,6 +212,7 @@ async def _show(
         seen=seen,
         more=more,
         refused=fault,
+        chosen_texts=chosen or chosen_texts(request),
         earlier=await _earlier(site, person, filled.form),
         shown=shown,
     )

@@ -73,13 +73,14 @@ class Unfinished:
             if is_old and key[PATIENT_BYTES:].startswith(begins):
                 FORMS.put(disk, key, None)
 
-    def all(self) -> dict[bytes, int]:
-        """When the visit of each patient was kept, the newest first."""
+    def all(self, form: bytes = b"") -> dict[bytes, int]:
+        """When each patient's visit, or ``form``, was kept, the newest first."""
         since = self._node.desk.clock.wall_ms() - KEPT_MS
         rows = FORMS.rows(self._node.desk.disk)
         found = {patient: int.from_bytes(raw[:8], "big") for patient, raw in rows}
         ordered = sorted(found.items(), key=lambda pair: (-pair[1], pair[0]))
-        return {one: kept for one, kept in ordered if kept >= since and len(one) == PATIENT_BYTES}
+        recent = ((key, kept) for key, kept in ordered if kept >= since)
+        return {key[:PATIENT_BYTES]: kept for key, kept in recent if key[PATIENT_BYTES:] == form}
 
     def forms(self, begins: bytes, patient: bytes = b"") -> list[tuple[bytes, bytes]]:
         """Patient and name of each form with the prefix ``begins``, oldest first, of any age."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from html import unescape
 from typing import Any
 
@@ -188,3 +189,26 @@ async def test_a_very_long_list_of_choices_is_searched(clinic, patient, tmp_path
     await clinic.post(path, seen=seen, **{seen[0]: "Village 4099x"})
     [saved] = await responses(clinic)
     assert saved["item"][0]["answer"] == [{"valueString": "Village 4099x"}]
+
+
+async def test_a_form_that_came_back_unsaved_is_on_today_s_list(clinic: Any, patient: str) -> None:
+    """With its answers, until it is saved or not needed; the patient's begun visit stays."""
+    path, answers = f"{patient}/form/urn:p2pmed:form:feedback", {'["better"]': "A shorter wait"}
+    [who] = clinic.node.patients.known()
+    await clinic.node.visits.unfinished.keep(who, {"pulse": ["80"]})
+    assert "Nothing is saved yet" in (await clinic.post(path, close_text="wait", **answers))[2]
+    page = await clinic.get(path)
+    assert "A shorter wait" in page
+    assert 'name="close_text" value="wait" checked' in page
+    today = await clinic.get("/today")
+    assert f'href="{patient}/form"' in today
+    _, _, today = await clinic.post("/today", who=patient.split("/")[2], drop="form")
+    assert (f'href="{patient}/form"' in today, f'href="{patient}/visit"' in today) == (False, True)
+
+    _, _, page = await clinic.post(path, **answers)
+    seen = [*map(unescape, re.findall(r'name="seen" value="([^"]+)"', page))]
+    await clinic.post(path, seen=seen, **answers)
+    assert len(await responses(clinic)) == 1
+    assert f'href="{patient}/form"' not in await clinic.get("/today")
+    await clinic.post(path, seen=seen)  # without an answer, nothing was begun
+    assert f'href="{patient}/form"' not in await clinic.get("/today")
