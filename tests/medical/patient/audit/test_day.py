@@ -13,6 +13,7 @@ import os
 import re
 from collections import Counter
 from contextlib import asynccontextmanager, suppress
+from datetime import date
 from pathlib import Path
 from typing import Any
 
@@ -27,6 +28,7 @@ from tests.medical.record.test_markers import signed_in
 
 RECORDED = Path(__file__).with_name("day.json")
 IS_RECORDING = bool(os.environ.get("RECORD_DAY"))
+EXAMPLES_AS_OF = date(2026, 12, 28)
 WAITS = "emergency.ask"
 """It waits five minutes for a colleague."""
 FORMS = {
@@ -124,9 +126,17 @@ def is_ending(act: Any) -> bool:
     return bool(ENDS.search(act.operation))
 
 
+def moved_to_today(value: Any) -> Any:
+    """Keep an example's day or month as far from today as it is from ``EXAMPLES_AS_OF``."""
+    if not (isinstance(value, str) and re.fullmatch(r"\d{4}-\d\d(-\d\d)?", value)):
+        return value
+    day = date.fromisoformat(f"{value}-15"[:10]) + (date.today() - EXAMPLES_AS_OF)
+    return day.isoformat()[: len(value)]
+
+
 def arguments(act: Any, known: dict[str, Any]) -> Arguments | None:
     """Its example, about the day's patient; ``None`` if it needs a file or a card."""
-    given = example_of(act)
+    given = {name: moved_to_today(value) for name, value in example_of(act).items()}
     for each in act.parameters:
         if each.name in known and (each.needed or each.name in given):
             given[each.name] = known[each.name]
