@@ -16,7 +16,8 @@ MARKS: Final = {"point": ".", "comma": ","}
 def offer(table: Mapped, at: int, name: str, cells: Mapping[str, str], question: str) -> None:
     """Rewrite these cells of a column if ``COLUMN/name`` is answered with yes."""
     key = f"{table.keys[at]}/{name}"
-    if table.choices.ask(key, question, ("yes", "no"), holds_for="file") == "yes":
+    proposed = "no" if "/unread" in table.choices.chosen else ""  # it settles such lines too
+    if table.choices.ask(key, question, ("yes", "no"), proposed, holds_for="file") == "yes":
         table.rewrite(at, cells)
 
 

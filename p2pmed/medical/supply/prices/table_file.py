@@ -5,16 +5,20 @@ from __future__ import annotations
 import re
 from collections.abc import Collection
 from contextlib import suppress
+from decimal import ROUND_HALF_UP, Decimal
 from functools import partial
 from typing import Final
 
 from p2pmed.errors import ConfigError, Invalid, InvalidTransaction
+from p2pmed.functions.columns import DECIMALS
 from p2pmed.functions.desk import Days, Desk
 from p2pmed.functions.finding import calendar_day, own_place
 from p2pmed.functions.importing.cells import Cells
 from p2pmed.functions.importing.mapping import Mapped, Row
+from p2pmed.functions.importing.spellings import respell
 from p2pmed.functions.sheet_tables import LIST_LINES_MAX, Sheet
 from p2pmed.functions.table_files import LeftOut
+from p2pmed.functions.typed_numbers import decimal_mark, decimal_meanings
 from p2pmed.kinds.fields import check_types, gtin_check_digit
 from p2pmed.medical.supply.medicines.listing import MedicineIndex, row_for
 from p2pmed.medical.supply.medicines.rulebook.in_force import known_substances
@@ -31,7 +35,28 @@ def _prepare(table: Mapped) -> None:
         add_strengths(table, by_name)
         ask_about_pack_prices(table, by_name)
         table.choices.settle()
+    _offer_rounding(table)
     _ask_about_repeats(table)
+
+
+def _offer_rounding(table: Mapped) -> None:
+    """Offer to round prices such as 0.035 to the currency's smallest unit, but never to zero."""
+    currencies = {table.cell(row, "currency").upper() for row in table.rows}
+    step = Decimal(10) ** -max((DECIMALS.get(each, 2) for each in currencies), default=2)
+    mark = decimal_mark(cells := [table.cell(row, "amount") for row in table.rows])
+    # 15.000 may be fifteen thousand, unless a price such as 0.035 has as many decimals.
+    exponents = {e[0].as_tuple().exponent for e in map(decimal_meanings, cells) if len(e) == 1}
+    too_fine = {each for each in exponents if int(each) < step.adjusted()}
+
+    def rounded(cell: str) -> str:
+        meant = decimal_meanings(cell, mark)
+        if len(meant) != 1 or meant[0].as_tuple().exponent not in too_fine:
+            return cell
+        price = (meant[0] / step).to_integral_value(ROUND_HALF_UP) * step
+        is_readable = price == meant[0] and len(decimal_meanings(cell)) == 1
+        return cell if is_readable or not price else f"{price:f}".replace(".", mark or ".")
+
+    respell(table, "amount", "round", rounded)
 
 
 def _ask_about_repeats(table: Mapped) -> None:

@@ -14,9 +14,11 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.functions.importing.mapping import Mapped, Row
 from p2pmed.functions.importing.spellings import respell
+from p2pmed.kinds.fields import SET_82
 from p2pmed.medical.supply.medicines.spare_columns import add_strengths
 from p2pmed.sentences import say
 from p2pmed.wire.hashing import digest
+from p2pmed.wire.keyboards import plainly
 
 if TYPE_CHECKING:
     from p2pmed.medical.supply.stockbook.rules import StockItem
@@ -55,7 +57,15 @@ def prepare(table: Mapped, booked: Collection[StockItem] = ()) -> None:
         _fit_names(table, booked)
     respell(table, "unit", "sizes", _without_size)
     respell(table, "lot", "spaces", lambda lot: "".join(lot.split()))
+    respell(table, "lot", "signs", _without_signs)
     _add_up(table)
+
+
+def _without_signs(lot: str) -> str:
+    """Leave out what no barcode can hold, such as ``#``, if the lot has a digit beside it."""
+    plain = "".join(plainly(lot).split())
+    kept = "".join(each for each in plain if re.match(SET_82, each))
+    return kept if kept != plain and any(map(str.isdecimal, kept)) else lot
 
 
 def _without_size(unit: str) -> str:

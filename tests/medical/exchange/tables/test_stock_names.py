@@ -212,3 +212,34 @@ async def test_stock_under_a_listed_code_drops_only_in_the_lists_unit(
     assert ("another unit" in str(notes)) == (left == 50)
     (found,) = node.medicines.find().medicines
     assert (found.stock, found.packs) == ((None, 50) if left == 50 else (47, 0))
+
+
+@pytest.mark.parametrize("mark", ".,")
+async def test_one_answer_rounds_all_prices_but_none_to_zero(opened, mark):
+    node = await opened("Office", "county", "shan")
+    prices = {"Zifi": "0.025", "Zafa": "1.3333333333333333", "Zofo": "2.500", "Zufu": "0.004"}
+    lines = (f"{name} tablet;{price.replace('.', mark)};CNY\n" for name, price in prices.items())
+    text, choose = "name;amount;currency\n" + "".join(lines), ("/unlisted=yes", "/unread=skip")
+    assert asked(await node.tables.preview("price.publish", text)) == ["amount/round"]
+    assert asked(await node.tables.preview("price.publish", text, choose=choose)) == ["/empty"]
+    loaded = await node.tables.load("price.publish", text, choose=(*choose, "amount/round=yes"))
+    assert loaded.answer["prices"] == 3
+    assert [node.prices.check(f"{e} tablet", "1").listed for e in [*prices][:3]] == [3, 133, 250]
+
+
+@pytest.mark.parametrize("other", ["15.125", "3.1000"])
+async def test_rounding_is_not_offered_for_possible_thousands_or_for_zeros(opened, other):
+    node = await opened("Office", "county", "shan")
+    text = f"name,amount,currency\nZifi tablet,2.50,CNY\nZafa tablet,{other},CNY\n"
+    assert "amount/round" not in asked(await node.tables.preview("price.publish", text))
+
+
+async def test_one_answer_drops_the_signs_that_no_lot_can_have(opened_at):
+    node = await opened_at("Mu")
+    text = "name,unit,quantity,lot\nSwab,piece,1,#12\nSwab,piece,2,甲13\nSwab,piece,3,Ａ-1\n"
+    assert asked(await node.tables.preview("stock.opening", text)) == ["lot/signs"]
+    choose = ("lot/signs=yes",)
+    for unclear in ("Swab,piece,4,乙13\n", "Swab,piece,4,甲\n"):
+        assert not (await node.tables.preview("stock.opening", text + unclear, choose=choose)).ready
+    await node.tables.load("stock.opening", text, choose=choose)
+    assert {each.lot: each.quantity for each in lots(node)} == {"12": 1, "13": 2, "A-1": 3}
