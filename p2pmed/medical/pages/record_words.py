@@ -41,7 +41,6 @@ from p2pmed.sentences import (
     unpacked,
 )
 from p2pmed.web.catalogues import NAME
-from p2pmed.web.pages.commands import without_clock_command
 from p2pmed.web.pages.languages import CARE, Language
 
 COMPLAINT: Final = "complaint"
@@ -164,9 +163,7 @@ class ClinicLanguage(Language):
     def warning(self, text: str | BaseException) -> str:
         """What speaks against a medicine, with the English beside it."""
         text = sentence_of(text) if isinstance(text, BaseException) else text
-        if self.is_translated:
-            return self.care(say("{0}", say(text)))
-        return without_clock_command(str(text))
+        return self.care(say("{0}", say(text))) if self.is_translated else str(text)
 
     def recorded(self, text: str, medicine: str = "") -> str:
         """What a record says; only a part that can harm has its English beside it."""

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final
 from p2pmed.errors import ConfigError, Conflict
 from p2pmed.functions.asked import Day
 from p2pmed.functions.calendars import EPOCH
-from p2pmed.functions.function import Says, act, is_on_page
+from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import ANYBODY
 from p2pmed.mesh.agreements import agreeing
 from p2pmed.mesh.membership import member
@@ -56,7 +56,7 @@ def _lines(answer: Mapping[str, Any]) -> list[str]:
         lines.append(say("the ledger is ahead, at {0}", answer["ledger_ahead"]))
     if answer["voices_missing"]:
         lines.append(say("seats that must still confirm it: {0}", answer["voices_missing"]))
-    elif (answer["unconfirmed_since"] or answer["ledger_ahead"]) and not is_on_page():
+    elif answer["unconfirmed_since"] or answer["ledger_ahead"]:
         lines.append(say("look at a calendar, then: p2pmed clock confirm DATE"))
     return lines
 

@@ -14,7 +14,6 @@ from p2pmed.node.functions import functions
 from p2pmed.sentences import say
 
 COMMAND: Final = re.compile(r"`(?:p2pmed )?([^`]+)`")
-CONFIRM_DATE: Final = re.compile(r"(?:\s?: |(：))p2pmed clock confirm DATE\.?")
 RENEW: Final = say("Renew this computer’s credential")
 PAGES: Final = {"drives": "/backups", "kits": "/kits", "staff": "/staff", "update": "/updates"}
 """Functions whose commands have a page of their own, which is shown in place of a form."""
@@ -39,15 +38,6 @@ def linked(said: str, told: Callable[[str], str]) -> str:
     if not COMMAND.search(said):
         return said
     return Markup(COMMAND.sub(link, str(escape(said))))  # noqa: S704
-
-
-def without_clock_command(said: str) -> str:
-    """Remove the command from a warning about today's date; each page's banner links to its form.
-
-    The warning itself keeps it: a prescription's accepted warnings are compared by their text.
-    """
-    shorter, count = CONFIRM_DATE.subn(lambda found: "。" if found[1] else ".", said)
-    return shorter if count else said
 
 
 @cache

@@ -21,7 +21,7 @@ from p2pmed.node.home.staff_files import DEFAULT_NAME
 from p2pmed.sentences import Sentence, Term, in_words, sentence_of, severity_of
 from p2pmed.system.local_time import local
 from p2pmed.web.catalogues import BEGUN, CHOICE, FIELD, LANGUAGES, NAME, catalogue, chosen
-from p2pmed.web.pages.commands import linked, without_clock_command
+from p2pmed.web.pages.commands import linked
 
 __all__ = ["CARE", "LANGUAGES", "Language", "chosen"]
 
@@ -87,7 +87,7 @@ class Language:
         return self._for_page(english, self._catalogue.error(english, self.term))
 
     def _for_page(self, english: str, translated: str) -> str:
-        said = without_clock_command(FLAG.sub("", translated))
+        said = FLAG.sub("", translated)
         return self._turned(said if said == english else self.stops(self._with_fields(said)))
 
     def _with_fields(self, said: str) -> str:
@@ -112,7 +112,7 @@ class Language:
 
     def sentence(self, english: str) -> str:
         """Of an answer."""
-        said = without_clock_command(self._catalogue.sentence(english))
+        said = self._catalogue.sentence(english)
         return self._turned(self._with_fields(said)) if said != english else said
 
     def term(self, term: Term) -> str:
@@ -287,5 +287,4 @@ def _whole(said: str) -> str:
 
 def beside(said: str, english: str) -> Markup:
     """A translation that nobody has confirmed, and what it was made from."""
-    english = without_clock_command(english)
     return Markup('{} <span lang="en" dir="ltr" class="original">({})</span>').format(said, english)
