@@ -28,7 +28,7 @@ from p2pmed.web.pages import filling
 from p2pmed.web.pages.filling import Typed
 from p2pmed.web.pages.handles import Handles
 from p2pmed.web.pages.once import FIELD
-from p2pmed.web.pages.uploads import BYTES_MAX, parts
+from p2pmed.web.pages.uploads import BYTES_MAX, parts, restore_choices
 from p2pmed.world import Space
 
 if TYPE_CHECKING:
@@ -178,6 +178,12 @@ class Drafts:
             patient = self._patient(request, typed)
             found = [each for each in store.forms(DRAFT, patient) if each[1] in names]
         return [PREFIX + patient + name for patient, name in found]
+
+    def resume(self, request: web.Request, patient: bytes, shared: bytes = b"") -> Typed:
+        """Return a shared draft's fields, and put its confidentiality choices back on the page."""
+        fields = self._store.fields(patient, shared)
+        restore_choices(request, fields)
+        return fields
 
     def count(self) -> int:
         """How many drafts this person has."""

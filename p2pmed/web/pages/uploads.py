@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import hashlib
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from contextlib import ExitStack, asynccontextmanager
 from pathlib import Path, PurePosixPath, PureWindowsPath
 from typing import Final
@@ -50,6 +50,12 @@ _CHOOSE: Final = web.RequestKey[Callable[..., object]]("choose")
 def chosen_texts(request: web.Request) -> tuple[tuple[str, str], ...]:
     """Return the confidentiality choices that the user made in a web form, to redisplay it."""
     return request[_CHOSEN] if _CHOSEN in request else ()  # noqa: SIM401 (it keeps the type)
+
+
+def restore_choices(request: web.Request, draft: Mapping[str, Sequence[str]]) -> None:
+    """Show a draft's confidentiality choices in the form that answers this request."""
+    kept = ((name, text) for name in (CLOSE, LEAVE_OPEN) for text in draft.get(name, ()) if text)
+    request[_CHOSEN] = tuple(dict.fromkeys((*chosen_texts(request), *kept)))
 
 
 async def check_button(request: web.Request, admit: Callable[[str], None]) -> None:

@@ -29,7 +29,7 @@ from p2pmed.sentences import say
 from p2pmed.web.pages.drafts import texts_sent
 from p2pmed.web.pages.filling import Typed
 from p2pmed.web.pages.site import Site
-from p2pmed.web.pages.uploads import CLOSE, LEAVE_OPEN, chosen_texts, sent
+from p2pmed.web.pages.uploads import sent
 
 TIMES_MAX: Final = 100
 """Of a group that repeats."""
@@ -67,16 +67,13 @@ def add_forms(site: Site) -> None:
 
     async def shown(request: web.Request) -> web.StreamResponse:
         patient, begun = site.handles.patient(request.match_info["handle"]), _mark(_url(request))
-        fields = site.node.visits.unfinished.fields(patient, begun)
+        fields = site.drafts.resume(request, patient, begun)
         typed = MultiDict((name, value) for name in fields for value in fields[name])
         seen = frozenset(fields.get("seen", ()))
         person = await site.person(request)
         earlier = await _earlier(site, person, await site.node.forms.form(_url(request)))
         filled = await _filled(site, request, answers_of(typed) or earlier.answers, seen)
-        texts = tuple(
-            (name, text) for name in (CLOSE, LEAVE_OPEN) for text in fields.get(name, ()) if text
-        )
-        return await _show(site, request, filled, person=person, chosen=texts)
+        return await _show(site, request, filled, person=person)
 
     def draft(request: web.Request) -> bytes:
         return _mark(_url(request))
@@ -195,7 +192,6 @@ async def _show(
     more: bool = False,
     fault: Invalid | None = None,
     person: Person | None = None,
-    chosen: tuple[tuple[str, str], ...] = (),
 ) -> web.StreamResponse:
     """The form; faults are told of fields that were ``seen``. ``more``: there is something new."""
     status = 400 if seen and not more else 200
@@ -212,7 +208,6 @@ async def _show(
         seen=seen,
         more=more,
         refused=fault,
-        chosen_texts=chosen or chosen_texts(request),
         earlier=await _earlier(site, person, filled.form),
         shown=shown,
     )

@@ -76,8 +76,10 @@ async def show_correction(
     It includes the orders that the safety checks blocked when the visit was saved.
     """
     stored = site.node.visits.stored(person.opened, record)
-    typed = site.node.visits.unfinished.fields(person.patient, DRAFT)
-    if not (is_draft := one_of(typed, "corrects") == record.hex()):
+    kept = site.node.visits.unfinished.fields(person.patient, DRAFT)
+    if is_draft := one_of(kept, "corrects") == record.hex():
+        typed = site.drafts.resume(request, person.patient, DRAFT)
+    else:
         orders = (*stored.visit.orders, *held_orders(site, stored))
         rows = fields_of(orders, site.node.medicines.row_of)
         typed = visit_fields(site.node.codes.catalogue(), stored.visit) | rows

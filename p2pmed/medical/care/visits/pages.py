@@ -59,7 +59,7 @@ async def _asked(site: Site, request: web.Request) -> web.StreamResponse:
     if not request.path.endswith("/arrive"):
         return await show_new_visit(site, request, person)
     _must_be_known(site, person)
-    draft = site.node.visits.unfinished.fields(person.patient)
+    draft = site.drafts.resume(request, person.patient)
     variables = door_variables(person, await before_visit(site, person), draft)
     return site.show(request, "arrive.html", **variables)
 
@@ -69,7 +69,7 @@ async def show_new_visit(
 ) -> web.StreamResponse:
     """Show the form for a new visit, restoring any unsaved draft."""
     _must_be_known(site, person)
-    draft = site.node.visits.unfinished.fields(person.patient)
+    draft = site.drafts.resume(request, person.patient)
     saved, members = site.shared(Saved).visit(person.patient), person.opened.said.members
     day = occurred_day(members.get(saved.receipt.id, {})) if saved else ""
     more |= {"after": _last_saved(site, person), "is_second": day == str(today(site.node))}
