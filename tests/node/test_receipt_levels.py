@@ -8,13 +8,13 @@ from contextlib import AsyncExitStack, aclosing
 import pytest
 
 import p2pmed
-from p2pmed.medical import Demographics, PatientName
+from p2pmed.medical import Demographics, Dispense, PatientName
 from p2pmed.quorum.certificate import check_certificate
 from p2pmed.storage.sqlite import SqliteDisk
 from p2pmed.testing import PASSPHRASE, local_network, until
 from p2pmed.testing.homes import ACCEPTS
 from tests.node.joining.test_joining import joined
-from tests.node.test_couriers import COUNTY, MU, pack, pair
+from tests.node.test_couriers import COUNTY, GTIN, MU, pack, pair
 
 
 @pytest.fixture
@@ -74,6 +74,11 @@ async def test_final_takes_the_certificate_of_a_quorum():
             certificate = next(each.certificate for each in blocks if each.certificate)
             check_certificate(certificate, home.epoch)
             assert len(certificate.signatures) == 2
+            refused = await node.submit(Dispense(gtin=GTIN, serial="none"), patient=b"p" * 16)
+            refusal = await refused.final()
+            assert refusal.verdict == refused.verdict == home.chain.verdict_of(refused.entry)
+            assert (refused.level, refusal.verdict.applied) == ("final", False)
+            await until(lambda: other.final_place(refused.entry) == refusal, "refused there too")
         await until(lambda: not node.inner.replica.links, "the other gone")
         alone = await register(node)
         with pytest.raises(TimeoutError):

@@ -20,6 +20,7 @@ from p2pmed.medical.record.consent import current_epoch
 from p2pmed.medical.record.delegation import AccessDelegate
 from p2pmed.medical.record.emergency import Reason
 from p2pmed.medical.record.keyring import EVERY_CATEGORY, Category, KeyRing
+from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.shredding import ShredReason
 from p2pmed.node.node import Node
 from p2pmed.testing.homes import until
@@ -492,3 +493,50 @@ async def test_a_named_reader_or_guardian_gets_the_keys_of_one_patient_only(vill
     one, other = ({key.key for key in loot.rings[each.patient]} for each in made)
     assert one.isdisjoint(other)
     assert {key.category for ring in wards.rings.values() for key in ring} == {Category.IMAGING}
+
+
+@pytest.mark.promise("privacy.md", "Nobody without a grant")
+async def test_the_countys_own_key_opens_no_record_that_it_stores(opened_at, meet, tmp_path):
+    """The county of ``village`` has only a hospital's role."""
+    clinic, county = await opened_at("clinic"), await opened_at("county", "county", "shan")
+    await meet(clinic, county)
+    patient, first = await clinic.patients.register(person(clinic, "Wang"))
+    await clinic.consent.rotate(patient)
+    later = await clinic.patients.add(lab("A"), patient=patient)
+    await meet(clinic, county)
+    copy = RawCopy.of(tmp_path / "county", county.network)
+    assert {first.id, later.id} <= copy.plunder([box_of(clinic)]).records.keys()
+    loot = copy.plunder([box_of(county)])
+    assert not loot.records
+    assert not loot.rings.get(patient)
+
+
+@pytest.mark.promise("privacy.md", "The registering clinic gets access")
+async def test_each_of_several_named_readers_gets_access(village):
+    clinic, *readers = village.all
+    named = tuple(each.keys.box_public for each in readers)
+    for letter, register in (("A", clinic.patients.receive), ("B", clinic.cards.register)):
+        made = await register(family=letter * 3, age="30", readers=named)
+        await village.write(letter, made.patient)
+    copy = village.copy()
+    assert [village.letters(copy.plunder([box_of(each)])) for each in village.all] == ["AB"] * 3
+
+
+@pytest.mark.promise("privacy.md", "A grant gives chosen keys")
+async def test_a_facility_gets_only_the_chosen_keys(village):
+    """From the patient's clinic, and for a day from her card."""
+    clinic, host, _ = village.all
+    await host.consent.facility.publish([host.key])
+    made = await clinic.cards.enrol(person(clinic, "Wang"), cost=CHEAP)
+
+    async def held():
+        await village.meet(*village.all)
+        return {key.category for key in village.copy().plunder([box_of(host)]).rings[made.patient]}
+
+    await village.meet(*village.all)
+    await clinic.consent.share(made.patient, host.consent.own_key(), categories=[Category.IMAGING])
+    assert await held() == {Category.IMAGING}
+    card = await host.cards.open(made.card.text)
+    for ticked in ((), (Category.HIV_STI,)):
+        await host.consent.treat(made.patient, card=card, categories=ticked)
+        assert await held() == (set(EVERY_CATEGORY) - SENSITIVE).union(ticked)
