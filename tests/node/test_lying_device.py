@@ -247,6 +247,19 @@ def test_a_recall_by_somebody_who_may_not_recall_alarms_nobody() -> None:
 
 
 @pytest.mark.promise("threats.md", "a member that floods")
+@pytest.mark.parametrize("fault", ["a false signature", "no entry"])
+def test_a_fault_closes_the_channel_that_brought_it(fault: str) -> None:
+    simulation = Simulation(7)
+    victim, peer = (simulation.add_node(e, policy=MeshPolicy(follow=False)) for e in "ab")
+    raw = Liar(simulation).open().raw
+    simulation.suspects.add(peer.key)
+    assert simulation.run_until(lambda: peer.key in victim.core.links, 10_000)
+    raw = raw[:-1] if fault == "no entry" else raw[:-1] + bytes([raw[-1] ^ 1])
+    simulation._step(victim, events.Frame(peer.key, codec.encode(Push((raw,)))))
+    assert simulation.run_until(lambda: peer.key not in victim.core.links, 1_000)
+
+
+@pytest.mark.promise("threats.md", "a member that floods")
 def test_who_gave_a_false_signature_gets_no_channel_for_a_while() -> None:
     """A new channel would cost it less than it costs us."""
     simulation, nodes = village("bft")

@@ -116,6 +116,35 @@ def test_what_was_refused_for_coming_too_early_is_written_again() -> None:
     assert len(codes) == 12 + codes.count("reference_missing")
 
 
+@pytest.mark.parametrize("restarts", [False, True])
+@pytest.mark.promise("threats.md", "a log that arrives before")
+def test_a_writer_that_has_heard_the_refusal_writes_again_much_later(restarts: bool) -> None:
+    """After a restart no block repeats the verdict: only the disk has it."""
+    simulation = Simulation(7)
+    policy = MeshPolicy(auto=True, size=3, engine="raft")
+    writer, away, other = nodes = [simulation.add_node(e, policy=policy) for e in "abc"]
+    assert simulation.run_until(lambda: all(node.home for node in nodes), 30_000)
+    settle(simulation)
+    simulation.cut([away], [writer, other])
+    work = Workload(simulation, nodes, Random(1))
+    work._register(away)
+    simulation.run_for(500)
+    registration = away.core.logs.lane(away.core.own.key).head
+    work._known = lambda _: (work._patients[0], (registration,))  # by its id alone
+    work._record(writer)
+    simulation.run_for(500)
+    early = writer.core.logs.lane(writer.core.own.key).head
+    assert simulation.run_until(lambda: early in verdicts(writer), 60_000)
+    assert verdicts(writer)[early] == "reference_missing"
+    if restarts:
+        simulation.crash(writer)
+        simulation.start(writer)
+    settle(simulation)
+    settle(simulation)
+    log = other.core.logs.entries(writer.core.own.key, 0, 99)
+    assert [verdicts(other)[e.id] for e in log if early in e.envelope.refs] == ["applied"]
+
+
 @pytest.mark.parametrize("is_founding_known", [True, False])
 @pytest.mark.promise("threats.md", "a log that arrives before")
 def test_what_a_van_brought_half_of_waits_at_the_county_for_the_other_half(

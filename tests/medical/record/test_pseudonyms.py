@@ -6,6 +6,7 @@ import pytest
 
 from p2pmed.errors import Denied
 from p2pmed.identity.stretching import CHEAP
+from p2pmed.medical.record.cards import cards_of
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.keyring import Category, KeyRing
 from p2pmed.medical.record.pseudonyms import PURPOSES, mixed, purpose_pseudonym
@@ -81,6 +82,19 @@ def test_mixed_things_are_in_the_order_of_their_pseudonyms() -> None:
     """So that the order of what is sent together says nothing of when it was made."""
     things = [b"c", b"a", b"b"]
     assert mixed(things, lambda thing: thing) == [b"a", b"b", b"c"]
+
+
+@pytest.mark.promise("privacy.md", "Of each patient")
+async def test_a_device_without_a_grant_sees_the_cards_and_the_readers(opened_at, meet) -> None:
+    mu, tam, loi = [await opened_at(e, "clinic", f"shan/{e}") for e in ("mu", "tam", "loi")]
+    who = b'{"resourceType": "Patient", "name": [{"text": "Htun"}]}'
+    patient = (await mu.cards.enrol(who, cost=CHEAP)).patient
+    grant = await mu.consent.grant(patient, tam.keys.box_public)
+    await meet(mu, loi)
+    seen = {(e.grant, e.grantee, e.categories) for e in loi.consent.readers(patient)}
+    assert seen == {(e.grant, e.grantee, None) for e in mu.consent.readers(patient)}
+    assert grant.id in {each[0] for each in seen}
+    assert cards_of(loi.state(), patient) == cards_of(mu.state(), patient) != {}
 
 
 @pytest.mark.promise("privacy.md", "Of each patient")

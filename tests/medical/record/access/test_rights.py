@@ -71,6 +71,24 @@ async def test_staff_see_what_another_place_has_read(opened_at, meet, ask):
     assert "Hospital" in {each["device"] for each in answer["reads"]}
 
 
+@pytest.mark.promise("privacy.md", "Patients see the log")
+async def test_staff_see_every_reading_also_of_entries_without_a_pseudonym(opened_at, meet, ask):
+    """Pages and commands write such entries."""
+    hospital, mu = await opened_at("Hospital", "hospital", "shan"), await opened_at("Mu")
+    await meet(hospital, mu)
+    patients = [(await mu.patients.register(somebody(mu)))[0] for _ in range(2)]
+    for patient in patients:
+        await mu.consent.grant(patient, hospital.keys.box_public)
+    await meet(hospital, mu)
+    for patient in [patients[0]] * 2 + [patients[1]] * 5:
+        with hospital.reader.nameless():
+            assert await hospital.timelines.of(patient)
+    await meet(hospital, mu)
+    for patient, count in zip(patients, (2, 5), strict=True):
+        rows = (await ask(mu, "patient.reads", patient=patient.hex()))["reads"]
+        assert [(e["device"], e["purpose"]) for e in rows].count(("Hospital", "TREAT")) == count
+
+
 async def test_a_referral_and_a_lost_card_stand_in_both_logs(opened_at, meet):
     hospital, mu = await opened_at("Hospital", "hospital", "shan"), await opened_at("Mu")
     await meet(hospital, mu)
