@@ -20,9 +20,13 @@ from p2pmed.medical.care.messages.understanding import DIGITS_MIN, dialled, is_s
 from p2pmed.medical.care.visits.facts import Fact, What
 from p2pmed.medical.care.visits.lists import DayList, last_plan, rows_of
 from p2pmed.medical.clinic_time import local_time
+from p2pmed.medical.record.access.ended import has_ended
 from p2pmed.medical.record.access.recall_contacts import kept_lots
+from p2pmed.medical.record.shredding import is_erased
 from p2pmed.medical.supply.drugs import REACHED, holders_of_lot, recalled_lots, shelf_of
+from p2pmed.medical.supply.medicines.rules import RECALLS, compared_lot
 from p2pmed.medical.supply.stockbook import is_held, own_place
+from p2pmed.medical.supply.stockbook.lot_names import lot_number
 from p2pmed.values import Discreet, replace
 from p2pmed.wire.hashing import digest
 
@@ -239,14 +243,30 @@ class Occasions:
         lots = "SELECT DISTINCT code, lot FROM text_lot WHERE written > ?"
         got = "SELECT DISTINCT patient FROM text_lot WHERE code = ? AND lot = ? AND written > ?"
         left = [(who, code, lot) for who, code, lot, at in kept_lots(self._node) if at > since]
+        left += self._in_stock_book() if self.has_recalls() else ()
         given = [*map(tuple, query(TEXTED, lots, [since])), *(each[1:] for each in left)]
-        for code, lot in dict.fromkeys([asked] if asked else given):
+        found = dict[tuple[bytes, str, str], None]()
+        for code, lot in dict.fromkeys(given):
+            if asked and (code, _compared(lot)) != (asked[0], _compared(asked[1])):
+                continue
             is_recalled = is_held(desk, code, lot, own_place(desk)) == "recalled"
             if is_recalled or asked:
                 patients = [patient for (patient,) in query(TEXTED, got, [code, lot, since])]
                 patients += [e[0] for e in left if is_recalled and e[1:] == (code, lot)]
-                for patient in patients:
-                    yield replace(self._due(patient, Occasion.LOT, (code, lot)), lot=lot)
+                found |= dict.fromkeys((each, code, lot_number(lot)) for each in patients)
+        for patient, code, lot in found:
+            yield replace(self._due(patient, Occasion.LOT, (code, lot)), lot=lot)
+
+    def has_recalls(self) -> bool:
+        """Whether any lot of a medicine was ever recalled, loose or in packs."""
+        return any(RECALLS.scan(self._node.state())) or any(recalled_lots(self._node.desk))
+
+    def _in_stock_book(self) -> Iterator[tuple[bytes, str, str]]:
+        """Patient, code and lot of recalled stock, except for erased and closed records."""
+        desk, loose = self._node.desk, self._node.medicines.loose
+        for patient, code, lot in loose.recalled_recipients(desk.days.this_day() - LOT_DAYS):
+            if not (is_erased(desk.state(), patient) or has_ended(desk, patient)):
+                yield patient, code, lot
 
     def _of_visit(self, patient: bytes, day: int, occasion: Occasion = Occasion.VISIT) -> Due:
         """A visit's reminder or cancellation; a day that is planned again gets new ones."""
@@ -337,6 +357,10 @@ def _name(patient: bytes, occasion: Occasion, which: object) -> str:
 
 def _told(fact: Fact) -> int:
     return fact.told
+
+
+def _compared(lot: str) -> str:
+    return compared_lot(lot_number(lot))
 
 
 def _was_told(due: Due) -> bool:

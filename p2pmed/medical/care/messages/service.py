@@ -45,8 +45,6 @@ from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.record.access.recall_contacts import contacts
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.record.keyring import Category
-from p2pmed.medical.supply.drugs import recalled_lots
-from p2pmed.medical.supply.medicines.rules import RECALLS
 from p2pmed.sentences import say
 from p2pmed.storage.given import local_path
 from p2pmed.system.files import is_read_only
@@ -379,7 +377,7 @@ class Messages:
     async def recalled_lots(self) -> list[str]:
         """The recalled lots of loose goods of which somebody is still to be told."""
         node = self._node
-        if not (any(RECALLS.scan(node.state())) or any(recalled_lots(node.desk))):
+        if not self._occasions.has_recalls():
             return []
         await node.views.refresh(TEXTED, patience_s=PATIENCE_S)
         with reads_to("select"):

@@ -285,7 +285,7 @@ class Prescriptions:
         new, gaps = await self.against(found, other.prescribed)
         if ask_about_findings(new, because):
             reason = f"{reason} (allergy considered: {because.strip()})".strip()[:200]
-        loose, more = ([], ()) if scan else self._loose(found, other.prescribed, count, lot)
+        loose, more = ([], ()) if scan else await self._loose(found, other.prescribed, count, lot)
         changed = (count, other.prescribed.unit) != (wanted, found.prescribed.unit)
         gave = other.prescribed.unit.many(count)
         if changed and len(scan) >= PACKS_MAX:
@@ -926,7 +926,7 @@ class Prescriptions:
         order = for_checks(entered, said.medicine, is_new=False, is_direct=False)
         return unanswered(said, await self._node.medicines.screen(patient, order)), ()
 
-    def _loose(
+    async def _loose(
         self, found: Found, said: Prescribed, count: int, lot: str
     ) -> tuple[list[tuple[bytes, bytes]], tuple[str, ...]]:
         """The row that lowers the loose stock; or else one that says it was not, and the reason.
@@ -950,9 +950,8 @@ class Prescriptions:
             raise Against(say("DO NOT GIVE IT: {0}", told), hint="take another one", grave=True)
         if not (units and lowers_stock(lots)):  # bottles, say, for millilitres
             return undeducted, (OTHER_STOCK_UNIT,)
-        return [
-            medicines.loose.row(self._booking(found), row.code, lots, source=store, day=day)
-        ], ()
+        number, who = self._booking(found), await patient_of(self._node, found) or b""
+        return [medicines.loose.row(number, row.code, lots, source=store, day=day, patient=who)], ()
 
     def _booking(self, found: Found, before: int = 2**64) -> bytes:
         """The stock book's number for what this place gives after all that it gave ``before``."""

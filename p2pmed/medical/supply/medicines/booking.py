@@ -34,6 +34,7 @@ from p2pmed.medical.supply.stockbook import (
     StockUndo,
     Why,
     expiry_of,
+    held_in,
     history,
     item_of,
     moves_of,
@@ -41,12 +42,17 @@ from p2pmed.medical.supply.stockbook import (
     shelves,
     warm_percent,
 )
-from p2pmed.medical.supply.stockbook.keeping import unfit
-from p2pmed.medical.supply.stockbook.patients import had_before, tell_place, told_patient
+from p2pmed.medical.supply.stockbook.keeping import is_held, unfit
+from p2pmed.medical.supply.stockbook.patients import (
+    had_before,
+    patient_of,
+    tell_place,
+    told_patient,
+)
 from p2pmed.medical.supply.stockbook.quantities import is_counted_in
 from p2pmed.medical.supply.stockbook.rules import COUNTS, AnyLot, Quantity, goods_key
 from p2pmed.medical.supply.stockbook.undeducted import SUPPLIED
-from p2pmed.medical.supply.stockbook.views import lots_after
+from p2pmed.medical.supply.stockbook.views import entries_of_lot, lots_after
 from p2pmed.sentences import error_text, say
 from p2pmed.wire import codec
 from p2pmed.wire.codec import OptionalId, Wire
@@ -253,6 +259,26 @@ class LooseGoods:
         patient = told_patient(desk, row.told, desk.key) if gifts else None
         first = patient is not None and not had_before(desk, patient, gifts, place)
         return StockMove(day=row.day, moves=moves, told=row.told, first=first)
+
+    def recalled_recipients(self, since: int) -> Iterator[tuple[bytes, str, str]]:
+        """Yield patient, item and lot of the recalled stock that was handed out from a day on.
+
+        A filled prescription's lot is in no patient's record, but only here.
+        """
+        desk, place = self._node.desk, self.store.place
+
+        def is_recalled(item: str, lot: str) -> bool:
+            return is_held(desk, item, lot, place) == "recalled"
+
+        for _, row in self._rows():
+            for part in (each for each in row.parts if is_recalled(row.item, each.lot)):
+                if patient := told_patient(desk, row.told, desk.key):
+                    yield patient, row.item, part.lot
+        given = (each for each in held_in(desk.state(), place) if each.end.kind is Kept.PATIENT)
+        for held in (each for each in given if is_recalled(each.item, each.lot)):
+            for entry_id, booked in entries_of_lot(desk, place, held.item, held.lot):
+                if booked.day >= since and (patient := patient_of(desk, entry_id)):
+                    yield patient, held.item, held.lot
 
     def taken_under(self, numbers: Collection[bytes], since: int) -> Taken:
         """Add up, by lot, the stock that the given dispensings used.

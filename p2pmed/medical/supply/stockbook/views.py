@@ -55,6 +55,11 @@ def moves_of_lot(desk: Desk, place: str, lot: str, item: str | None = None) -> l
     return [row for _, row in _entries(desk, f"place = ? AND lot = ?{which}", place, lot, *more)]
 
 
+def entries_of_lot(desk: Desk, place: str, item: str, lot: str) -> list[tuple[bytes, BookRow]]:
+    """List a place's valid stock entries that move one lot of an item, with their ids."""
+    return _entries(desk, "place = ? AND lot = ? AND item = ?", place, lot, item)
+
+
 def moves_of_gift(desk: Desk, place: str, gift: bytes) -> list[tuple[bytes, BookRow]]:
     """The entries of a place that stand and move something of a gift, with their ids; by day."""
     return _entries(desk, "length(gift) > 0 AND gift = ? AND +place = ?", gift, place)
