@@ -50,7 +50,7 @@ from p2pmed.medical.supply.medicines.rules import (
 from p2pmed.medical.supply.medicines.starter import LANGUAGES, StarterPart, code_for
 from p2pmed.medical.supply.medicines.tables import Substance
 from p2pmed.medical.supply.products import gtin_in, products, singular
-from p2pmed.medical.supply.stockbook import StockItem, items, own_place, shortened
+from p2pmed.medical.supply.stockbook import StockItem, items, own_place, shortened, stock_lists
 from p2pmed.medical.supply.stockbook import Unit as CountedIn
 from p2pmed.medical.supply.stockbook.quantities import is_pack_unit, read_quantity
 from p2pmed.sentences import say
@@ -186,6 +186,9 @@ def meant(rows: Iterable[Medicine], text: str) -> list[Medicine]:
     rows, bare, whole = list(rows), _bare(text), " ".join(text.casefold().split())
     exact = [row for row in rows if whole in (row.code.casefold(), row.name.casefold())]
     found = exact or [row for row in rows if bare and bare in _bare_names(row)]
+    if not found and len(whole) > stock_lists.NAME_CHARS_MAX:  # the stock book has shortened it
+        code = stock_lists.code_for(whole)
+        found = [row for row in rows if row.code == code]
     if found or not bare[-1:].isdecimal():
         return found
     # "Amoxicillin 125": without the unit of its strength, only if one row alone fits.
@@ -228,7 +231,8 @@ class MedicineIndex:
     def meant(self, text: str) -> list[Medicine]:
         """The rows that a code or a name can mean."""
         bare, whole = _bare(text), " ".join(text.casefold().split())
-        places = sorted({at for name in (bare, whole) for at in self._by_name.get(name, ())})
+        names = bare, whole, stock_lists.code_for(whole)
+        places = sorted({at for name in names for at in self._by_name.get(name, ())})
         found = meant((self._rows[at] for at in places), text)
         return found or (meant(self._rows, text) if bare[-1:].isdecimal() else [])
 

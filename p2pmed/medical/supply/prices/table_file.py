@@ -14,26 +14,39 @@ from p2pmed.functions.columns import DECIMALS
 from p2pmed.functions.desk import Days, Desk
 from p2pmed.functions.finding import calendar_day, own_place
 from p2pmed.functions.importing.cells import Cells
+from p2pmed.functions.importing.fields import SKIP
 from p2pmed.functions.importing.mapping import Mapped, Row
 from p2pmed.functions.importing.spellings import respell
 from p2pmed.functions.sheet_tables import LIST_LINES_MAX, Sheet
 from p2pmed.functions.table_files import LeftOut
 from p2pmed.functions.typed_numbers import decimal_mark, decimal_meanings
 from p2pmed.kinds.fields import check_types, gtin_check_digit
-from p2pmed.medical.supply.medicines.listing import MedicineIndex, row_for
+from p2pmed.medical.supply.medicines.listing import MedicineIndex, medicines_at, row_for
+from p2pmed.medical.supply.medicines.quantities import Unit, unit_in
 from p2pmed.medical.supply.medicines.rulebook.in_force import known_substances
 from p2pmed.medical.supply.medicines.rules import NAME_CHARS_MAX, Medicine, MedicineList
-from p2pmed.medical.supply.medicines.spare_columns import add_strengths, ask_about_pack_prices
+from p2pmed.medical.supply.medicines.spare_columns import (
+    add_strengths,
+    ask_about_pack_prices,
+    divide_pack_prices,
+)
 from p2pmed.medical.supply.prices.rules import ListPrice
 from p2pmed.medical.supply.products import gtin_in
 from p2pmed.sentences import say
 from p2pmed.wire.hashing import digest
 
 
-def _prepare(table: Mapped) -> None:
+def _prepare(table: Mapped, listed: Collection[Medicine] = ()) -> None:
+    index = MedicineIndex(listed if table.places[SKIP] else ())
+
+    def unit_of(name: str) -> Unit | None:
+        return next((row.unit for row in index.meant(name)), unit_in(name))
+
     if by_name := [e for e in table.rows if table.cell(e, "name") and not table.cell(e, "gtin")]:
+        undivided = divide_pack_prices(table, by_name, unit_of)
+        table.choices.settle()
         add_strengths(table, by_name)
-        ask_about_pack_prices(table, by_name)
+        ask_about_pack_prices(table, undivided, unit_of)
         table.choices.settle()
     _offer_rounding(table)
     _ask_about_repeats(table)
@@ -79,6 +92,9 @@ SHEET: Final[Sheet] = Sheet(
     example="gtin,amount,currency,from\n09506000134352,250.00,CNY,2027-01-01\n",
     lines_max=LIST_LINES_MAX,
     prepare=_prepare,
+    prepare_at=lambda desk: partial(
+        _prepare, listed=medicines_at(desk.state(), own_place(desk)).values()
+    ),
     amounts=("amount",),
     dates=("from", "until"),
     instead=(("gtin", "name"),),

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.functions.importing.mapping import Mapped, Row
 from p2pmed.functions.importing.spellings import respell
 from p2pmed.kinds.fields import SET_82
-from p2pmed.medical.supply.medicines.spare_columns import add_strengths
+from p2pmed.medical.supply.medicines.spare_columns import add_strengths, unpack_boxes
 from p2pmed.sentences import say
 from p2pmed.wire.hashing import digest
 from p2pmed.wire.keyboards import plainly
@@ -52,6 +52,7 @@ def prepare(table: Mapped, booked: Collection[StockItem] = ()) -> None:
     if table.places["name"] and not table.places["unit"]:
         table.ask_for_all("unit")
     if table.places["name"]:
+        unpack_boxes(table)
         uncoded = [each for each in table.rows if not table.cell(each, "item")]
         add_strengths(table, uncoded, {each.name.casefold() for each in booked})
         _fit_names(table, booked)

@@ -122,7 +122,7 @@ async def test_a_shortened_name_keeps_its_size_and_the_load_says_so(opened_at):
 async def test_a_second_files_strength_is_asked_about_unless_its_column_is_skipped(opened_at):
     tables = (await opened_at("Mu")).tables
     text = "name,规格,quantity,unit,lot\n阿莫西林胶囊,{},5,粒,{}\n".format
-    await tables.load("stock.opening", text("0.25g", "A"))
+    await tables.load("stock.opening", "name,quantity,unit,lot\n阿莫西林胶囊,5,粒,A\n")
     assert asked(await tables.preview("stock.opening", text("0.5g", "B"))) == ["规格/in-name"]
     assert (await tables.preview("stock.opening", text("0.5g", "B"), choose=("规格=skip",))).ready
 

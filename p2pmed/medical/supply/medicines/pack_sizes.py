@@ -1,0 +1,44 @@
+"""Reads how many tablets a box holds from a cell such as ``0.5g*12片*2板``. Pure."""
+
+from __future__ import annotations
+
+import re
+from math import prod
+from typing import Final
+
+from p2pmed.medical.supply.medicines.quantities import MASSES, SWALLOWED, Unit, in_symbols, unit_in
+from p2pmed.medical.supply.products import singular
+from p2pmed.values import Value
+
+_TIMES: Final = re.compile(r" ?[*×＊xX] ?(?=\d)")
+_FACTOR: Final = re.compile(r"([1-9]\d{0,3}) ?([^\W\d]*)(?:/\D*)?")
+
+
+class PackSize(Value):
+    """The contents of one box of tablets or capsules."""
+
+    strength: str
+    count: int
+    unit: Unit
+    parts: tuple[str, ...]
+    """The cell's words for what is inside the box, such as ``tablet`` and ``strip``."""
+
+    def is_part(self, word: str) -> bool:
+        """Whether a word names something inside the box, and not the box."""
+        return bool(word) and singular(word.casefold()) in self.parts
+
+
+def pack_size(cell: str) -> PackSize | None:
+    """Parse a strength followed by counts; ``None`` unless one counts tablets or capsules."""
+    strength, *rest = _TIMES.split(cell)
+    factors = [found for each in rest if (found := _FACTOR.fullmatch(each))]
+    units = [unit for each in factors if (unit := unit_in(each[2])) and unit in SWALLOWED]
+    if len(units) != 1 or len(factors) != len(rest) or not has_strength(strength):
+        return None
+    parts = tuple(singular(each[2].casefold()) for each in factors)
+    return PackSize(strength, prod(int(each[1]) for each in factors), units[0], parts)
+
+
+def has_strength(text: str) -> bool:
+    """Whether a text has a number with a unit of mass, or with international units."""
+    return bool(re.search(rf"\d ?(?:{MASSES}|iu)\b", in_symbols(text), re.IGNORECASE))
