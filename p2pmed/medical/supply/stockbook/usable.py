@@ -143,7 +143,8 @@ def in_store(
     """
     amount, packs = stock.loose[code].in_store if code in stock.loose else None, 0
     if amount and not is_counted_in(item_of(desk.state(), code), unit):
-        amount, packs = None, amount
+        packs = amount
+        amount = None
     for gtin in (each for each in dict.fromkeys(gtins) if each in stock.packs):
         product, there = product_of(desk.state(), gtin), stock.packs[gtin]
         units = {singular(product.unit), unit} if product and product.units else set()
