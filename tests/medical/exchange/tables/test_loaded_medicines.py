@@ -74,7 +74,7 @@ async def test_a_column_of_strengths_also_gives_a_bottles_size_but_notes_do_not(
 async def test_a_packs_price_is_divided_by_its_size(opened, head, cells, key):
     node = await opened("Office", "county", "shan")
     text = f"name,{head},amount,currency\nZifi 500 mg tablet,{cells},9.60,CNY\n"
-    assert f"{key}/divide" in asked(await node.tables.preview("price.publish", text))
+    assert asked(await node.tables.preview("price.publish", text)) == [f"{key}/divide"]
     await node.tables.load("price.publish", text, choose=(f"{key}/divide=yes", "/unlisted=yes"))
     assert node.prices.check("Zifi 500 mg tablet", "1").listed == 20
 
