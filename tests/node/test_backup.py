@@ -418,7 +418,10 @@ async def test_a_restored_validator_without_enough_others_waits_for_people(tmp_p
             await (await two.submit(RECALL)).final(timeout=10)
             copy_home(homes[1], tmp_path / "backup")
         restore_home(tmp_path / "backup", tmp_path / "again")
+        async with running(tmp_path / "again") as again:  # a restart does not end the wait
+            assert again.status()["muted"]
         async with running(tmp_path / "again", one) as again:
+            assert again.status()["muted"]
             await until(lambda: one.key in again.inner.replica.links, "they met")
             receipt = await again.submit(RECALL)
             with pytest.raises(TimeoutError):

@@ -277,3 +277,14 @@ async def test_a_pack_that_is_shipped_just_after_a_restart_is_still_open(tmp_pat
         await mu.resume_voting()
         await (await mu.drugs.ship(tam.key, GTIN, ["A"])).receipt.final()
         assert [row.left for _, row in OPENED.scan(mu.final_state())] == [40]
+
+
+@pytest.mark.promise("threats.md", "a pack handed out twice")
+async def test_serials_copied_from_two_deliveries_contradict_both(tmp_path, forge):
+    """A refusal names only one of them."""
+    async with local_network() as network:
+        mu, tam = villages = [await _village(network, name) for name in ("mu", "tam")]
+        for node, serials in ((mu, "A"), (mu, "B"), (tam, "AB")):
+            await node.drugs.commission(GTIN, "L", "2040-03-31", list(serials))
+        *_, reasons = await _seen_in_any_order(network, villages, tmp_path, forge)
+        assert reasons == ["unit_exists"] * 2

@@ -102,3 +102,26 @@ def test_only_the_signed_entry_with_the_stub_s_id_fills_a_hole() -> None:
     for raw, fills in ((true.raw.replace(true.signature, bytes(64)), False), (true.raw, True)):
         node.filling.take([raw], lambda entry: entry)
         assert node.has(10) == fills
+
+
+@pytest.mark.parametrize("is_old", [False, True])
+@pytest.mark.promise("threats.md", "a record that is called pruned")
+def test_what_one_peer_calls_pruned_is_asked_of_the_next(is_old: bool) -> None:
+    """Also if it is old enough for that to be true."""
+    node, hider = Loser(), Loser()
+    node.filling = Filling(node.gaps, NETWORK, cose.verify, lambda lane, seq: is_old)
+    node.lose(10)
+    hider.lose(10)
+    giving = {PEER: Giving(disk=hider.disk, logs=hider.logs, home=lambda: None), OTHER: node.giving}
+    for peer in giving:
+        node.filling.up(peer, Instant(0))
+    order = []
+    for now in map(Instant, range(20)):
+        if asked := node.filling.turn(now):
+            peer, ask = asked
+            order.append(peer)
+            answer = giving[peer].answer(ask, now)
+            assert isinstance(answer, Bodies)
+            node.filling.hear(peer, answer, now, lambda entry: entry)
+    assert order == [PEER, OTHER]
+    assert node.has(10)

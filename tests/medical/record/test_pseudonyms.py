@@ -10,7 +10,9 @@ from p2pmed.medical.record.cards import cards_of
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.keyring import Category, KeyRing
 from p2pmed.medical.record.pseudonyms import PURPOSES, mixed, purpose_pseudonym
+from p2pmed.medical.record.telling import Use, names_for
 from p2pmed.testing.clock import SimEntropy
+from p2pmed.values import replace
 
 PATIENT = b"p" * 16
 
@@ -109,3 +111,13 @@ async def test_no_detail_of_a_registration_or_a_visit_is_in_the_log(opened_at) -
     logs, own = node.desk.logs, node.desk.own_log
     public = b"".join(each.raw for each in logs.entries(own, 0, logs.next_seq(own))).lower()
     assert [e for e in (b"canary", b"female", b"1980-01", b"555011201") if e in public] == []
+
+
+@pytest.mark.parametrize("use", Use)
+@pytest.mark.promise("threats.md", "joining packs and prescriptions")
+def test_names_of_nameless_entries_follow_from_nothing_that_is_public(use: Use) -> None:
+    """Who knows the pseudonym and all of the key but its secret finds none of them."""
+    key = ring().current(use.category)
+    guessed = names_for(use, replace(key, key=bytes(32)), PATIENT, 0)
+    assert guessed
+    assert set(guessed).isdisjoint(names_for(use, key, PATIENT, 0))

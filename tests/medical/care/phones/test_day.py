@@ -17,6 +17,12 @@ from p2pmed.world import Space
 PIN = "271828"
 SHOTS = os.environ.get("SHOTS")
 """A folder for pictures of each screen."""
+STORED_LISTS = """return new Promise((done) => {
+  indexedDB.open('p2pmed day').onsuccess = ({ target }) => {
+    const count = target.result.transaction('lists').objectStore('lists').count();
+    count.onsuccess = () => done(count.result);
+  };
+})"""
 
 
 async def known(node: Any, name: str, **visit: Any) -> bytes:
@@ -191,6 +197,7 @@ async def test_a_lost_phone_tells_nothing(browser: Any, open_clinic: Any, tmp_pa
     await browser.ask("POST", "/refresh")  # which gives no further tries
     await unlock(browser, "000000", made.code)
     await says(browser, "gone")
+    assert await browser.run(STORED_LISTS) == 0
     assert "1" in await browser.text("#back .waiting")
 
 

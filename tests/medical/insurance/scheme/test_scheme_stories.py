@@ -15,6 +15,7 @@ from p2pmed.medical.insurance.scheme import words
 from p2pmed.medical.insurance.scheme.judged import Reason, Status
 
 
+@pytest.mark.promise("threats.md", "joining claims with visits")
 async def test_a_claim_makes_itself_and_only_its_parties_read_it(
     opened: Any, meet: Any, ask: Any
 ) -> None:
@@ -52,6 +53,11 @@ async def test_a_claim_makes_itself_and_only_its_parties_read_it(
     assert clinic.scheme.cover(child).claims == ()
     assert [e.scheme.book.patient_of(claim) for e in (clinic, insurer)] == [mother, None]
 
+    hers = [entry.id for entry in neighbour.desk.about(mother) if entry.kind == "record.add"]
+    assert hers
+    entry = neighbour.find(claim)
+    said = entry.raw.replace(entry.envelope.prev, b"", 1)  # its place in the log is public
+    assert not [each for each in (mother, *hers) if each in said]
     assert list(neighbour.scheme.book.claims()) == []
     with pytest.raises(Denied):
         neighbour.scheme.cover(mother)

@@ -213,3 +213,17 @@ async def test_keys_change_before_an_entry_that_is_no_fhir_resource(opened_at, m
     await meet(mu, tam)
     await mu.appointments.book(patient, mu.appointments.free().times[0].slot, why="Cough")
     assert not rotation_due(mu.state(), patient)
+
+
+@pytest.mark.promise("threats.md", "a stolen device that goes on getting keys")
+async def test_keys_that_a_thief_had_through_the_facility_change_without_a_write(opened_at, meet):
+    county = await opened_at("county", "county", "shan")
+    mu, stolen = await opened_at("mu"), await opened_at("stolen")
+    await meet(mu, stolen, county)
+    await mu.consent.facility.publish()
+    patient = await register(mu)
+    assert await mu.consent.turning.run() == 0
+    await county.submit(Revocation(stolen.key, EVERY_SERIAL, RevocationReason.KEY_COMPROMISED, ""))
+    await meet(mu, county)
+    await mu.consent.turning.run()
+    assert current_epoch(mu.state(), patient) == 1
