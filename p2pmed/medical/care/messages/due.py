@@ -25,8 +25,7 @@ from p2pmed.medical.record.access.recall_contacts import kept_lots
 from p2pmed.medical.record.shredding import is_erased
 from p2pmed.medical.supply.drugs import REACHED, holders_of_lot, recalled_lots, shelf_of
 from p2pmed.medical.supply.medicines.rules import RECALLS, compared_lot
-from p2pmed.medical.supply.stockbook import is_held, own_place
-from p2pmed.medical.supply.stockbook.lot_names import lot_number
+from p2pmed.medical.supply.stockbook import is_held, lot_number, own_place
 from p2pmed.values import Discreet, replace
 from p2pmed.wire.hashing import digest
 
@@ -245,7 +244,7 @@ class Occasions:
         left = [(who, code, lot) for who, code, lot, at in kept_lots(self._node) if at > since]
         left += self._in_stock_book() if self.has_recalls() else ()
         given = [*map(tuple, query(TEXTED, lots, [since])), *(each[1:] for each in left)]
-        found = dict[tuple[bytes, str, str], None]()
+        to_call = dict[tuple[bytes, str, str], None]()
         for code, lot in dict.fromkeys(given):
             if asked and (code, _compared(lot)) != (asked[0], _compared(asked[1])):
                 continue
@@ -253,8 +252,8 @@ class Occasions:
             if is_recalled or asked:
                 patients = [patient for (patient,) in query(TEXTED, got, [code, lot, since])]
                 patients += [e[0] for e in left if is_recalled and e[1:] == (code, lot)]
-                found |= dict.fromkeys((each, code, lot_number(lot)) for each in patients)
-        for patient, code, lot in found:
+                to_call |= dict.fromkeys((each, code, lot_number(lot)) for each in patients)
+        for patient, code, lot in to_call:
             yield replace(self._due(patient, Occasion.LOT, (code, lot)), lot=lot)
 
     def has_recalls(self) -> bool:

@@ -41,6 +41,7 @@ if TYPE_CHECKING:  # what other functions may import
     )
     from p2pmed.medical.supply.stockbook.keeping import is_held, kept_cold, unfit, which_lot
     from p2pmed.medical.supply.stockbook.lineage import coded, warm_percent, ways_of
+    from p2pmed.medical.supply.stockbook.lot_names import lot_number
     from p2pmed.medical.supply.stockbook.moving import Asked, UnfitLot, record
     from p2pmed.medical.supply.stockbook.norms import CLASSES, is_published, norm, norms_under
     from p2pmed.medical.supply.stockbook.orders import Orders
@@ -128,6 +129,7 @@ __all__ = [
     "items",
     "kept_cold",
     "least_of",
+    "lot_number",
     "moved_lines",
     "moves_of",
     "moves_of_gift",
