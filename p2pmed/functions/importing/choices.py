@@ -86,6 +86,8 @@ class Choices:
     def __init__(self, chosen: Iterable[str] = (), *, is_shown: bool = False) -> None:
         pairs = (each.rpartition("=") for each in chosen)
         self.chosen = {folded(key or answer): answer.strip() for key, _, answer in pairs}
+        self.is_on_page = False
+        """Whether a person answers on a page, whose work outlives its request."""
         self.is_shown = is_shown
         """Whether a person sees a preview. If not, ``usual`` answers hold."""
         self.is_preview = False

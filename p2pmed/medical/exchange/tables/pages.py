@@ -79,7 +79,7 @@ class _Work:
                 raise Invalid("choose a file")
             is_confirmed = not self.done and self._take(typed)
             choose, given = (tuple(map("=".join, e.items())) for e in (self.chosen, self.given))
-            how = How(choose=choose, given=given, patient=patient, report=self.report)
+            how = How(choose=choose, given=given, patient=patient, report=self.report, on_page=True)
             self.turn += 1
             if is_confirmed:
                 self.done = await tables.load(kind, self.text, **how)

@@ -78,6 +78,8 @@ class How(TypedDict, total=False):
     ]
     patient: Patient | None
     report: Annotated[Callable[[int, int, str], None] | None, Says(hidden=True)]
+    on_page: Annotated[bool, Says(hidden=True)]
+    """Also ask about strengths and pack sizes in columns that ``choose`` skips."""
 
 
 class Tables:
@@ -231,6 +233,7 @@ class Tables:
         self._kind(kind)
         run = Run(self._node.desk, KINDS.get(kind, kind), file, how.get("choose") or ())
         run.choices.is_shown, run.writes, run.report = True, writes, how.get("report") or run.report
+        run.choices.is_on_page = how.get("on_page", False)
         run.choices.is_preview = not writes
         return run
 

@@ -1,6 +1,7 @@
 """Asks about a spreadsheet's unread columns that change what a medicine's line means. Pure.
 
-A column that a person has already chosen to skip raises no question.
+A column that a program or command skips by choice raises no question. A page asks all the same,
+because *Leave out* is its only answer for a column of strengths or sizes.
 """
 
 from __future__ import annotations
@@ -32,7 +33,8 @@ _CONTAINERS: Final = (DoseUnit.SACHET, DoseUnit.AMPOULE, DoseUnit.PIECE)
 
 def _is_skipped_by_choice(table: Mapped, at: int) -> bool:
     key = table.keys[at]
-    return folded(key) in table.choices.chosen or bool(table.choices.known(key))
+    is_skipped = folded(key) in table.choices.chosen or bool(table.choices.known(key))
+    return is_skipped and not table.choices.is_on_page
 
 
 def add_strengths(table: Mapped, rows: Sequence[Row], taken: Collection[str] = ()) -> None:
