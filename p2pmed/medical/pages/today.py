@@ -154,10 +154,10 @@ async def _unfinished(site: Site) -> list[tuple[object, str, int, str]]:
     visits = site.node.visits.unfinished.all()
     people = await site.node.visits.people([*visits, *forms])
     return [
-        (people[who], site.handles.handle(who), at, page)
-        for page, begun in (("visit", visits), ("form", forms))
-        for who, at in begun.items()
-        if who in people
+        (people[patient], site.handles.handle(patient), saved_ms, page)
+        for page, drafts in (("visit", visits), ("form", forms))
+        for patient, saved_ms in drafts.items()
+        if patient in people
     ]
 
 

@@ -110,7 +110,7 @@ def _has_answers(typed: Typed) -> bool:
 
 
 def begun_forms(site: Site) -> list[tuple[int, bytes, bytes]]:
-    """List the recent drafts that have answers, oldest first: when kept, patient, form's mark."""
+    """List partly filled forms, oldest first, as (time saved, patient, form's id)."""
     drafts = site.node.visits.unfinished
     marks = {mark for _, mark in drafts.forms(b"") if len(mark) == MARK_BYTES}
     return sorted(

@@ -74,7 +74,7 @@ class Unfinished:
                 FORMS.put(disk, key, None)
 
     def all(self, form: bytes = b"") -> dict[bytes, int]:
-        """When each patient's visit, or ``form``, was kept, the newest first."""
+        """Map patients to the time of their draft visit (or draft ``form``), newest first."""
         since = self._node.desk.clock.wall_ms() - KEPT_MS
         rows = FORMS.rows(self._node.desk.disk)
         found = {patient: int.from_bytes(raw[:8], "big") for patient, raw in rows}

@@ -261,7 +261,7 @@ class LooseGoods:
         return StockMove(day=row.day, moves=moves, told=row.told, first=first)
 
     def recalled_recipients(self, since: int) -> Iterator[tuple[bytes, str, str]]:
-        """Yield patient, item and lot of the recalled stock that was handed out from a day on.
+        """Yield each patient who received a recalled lot since the given day, with item and lot.
 
         A filled prescription's lot is in no patient's record, but only here.
         """
@@ -276,7 +276,7 @@ class LooseGoods:
                     yield patient, row.item, part.lot
         given = (each for each in held_in(desk.state(), place) if each.end.kind is Kept.PATIENT)
         for held in (each for each in given if is_recalled(each.item, each.lot)):
-            for entry_id, booked in entries_of_lot(desk, place, held.item, held.lot):
+            for entry_id, booked in entries_of_lot(desk, place, held.lot, held.item):
                 if booked.day >= since and (patient := patient_of(desk, entry_id)):
                     yield patient, held.item, held.lot
 
@@ -352,7 +352,7 @@ class LooseGoods:
 
 
 def lowers_stock(lots: Lots) -> bool:
-    """Whether any quantity is taken from the chosen lots."""
+    """Whether dispensing from these lots reduces the recorded stock."""
     return any(quantity for _, quantity in lots)
 
 

@@ -24,12 +24,12 @@ class PackSize(Value):
     """The cell's words for what is inside the box, such as ``tablet`` and ``strip``."""
 
     def is_part(self, word: str) -> bool:
-        """Whether a word names something inside the box, and not the box."""
+        """Whether a unit, such as ``strip``, is smaller than the whole box."""
         return bool(word) and singular(word.casefold()) in self.parts
 
 
 def pack_size(cell: str) -> PackSize | None:
-    """Parse a strength followed by counts; ``None`` unless one counts tablets or capsules."""
+    """Parse a pack size such as ``250 mg x 24 caps``; ``None`` if the cell is not one."""
     strength, *rest = _TIMES.split(cell)
     factors = [found for each in rest if (found := _FACTOR.fullmatch(each))]
     units = [unit for each in factors if (unit := unit_in(each[2])) and unit in SWALLOWED]
@@ -40,5 +40,5 @@ def pack_size(cell: str) -> PackSize | None:
 
 
 def has_strength(text: str) -> bool:
-    """Whether a text has a number with a unit of mass, or with international units."""
+    """Whether a text states a medicine's strength, such as ``250 mg`` or ``100 IU``."""
     return bool(re.search(rf"\d ?(?:{MASSES}|iu)\b", in_symbols(text), re.IGNORECASE))

@@ -38,7 +38,7 @@ def _is_skipped_by_choice(table: Mapped, at: int) -> bool:
 
 
 def add_strengths(table: Mapped, rows: Sequence[Row], taken: Collection[str] = ()) -> None:
-    """Propose to append an unread column of strengths to the names in ``rows`` that have none.
+    """Offer to complete medicine names with the strengths in a spreadsheet's skipped column.
 
     It needs an answer if one name has several strengths, or is ``taken`` (in small letters).
     """
@@ -87,7 +87,7 @@ def unpack_boxes(table: Mapped) -> None:
 
 
 def divide_pack_prices(table: Mapped, rows: Sequence[Row], unit_of: UnitOf) -> Sequence[Row]:
-    """Offer to divide prices by the pack sizes of an unread column; returns the other ``rows``."""
+    """Offer to convert prices per pack to prices per tablet; return the unconverted rows."""
     mark, divided = decimal_mark(table.cell(each, "amount") for each in table.rows), set[int]()
     for at in table.places[SKIP]:
         packed = [(e, count) for e in rows if (count := _pack_count(table, e, at, unit_of)) > 1]

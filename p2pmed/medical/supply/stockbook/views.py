@@ -51,13 +51,15 @@ def _entries(desk: Desk, where: str, *values: Any) -> list[tuple[bytes, BookRow]
 
 def moves_of_lot(desk: Desk, place: str, lot: str, item: str | None = None) -> list[BookRow]:
     """The entries of a place that stand and name a lot, of one item or of any; by day."""
+    return [row for _, row in entries_of_lot(desk, place, lot, item)]
+
+
+def entries_of_lot(
+    desk: Desk, place: str, lot: str, item: str | None
+) -> list[tuple[bytes, BookRow]]:
+    """List a place's valid stock entries that move one lot, with their ids."""
     which, more = ("", ()) if item is None else (" AND item = ?", (item,))
-    return [row for _, row in _entries(desk, f"place = ? AND lot = ?{which}", place, lot, *more)]
-
-
-def entries_of_lot(desk: Desk, place: str, item: str, lot: str) -> list[tuple[bytes, BookRow]]:
-    """List a place's valid stock entries that move one lot of an item, with their ids."""
-    return _entries(desk, "place = ? AND lot = ? AND item = ?", place, lot, item)
+    return _entries(desk, f"place = ? AND lot = ?{which}", place, lot, *more)
 
 
 def moves_of_gift(desk: Desk, place: str, gift: bytes) -> list[tuple[bytes, BookRow]]:
