@@ -18,6 +18,7 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
+import branches
 import msgspec
 import pytest
 
@@ -60,14 +61,6 @@ IMPURE = frozenset(
 """What a pure module never imports: the world comes in through its arguments."""
 
 LINES_MAX = 1_000
-FUNCTION_LINES_MAX = 60
-LONG_FUNCTIONS = {
-    "consensus/bft/engine.py": "__init__",
-    "node/core/ordering/local_ledger.py": "__init__",
-    "node/core/ordering/ledgers.py": "__init__",
-    "node/core/replica.py": "__init__",
-}
-"""Constructors that wire the parts of a node, a statement each."""
 
 PUBLIC = ("p2pmed", "p2pmed.functions", "p2pmed.medical", "p2pmed.testing")
 
@@ -597,14 +590,31 @@ def test_a_module_is_short(path: Path) -> None:
     assert len(path.read_text(encoding="utf-8").splitlines()) <= LINES_MAX
 
 
-@of_every_module
-def test_a_function_is_short(path: Path) -> None:
-    """Past 60 lines there is a second function in it."""
-    for function in functions(path):
-        if function.name == LONG_FUNCTIONS.get(name_of(path)):
-            continue
-        lines = (function.end_lineno or 0) - function.lineno + 1
-        assert lines <= FUNCTION_LINES_MAX, f"{function.name} has {lines} lines"
+def test_a_function_has_few_branches() -> None:
+    """A new function has at most 12, and an older one gains none beyond that."""
+    found: dict[str, int] = {}
+    for path in modules():
+        found |= branches.over_the_cap(path, tree_of(path))
+    allowed = branches.allowances()
+    assert not {name: count for name, count in found.items() if count > allowed.get(name, 0)}
+    assert found == allowed, "some have fewer now: run `python tests/harness/branches.py`"
+
+
+def test_every_kind_of_branch_is_counted() -> None:
+    source = """
+async def one_of_each(a, b, c):
+    if a and b or c: pass
+    elif a: pass
+    for each in a: pass
+    async for each in a: pass
+    while a: pass
+    try: pass
+    except OSError: pass
+    match a:
+        case 1: pass
+    return [(lambda: b if a else c) for each in a if each]
+"""
+    assert branches.branches_of(ast.parse(source)) == 12
 
 
 def public_interface() -> set[tuple[str, str]]:
