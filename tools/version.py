@@ -9,9 +9,9 @@ from __future__ import annotations
 import subprocess
 from pathlib import Path
 
-NEXT = "0.6.0"
-RELEASED = "40506b31fcf23f53aec972af884d70c6970feabd"
-"""The commit of the release before (0.5.0)."""
+NEXT = "0.7.0"
+RELEASED = "73347b4e3bef2e534ef21d5de8e0da23fd0470c2"
+"""The commit of the release before (0.6.0)."""
 ROOT = Path(__file__).parents[1]
 
 
