@@ -10,12 +10,14 @@ for what is provisional. A layer reads through to the one below.
 
 from __future__ import annotations
 
-from bisect import bisect_left
+from bisect import bisect_left, insort
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from enum import StrEnum
+from functools import partial
 from itertools import islice
 from typing import Final, Protocol, TypeAlias, runtime_checkable
 
+from p2pmed.ledger.ranges import EmptyRanges, Step, merge_step, walk
 from p2pmed.ledger.transaction import Entry
 from p2pmed.values import Value, field
 
@@ -34,6 +36,8 @@ APPLIED: Final = "applied"
 CARRIED: Final = "carried"
 UNSORTED_MAX: Final = 512
 """Written keys that a scan walks one by one before it sorts them in."""
+_INSERTED_MAX: Final = 32
+"""So few keys are put into their places one by one, which is cheaper than sorting all."""
 
 
 class VerdictStatus(StrEnum):
@@ -210,6 +214,8 @@ class Layer:
         self._sorted_of = self.writes
         self._walked = 0
         """Unsorted keys that scans have walked: once that has cost a sorting, they are sorted."""
+        self._empty: EmptyRanges | None = None
+        """What ``step`` has found deleted, here or below."""
 
     def get(self, key: bytes) -> bytes | None:
         """The newest value: this layer's, else what lies below."""
@@ -223,10 +229,12 @@ class Layer:
     def put(self, key: bytes, value: bytes) -> None:
         """Set a row in this layer."""
         self.writes[key] = value
+        if self._empty is not None:
+            self._empty.fill(key)
 
     def add(self, key: bytes, value: bytes) -> None:
         """Set a row that is new, in this layer."""
-        self.writes[key] = value
+        self.put(key, value)
         self.added[key] = None
 
     def delete(self, key: bytes) -> None:
@@ -234,7 +242,10 @@ class Layer:
         self.writes[key] = None
 
     def scan(self, prefix: bytes) -> Iterator[tuple[bytes, bytes]]:
-        """Merge of this layer and what lies below, in key order."""
+        """Merge of this layer and what lies below, in key order.
+
+        It reads all rows first, so a rule may write while it iterates; ``scan_from`` is lazy.
+        """
         bottom, layers = layers_of(self)
         rows = dict(bottom.scan(prefix))
         for layer in layers:
@@ -246,16 +257,42 @@ class Layer:
                     rows[key] = value
         yield from sorted(rows.items())
 
-    def _keys(self, prefix: bytes) -> Iterator[bytes]:
-        """Written keys that begin with ``prefix``: an overlay of a long import has many."""
+    def step(self, prefix: bytes, start: bytes, count: int) -> Step:
+        """Read the next few rows of ``scan_from``."""
+        bottom, layers = layers_of(self)
+        starts = []
+        for layer in reversed(layers):  # what is empty in a layer need not be read below it
+            layer._sort()
+            starts.append(start := layer._empty.skip(start) if layer._empty else start)
+        found = _step_of(bottom, prefix, start, count) if start.startswith(prefix) else ([], None)
+        for layer, first in zip(layers, reversed(starts), strict=True):
+            found = merge_step(found, [(layer._sorted, layer.writes)], prefix, first, count)
+            if not found[0] and found[1] is not None:
+                layer._empty = layer._empty or EmptyRanges()
+                layer._empty.note(first, found)
+        return found
+
+    def _unsorted(self) -> int:
+        """Count the newest keys of ``writes``, which ``_sorted`` lacks."""
         if self._sorted_of is not self.writes:
-            self._sorted, self._sorted_of = [], self.writes
-        newer = len(self.writes) - len(self._sorted)
-        self._walked += newer
-        if newer > UNSORTED_MAX or (newer and self._walked > len(self.writes) + UNSORTED_MAX):
-            self._walked = 0
+            self._sorted, self._sorted_of, self._empty = [], self.writes, None
+        return len(self.writes) - len(self._sorted)
+
+    def _sort(self) -> None:
+        newer, self._walked = self._unsorted(), 0
+        if newer > _INSERTED_MAX:
             self._sorted += islice(reversed(self.writes), newer)
             self._sorted.sort()
+        else:
+            for key in islice(reversed(self.writes), newer):
+                insort(self._sorted, key)
+
+    def _keys(self, prefix: bytes) -> Iterator[bytes]:
+        """Written keys that begin with ``prefix``: an overlay of a long import has many."""
+        newer = self._unsorted()
+        self._walked += newer
+        if newer > UNSORTED_MAX or (newer and self._walked > len(self.writes) + UNSORTED_MAX):
+            self._sort()
             newer = 0
         for place in range(bisect_left(self._sorted, prefix), len(self._sorted)):
             if not self._sorted[place].startswith(prefix):
@@ -274,3 +311,20 @@ def layers_of(state: Readable) -> tuple[Readable, list[Layer]]:
             layers.append(state)
         state = state.below
     return state, layers[::-1]
+
+
+def scan_from(state: Readable, prefix: bytes, start: bytes = b"") -> Iterator[tuple[bytes, bytes]]:
+    """Iterate lazily over the rows with ``prefix`` from the key ``start``, in key order.
+
+    Over an application's rows it costs what it returns. Rows that are written meanwhile may or may
+    not be seen.
+    """
+    return walk(partial(_step_of, state), prefix, start)
+
+
+def _step_of(state: Readable, prefix: bytes, start: bytes, count: int) -> Step:
+    """A state that cannot seek gives all its rows in one step."""
+    if (step := getattr(state, "step", None)) is not None:
+        found: Step = step(prefix, start, count)
+        return found
+    return [row for row in state.scan(prefix) if row[0] >= start], None

@@ -23,6 +23,7 @@ from p2pmed.ledger.block import decode_body
 from p2pmed.ledger.packed.log import PACKED, WriteLog
 from p2pmed.ledger.packed.reading import PackedRows
 from p2pmed.ledger.parts import HeldState, Page
+from p2pmed.ledger.ranges import Step
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX
 from p2pmed.quorum.certificate import Certificate, Epoch
 from p2pmed.wire import codec
@@ -240,6 +241,12 @@ class DurableState:
         if PACKED.startswith(prefix):
             return merge((row for row in rows if row[0][:2] != PACKED), self.scan(PACKED))
         return rows
+
+    def step(self, prefix: bytes, start: bytes, count: int) -> Step:
+        """Read the next few rows of ``scan_from``; only an application's are read in steps."""
+        if prefix[:2] != PACKED:
+            return [row for row in self.scan(prefix) if row[0] >= start], None
+        return ([], None) if self.is_replaced else self.packed.step(prefix, start, count)
 
     def advance(self, written: dict[bytes, bytes | None], log: WriteLog | None) -> None:
         """Stage a committed block's writes for the disk, and make them visible to readers.

@@ -267,7 +267,10 @@ class Machine(Generic[V]):
         return rows.get(key)
 
     def scan(self, prefix: str) -> Iterator[tuple[str, V]]:
-        """Inside a command: the rows whose keys begin with ``prefix``, in order."""
+        """Inside a command: the rows whose keys begin with ``prefix``, in order.
+
+        It costs what it returns, so leave the loop early to take the first row of a queue.
+        """
         rows = self.rows
         keys = rows.keys_from(prefix) if isinstance(rows, CommandRows) else sorted(rows)
         return ((key, rows[key]) for key in keys if key.startswith(prefix) and key in rows)

@@ -13,7 +13,7 @@ from p2pmed.errors import RottenRow
 from p2pmed.ledger import lthash
 from p2pmed.ledger.packed import log, reading, records
 from p2pmed.ledger.parts import HeldState, PartRef, open_part, pack, read_part
-from p2pmed.ledger.state import APPLIED, Layer, Verdict
+from p2pmed.ledger.state import APPLIED, Layer, Verdict, scan_from
 from p2pmed.ledger.stored import DurableState
 from p2pmed.storage.memory import MemoryDisk
 from p2pmed.testing.planting import around, patched, set_to, skipped
@@ -73,6 +73,9 @@ class Model(dict):
 def assert_same(state, model):
     for prefix in PREFIXES:
         assert list(state.scan(prefix)) == model.scan(prefix)
+        for start in (prefix, KEYS[len(model) % len(KEYS)]):
+            rows = [row for row in model.scan(prefix) if row[0] >= start]
+            assert list(scan_from(state, prefix, start)) == rows
     assert [state.get(key) for key in KEYS] == [model.get(key) for key in KEYS]
 
 

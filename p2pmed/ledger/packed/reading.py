@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from bisect import bisect_left
 from collections.abc import Iterator
 from itertools import islice
 from typing import Final, Protocol
@@ -11,14 +10,23 @@ from p2pmed.ledger import parts
 from p2pmed.ledger.packed.log import WriteLog, read_head
 from p2pmed.ledger.packed.pages import PAGES, Page, decode_page, required_row
 from p2pmed.ledger.packed.records import Writes
+from p2pmed.ledger.ranges import EmptyRanges, Source, Step, merge_step, walk
 from p2pmed.ledger.state import Readable
+from p2pmed.values import Discreet
 
 CACHED_BYTES_MAX: Final = 64 * 1024 * 1024
 """Of decoded pages. A leader reads each row before it writes it."""
 ROW_OVERHEAD_BYTES: Final = 128
 """What Python needs for a row beside its key and value."""
-SCANNED_KEYS: Final = 256
-"""Taken from each source in one step of a scan."""
+
+
+class _CachedPage(Discreet):
+    rows: Page
+    keys: list[bytes]
+    size_bytes: int
+
+
+_NO_PAGE: Final = _CachedPage({}, [], 0)
 
 
 class Stored(Readable, Protocol):
@@ -38,12 +46,13 @@ class PackedRows:
         self._stored = stored
         self.log = WriteLog.read(stored)
         self._has_plain = True
-        self._pages: dict[bytes, tuple[Page, int]] = {}
-        """Decoded pages with their sizes, by their keys in the state, the oldest first."""
+        self._pages: dict[bytes, _CachedPage] = {}
+        """Decoded pages, by their keys in the state, the oldest first."""
         self._cached_bytes = 0
         self._runs: list[list[bytes]] = []
         """The oldest keys of ``log.recent``, in sorted runs of which each is half the last."""
         self._runs_of = self.log.recent
+        self._empty = EmptyRanges()
         self.advance(self.log, {})
 
     def advance(self, log: WriteLog, written: Writes) -> None:
@@ -51,6 +60,11 @@ class PackedRows:
 
         Switches to the block's write ``log``, and evicts the cached pages that are in ``written``.
         """
+        if log.below is None:  # a checkpoint has begun, and holds this block's writes among all
+            self._empty = EmptyRanges()
+        for key, value in log.recent.items() if self._empty else ():
+            if value is not None:
+                self._empty.fill(key)
         log.settle()
         self.log = log
         if log.recent is not self._runs_of:
@@ -67,7 +81,7 @@ class PackedRows:
             return log.recent[key]
         if log.checkpoint is not None and key in log.checkpoint.writes:
             return log.checkpoint.writes[key]
-        value = self._page_at(log.index.place_of(key)).get(key)
+        value = self._page_at(log.index.place_of(key)).rows.get(key)
         return self._stored.get(key) if value is None and self._has_plain else value
 
     def scan(self, prefix: bytes) -> Iterator[tuple[bytes, bytes]]:
@@ -75,36 +89,24 @@ class PackedRows:
 
         Blocks may be decided during the iteration.
         """
-        start: bytes | None = prefix
-        while start is not None and start.startswith(prefix):
-            rows, start = self._step(prefix, start)
-            yield from rows
+        return walk(self.step, prefix, prefix)
 
-    def _step(self, prefix: bytes, start: bytes) -> parts.Page:
-        """The rows from ``start`` as far as one page and a few keys of each other source go."""
-        log, found = self.log, Writes()
+    def step(self, prefix: bytes, start: bytes, count: int) -> Step:
+        """Read the rows from ``start``, as far as one page and ``count`` keys of each source go."""
+        log, start = self.log, self._empty.skip(start)
+        if not start.startswith(prefix):
+            return [], None
         place = log.index.place_of(start)
-        ends = [log.index.end_of(place)]
-        if self._has_plain:
-            plain, following = self._stored.rows(start, SCANNED_KEYS, prefix)
-            found.update(plain)
-            ends.append(following)
-        found.update(self._page_at(place))
-        sources = [(log.checkpoint.keys, log.checkpoint.writes)] if log.checkpoint else []
-        for keys, writes in (*sources, *((run, log.recent) for run in self._sorted_runs())):
-            at = bisect_left(keys, start)
-            ends += keys[at + SCANNED_KEYS : at + SCANNED_KEYS + 1]
-            for key in keys[at : at + SCANNED_KEYS]:
-                if not key.startswith(prefix):
-                    break
-                found[key] = writes[key]
-        end = min((each for each in ends if each is not None), default=None)
-        rows = [
-            (key, value)
-            for key, value in found.items()
-            if key.startswith(prefix) and start <= key and value is not None
-        ]
-        return sorted(row for row in rows if end is None or row[0] < end), end
+        plain, end = self._stored.rows(start, count, prefix) if self._has_plain else ([], None)
+        end = min(filter(None, (end, log.index.end_of(place))), default=None)
+        page = self._page_at(place)
+        sources: list[Source] = [(page.keys, page.rows)]
+        if log.checkpoint is not None:
+            sources.append((log.checkpoint.keys, log.checkpoint.writes))
+        sources += [(run, log.recent) for run in self._sorted_runs()]
+        found = merge_step((plain, end), sources, prefix, start, count)
+        self._empty.note(start, found)
+        return found
 
     def _sorted_runs(self) -> list[list[bytes]]:
         """Sort the keys that came since the last scan; a dict keeps the order of their coming."""
@@ -116,18 +118,19 @@ class PackedRows:
             runs.append(sorted(run))
         return runs
 
-    def _page_at(self, place: int) -> Page:
+    def _page_at(self, place: int) -> _CachedPage:
         if not self.log.index.numbers:
-            return {}
+            return _NO_PAGE
         key = PAGES + self.log.index.numbers[place]
         if (cached := self._pages.get(key)) is None:
-            page = decode_page(raw := required_row(self._stored, key))
-            cached = self._pages[key] = page, len(raw) + ROW_OVERHEAD_BYTES * len(page)
-            self._cached_bytes += cached[1]
+            rows = decode_page(raw := required_row(self._stored, key))
+            cached = _CachedPage(rows, list(rows), len(raw) + ROW_OVERHEAD_BYTES * len(rows))
+            self._pages[key] = cached
+            self._cached_bytes += cached.size_bytes
             while self._cached_bytes > CACHED_BYTES_MAX:
                 self._forget_page(next(iter(self._pages)))
-        return cached[0]
+        return cached
 
     def _forget_page(self, key: bytes) -> None:
         if (cached := self._pages.pop(key, None)) is not None:
-            self._cached_bytes -= cached[1]
+            self._cached_bytes -= cached.size_bytes

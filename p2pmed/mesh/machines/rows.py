@@ -10,7 +10,7 @@ from zlib import crc32
 import msgspec
 
 from p2pmed.errors import LocalProtocolError
-from p2pmed.ledger.state import Layer, Readable, View
+from p2pmed.ledger.state import Layer, Readable, View, scan_from
 from p2pmed.mesh.machines.schema import Type, narrow
 from p2pmed.mesh.machines.values import Json, TooLarge, without_defaults
 from p2pmed.sentences import say
@@ -120,14 +120,14 @@ class RowStore:
     ) -> tuple[list[tuple[str, Any]], str | None]:
         """At most ``limit`` rows with ``start <= key < end``, and the key of the next such row."""
         found: list[tuple[str, Any]] = []
-        for stored, raw in state.scan(self.start + prefix.encode()):
+        first = self.start + start.encode(errors="surrogatepass")
+        for stored, raw in scan_from(state, self.start + prefix.encode(), first):
             key = stored[len(self.start) :].decode()
             if end is not None and key >= end:
                 break
-            if key >= start:
-                if len(found) == limit:
-                    return found, key
-                found.append((key, self.decode(raw)))
+            if len(found) == limit:
+                return found, key
+            found.append((key, self.decode(raw)))
         return found, None
 
     def count(self, state: Readable) -> int:
@@ -201,7 +201,8 @@ class CommandRows(MutableMapping[str, Any]):
         """The keys that begin with ``prefix``, in order."""
         start, layer = self._store.start, Layer(self._state)
         layer.writes.update((start + key, raw) for key, raw in self.writes.items())
-        return (self._listed(key[len(start) :]) for key, _ in layer.scan(start + prefix.encode()))
+        rows = scan_from(layer, start + prefix.encode())
+        return (self._listed(key[len(start) :]) for key, _ in rows)
 
     def _listed(self, key: bytes) -> str:
         self.found.setdefault(key, _LISTED)
