@@ -8,8 +8,8 @@ import pytest
 import p2pmed
 from p2pmed.functions.hooks import load
 from p2pmed.medical import Demographics, PatientName
-from p2pmed.medical.supply.medicines.upkeep import UNBOOKED
 from p2pmed.medical.supply.stockbook.undeducted import RECORDED, times_by_item
+from p2pmed.medical.supply.stockbook.waiting import UNBOOKED
 from p2pmed.node.functions import all_functions
 from p2pmed.testing import PASSPHRASE, local_network
 from p2pmed.testing.homes import until

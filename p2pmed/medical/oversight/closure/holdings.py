@@ -22,7 +22,7 @@ from p2pmed.medical.record.referrals import REFERRALS
 from p2pmed.medical.record.shredding import is_erased
 from p2pmed.medical.supply.drugs.queries import shelf_of, stock
 from p2pmed.medical.supply.drugs.rows import UNITS, Pack, UnitState, unit_key
-from p2pmed.medical.supply.stockbook import KEEPERS, SHELVES, Shelf, shelves
+from p2pmed.medical.supply.stockbook import KEEPERS, SHELVES, Shelf, shelves_now
 from p2pmed.mesh.membership import MEMBERS, member
 
 if TYPE_CHECKING:
@@ -113,8 +113,8 @@ def packs_in(desk: NodeDesk, devices: Collection[bytes], wanted: UnitState) -> l
 
 
 def loose_goods(desk: NodeDesk, place: str) -> list[Shelf]:
-    """The lots that lie at a place, by its stock book."""
-    found = shelves(desk.state(), place)
+    """The lots that lie at a place."""
+    found = shelves_now(desk, place)
     return [each for each in found if each.end.kind in SHELVES and each.quantity > 0]
 
 

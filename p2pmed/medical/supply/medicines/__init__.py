@@ -60,6 +60,6 @@ FUNCTION: Final = Function(
         "p2pmed.medical.supply.medicines.pages:add_medicine_pages",
         "p2pmed.medical.supply.medicines.rulebook.pages:add_rule_pages",
     ),
-    local=tuple(f"p2pmed.medical.supply.medicines.{e}" for e in ("upkeep", "regimens", "repeats")),
+    local=tuple(f"p2pmed.medical.supply.medicines.{e}" for e in ("regimens", "repeats")),
     hooks=("resolver",),
 )

@@ -5,8 +5,7 @@ on this device until its day is over, or until somebody counts or moves that ite
 ones are written in no order. The shelf here subtracts what waits. On a day with one patient the
 book still tells. Other computers know nothing of what waits, so they say that there may be less.
 
-Rows of ``Space.LOCAL``: ``med.out`` + a number that only the patient's record has too;
-``med.back`` + that number -> the day on which it was taken back here, until the book says so too.
+``stockbook/waiting.py`` has the rows that wait, and the amount of a shelf with them.
 """
 
 from __future__ import annotations
@@ -18,28 +17,23 @@ from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING, Final, TypeAlias
 
 from p2pmed.functions.local import put_rows
-from p2pmed.kinds.fields import Code, Day
 from p2pmed.ledger.drafts import Draft
-from p2pmed.medical.record.telling import Told
 from p2pmed.medical.supply.behind import is_behind
 from p2pmed.medical.supply.medicines import upkeep
 from p2pmed.medical.supply.medicines.checks import Finding
 from p2pmed.medical.supply.medicines.rules import recalled_as
 from p2pmed.medical.supply.medicines.tables import Level
-from p2pmed.medical.supply.medicines.upkeep import BACK, UNBOOKED
 from p2pmed.medical.supply.stockbook import (
     End,
     Kept,
     StockMove,
     StockUndo,
     Why,
-    expiry_of,
     held_in,
     history,
     item_of,
     moves_of,
     own_place,
-    shelves,
     warm_percent,
 )
 from p2pmed.medical.supply.stockbook.keeping import is_held, unfit
@@ -50,12 +44,24 @@ from p2pmed.medical.supply.stockbook.patients import (
     told_patient,
 )
 from p2pmed.medical.supply.stockbook.quantities import is_counted_in
-from p2pmed.medical.supply.stockbook.rules import COUNTS, AnyLot, Quantity, goods_key
+from p2pmed.medical.supply.stockbook.rules import MOVED
 from p2pmed.medical.supply.stockbook.undeducted import SUPPLIED
 from p2pmed.medical.supply.stockbook.views import entries_of_lot, lots_after
+from p2pmed.medical.supply.stockbook.waiting import (
+    BACK,
+    UNBOOKED,
+    Dispensing,
+    LotPart,
+    Return,
+    dispensings,
+    last_count,
+    returns,
+    shelves_now,
+    unbooked,
+    unbooked_moves,
+)
 from p2pmed.sentences import error_text, say
 from p2pmed.wire import codec
-from p2pmed.wire.codec import OptionalId, Wire
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
@@ -71,21 +77,6 @@ Taken: TypeAlias = Counter[tuple[End, str, str]]
 """By shelf, item and lot."""
 
 
-class _Part(Wire):
-    lot: AnyLot
-    quantity: Quantity
-    counted: OptionalId
-    """The last count of the lot at that time: a later one has the goods as lost already."""
-
-
-class _Waiting(Wire):
-    day: Day
-    item: Code
-    source: End
-    parts: tuple[_Part, ...]
-    told: Told
-
-
 class LooseGoods:
     """The part of ``node.medicines`` that lowers the stock."""
 
@@ -98,25 +89,14 @@ class LooseGoods:
         """Where medicines lie, unless somebody names a ward or a team."""
         return End(place=own_place(self._node.desk), kind=Kept.STORE)
 
-    def _rows(self) -> list[tuple[bytes, _Waiting]]:
-        rows = UNBOOKED.rows(self._node.desk.disk)
-        return [(number, codec.decode(raw, _Waiting)) for number, raw in rows]
-
     def waiting(self) -> Taken:
-        """What patients got, and the book does not have yet."""
-        found: Taken = Counter()
-        for _, row in self._rows():
-            for part in row.parts:
-                if part.counted == self._last_count(row.source, row.item, part.lot):
-                    found[row.source, row.item, part.lot] += part.quantity
-        return found
+        """What patients got, less what came back, as far as the book does not have it yet."""
+        return unbooked(self._node.desk)
 
     def pending(self) -> Iterator[tuple[int, str, str, int]]:
         """The same by day, item, lot and quantity."""
-        for _, row in self._rows():
-            for part in row.parts:
-                if part.counted == self._last_count(row.source, row.item, part.lot):
-                    yield row.day, row.item, part.lot, part.quantity
+        for day, _, item, lot, quantity in unbooked_moves(self._node.desk):
+            yield day, item, lot, quantity
 
     @property
     def is_kept(self) -> bool:
@@ -134,16 +114,11 @@ class LooseGoods:
 
         The ``returned`` goods are counted too.
         """
-        found, gone = dict[str, dict[str, tuple[int, int]]](), self.waiting()
-        state = self._node.state()
-        for each in shelves(state, source.place):
+        found, waiting = dict[str, dict[str, tuple[int, int]]](), self.waiting()
+        waiting.subtract(returned or {})
+        for each in shelves_now(self._node.desk, source.place, waiting):
             if each.end == source:
-                left = each.quantity - gone[source, each.item, each.lot]
-                found.setdefault(each.item, {})[each.lot] = left, each.expiry or NEVER
-        for (end, item, lot), count in (returned or {}).items():
-            if end == source:
-                left = found.setdefault(item, {}).get(lot, (0, 0))[0]
-                found[item][lot] = left + count, expiry_of(state, item, lot) or NEVER
+                found.setdefault(each.item, {})[each.lot] = each.quantity, each.expiry or NEVER
         return found
 
     def pick(
@@ -201,21 +176,20 @@ class LooseGoods:
     ) -> tuple[bytes, bytes]:
         """The row that waits; it is stored together with what says that the goods were given."""
         desk = self._node.desk
-        parts = (_Part(lot, count, self._last_count(source, item, lot)) for lot, count in lots)
+        state = desk.state()
+        parts = (LotPart(lot, count, last_count(state, source, item, lot)) for lot, count in lots)
         is_told = patient and desk.readers_at(source.place)
         told = tell_place(desk, patient, source.place) if is_told else ()
         return UNBOOKED.prefix + number, codec.encode(
-            _Waiting(day, item, source, tuple(parts), told)
+            Dispensing(day, item, source, tuple(parts), told)
         )
-
-    def _last_count(self, source: End, item: str, lot: str) -> bytes:
-        count = COUNTS.get(self._node.state(), goods_key(source, item, lot))
-        return count.id if count else b""
 
     async def book(self, *, item: str = "", before: int = NEVER) -> int:
         """Write what waits into the book: of one ``item``, or of the days ``before`` one."""
+        if item:  # it is about to be counted or moved
+            await self.catch_up(item=item)
         async with self._writing:
-            due = [each for each in self._rows() if item in ("", each[1].item)]
+            due = [each for each in dispensings(self._node.desk) if item in ("", each[1].item)]
             due = [(number, row) for number, row in due if row.day < before]
             await self._node.catch_up()
             booked = self._booked(min(row.day for _, row in due)) if due else set()
@@ -236,7 +210,7 @@ class LooseGoods:
         rows = (row for _, row in history(desk.state(), own_place(desk), since) if not row.undone)
         return {move.evidence for row in rows if row.by == desk.key for move in row.moves}
 
-    def _moved(self, number: bytes, row: _Waiting) -> StockMove:
+    def _moved(self, number: bytes, row: Dispensing) -> StockMove:
         desk, place = self._node.desk, row.source.place
         lost, patients = (End(place=place, kind=kind) for kind in (Kept.LOSS, Kept.PATIENT))
         moves = tuple(
@@ -248,7 +222,7 @@ class LooseGoods:
                 lot=part.lot,
                 quantity=part.quantity,
                 source=row.source
-                if part.counted == self._last_count(row.source, row.item, part.lot)
+                if part.counted == last_count(desk.state(), row.source, row.item, part.lot)
                 else lost,
                 target=patients,
                 reason=Why.USED,
@@ -270,7 +244,7 @@ class LooseGoods:
         def is_recalled(item: str, lot: str) -> bool:
             return is_held(desk, item, lot, place) == "recalled"
 
-        for _, row in self._rows():
+        for _, row in dispensings(desk):
             for part in (each for each in row.parts if is_recalled(row.item, each.lot)):
                 if patient := told_patient(desk, row.told, desk.key):
                     yield patient, row.item, part.lot
@@ -286,7 +260,7 @@ class LooseGoods:
         The stock book is searched from the day ``since`` on.
         """
         desk, named, found = self._node.desk, {each.hex() for each in numbers}, Taken()
-        for number, row in self._rows() if numbers else ():
+        for number, row in dispensings(desk) if numbers else ():
             for part in row.parts if number in numbers else ():
                 found[row.source, row.item, part.lot] += part.quantity
         for _, booked in history(desk.state(), own_place(desk), since) if numbers else ():
@@ -299,56 +273,57 @@ class LooseGoods:
         """Yield the database rows that return the medicines of retracted dispensings to stock.
 
         The dispensings' ``numbers`` are never used again. The block stores the rows with the
-        retractions.
-        What the book has already is undone after the block, or else by ``catch_up``.
+        retractions. What the book has already is undone later, by ``catch_up``.
         """
-        desk, rows, booked = self._node.desk, Rows(), set[bytes]()
+        desk, rows, booked = self._node.desk, Rows(), list[bytes]()
         async with self._writing:
             for number in numbers:
                 waiting = (e for e in (UNBOOKED, SUPPLIED) if e.get(desk.disk, number) is not None)
                 if table := next(waiting, None):
-                    rows.append((table.prefix + number, None))
+                    rows.append(table.row(number, None))
                 else:
-                    booked.add(number)
-                    rows.append((BACK.prefix + number, desk.days.this_day().to_bytes(4, "big")))
+                    booked.append(number)
+            entries, today = self._entries(booked), desk.days.this_day()
+            # Only another computer can still book what is neither here nor in the book.
+            owed = (each for each in booked if each in entries or is_behind(desk))
+            rows += (BACK.row(e, Return(today, entries.get(e, ())).encoded()) for e in owed)
             yield rows
-            if booked:
-                undone = await self._undo(booked)
-                done = undone if is_behind(desk) else booked
-                put_rows(desk.disk, [(BACK.prefix + each, None) for each in sorted(done)])
 
     async def take_back(self, number: bytes) -> None:
         """What was given under ``number`` is on the shelf again; a second time changes nothing."""
-        desk = self._node.desk
-        async with self._writing:
-            for table in (UNBOOKED, SUPPLIED):
-                if table.get(desk.disk, number) is not None:
-                    table.put(desk.disk, number, None)
-                    await desk.flush()
-                    return
-            await self._undo({number})
+        async with self.returning([number]) as rows:
+            put_rows(self._node.desk.disk, rows)
+            await self._node.desk.flush()
 
-    async def catch_up(self) -> None:
-        """Undo what was taken back here before the computer that gave it had booked it."""
-        desk = self._node.desk
+    async def catch_up(self, *, item: str = "") -> None:
+        """Undo in the stock book the dispensings that were taken back: all, or of one ``item``."""
+        desk, today = self._node.desk, self._node.desk.days.this_day()
         async with self._writing:
-            owed = dict(BACK.rows(desk.disk))
-            since = desk.days.this_day() - 2 * BACK_DAYS
-            booked = await self._undo(owed.keys(), since) if owed else set()
-            for number, day in owed.items():
-                is_old = desk.days.this_day() - int.from_bytes(day, "big") > BACK_DAYS
-                if number in booked or is_old:
+            owed = returns(desk)
+            late = self._entries((e for e, row in owed if not row.entries), today - 2 * BACK_DAYS)
+            for number, row in owed:
+                if entries := row.entries or late.get(number):
+                    await self._undo(number, entries, item)
+                elif today - row.day > BACK_DAYS:
                     BACK.put(desk.disk, number, None)
 
-    async def _undo(self, numbers: Iterable[bytes], since: int = 0) -> set[bytes]:
-        """Undo their entries; those of them that the book has."""
-        desk, named, booked = self._node.desk, {e.hex(): e for e in numbers}, set[bytes]()
-        for entry_id, row in list(history(desk.state(), own_place(desk), since)):
-            found = {named[move.evidence] for move in row.moves if move.evidence in named}
-            if found and not row.undone:
-                await desk.submit(StockUndo(moved=entry_id, reason="mistake"))
-            booked |= found
-        return booked
+    async def _undo(self, number: bytes, entries: Iterable[bytes], item: str) -> None:
+        desk = self._node.desk
+        rows = {each: row for each in entries if (row := MOVED.get(desk.state(), each))}
+        if item and all(move.item != item for row in rows.values() for move in row.moves):
+            return
+        for entry_id in (each for each, row in rows.items() if not row.undone):
+            await desk.submit(StockUndo(moved=entry_id, reason="mistake"))
+        BACK.put(desk.disk, number, None)
+
+    def _entries(self, numbers: Iterable[bytes], since: int = 0) -> dict[bytes, tuple[bytes, ...]]:
+        """The ids of the book's entries for each of these dispensings that it has."""
+        desk, named = self._node.desk, {each.hex(): each for each in numbers}
+        found = dict[bytes, tuple[bytes, ...]]()
+        for entry_id, row in history(desk.state(), own_place(desk), since) if named else ():
+            for number in {named[move.evidence] for move in row.moves if move.evidence in named}:
+                found[number] = (*found.get(number, ()), entry_id)
+        return found
 
 
 def lowers_stock(lots: Lots) -> bool:

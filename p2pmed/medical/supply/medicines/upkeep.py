@@ -12,18 +12,16 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import P2pmedError
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.local import LocalTable
 from p2pmed.ledger.lane import logs_beside
 from p2pmed.ledger.partly import partly
 from p2pmed.medical.supply import stockbook
 from p2pmed.medical.supply.drugs import full_months, lots_on, shelf_of
 from p2pmed.medical.supply.stockbook.views import first_days
+from p2pmed.medical.supply.stockbook.waiting import BACK, UNBOOKED
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
 
-UNBOOKED: Final = LocalTable(b"med.out", erased="never")
-BACK: Final = LocalTable(b"med.back", erased="never")
 BOOK_S: Final = 3_600
 REGAIN_S: Final = 600
 """A restored home first hears from its neighbours what it booked after the backup."""

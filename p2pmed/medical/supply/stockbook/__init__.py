@@ -80,8 +80,9 @@ if TYPE_CHECKING:  # what other functions may import
     from p2pmed.medical.supply.stockbook.signing import Second, Signed, second_signed, who
     from p2pmed.medical.supply.stockbook.stock_lists import shortened
     from p2pmed.medical.supply.stockbook.undeducted import copy_recorded, supplied_row
-    from p2pmed.medical.supply.stockbook.usable import NO_STOCK, Unbooked, in_store, usable_stock
+    from p2pmed.medical.supply.stockbook.usable import NO_STOCK, in_store, usable_stock
     from p2pmed.medical.supply.stockbook.views import moves_of_gift
+    from p2pmed.medical.supply.stockbook.waiting import Unbooked, shelves_now
     from p2pmed.medical.supply.stockbook.words import moved as moved_lines
 
 __all__ = [
@@ -141,6 +142,7 @@ __all__ = [
     "record",
     "second_signed",
     "shelves",
+    "shelves_now",
     "shortened",
     "supplied_row",
     "unfit",
@@ -167,7 +169,7 @@ FUNCTION: Final = Function(
     kinds=("p2pmed.medical.supply.stockbook.rules",),
     views=("p2pmed.medical.supply.stockbook.views:BOOK",),
     has_state_views=True,
-    local=("p2pmed.medical.supply.stockbook.undeducted",),
+    local=tuple(f"p2pmed.medical.supply.stockbook.{e}" for e in ("undeducted", "waiting")),
     undone="p2pmed.medical.supply.stockbook.views:is_taken_back",
     pages=("p2pmed.medical.supply.stockbook.pages:add_supplies",),
 )

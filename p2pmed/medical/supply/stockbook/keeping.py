@@ -17,8 +17,8 @@ from p2pmed.medical.supply.stockbook.lineage import carried_holds, coded, warm_p
 from p2pmed.medical.supply.stockbook.lot_names import lot_number
 from p2pmed.medical.supply.stockbook.queries import expiry_of, history, shelves
 from p2pmed.medical.supply.stockbook.rules import SHELVES, End, Kept
-from p2pmed.medical.supply.stockbook.sharing import there
 from p2pmed.medical.supply.stockbook.views import moves_of_lot, passed
+from p2pmed.medical.supply.stockbook.waiting import lots_on
 from p2pmed.sentences import error_text, say, say_check
 
 Goods: TypeAlias = tuple[str, str]
@@ -120,8 +120,7 @@ def which_lot(desk: Desk, goods: Typed, source: End) -> str:
     if goods.lot:
         return goods.lot
     state = desk.state()
-    held = there(state, source, goods.code)
-    lots = list(dict.fromkeys(each.lot for each in held if each.quantity > 0))
+    lots = lots_on(desk, source, goods.code)
     if len(lots) > 1:
         warm = {lot: warm_percent(desk, goods.code, lot, source.place) for lot in lots}
         last = {lot: expiry_of(state, goods.code, lot) or 10**9 for lot in lots}

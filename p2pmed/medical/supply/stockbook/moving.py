@@ -18,6 +18,7 @@ from p2pmed.medical.supply.stockbook.queries import balance, expiry_of
 from p2pmed.medical.supply.stockbook.reasons import Why, usual_reason
 from p2pmed.medical.supply.stockbook.rules import SHELVES, End, Kept, StockMove
 from p2pmed.medical.supply.stockbook.sharing import moves_of
+from p2pmed.medical.supply.stockbook.waiting import amount_on
 from p2pmed.sentences import say
 from p2pmed.values import Discreet, replace
 
@@ -126,7 +127,7 @@ def _told(desk: Desk, asked: Asked, receipt: Receipt) -> Moved:
     goods, place = asked.goods, own_place(desk)
     body = desk.body(entry) if (entry := desk.find(receipt.id)) else None
     lot = body.moves[0].lot if isinstance(body, StockMove) else goods.lot
-    left = balance(desk.state(), asked.source, goods.code, lot)
+    left = amount_on(desk, asked.source, goods.code, lot)
     shelf = asked.source.kind in SHELVES
     return Moved(
         receipt=receipt,

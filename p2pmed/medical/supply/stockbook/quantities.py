@@ -34,9 +34,10 @@ _MEANS: Final = {
     "毫升": ("ml",),
 }
 """The units of a medicine that a word can mean, the likeliest first."""
-_SINGLE: Final = ("piece", "pc", "pcs", "each", "ea", "unit", "dose")
-"""What stock lists call one tablet, sachet or ampoule, whichever it is."""
-_COUNTABLE: Final = (DoseUnit.TABLET, DoseUnit.CAPSULE, DoseUnit.SACHET, DoseUnit.AMPOULE)
+_OUTER_PACKS: Final = ("carton", "case", "blister", "strip", "tin", "jar", "plaquette", "板", "箱")
+"""Beside the box, what holds several of any medicine."""
+_MEASURES: Final = (DoseUnit.ML, DoseUnit.GRAM, DoseUnit.MG, DoseUnit.DROP, DoseUnit.PUFF)
+_CONTAINERS: Final = (DoseUnit.SACHET, DoseUnit.AMPOULE, DoseUnit.PIECE)
 _HISSING: Final = ("s", "x", "ch", "sh")
 
 
@@ -99,14 +100,29 @@ def pack_in(text: str, item: StockItem | None) -> Unit | None:
 def is_counted_in(item: StockItem | None, unit: str) -> bool:
     """Whether the stock book counts an item in the ``unit`` in which a medicine is handed out.
 
-    An unknown word may name a carton, so it counts as another unit. Anything can be a piece.
+    A clinic's own word for a tablet, sachet or ampoule is believed, unless it is known to name a
+    measure or a pack of several. Millilitres and grams must be named. Anything can be a piece.
     """
     if item is None or unit in (item.units[0].one, DoseUnit.PIECE):
         return True
-    word = item.units[0].one.casefold().removesuffix(".")
-    if singular(word) in _SINGLE:
-        return unit in _COUNTABLE
-    return is_word_for(in_symbols(f"1{word}")[1:].strip(), DoseUnit(unit))
+    word = singular(item.units[0].one.casefold().removesuffix("."))
+    symbol = (
+        "ml" if word.startswith(("millilit", "mililit")) else in_symbols(f"1{word}")[1:].strip()
+    )
+    if is_word_for(symbol, DoseUnit(unit)):
+        return True
+    if unit in _MEASURES or any(is_word_for(symbol, each) for each in _MEASURES):
+        return False
+    return not _holds_several(word, is_swallowed=unit in (DoseUnit.TABLET, DoseUnit.CAPSULE))
+
+
+def _holds_several(text: str, *, is_swallowed: bool) -> bool:
+    """A pack or a bottle is one sachet or ampoule, but never one tablet."""
+    words = [*map(singular, re.findall(r"[^\W\d]+", text))]
+    if any(word in _OUTER_PACKS or _MEANS.get(word) == ("box",) for word in words):
+        return True
+    is_container = any(is_word_for(text, each) for each in _CONTAINERS) or "packet" in words
+    return is_swallowed and (is_container or is_pack_unit(text))
 
 
 def is_pack_unit(text: str) -> bool:

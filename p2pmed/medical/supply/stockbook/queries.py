@@ -98,6 +98,11 @@ def shelves(state: Readable, place: str, *, below: bool = False) -> list[Shelf]:
     return [_shelf(state, held, late) for held in found.values()]
 
 
+def empty_shelf(state: Readable, end: End, item: str, lot: str) -> Shelf:
+    """A lot of which the book has nothing left at one end."""
+    return _shelf(state, [Held(end, item, lot, b"", 0)], set())
+
+
 def _shelf(state: Readable, held: list[Held], late: set[bytes]) -> Shelf:
     first, total = held[0], sum(each.quantity for each in held)
     key = goods_key(first.end, first.item, first.lot)

@@ -19,7 +19,7 @@ from p2pmed.medical.supply.medicines.reading import product_of
 from p2pmed.medical.supply.stockbook import words
 from p2pmed.medical.supply.stockbook.finding import find_end
 from p2pmed.medical.supply.stockbook.quantities import pack_in
-from p2pmed.medical.supply.stockbook.queries import balance
+from p2pmed.medical.supply.stockbook.waiting import amount_on
 from p2pmed.sentences import say
 from p2pmed.values import Discreet
 from p2pmed.web.pages.site import Site
@@ -100,8 +100,8 @@ async def count_all(site: Site, typed: Form) -> Told:
 
     async def count(name: str) -> Told:
         code, _, lot = name.removeprefix(COUNTED).partition(" ")
-        booked = balance(desk.state(), find_end(desk, "store", own_place(desk)), code, lot)
-        if typed[f"shown {name}"] not in ("", str(booked)):
+        there = amount_on(desk, find_end(desk, "store", own_place(desk)), code, lot)
+        if typed[f"shown {name}"] not in ("", str(there)):
             raise Conflict("some came or went while you counted: look at the shelf again")
         return told_of(await site.node.stock.count(code, typed[name], lot=lot), words.counted)
 

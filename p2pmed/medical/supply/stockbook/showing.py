@@ -28,11 +28,11 @@ from p2pmed.medical.supply.stockbook.rules import (
 )
 from p2pmed.medical.supply.stockbook.usable import (
     LooseLot,
-    Unbooked,
     in_store,
     loose_lots,
     usable_stock,
 )
+from p2pmed.medical.supply.stockbook.waiting import Unbooked
 from p2pmed.mesh.membership import all_revocations, member, revocation_of
 from p2pmed.mesh.outcomes import entries_after_end
 

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping
-from typing import Final, TypeAlias
+from typing import Final
 
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import own_place
@@ -18,12 +18,11 @@ from p2pmed.medical.supply.drugs import packs_at
 from p2pmed.medical.supply.products import product_of, singular
 from p2pmed.medical.supply.stockbook.keeping import is_held
 from p2pmed.medical.supply.stockbook.quantities import is_counted_in
-from p2pmed.medical.supply.stockbook.queries import Shelf, item_of, shelves
-from p2pmed.medical.supply.stockbook.rules import End, Kept
-from p2pmed.values import Value, replace
+from p2pmed.medical.supply.stockbook.queries import Shelf, item_of
+from p2pmed.medical.supply.stockbook.rules import Kept
+from p2pmed.medical.supply.stockbook.waiting import Unbooked, shelves_now
+from p2pmed.values import Value
 
-Unbooked: TypeAlias = Mapping[tuple[End, str, str], int]
-"""By shelf, item and lot: what patients got, and the book does not have yet."""
 _PIECES: Final = frozenset({"piece", "tablet", "capsule"})
 """Units that count the same things, so that their amounts may be added."""
 
@@ -32,7 +31,7 @@ class LooseLot(Value, kw_only=True):
     """One lot of unserialised stock at one location, and whether it may be dispensed."""
 
     shelf: Shelf
-    """The lot's balance, less what patients got since the last booking."""
+    """The lot's balance, with the dispensings and returns since the last booking."""
     set_aside: str
     """Why it may not be given, such as ``recalled``; empty if only its date decides."""
     is_expired: bool
@@ -73,12 +72,10 @@ def loose_lots(
     With ``below``, it covers a whole area.
     """
     today = desk.days.this_day()
-    for each in shelves(desk.state(), place, below=below):
-        left = each.quantity - unbooked.get((each.end, each.item, each.lot), 0)
-        if left or not each.quantity:
-            to_count = "negative" if left < 0 else each.to_count
+    for each in shelves_now(desk, place, unbooked, below=below):
+        if each.quantity or (each.end, each.item, each.lot) not in unbooked:
             yield LooseLot(
-                shelf=replace(each, quantity=left, to_count=to_count),
+                shelf=each,
                 set_aside=is_held(desk, each.item, each.lot, each.end.place),
                 is_expired=0 < each.expiry < today,
             )
