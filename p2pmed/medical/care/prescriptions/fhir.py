@@ -6,8 +6,6 @@ Rule: made from what the ledger says when somebody asks, so that a status is nev
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from decimal import Decimal
-from fractions import Fraction
 from typing import Any, Final
 
 from p2pmed.errors import ConfigError
@@ -24,9 +22,8 @@ from p2pmed.medical.fhir.instants import instant_of
 from p2pmed.medical.fhir.labels import meta_of
 from p2pmed.medical.record.typed_fields import fhir_json, filled, reference
 from p2pmed.medical.stored_english import read
-from p2pmed.medical.supply.medicines.dosage import course_json, dosages_json
+from p2pmed.medical.supply.medicines.dosage import amount_json, course_json, dosages_json
 from p2pmed.medical.supply.medicines.fhir import pack_words
-from p2pmed.medical.supply.medicines.quantities import Unit
 from p2pmed.medical.supply.medicines.repeats import marks_json
 from p2pmed.sentences import say
 
@@ -81,7 +78,7 @@ def request_json(
         dispenseRequest=filled(
             validityPeriod={"start": day_text(terms.written), "end": day_text(terms.until)},
             numberOfRepeatsAllowed=terms.supplies - 1 or None,
-            quantity=_counted(terms.quantity, said.unit),
+            quantity=amount_json(terms.quantity, said.unit),
             expectedSupplyDuration=_days(terms.days) if terms.days else None,
             performer=filled(display=terms.pharmacy),
         ),
@@ -130,7 +127,7 @@ def dispense_json(
         subject=reference(patient),
         performer=[{"actor": {"display": handed.pharmacy or row.place}}],
         authorizingPrescription=[{"identifier": _identifier(found.id)}],
-        quantity=_counted(count, unit),
+        quantity=amount_json(count, unit),
         daysSupply=_days(terms.days * row.quantity // terms.quantity) if terms.days else None,
         whenHandedOver=instant_of(wall),
         note=[{"text": handed.reason}] if handed.reason and not handed.medicine else None,
@@ -157,16 +154,6 @@ def _dosages(said: Prescribed) -> list[dict[str, Any]]:
     words = directions_in(said)[1].replace("\u00a0", " ")
     dosages[-1]["text"] = listed(", ", (dosages[-1]["text"], words))
     return dosages
-
-
-def _counted(count: int | Fraction, unit: Unit) -> dict[str, Any]:
-    """Exact: a dose has halves, quarters or tenths, and nothing else."""
-    number = Fraction(count)
-    value = Decimal(number.numerator) / Decimal(number.denominator)
-    return {
-        "value": int(value) if number.denominator == 1 else value,
-        "unit": unit.word(number),
-    }
 
 
 def _days(days: int) -> dict[str, Any]:

@@ -11,6 +11,8 @@ from __future__ import annotations
 
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from enum import StrEnum
+from fractions import Fraction
+from math import ceil
 from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.functions.finding import day_of
@@ -75,6 +77,8 @@ class Charge(Discreet, kw_only=True):
     name: str
     quantity: int | None = 1
     """In the record's own unit; ``None`` if it does not say, or it is no whole number."""
+    weighed: Fraction | None = None
+    """The exact amount of a herb, by which it is priced. Receipts and claims count whole units."""
     amount: str = ""
     """The quantity in words, such as ``63 grams``; empty where things are only counted."""
     result: str = ""
@@ -90,6 +94,11 @@ class Charge(Discreet, kw_only=True):
     """The record's FHIR CodeableConcept."""
     row: str = ""
     """The id of a test's row in the catalogue."""
+
+    @property
+    def exact(self) -> int | Fraction:
+        """The amount by which it is priced."""
+        return self.weighed or self.quantity or 1
 
 
 class ChargedVisit(Discreet, kw_only=True):
@@ -168,7 +177,8 @@ def _medicine(charge: Charge, members: Mapping[str, Any]) -> Charge:
     return replace(
         charge,
         name=stored.product,
-        quantity=1 if is_whole_pack else stored.quantity,
+        quantity=1 if is_whole_pack else ceil(stored.weighed or 0) or stored.quantity,
+        weighed=stored.weighed,
         amount=stored.amount,
         gtins=gtins,
         is_whole_pack=is_whole_pack,

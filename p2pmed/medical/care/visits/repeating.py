@@ -11,18 +11,27 @@ from typing import Any
 
 from p2pmed.errors import Invalid
 from p2pmed.medical.care.prescriptions import is_own_request
-from p2pmed.medical.fhir.display.parts import objects
+from p2pmed.medical.fhir.display.parts import objects, worded
+from p2pmed.medical.fhir.display.values import dosage_text
 from p2pmed.medical.fhir.reading import status_of
 from p2pmed.medical.patient.chart import Chart, Item, orders_of
-from p2pmed.medical.patient.chart.medicines import ordered_days
-from p2pmed.medical.supply.medicines.dosage import further_directions, going_on, wish_in
-from p2pmed.medical.supply.medicines.fhir import booking_of, is_handed_out
+from p2pmed.medical.patient.chart.medicines import dosages_of, ordered_days
+from p2pmed.medical.patient.chart.treatments import says_lasting
+from p2pmed.medical.supply.medicines.dosage import (
+    days_json,
+    further_directions,
+    going_on,
+    is_understood,
+    wish_in,
+)
+from p2pmed.medical.supply.medicines.fhir import booking_of, is_deducted, is_handed_out
 from p2pmed.medical.supply.medicines.infusions import stored_infusions
 from p2pmed.medical.supply.medicines.orders import Frequency
 from p2pmed.medical.supply.medicines.reading import product_of
 from p2pmed.medical.supply.medicines.repeats import marks_of
+from p2pmed.medical.supply.medicines.stored import order_in
 from p2pmed.medical.supply.medicines.wishes import Wish
-from p2pmed.sentences import say
+from p2pmed.sentences import Sentence, say
 from p2pmed.values import replace
 
 
@@ -88,35 +97,74 @@ def _several_bags(chart: Chart, name: str) -> list[Wish]:
     return [replace(e, infusion=number) for number, some in enumerate(orders, 1) for e in some]
 
 
-def repeated(chart: Chart, name: str) -> Wish:
-    """The order that repeats a chart's medicine as it was last handed out or prescribed."""
+def _source(chart: Chart, name: str) -> Item | None:
+    """The record that says how a medicine was last ordered, handed out or said to be taken."""
     known = [e for e in (*chart.medicines.items, *chart.medicines.past) if e.name == name]
     given = [e for e in known if e.is_supply]
     here = max((e.day for e in given if not orders_of(e.resource)), default="")
-    ordered = [e for e in known if e.is_order and e.day > here]
-    ordered = [e for e in ordered if status_of(e.resource) in ("active", "completed")]
-    if ordered and (again := _prescribed_again(max(ordered, key=lambda e: e.day).resource, name)):
-        return again
-    last = max(given, key=lambda each: each.day).resource if given else {}
-    wish = replace(going_on(wish_in(last, name)), start="")
-    if not last.get("dosageInstruction"):  # a typed line says its dose itself
-        wish = Wish(medicine=name, lasting=wish.lasting)
+    ordered = [e for e in known if e.day > here and _is_dosed_order(e)]
+    return max(ordered or given or known, key=lambda each: each.day, default=None)
+
+
+def _is_dosed_order(item: Item) -> bool:
+    is_open = status_of(item.resource) in ("active", "completed")
+    return item.is_order and is_open and bool(dosages_of(item.resource))
+
+
+def words_only(chart: Chart, name: str) -> str:
+    """Another program's dosage of a medicine, if no order of ours says the same; else empty."""
+    last = _source(chart, name)
+    if last is None or not dosages_of(last.resource) or _is_ours(last.resource):
+        return ""
+    members = _with_days(last.resource)
+    if is_understood(members, order_in(members, name).order):
+        return ""
+    return dosage_text(dosages_of(members)) or "?"
+
+
+def _is_ours(members: Mapping[str, Any]) -> bool:
+    """Whether p2pmed wrote it: as a prescription, out of the stock, or in its own sentences."""
+    texts = (worded(each, "text") for each in dosages_of(members))
+    is_worded = any(isinstance(each, Sentence) for each in texts)
+    return is_worded or is_own_request(members) or is_deducted(members)
+
+
+def _with_days(members: Mapping[str, Any]) -> Mapping[str, Any]:
+    days = ordered_days(members)
+    return {**members, "daysSupply": days_json(days)} if days else members
+
+
+def repeated(chart: Chart, name: str) -> Wish:
+    """The order that repeats a chart's medicine as it was last handed out or prescribed.
+
+    Raises ``ConfigError`` if its dosage stays words.
+    """
+    if words_only(chart, name):
+        raise Invalid(say("{0}: its dosage cannot be copied. Choose Change, and enter it.", name))
+    source = _source(chart, name)
+    last = source.resource if source else {}
+    if not dosages_of(last):  # a typed line says its dose itself
+        wish = Wish(medicine=name, lasting=says_lasting(last))
+    elif source and source.is_order:
+        return _prescribed_again(last, name)
+    else:
+        wish = replace(going_on(wish_in(last, name)), start="")
+        wish = wish if _is_ours(last) else replace(wish, directions=_sender_words(last, wish))
     is_counted = booking_of(last) and _needs_amount(wish)
     return replace(wish, quantity=_count_in(last.get("quantity"))) if is_counted else wish
 
 
-def _prescribed_again(request: Mapping[str, Any], name: str) -> Wish | None:
-    """``None`` for another program's order without a dose and days."""
-    wish = replace(
-        wish_in(request, name),
-        days=ordered_days(request) or 0,
-        directions=further_directions(request),
-        elsewhere=True,
-    )
-    if not is_own_request(request):
-        return wish if wish.dose and wish.days else None
+def _sender_words(members: Mapping[str, Any], wish: Wish) -> str:
+    """Another program's text goes along, since it may say more than its codes."""
+    return ", ".join(dict.fromkeys(filter(None, (further_directions(members), wish.directions))))
+
+
+def _prescribed_again(request: Mapping[str, Any], name: str) -> Wish:
+    wish = replace(wish_in(_with_days(request), name), directions=further_directions(request))
+    if not is_own_request(request):  # without its days, no pharmacy could fill it
+        return replace(wish, elsewhere=bool(wish.days))
     supplies = (each.get("quantity") for each in objects([request.get("dispenseRequest")]))
-    amount = next(iter(objects([*supplies])), {})
+    amount, wish = next(iter(objects([*supplies])), {}), replace(wish, elsewhere=True)
     count = _count_in(amount)
     is_same_unit = amount.get("unit") == product_of(None, name, wish.dose).unit.word(count)
     return replace(wish, quantity=count) if is_same_unit and _needs_amount(wish) else wish

@@ -33,7 +33,7 @@ from p2pmed.medical.care.visits.medicine_fields import (
 )
 from p2pmed.medical.care.visits.numbers import Question
 from p2pmed.medical.care.visits.orders import orders_from
-from p2pmed.medical.care.visits.repeating import additives_in, infusion_of, repeats
+from p2pmed.medical.care.visits.repeating import additives_in, infusion_of, repeats, words_only
 from p2pmed.medical.care.visits.sheet import visit_sheet
 from p2pmed.medical.care.visits.typed_words import TEXTS_MAX
 from p2pmed.medical.care.visits.usual import usual
@@ -49,6 +49,7 @@ from p2pmed.medical.pages.today import picked_day
 from p2pmed.medical.patient.chart import Chart, State, could_bear
 from p2pmed.medical.supply.medicines.gate import Judged
 from p2pmed.medical.supply.medicines.regimens import proposals, suitable
+from p2pmed.medical.supply.medicines.wishes import Wish
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.node.node import Node
 from p2pmed.sentences import say
@@ -90,6 +91,8 @@ class TakenMedicine(Discreet, kw_only=True):
     lasts: str
     rows: tuple[Row, ...]
     """From which *Change* starts."""
+    words: str = ""
+    """Another program's dosage that no order of ours can say. There is no *Same* for it."""
     reasons: tuple[str, ...] = ()
     """The diagnoses of the visit that last ordered it; a repeat ticks them as its reasons."""
 
@@ -248,11 +251,12 @@ async def _taken(
         bag = infusion_of(chart, name)
         name = bag if bag and name in additives_in(chart, bag) else name
         if name not in found and name not in ordered:
-            wishes = repeats(chart, [name])
+            sent, wishes = _again(chart, name)
             changed = [replace(wishes[0], instead=name), *wishes[1:]]
             found[name] = TakenMedicine(
                 name=name,
                 parts=tuple(await medicines.judge(person.patient, wishes, opened=person.opened)),
+                words=sent,
                 is_taken=name in taken,
                 ran_out=name in taken and bool(taken[name].ran_out),
                 lasts=before.lasts.get(name, ""),
@@ -260,6 +264,12 @@ async def _taken(
                 rows=tuple(e for o in orders_from(changed) for e in rows_of(o, medicines.row_of)),
             )
     return [*found.values()]
+
+
+def _again(chart: Chart, name: str) -> tuple[str, list[Wish]]:
+    """The dosage that stays words, with an empty order; or else the repeat."""
+    sent = words_only(chart, name)
+    return sent, [Wish(medicine=name)] if sent else repeats(chart, [name])
 
 
 def _likely(site: Site, person: Person, language: str) -> list[str]:

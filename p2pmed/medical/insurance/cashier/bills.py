@@ -189,7 +189,7 @@ class Bills:
     ) -> PricedCharge:
         """Staff who read no records are shown only names that stand on a list of prices."""
         charge, quantity = found.charge, found.charge.quantity or 1
-        last = earlier.lines.get(items[0])
+        last, much = earlier.lines.get(items[0]), charge.exact
         proposed = last.paid * quantity // last.quantity if last else None
         proposed = earlier.fee if charge.name == FEE else proposed
         is_public = charge.kind in _OWN or found.item or listed is not None or last
@@ -199,7 +199,7 @@ class Bills:
             name=items[-2] if is_named else "",
             items=items if is_named else items[::-1],
             listed=listed,
-            proposed=proposed if listed is None else listed * quantity,
+            proposed=proposed if listed is None else round(listed * much),
         )
 
     def all_of(self, patient: bytes, opened: Opened, since: int) -> Iterator[VisitBill | None]:

@@ -12,6 +12,7 @@ from typing import Any, Final
 
 from p2pmed.medical.fhir.display.codes import codes_in, concept_text
 from p2pmed.medical.fhir.display.parts import listed, objects, plain, worded
+from p2pmed.medical.patient.chart.medicines import dosages_of
 from p2pmed.medical.patient.chart.treatments import COURSE, says_lasting, supply_days
 from p2pmed.medical.record.typed_fields import SNOMED_CT, filled
 from p2pmed.medical.supply.medicines.forms import SYMBOLS, Dose, Route
@@ -22,7 +23,8 @@ from p2pmed.medical.supply.medicines.orders import (
     Frequency,
     MedicineOrder,
 )
-from p2pmed.medical.supply.medicines.quantities import spelled
+from p2pmed.medical.supply.medicines.quantities import Unit, spelled
+from p2pmed.medical.supply.medicines.reading import dose_unit
 from p2pmed.medical.supply.medicines.wishes import LaterDose, Wish
 from p2pmed.sentences import Sentence
 from p2pmed.values import replace
@@ -35,6 +37,8 @@ UCUM: Final = "http://unitsofmeasure.org"
 STEPS_MAX: Final = 20
 """Dosages of one resource that are checked."""
 _DAYS_IN: Final[Mapping[str, Fraction | int]] = {"h": Fraction(1, 24), "d": 1, "wk": 7, "mo": 30}
+_WORDS: Final = ("id", "sequence", "text", "_text", "patientInstruction")
+"""The elements of a Dosage that code nothing."""
 _START: Final = re.compile(r"from (\d{4}-\d\d-\d\d)")
 _SCHEDULE: Final = (
     r"(?:(?P<once>, once only)| at one time"
@@ -52,6 +56,17 @@ _ANY_DOSE: Final = re.compile(rf"(?P<dose>[^,;]+?){_SCHEDULE}")
 def days_json(days: int) -> dict[str, Any]:
     """A FHIR Duration."""
     return {"value": days, "unit": "days", "system": UCUM, "code": "d"}
+
+
+def amount_json(count: int | Fraction, unit: Unit) -> dict[str, Any]:
+    """A FHIR Quantity of a product, exact to six decimals."""
+    return {"value": decimal(count), "unit": unit.word(count)}
+
+
+def decimal(number: int | Fraction) -> int | Decimal:
+    """A number as JSON holds it, exact to six decimals."""
+    value = round(Decimal(number.numerator) / number.denominator, 6)
+    return int(value) if value == int(value) else Decimal(f"{value.normalize():f}")
 
 
 def course_json(order: MedicineOrder) -> list[dict[str, str]] | None:
@@ -254,3 +269,59 @@ def _timing(repeat: Mapping[str, Any]) -> tuple[int, int]:
     if not days:
         return 0, 1
     return (ceil(count / days), 1) if days < 1 else (ceil(count), int(days))
+
+
+def is_understood(members: Mapping[str, Any], order: MedicineOrder) -> bool:
+    """Whether writing ``order`` gives the coded fields of the resource that it was read from.
+
+    That needs no list of the fields that are not read, such as weekdays or a daily limit.
+    """
+    theirs, ours = dosages_of(members), dosages_json(order) or []
+    # Three times in a week are not three times on one day of it.
+    is_spread = any(each.times > 1 and each.every > 1 for each in order.phases)
+    if order.dose is None or order.unread or is_spread or len(theirs) != len(ours):
+        return False
+    phases = order.phases * len(ours)  # morning and evening are one phase
+    return all(
+        _coded(one, phase) == _coded(other, phase)
+        for one, other, phase in zip(theirs, ours, phases, strict=False)
+    )
+
+
+def _coded(dosage: Mapping[str, Any], phase: MedicineOrder) -> dict[str, Any]:
+    """A Dosage without its words, and with one spelling for all that mean the same."""
+    timing, rates = _inner(dosage, "timing"), objects(dosage.get("doseAndRate"))
+    needed = dosage.get("asNeededBoolean") is True
+    known = {each.snomed for each in Route} & {*codes_in(dosage.get("route"))}
+    found = _but(dosage, *_WORDS) | {
+        "extension": [e for e in objects(dosage.get("extension")) if e.get("url") == ADDED_TO],
+        "asNeededBoolean": needed,
+        "route": known or dosage.get("route") or {e.snomed for e in [phase.route] if e},
+        "timing": _but(timing, "id", "repeat"),
+        "doseAndRate": [_but(each, "id", "type", "doseQuantity") for each in rates],
+        "dose": [_amount_of(_inner(each, "doseQuantity"), phase) for each in rates],
+    }
+    return found | {"repeat": _coded_repeat(_inner(timing, "repeat"), phase, needed=needed)}
+
+
+def _but(members: Mapping[str, Any], *names: str) -> dict[str, Any]:
+    return {name: each for name, each in members.items() if name not in names}
+
+
+def _amount_of(quantity: Mapping[str, Any], phase: MedicineOrder) -> tuple[Any, ...]:
+    """500 mg are one tablet of 500 mg."""
+    word = plain(quantity.get("unit") or quantity.get("code"))
+    number, unit = _figure(quantity.get("value")), dose_unit(word, phase.product)
+    units = unit and phase.product.units(Dose(number, unit))
+    return quantity.get("comparator"), units or (number, unit)
+
+
+def _coded_repeat(repeat: Mapping[str, Any], phase: MedicineOrder, *, needed: bool) -> Any:
+    """Every 8 hours is 3 times a day, unless that is the least gap between doses as needed."""
+    found = _but(repeat, "id", "frequency", "period", "periodUnit", "boundsDuration")
+    count = _figure(repeat.get("frequency")) or 1
+    days = _figure(repeat.get("period")) * _DAYS_IN.get(plain(repeat.get("periodUnit")), 0)
+    if 0 < days < 1 and not needed:
+        count, days = count / days, Fraction(1)
+    length = supply_days({"daysSupply": repeat.get("boundsDuration")}) or phase.days
+    return found, count, days, length

@@ -15,7 +15,7 @@ from p2pmed.medical.fhir.secrecy import secret_of
 from p2pmed.medical.record.access import recall_contacts
 from p2pmed.medical.record.typed_fields import fhir_json, reference
 from p2pmed.medical.stored_english import read
-from p2pmed.medical.supply.medicines.dosage import course_json, days_json, dosages_json
+from p2pmed.medical.supply.medicines.dosage import amount_json, course_json, days_json, dosages_json
 from p2pmed.medical.supply.medicines.names import Resolver
 from p2pmed.medical.supply.medicines.objections import sentences, was_given
 from p2pmed.medical.supply.medicines.repeats import marks_json
@@ -56,7 +56,7 @@ def dispense_json(
     named = {"use": NAMED} if judged.wish.lot else {}
     numbers += [{**named, "system": LOT, "value": lot} for lot, _ in judged.lots if lot]
     numbers += [{"system": INFUSION, "value": infusion.hex()}] if infusion else []
-    counted = {"value": amounts.quantity, "unit": judged.unit.word(amounts.quantity)}
+    counted = amount_json(judged.order.exact_amount, judged.unit)
     is_in_line = judged.is_typed and not (judged.asked and judged.asked.quantity)
     is_counted = (amounts.quantity and not is_in_line) or not judged.order.supplies
     said = judged.text, because if judged.against else "", *filter(None, [judged.order.instruction])

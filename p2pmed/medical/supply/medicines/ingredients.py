@@ -40,6 +40,7 @@ def planned_ingredient(wish: Wish, rows: Iterable[Medicine]) -> tuple[Judged, Or
             days=wish.days,
             lasting=False,
             quantity=ceil(much * wish.days),
+            weighed=much * wish.days,
         ),
         whole=NOTHING,
         shared=NOTHING,

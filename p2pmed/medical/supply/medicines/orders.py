@@ -69,6 +69,8 @@ class MedicineOrder(Discreet, kw_only=True):
     """Whether it goes on until a person stops it; ``None`` if nobody has said."""
     quantity: int = 0
     """The amount that somebody has named, in the product's unit."""
+    weighed: Fraction | None = None
+    """Of a formula's ingredient, the exact amount. The stock book takes ``quantity``."""
     supplies: bool = True
     """Whether anything is handed out: the patient may have enough at home."""
     added_to: str = ""
@@ -190,6 +192,11 @@ class MedicineOrder(Discreet, kw_only=True):
     def amount(self) -> int:
         """The quantity supplied, in the product's unit; 0 if there is none or it is unknown."""
         return (self.quantity or self.proposed) if self.supplies else 0
+
+    @property
+    def exact_amount(self) -> int | Fraction:
+        """The ``amount`` before it is rounded for the stock book."""
+        return self.weighed or self.amount
 
     @property
     def supply_days(self) -> int:

@@ -241,18 +241,18 @@ def _dose(
         rest = text[figure.end() :].strip(" .。")
         if re.fullmatch(_LITRES, rest):
             number, rest = number * 1_000, DoseUnit.ML.value
-        if unit := _unit(rest or usual.value, product):
+        if unit := dose_unit(rest or usual.value, product):
             return Dose(number * (10_000 if figure[2] else 1), unit), None
     figures = [e[1] for e in _FIGURE.finditer(text)] + re.findall(r"\d+(?:\.\d+)?", text)
     number = max(filter(None, map(_number, dict.fromkeys(figures))), default=None)
     if not number or re.search("kg|公斤|千克", text):
         return None, None
-    named = (_unit(word, product) for word in dict.fromkeys(re.findall(r"[^\W\d]+", text)))
+    named = (dose_unit(word, product) for word in dict.fromkeys(re.findall(r"[^\W\d]+", text)))
     return None, Dose(number, next(filter(None, named), None) or _known(usual, product))
 
 
 def _known(unit: DoseUnit, product: MedicineProduct) -> DoseUnit:
-    return _unit(unit.value, product) or product.dose_units[0]
+    return dose_unit(unit.value, product) or product.dose_units[0]
 
 
 def _number(text: str) -> Fraction | None:
@@ -261,7 +261,7 @@ def _number(text: str) -> Fraction | None:
     return None
 
 
-def _unit(word: str, product: MedicineProduct) -> DoseUnit | None:
+def dose_unit(word: str, product: MedicineProduct) -> DoseUnit | None:
     """What a word means for this product: 支 is an ampoule, or an enema. Tablets are no syrup."""
     units = product.dose_units
     if product.route is None and product.unit is Unit.PIECE:  # its form is not known

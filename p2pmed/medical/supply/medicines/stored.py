@@ -7,6 +7,7 @@ what its name suggests, and an amount that it does not say is unknown.
 from __future__ import annotations
 
 from collections.abc import Mapping
+from fractions import Fraction
 from typing import Any, Final
 
 from p2pmed.medical.catalogue.medicines import codes_of
@@ -26,6 +27,7 @@ from p2pmed.medical.supply.medicines.quantities import Unit
 from p2pmed.medical.supply.medicines.reading import RowOf, read_wish
 from p2pmed.medical.supply.medicines.rules import Medicine
 from p2pmed.medical.supply.medicines.wishes import Wish, read_line
+from p2pmed.sentences import term_of
 from p2pmed.values import Discreet, replace
 
 PACK_SYSTEM: Final = "urn:p2pmed:pack"
@@ -56,6 +58,8 @@ class StoredMedicine(Discreet, kw_only=True):
     """The record's own words, where the ``order`` has no dose."""
     quantity: int | None
     """How much was handed out; ``None`` if the record does not say, or it is no whole number."""
+    weighed: Fraction | None
+    """The exact amount of a formula's ingredient."""
     amount: str
     """The quantity in words, with its unit; empty if the record does not say."""
     gtin: str
@@ -106,9 +110,17 @@ def _order_in(
         substances=read.row.ingredients if read.row else (),
         directions="" if read.order.dose else dosage_text(members.get("dosageInstruction")),
         quantity=quantity,
+        weighed=_weighed(members),
         amount=amount,
         gtin=gtin,
     )
+
+
+def _weighed(members: Mapping[str, Any]) -> Fraction | None:
+    counts = (decimal_of(each.get("value")) for each in objects([members.get("quantity")]))
+    count = next(counts, None)
+    is_ingredient = term_of(dosage_text(members.get("dosageInstruction")), "formula")
+    return Fraction(count) if count and is_ingredient and 0 < count <= COUNT_MAX else None
 
 
 def _amount(recorded: Any, typed: int, usual: Unit) -> tuple[int | None, str]:

@@ -329,3 +329,18 @@ async def test_a_summary_marks_a_barred_medicine_and_has_a_heading_for_notes(
     assert "Ibuprofen" in marked
     assert "tongue pale" in lines["Visit Notes"][0]
     assert "Functional Status" not in lines
+
+
+async def test_a_small_herb_keeps_its_exact_amount_and_only_the_stock_rounds(
+    opened_at: Any,
+) -> None:
+    """15 mg a day for three days are 0.045 g on paper and on the bill."""
+    node = await opened_at("Mu", ("clinic", "authority"))
+    patient = await patient_of(node)
+    await node.medicines.add("Chan Su", unit="gram")
+    await node.stock.receive("Chan Su", "10", lot="L1", expiry="2099-01")
+    assert (await node.prices.set("Chan Su", "200", currency="CNY")).receipt.verdict.applied
+    await node.traditional.record(patient, "Our tea", ingredients=("Chan Su 0.015 g",), days=3)
+    [line] = (e for e in (await node.cashier.bill_of(patient)).lines if e.name == "Chan Su")
+    assert (line.amount, line.due) == ("0.045 gram", 900)
+    assert node.medicines.find("Chan Su").medicines[0].stock == 9

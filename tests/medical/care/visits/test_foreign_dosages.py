@@ -1,0 +1,92 @@
+"""*Same* repeats another program's dosage only if an order of ours says all that it codes."""
+
+import json
+
+import pytest
+
+from p2pmed.errors import ConfigError
+from p2pmed.medical.care.visits.repeating import repeated, words_only
+from p2pmed.medical.clinic_time import today
+
+WARFARIN = "Warfarin 5 mg"
+DAILY = {"frequency": 1, "period": 1, "periodUnit": "d"}
+
+
+def days(count):
+    return {"value": count, "unit": "d", "system": "http://unitsofmeasure.org", "code": "d"}
+
+
+def much(value, unit="tablet"):
+    return {"value": value, "unit": unit}
+
+
+def dosage(repeat=DAILY, dose=None, **more):
+    return {"doseAndRate": [{"doseQuantity": dose or much(1)}], "timing": {"repeat": repeat}} | more
+
+
+def taper(first, second):
+    return [
+        dosage(DAILY | {"boundsDuration": days(length)}, much(tablets), sequence=at)
+        for at, (tablets, length) in enumerate(((2, first), (1, second)), 1)
+    ]
+
+
+def route(code):
+    return {"coding": [{"system": "http://snomed.info/sct", "code": code}]}
+
+
+EVERY_8_HOURS = {"frequency": 1, "period": 8, "periodUnit": "h"}
+UNDERSTOOD = {
+    "daily": [dosage()],
+    "by mouth, in milligrams": [dosage(dose=much(5, "mg"), route=route("26643006"))],
+    "every 8 hours": [dosage(EVERY_8_HOURS)],
+    "weekly": [dosage(DAILY | {"periodUnit": "wk"})],
+    "a taper that fills its supply": taper(21, 7),
+}
+WORDS = {
+    "three times a week": [dosage(DAILY | {"frequency": 3, "periodUnit": "wk"})],
+    "weekdays": [dosage(DAILY | {"dayOfWeek": ["mon", "wed", "fri"]})],
+    "a part of the day": [dosage(DAILY | {"when": ["HS"]})],
+    "every 36 hours": [dosage(EVERY_8_HOURS | {"period": 36})],
+    "every 5 hours": [dosage(EVERY_8_HOURS | {"period": 5})],
+    "a least gap": [dosage(EVERY_8_HOURS, asNeededBoolean=True)],
+    "a reason": [dosage(asNeededCodeableConcept={"text": "pain"})],
+    "a limit": [dosage(maxDosePerPeriod={"numerator": much(3), "denominator": days(7)})],
+    "once or twice": [dosage(DAILY | {"frequencyMax": 2})],
+    "a range": [dosage(doseAndRate=[{"doseRange": {"low": much(0.5), "high": much(1)}}])],
+    "five doses": [dosage(DAILY | {"count": 5})],
+    "another route": [dosage(route=route("127490009"))],
+    "a shorter course": [dosage(DAILY | {"boundsDuration": days(3)})],
+    "a shorter taper": taper(3, 7),
+    "millilitres of a tablet": [dosage(dose=much(2, "ml"))],
+    "only words": [{"text": "as the clinic for clotting says"}],
+}
+
+
+async def chart_with(node, dosages):
+    who = (await node.patients.receive(family="Ko", gender="male", birth_date="1970")).patient
+    dispense = {
+        "resourceType": "MedicationDispense",
+        "status": "completed",
+        "subject": {"reference": f"Patient/{who.hex()}"},
+        "whenHandedOver": str(today(node)),
+        "daysSupply": days(28),
+        "medicationCodeableConcept": {"text": WARFARIN},
+        "dosageInstruction": dosages,
+    }
+    await node.patients.add(json.dumps(dispense).encode(), patient=who)
+    return await node.charts.read(who)
+
+
+async def test_a_dosage_that_is_read_in_part_has_no_same(opened_at):
+    node = await opened_at("Mu")
+    for name, dosages in (UNDERSTOOD | WORDS).items():
+        chart = await chart_with(node, dosages)
+        assert bool(words_only(chart, WARFARIN)) is (name in WORDS), name
+    with pytest.raises(ConfigError, match="cannot be copied"):
+        repeated(chart, WARFARIN)
+
+
+async def test_the_senders_own_words_go_along(opened_at):
+    chart = await chart_with(await opened_at("Mu"), [dosage(text="never with aspirin")])
+    assert repeated(chart, WARFARIN).directions == "never with aspirin"
