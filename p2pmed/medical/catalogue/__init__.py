@@ -25,7 +25,7 @@ if TYPE_CHECKING:
         typed_diagnosis,
     )
     from p2pmed.medical.catalogue.lookup import Catalogue, starter
-    from p2pmed.medical.catalogue.results import Result, is_test, result_in, typed_result
+    from p2pmed.medical.catalogue.results import Result, is_test, result_in, result_of, typed_result
     from p2pmed.medical.catalogue.rows import PROBLEMS, Row
 
 __all__ = [
@@ -39,6 +39,7 @@ __all__ = [
     "is_test",
     "reasons_in",
     "result_in",
+    "result_of",
     "starter",
     "typed_diagnosis",
     "typed_result",

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
+from decimal import Decimal
 from functools import partial
 from typing import Final
 
@@ -11,7 +12,14 @@ from p2pmed.errors import Invalid, NotFound
 from p2pmed.medical.catalogue.diagnoses import Certainty, Diagnosis, typed_diagnosis
 from p2pmed.medical.catalogue.lookup import Catalogue
 from p2pmed.medical.catalogue.proposals import proposed_problems, proposed_test
-from p2pmed.medical.catalogue.results import TESTS, Result, typed_result, unit_of
+from p2pmed.medical.catalogue.results import (
+    TESTS,
+    GivenNumber,
+    Result,
+    result_of,
+    typed_result,
+    unit_of,
+)
 from p2pmed.medical.catalogue.rows import PROBLEMS, Row
 from p2pmed.medical.catalogue.spelling import spelled
 from p2pmed.medical.catalogue.suitability import ANYONE, Who
@@ -66,41 +74,75 @@ def meaning_of(
         return Meaning(
             kind=kind, words=text, options=tuple(Option(e.id, e.name(language)) for e in near)
         )
-    found, words = typed(catalogue, kind, text), without_choice(text)
+    found = typed(catalogue, kind, text)
+    return meaning_in(catalogue, kind, found, language, who=who, words=without_choice(text))
+
+
+def as_written(found: Diagnosis | Result) -> str:
+    """A diagnosis, or a test with its result, in its writer's words."""
+    return found.line if isinstance(found, Result) else found.words or " ".join(found.codes)
+
+
+def meaning_in(
+    catalogue: Catalogue,
+    kind: str,
+    found: Diagnosis | Result,
+    language: str = "en",
+    *,
+    who: Who = ANYONE,
+    words: str = "",
+) -> Meaning:
+    """The same for a diagnosis or a test that was read already."""
+    words = words or as_written(found)
     if not found.waits:
         return Meaning(kind=kind, words=words, counts_as=found.counts_as(language))
     if isinstance(found, Result):
-        held = [] if found.row or found.codes else [proposed_test(catalogue, found).row]
-        rows = (
-            [found.row] if found.row else catalogue.suggest(found.words, TESTS, OFFERED // 2, who)
-        )
-        rows = [*(row for row in held if row and who.may_have(row.code)), *rows]
-        rows += [] if found.row else [catalogue.rows["other-test"]]
-        options = [each for row in rows for each in _results(catalogue, row, found.said, language)]
+        held, options = _test_options(catalogue, found, language, who)
     else:
         named = partial(proposed_problems, catalogue, found.words, is_reason=kind == "reason")
         held = [*named()]
         rows = [row for row in (*named(), *named(in_any_sense=True)) if who.may_have(row.code)]
         rows += [*catalogue.suggest(found.words, PROBLEMS, OFFERED, who), catalogue.rows["other"]]
         options = [Option(row.id, row.name(language)) for row in rows]
-    proposed = "; ".join(row.name(language) for row in held if row)
+    proposed = "; ".join(row.name(language) for row in held)
     return Meaning(kind=kind, words=words, options=tuple(dict.fromkeys(options)), proposed=proposed)
 
 
-def _results(catalogue: Catalogue, row: Row, said: str, language: str) -> Iterator[Option]:
+def _test_options(
+    catalogue: Catalogue, found: Result, language: str, who: Who
+) -> tuple[list[Row], list[Option]]:
+    """What a test counts as while it waits, and what may be chosen for it."""
+    proposed = None if found.row or found.codes else proposed_test(catalogue, found).row
+    held = [proposed] if proposed else []
+    rows = [found.row] if found.row else catalogue.suggest(found.words, TESTS, OFFERED // 2, who)
+    rows = [*(row for row in held if who.may_have(row.code)), *rows]
+    rows += [] if found.row else [catalogue.rows["other-test"]]
+    return held, [each for row in rows for each in _results(catalogue, row, found, language)]
+
+
+def _results(catalogue: Catalogue, row: Row, test: Result, language: str) -> Iterator[Option]:
     """The test with the typed result; or else with each of its results, or in each of its units."""
+    if label := result_of(catalogue, row, test.given or test.said).counts_as(language):
+        yield Option(row.id, label)
+        if test.said:
+            return
     answers = [catalogue.rows[each].name() for each in row.results if each in catalogue.rows]
+    for result in (*answers, *_amounts(row, test), *(["not done"] if test.said else [])):
+        if label := result_of(catalogue, row, result).counts_as(language):
+            text = result if isinstance(result, str) else result.text
+            shown = label if isinstance(result, str) else f"{row.name(language)}: {text}"
+            yield Option(f"{row.id}: {text}", shown)
+
+
+def _amounts(row: Row, test: Result) -> list[GivenNumber]:
+    """A result's number in each unit of a row. Three decimals in words may also be thousands."""
     units = [unit_of(row), *(each.partition("=")[0] for each in row.units if "=" in each)]
-    numbers = re.findall(r"[<>]?\d+(?:[.,]\d+)?", said[:80])[:1] if row.units else []
-    if numbers and re.search(r"[.,]\d{3}$", numbers[0]):
-        numbers = [re.sub("[.,]", "", numbers[0]), f"{numbers[0].replace(',', '.')}0"]
-    amounts = [f"{number} {unit}" for number in numbers for unit in units]
-    for result in (said, *answers, *amounts, *(["not done"] if said else [])):
-        if label := typed_result(catalogue, f"(#{row.id}): {result}").counts_as(language):
-            pick = row.id if result == said else f"{row.id}: {result}"
-            yield Option(pick, f"{row.name(language)}: {result}" if result in amounts else label)
-            if said and result == said:
-                return
+    numbers = [test.given] if test.given else []
+    if not numbers and (said := re.search(r"([<>]?)(\d+)(?:[.,](\d+))?", test.said[:80])):
+        sign, whole, part = said.groups("")
+        digits = [whole + part] * (len(part) == 3) + [f"{whole}.{part}"]
+        numbers = [GivenNumber(Decimal(each), "", sign) for each in digits]
+    return [replace(each, unit=unit) for each in numbers for unit in units] if row.units else []
 
 
 def picked(catalogue: Catalogue, kind: str, pick: str) -> Diagnosis | Result:

@@ -38,6 +38,8 @@ _CHOICE: Final = re.compile(
     rf"(?:(.*?) ?\()?(?:#([a-z0-9._-]*)|((?i:{ICD_CODE})))(?:, ({'|'.join(Certainty)}))?(?(1)\))"
 )
 """A code or a row's id, alone or behind words: ``Gout (M10)``, ``AWD (#cholera, suspected)``."""
+_VERTEBRA: Final = re.compile(r".+\([Tt]1[012]\)")
+"""Behind words these are the last thoracic vertebrae, far more often than ICD-10's T10 to T12."""
 REASON: Final = "29299-5"
 CAUSE_OF_DEATH: Final = "79378-6"
 """LOINC: the code of an Observation, and the category of a Condition."""
@@ -106,22 +108,53 @@ def typed_diagnosis(catalogue: Catalogue, text: str) -> Diagnosis:
     """What a text means by the choice that it carries, or by an exact name."""
     text = " ".join(text.split())
     match = _CHOICE.fullmatch(text)
-    if match is None or not (match[3] or match[2] in catalogue.rows or (match[4] and not match[2])):
+    if match is None or _VERTEBRA.fullmatch(text):
         return _named(catalogue, text)
-    named, code = _named(catalogue, match[1] or ""), (match[3] or "").upper()
-    row = catalogue.rows.get(match[2]) or catalogue.by_code(code)
-    if code and named.row and named.row.code == code:
-        row = named.row
-    # "Fever (T39.5)" is a temperature: the words name a row, and the code is of another chapter.
-    is_strange = code and named.row and not (row or match[4]) and named.row.code[:1] != code[0]
-    if is_strange or (row and row.kind not in PROBLEMS):
+    words, row, code, sure = match.groups("")
+    if not (code or row in catalogue.rows or (sure and not row)):
+        return _named(catalogue, text)
+    found = _coded(catalogue, words, row, code.upper(), Certainty(sure) if sure else None)
+    if found is None:
         return Diagnosis(words=text)
+    return found if found.words or code else replace(found, words=text)
+
+
+def diagnosis_with(
+    catalogue: Catalogue, words: str, code: str = "", certainty: Certainty | None = None
+) -> Diagnosis:
+    """What words mean beside a code of ICD-10, or ``#`` and a row's id. They are never split.
+
+    With an unknown code, it waits.
+    """
+    words, match = " ".join(words.split()), _CHOICE.fullmatch(code)
+    if not code:
+        named = _named(catalogue, words)
+        return replace(named, certainty=certainty or named.certainty)
+    _, row, icd, _ = match.groups("") if match else ("",) * 4
+    return _coded(catalogue, words, row, icd.upper(), certainty) or Diagnosis(words=words)
+
+
+def _coded(
+    catalogue: Catalogue, words: str, chosen: str, code: str, sure: Certainty | None
+) -> Diagnosis | None:
+    """``None`` if the code, or the ``chosen`` row's id, is not that of a problem."""
+    named, row = _named(catalogue, words), catalogue.rows.get(chosen) or catalogue.by_code(code)
+    own = named.row.code if named.row else None
+    row = named.row if code and own == code else row
+    # "Fever (T39.5)" is a temperature: the words name a row, and the code is of another chapter.
+    is_strange = code and own is not None and not (row or sure) and own[:1] != code[0]
+    if is_strange or (row and row.kind not in PROBLEMS):
+        return None
+    return _as_coded(named, row, code, sure)
+
+
+def _as_coded(named: Diagnosis, row: Row | None, code: str, sure: Certainty | None) -> Diagnosis:
     is_of_it = named.row == row or named.certainty is Certainty.SUSPECTED
     return Diagnosis(
-        words=named.words or (row.name() if row and not code else "" if code else text),
+        words=named.words or (row.name() if row and not code else ""),
         row=row,
         codes=(code,) if code else _codes(row),
-        certainty=Certainty(match[4] or (named.certainty if is_of_it else "diagnosed")),
+        certainty=sure or (named.certainty if is_of_it else Certainty.DIAGNOSED),
     )
 
 

@@ -16,10 +16,11 @@ from p2pmed.medical.fhir.display.codes import codes_in
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.specimens import SpecimenKind, specimen_kind, specimen_of
 from p2pmed.medical.fhir.display.values import choice_text
+from p2pmed.medical.fhir.json import decimal_of
 from p2pmed.medical.fhir.reading import quantity_of
 from p2pmed.medical.fhir.repeats import remembered
 from p2pmed.medical.fhir.whole_reports import has_unread_fields
-from p2pmed.medical.record.typed_fields import UCUM
+from p2pmed.medical.record.typed_fields import UCUM, filled
 from p2pmed.values import Discreet, replace
 
 TESTS: Final = ("test", "service")
@@ -29,6 +30,9 @@ NOT_DONE: Final = "not-done"
 NAME_CHARS_MAX: Final = 80
 """Of a name that no colon parts from its result."""
 AS_TYPED: Final = "http://hl7.org/fhir/StructureDefinition/originalText"
+WHOLE_NAME: Final = {"url": "urn:p2pmed:whole-name", "valueBoolean": True}
+"""Marks the name of a pending test that would otherwise be read as a name with a result."""
+VALUE_MAX: Final = 10**9
 UNIT_MATTERS: Final = frozenset({"creatinine"})
 """The medicine checks compare these, and one number is plausible in several of their units."""
 _COLON: Final = re.compile(r"(?<!\d)[:：]|[:：](?!\d)|(?<![<>])=")
@@ -40,6 +44,24 @@ _NUMBER: Final = re.compile(
     r"([<>]=?)? ?(?![1-9]\d?\.\d{3}(?!\d))(\d{1,9}(?:\.\d{1,20}|,\d\d?)?) ?(\D.*)?"
 )
 """1,200 and 1.200 may each be two different numbers, and are not taken."""
+
+
+class GivenNumber(Discreet):
+    """A test's result as a number, in its writer's unit."""
+
+    value: Decimal
+    unit: str = ""
+    comparator: str = ""
+
+    @property
+    def text(self) -> str:
+        """As people read it."""
+        return f"{self.comparator}{number_text(self.value)} {self.unit}".strip()
+
+    def quantity(self) -> dict[str, Any]:
+        """As a FHIR Quantity."""
+        unit = {"unit": self.unit, "system": UCUM, "code": self.unit} if self.unit else {}
+        return {"value": self.value, **filled(comparator=self.comparator or None), **unit}
 
 
 class Result(Discreet, kw_only=True):
@@ -60,6 +82,13 @@ class Result(Discreet, kw_only=True):
     """The number came without a unit, and the row's was assumed."""
     specimen: SpecimenKind = SpecimenKind.UNSAID
     """The kind of specimen, for a blood test only. With another specimen it is not that test."""
+    given: GivenNumber | None = None
+    """The result, if it came as a number. It is stored so also where no row can compare it."""
+
+    @property
+    def line(self) -> str:
+        """Its name and result as they were written."""
+        return f"{self.words}: {self.said}" if self.said else self.words
 
     @property
     def waits(self) -> bool:
@@ -104,7 +133,7 @@ class Result(Discreet, kw_only=True):
         if self.answer:
             return found | {"valueCodeableConcept": catalogue.concept(self.answer, self.said)}
         if self.row is None or self.value is None:
-            return found | ({"valueString": self.said} if self.said else {})
+            return found | self._as_given(catalogue)
         unit = {"unit": unit_of(self.row), "system": UCUM, "code": self.row.units[0]}
         bound: dict[str, Any] = {"comparator": self.comparator} if self.comparator else {}
         if self.is_bare and self.row.id in UNIT_MATTERS:
@@ -112,6 +141,20 @@ class Result(Discreet, kw_only=True):
         if f"{self.value:f}" not in self.said.replace(",", "."):  # converted from another unit
             found["note"] = [{"text": self.said}]
         return found | {"valueQuantity": {"value": self.value, **bound, **unit}}
+
+    def _as_given(self, catalogue: Catalogue) -> dict[str, Any]:
+        if self.given:
+            return {"valueQuantity": self.given.quantity()}
+        if self.said:
+            return {"valueString": self.said}
+        is_marked = self.row is None and is_line(catalogue, self.words)
+        return {"code": {"extension": [WHOLE_NAME], "text": self.words}} if is_marked else {}
+
+
+def number_text(number: float | Decimal) -> str:
+    """Format a number so that its decimals cannot be misread as thousands."""
+    text = f"{Decimal(str(number)):f}"
+    return f"{text}0" if len(text.partition(".")[2]) == 3 else text
 
 
 def unit_of(row: Row) -> str:
@@ -138,24 +181,62 @@ def _units() -> frozenset[str]:
     return frozenset(_unit(each) for each in units if "/" in each)
 
 
+def result_of(catalogue: Catalogue, name: str | Row, value: GivenNumber | str = "") -> Result:
+    """What a test and its result mean. The name is never split, and a number stays a number.
+
+    Name and result may carry a choice, such as ``(#positive)``.
+    """
+    if isinstance(name, Row):
+        test = Result(words=name.name(), row=name)
+    else:
+        words, row = _chosen(catalogue, " ".join(name.split()), TESTS)
+        test = Result(words=words, row=row or catalogue.named(words, TESTS))
+    if isinstance(value, str):
+        return _result(catalogue, replace(test, said=" ".join(value.split())))
+    return _with_number(_with_codes(replace(test, said=value.text, given=value)), value)
+
+
 def typed_result(catalogue: Catalogue, text: str) -> Result:
-    """What ``Malaria test: negative`` means; either part may carry a choice, ``(#positive)``."""
+    """What a line such as ``Malaria test: negative`` means."""
+    return result_of(catalogue, *_apart(catalogue, text))
+
+
+def named_test(catalogue: Catalogue, text: str) -> Result:
+    """The test that some words are about, without a result."""
+    return result_of(catalogue, _apart(catalogue, text)[0])
+
+
+def is_line(catalogue: Catalogue, name: str) -> bool:
+    """Whether a test's name alone would be taken for a name with a result."""
+    return bool(_apart(catalogue, name)[1])
+
+
+def _apart(catalogue: Catalogue, text: str) -> tuple[str, str]:
+    """The name and the result of a line. A whole name of the catalogue is never a line."""
     text = " ".join(text.split())
+    for colon in (None, *reversed([*_COLON.finditer(text, 0, NAME_CHARS_MAX)])):
+        name, said = (text[: colon.start()], text[colon.end() :]) if colon else (text, "")
+        if _COLON.search(name) and result_of(catalogue, name).row:
+            return name, said
     name, said, *_ = (*map(str.strip, _COLON.split(text, maxsplit=1)), "")
-    words, row = _chosen(catalogue, name or text, TESTS)
-    if (row := row or catalogue.named(words, TESTS)) or said:
-        return _result(catalogue, Result(words=words, said=said if name else "", row=row))
-    unknown = Result(words=words)
+    if said or result_of(catalogue, name or text).row:
+        return (name, said) if name else (text, "")
+    return _without_colon(catalogue, text) or (name or text, "")
+
+
+def _without_colon(catalogue: Catalogue, text: str) -> tuple[str, str] | None:
+    """A test's name followed by its result, or other words followed by a usual result."""
+    unknown = None
     for cut in range(min(len(text), NAME_CHARS_MAX), 0, -1):
         if re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9]|-.", text[cut - 1 : cut + 1]):
             continue
         name, said = text[:cut].strip(), text[cut:].strip(" :：")
         if row := catalogue.named(name, TESTS):
-            found = _result(catalogue, Result(words=name, said=said, row=row))
+            found = result_of(catalogue, row, said)
             if found.answer or found.value is not None or said[:1].isdecimal():
-                return found
+                return name, said
         elif text[cut - 1] in " :：" and catalogue.called(said, ("result",)):
-            unknown = Result(words=name.rstrip(":："), said=said)
+            unknown = name.rstrip(":："), said
     return unknown
 
 
@@ -185,18 +266,28 @@ def _is_of_blood(row: Row) -> bool:
 def _result_in(catalogue: Catalogue, members: Mapping[str, Any]) -> Result:
     said = str(choice_text(members, "value"))
     found = replace(_test_in(catalogue, members.get("code")), said=said)
-    if not (found.row or found.codes or said):
-        return typed_result(catalogue, found.words)
+    if not (found.row or found.codes or said or _is_whole_name(members.get("code"))):
+        return typed_result(catalogue, found.words)  # early releases stored the line as the name
     if quantity := quantity_of(members):
-        number = f"{plain(quantity.get('comparator'))}{quantity.get('value')}"
-        number += "000" if "." in number else ""  # a stored 1.200 has no thousands
-        unit = plain(quantity.get("code") or quantity.get("unit"))
-        found = _result(catalogue, replace(found, said=f"{number} {unit}"))
-        typed = (e for e in objects(quantity.get("extension")) if e.get("url") == AS_TYPED)
-        was_bare = any(plain(each.get("valueString"))[-1:].isdecimal() for each in typed)
-        return replace(found, said=said, is_bare=found.is_bare or was_bare)
+        return _of_quantity(_with_codes(found), quantity)
     answer = catalogue.row_in(members.get("valueCodeableConcept"), ("result",))
     return _result(catalogue, replace(found, answer=answer))
+
+
+def _is_whole_name(concept: Any) -> bool:
+    marks = (e for each in objects([concept]) for e in objects(each.get("extension")))
+    return WHOLE_NAME in marks
+
+
+def _of_quantity(test: Result, quantity: Mapping[str, Any]) -> Result:
+    if (value := decimal_of(quantity.get("value"))) is None:
+        return test
+    unit = plain(quantity.get("code") or quantity.get("unit"))
+    given = GivenNumber(value, unit, plain(quantity.get("comparator")))
+    test = _with_number(replace(test, given=given), given)
+    typed = (e for e in objects(quantity.get("extension")) if e.get("url") == AS_TYPED)
+    was_bare = any(plain(each.get("valueString"))[-1:].isdecimal() for each in typed)
+    return replace(test, is_bare=test.is_bare or was_bare)
 
 
 @remembered
@@ -228,21 +319,34 @@ def _result(catalogue: Catalogue, test: Result) -> Result:
     answers = [
         each for each in answers if (each.id in (*row.results, NOT_DONE) if row else test.codes)
     ]
-    codes = tuple(dict.fromkeys((*test.codes, *([row.code] if row and row.code else ()))))
-    test = replace(test, said=said, codes=codes, answer=answers[0] if len(answers) == 1 else None)
-    number = _NUMBER.fullmatch(unicodedata.normalize("NFKC", said).strip())
-    if row is None or not row.units or number is None:
+    test = replace(_with_codes(test), said=said, answer=answers[0] if len(answers) == 1 else None)
+    return _with_number(test, number) if (number := number_in_words(said)) else test
+
+
+def number_in_words(said: str) -> GivenNumber | None:
+    """The number and unit of a result that somebody typed, such as ``<5 mg/L``."""
+    if (number := _NUMBER.fullmatch(unicodedata.normalize("NFKC", said).strip())) is None:
+        return None
+    sign, digits, unit = number.groups("")
+    return GivenNumber(Decimal(digits.replace(",", ".")), unit, sign)
+
+
+def _with_codes(test: Result) -> Result:
+    own = [test.row.code] if test.row and test.row.code else []
+    return replace(test, codes=tuple(dict.fromkeys((*test.codes, *own))))
+
+
+def _with_number(test: Result, given: GivenNumber) -> Result:
+    """With the value in the row's unit, if the row knows the number's."""
+    row, unit = test.row, _unit(given.unit)
+    is_usual = 0 <= given.value < VALUE_MAX and given.comparator in ("", "<", "<=", ">=", ">")
+    if row is None or not (row.units and is_usual):
         return test
-    value, unit = Decimal(number[2].replace(",", ".")), _unit(number[3] or "")
     factors = {_unit(name): by or "1" for name, _, by in (e.partition("=") for e in row.units)}
     may_be_bare = row.range or set(factors.values()) == {"1"}
-    if unit in factors or (not unit and may_be_bare and _is_plausible(row, value)):
-        return replace(
-            test,
-            value=Decimal(f"{(value * Decimal(factors.get(unit, 1))).normalize():f}"),
-            comparator=number[1] or "",
-            is_bare=not unit,
-        )
+    if unit in factors or (not unit and may_be_bare and _is_plausible(row, given.value)):
+        value = Decimal(f"{(given.value * Decimal(factors.get(unit, 1))).normalize():f}")
+        return replace(test, value=value, comparator=given.comparator, is_bare=not unit)
     return test
 
 

@@ -365,7 +365,7 @@ async def test_a_sugar_waits_for_its_unit(opened_at):
     """3,5 is low in mmol/L and high in g/L. A county whose meters all agree can say so."""
     node = await opened_at("Mu")
     saved = await node.visits.record(await person(node), tests=("Glycémie: 3,5",))
-    assert "blood-sugar: 3,5 g/L" in [each.pick for each in saved.counts_as[0].options]
+    assert "blood-sugar: 3.5 g/L" in [each.pick for each in saved.counts_as[0].options]
     assert await waiting(node) == {("test", "Blood sugar: 3,5")}
     await node.codes.publish("id,kind,range,source\nblood-sugar,test,0.5-33.3,us")
     assert await waiting(node) == set()

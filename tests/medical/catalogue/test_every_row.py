@@ -6,6 +6,7 @@ import json
 from datetime import date, timedelta
 
 import pytest
+from typed_lines import condition_of, observation_of
 
 from p2pmed.functions.calendars import Calendar
 from p2pmed.functions.views import OpenedRecord
@@ -92,7 +93,7 @@ def test_a_problem_is_the_same_to_every_reader(row):
     """Under each name; and under words that say nothing, by the code alone."""
     for name in row.every_name:
         assert typed_diagnosis(ROWS, name.replace("#", "3")).row == row, name
-    raw = fhir.condition(ABOUT, f"xyz (#{row.id})")
+    raw = condition_of(ABOUT, f"xyz (#{row.id})")
     assert diagnosis_in(ROWS, parse(raw, "")).row == row
     category = read_resource(raw).category
     assert row.secret == (category if category in SENSITIVE else "")
@@ -116,7 +117,7 @@ def test_a_test_is_the_same_to_every_reader(row):
         assert typed_result(ROWS, f"{row.en}: {name}").answer.id == answer
     numbers = [f"5 {unit.partition('=')[0]}" for unit in row.units]
     for said in [*(ROWS.rows[each].en for each in row.results), *numbers] or ["done"]:
-        raw, is_positive = fhir.test(ABOUT, f"xyz (#{row.id}): {said}"), said == "positive"
+        raw, is_positive = observation_of(ABOUT, f"xyz (#{row.id}): {said}"), said == "positive"
         assert result_in(ROWS, parse(raw, "")).counts_as().startswith(row.en)
         assert bool(row.secret) is (read_resource(raw).category in SENSITIVE)
         assert chart(raw).pregnancy.is_likely is (is_positive and row.id == "pregnancy-test")
@@ -129,7 +130,7 @@ def test_a_test_is_the_same_to_every_reader(row):
 
 def test_a_number_is_claimed_while_its_unit_waits():
     """The test was done, whichever unit is meant."""
-    parts = ((b"r", parse(fhir.test(ABOUT, "Blood sugar: 6"), "")),)
+    parts = ((b"r", parse(observation_of(ABOUT, "Blood sugar: 6"), "")),)
     visit = ChargedVisit(record=b"", first_day=0, last_day=0, emergency=False, parts=parts)
     product = Product(Terms("basic", "CNY", (Item("t1", "Blood sugar", 1),), ()))
     assert [

@@ -9,6 +9,7 @@ from decimal import Decimal
 import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
+from typed_lines import condition_of, observation_of
 
 from p2pmed.medical.care.visits import resources as fhir
 from p2pmed.medical.catalogue import (
@@ -61,7 +62,7 @@ def letters(text):
 def test_an_exact_name_or_a_choice_counts(text, counts_as):
     """The stored record means what the writer saw."""
     assert typed_diagnosis(ROWS, text).counts_as() == counts_as
-    assert diagnosis_in(ROWS, parse(fhir.condition(ABOUT, text), "")).counts_as() == counts_as
+    assert diagnosis_in(ROWS, parse(condition_of(ABOUT, text), "")).counts_as() == counts_as
 
 
 @pytest.mark.parametrize(
@@ -98,8 +99,8 @@ def test_a_number_is_taken_only_in_a_unit_that_is_certain():
     assert "haemoglobin: 95 g/L" in picks
     assert meaning_of(ROWS, "test", "血钾：6.5↑").options[0].label == "Potassium: 6.5 mmol/L"
     [text] = chosen(ROWS, "test", "Hb: 95", ["haemoglobin: 95 g/L"])
-    assert result_in(ROWS, parse(fhir.test(ABOUT, text), "")).value == Decimal("9.5")
-    assert result_in(ROWS, parse(fhir.test(ABOUT, "eGFR: <15"), "")).comparator == "<"
+    assert result_in(ROWS, parse(observation_of(ABOUT, text), "")).value == Decimal("9.5")
+    assert result_in(ROWS, parse(observation_of(ABOUT, "eGFR: <15"), "")).comparator == "<"
 
 
 def test_what_an_earlier_version_stored_is_read_alike():
@@ -117,8 +118,8 @@ def test_what_an_earlier_version_stored_is_read_alike():
 def test_no_text_is_guessed_at_or_lost(text):
     """It counts as the row that it names; or it is listed, and a choice takes it off the list."""
     for kind, make, pick in (
-        ("diagnosis", fhir.condition, "gout"),
-        ("test", fhir.test, "other-test"),
+        ("diagnosis", condition_of, "gout"),
+        ("test", observation_of, "other-test"),
     ):
         members = parse(make(ABOUT, text), "record")
         meant = (result_in if kind == "test" else diagnosis_in)(ROWS, members)

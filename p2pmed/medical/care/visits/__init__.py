@@ -39,7 +39,7 @@ if TYPE_CHECKING:  # what other functions may import
         show_orders_alone,
         was_shown,
     )
-    from p2pmed.medical.care.visits.resources import About, codes_of
+    from p2pmed.medical.care.visits.resources import About
     from p2pmed.medical.care.visits.sheet import last_visit
     from p2pmed.medical.care.visits.sheet_pages import show_sheet
     from p2pmed.medical.care.visits.typed_words import is_suspected, without_doubt
@@ -63,7 +63,6 @@ __all__ = [
     "charges_in",
     "charges_of",
     "check_orders",
-    "codes_of",
     "day_of_care",
     "facts_of",
     "has_fever",

@@ -22,11 +22,11 @@ from p2pmed.medical.care.visits import saving, unsigned
 from p2pmed.medical.care.visits.answers import Amended, OrderVerdict, VisitCheck, VisitEntry
 from p2pmed.medical.care.visits.drafting import (
     VisitDraft,
-    diagnosis_text,
     draft_of,
     moment_of,
     readings_in,
 )
+from p2pmed.medical.care.visits.findings import read_diagnosis, read_test
 from p2pmed.medical.care.visits.handing import Handed, Overrides, Wanted, hand_out, pack_line
 from p2pmed.medical.care.visits.numbers import Reading
 from p2pmed.medical.care.visits.orders import all_wishes, wishes_of
@@ -204,11 +204,14 @@ class VisitCorrection:
         for record, _ in chain(*(parts[name] for name in DRAFTED)):
             yield self._redated(record), record
         for record, members in parts["diagnoses"]:
-            text = diagnosis_text(about.catalogue, diagnosis_of(about.catalogue, members))
-            yield fhir.condition(about, text), record
+            meant = read_diagnosis(about.catalogue, diagnosis_of(about.catalogue, members))
+            yield fhir.condition(about, meant), record
         for record, members in parts["tests"]:
             test = test_of(about.catalogue, members)
-            yield (fhir.closed_test if test.restricted else fhir.test)(about, test.text), record
+            yield (
+                fhir.lab_test(about, read_test(about.catalogue, test), closed=test.restricted),
+                record,
+            )
         for record, members in parts["procedures"]:
             yield fhir.procedure(about, words_of(members.get("code"))), record
         for record, members in parts["takes"]:

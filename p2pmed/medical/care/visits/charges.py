@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.functions.finding import day_of
 from p2pmed.medical.care.visits.whole import visits_of
-from p2pmed.medical.catalogue import Catalogue, Result, is_test, result_in, typed_result
+from p2pmed.medical.catalogue import Catalogue, Result, is_test, result_in, result_of
 from p2pmed.medical.fhir.display.codes import codes_in, codings_of, concept_text
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.standing import is_empty
@@ -163,10 +163,10 @@ def _charge(record: bytes, members: Mapping[str, Any], catalogue: Catalogue) -> 
 def _as_written(catalogue: Catalogue, members: Mapping[str, Any], test: Result) -> str:
     """A result in its writer's unit, which a note keeps if the record has another."""
     notes = (plain(each.get("text")) for each in objects(members.get("note")))
-    for note in notes if test.row and test.value is not None else ():
-        if typed_result(catalogue, f"{test.words}: {note}").value == test.value:
-            return note
-    return test.said
+    if test.row is None or test.value is None:
+        return test.said
+    same = (note for note in notes if result_of(catalogue, test.row, note).value == test.value)
+    return next(same, test.said)
 
 
 def _medicine(charge: Charge, members: Mapping[str, Any]) -> Charge:

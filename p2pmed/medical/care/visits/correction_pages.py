@@ -82,7 +82,7 @@ async def show_correction(
     else:
         orders = (*stored.visit.orders, *held_orders(site, stored))
         rows = fields_of(orders, site.node.medicines.row_of)
-        typed = visit_fields(site.node.codes.catalogue(), stored.visit) | rows
+        typed = visit_fields(stored.visit) | rows
     return await _form(site, request, person, stored, typed, is_draft=is_draft, **more)
 
 

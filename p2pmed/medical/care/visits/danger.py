@@ -15,10 +15,11 @@ from typing import Final
 from p2pmed.medical.care.visits.growth import GrowthTables, coarse_limit, z_score
 from p2pmed.medical.care.visits.numbers import METER_WORDS, Reading
 from p2pmed.medical.care.visits.usual import Alarm, Level, Who, usual
-from p2pmed.medical.catalogue import Catalogue, Result, typed_result
+from p2pmed.medical.catalogue import Catalogue, Result, result_of
+from p2pmed.medical.catalogue.results import number_in_words
 from p2pmed.medical.patient.chart import TICK_WORDS, Age
 from p2pmed.sentences import say, say_as
-from p2pmed.values import Discreet
+from p2pmed.values import Discreet, replace
 
 BABY_MONTHS: Final = 2
 CHILD_MONTHS: Final = 60
@@ -106,7 +107,9 @@ def measured_by(catalogue: Catalogue, tests: Iterable[Result]) -> Iterator[Readi
     """
     for test, each in product(tests, usual().measurements):
         if test.row and each.code in test.codes:
-            ours = typed_result(catalogue, f"(#{test.row.id}): {test.said} {each.unit}").value
+            given = test.given or number_in_words(test.said)
+            bare = replace(given, unit=each.unit) if given and not given.unit else ""
+            ours = result_of(catalogue, test.row, bare).value
             value = ours if ours and ours <= usual().limits(each.name, None)[3] else test.value
             if value is not None:
                 yield Reading(name=each.name, typed=test.said, value=value)

@@ -5,7 +5,7 @@ Saving, correcting and checking a form all start from the same draft.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from datetime import MAXYEAR, MINYEAR, date, datetime
 from typing import TYPE_CHECKING, Final, TypeAlias
 
@@ -24,6 +24,7 @@ from p2pmed.medical.care.visits.danger import (
     signs_in,
     signs_of,
 )
+from p2pmed.medical.care.visits.findings import Findings, findings_of
 from p2pmed.medical.care.visits.follow_up import (
     is_urgent,
     needs_of,
@@ -35,14 +36,15 @@ from p2pmed.medical.care.visits.numbers import (
     Reading,
     doubt_of_period,
 )
-from p2pmed.medical.care.visits.resources import About
 from p2pmed.medical.care.visits.standing import Standing, read_typed
-from p2pmed.medical.care.visits.typed_words import (
-    diagnoses_of,
-)
 from p2pmed.medical.care.visits.urgency import danger_of, pregnancy_of, unsaid
-from p2pmed.medical.care.visits.value import SHORT_NAMES, ClinicVisit, VisitDiagnosis
-from p2pmed.medical.catalogue import Catalogue, Certainty, typed_diagnosis, typed_result
+from p2pmed.medical.care.visits.value import SHORT_NAMES, ClinicVisit
+from p2pmed.medical.catalogue import (
+    Certainty,
+    Diagnosis,
+    Result,
+    typed_diagnosis,
+)
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.fhir.display.parts import stripped
 from p2pmed.medical.patient.chart import Pregnancy
@@ -56,46 +58,6 @@ if TYPE_CHECKING:
 
 START_DAYS_MAX: Final = 366
 Texts: TypeAlias = tuple[str, ...]
-Maker: TypeAlias = Callable[[About, str], bytes]
-"""Makes the FHIR resource of one text of a visit."""
-
-
-class VisitWords(Discreet):
-    """A visit's free-text fields, such as complaints and diagnoses, with their clinical codes."""
-
-    reasons: Texts
-    diagnoses: Texts = ()
-    signs: Texts = ()
-    tests: Texts = ()
-    closed: Texts = ()
-    note: str = ""
-    takes: Texts = ()
-    period: str = ""
-    pregnant: bool = False
-    procedures: Texts = ()
-
-    @property
-    def texts(self) -> Texts:
-        """Those that are closed to others if they tell a secret."""
-        pregnant = PREGNANT if self.pregnant or self.period else ""
-        return (*self.reasons, *self.diagnoses, *self.tests, *self.procedures, self.note, pregnant)
-
-    def findings(self, about: About) -> list[bytes]:
-        """Build the FHIR resources of the visit's complaints, diagnoses, tests and last period.
-
-        Beside a diagnosis, a complaint in free words is the Encounter's, and so needs no code.
-        """
-        uncoded = (e for e in self.reasons if typed_diagnosis(about.catalogue, e).waits)
-        free = [each for each in uncoded if not about.secret_of(each)] if self.diagnoses else []
-        makers = (
-            (fhir.condition, (*(e for e in self.reasons if e not in free), *self.diagnoses)),
-            (fhir.test, (*self.tests, *self.closed)),
-            (fhir.last_period, (self.period,)),
-        )
-        found = [make(about, e.strip()) for make, texts in makers for e in texts if e.strip()]
-        if free:
-            found.append(fhir.encounter(about, status="finished", start=about.at, reasons=free))
-        return found
 
 
 class VisitDraft(Discreet, kw_only=True):
@@ -103,7 +65,9 @@ class VisitDraft(Discreet, kw_only=True):
 
     visit: ClinicVisit
     now: Standing
-    said: VisitWords
+    said: Findings
+    signs: Texts
+    """The danger signs that were entered, and those that its tests and reasons are."""
     readings: tuple[Reading, ...]
     danger: Danger
     numbers: tuple[tuple[Texts, bytes], ...]
@@ -122,6 +86,14 @@ class VisitDraft(Discreet, kw_only=True):
         """The unsaved visit's FHIR resources that the medication safety checks must consider."""
         numbers = (raw for _, raw in self.numbers)
         return [*numbers, *self.entries, *self.findings]
+
+    @property
+    def told(self) -> tuple[str | Diagnosis | Result, ...]:
+        """The entries that are closed to others if they tell a secret."""
+        said, visit = self.said, self.visit
+        pregnant = PREGNANT if visit.pregnant or said.period else ""
+        texts = (*visit.procedures, visit.note, pregnant)
+        return (*said.reasons, *said.diagnoses, *said.tests, *filter(None, texts))
 
     @property
     def next_day(self) -> int | None:
@@ -143,20 +115,6 @@ def moment_of(node: Records, at: datetime | date | None) -> int | None:
     if isinstance(at, datetime):
         return round(at.timestamp() * 1_000)
     return None if at is None else node.desk.days.begins_ms((at - EPOCH).days)
-
-
-def diagnosis_text(catalogue: Catalogue, diagnosis: VisitDiagnosis) -> str:
-    """Format a diagnosis with its code and certainty as one string.
-
-    Raises ``InvalidArgument`` for an unknown code.
-    """
-    if diagnosis.code and typed_diagnosis(catalogue, diagnosis.text).waits:
-        raise InvalidArgument.of("code", say("no such choice"), hint="such as J06.9")
-    if diagnosis.code:
-        return diagnosis.text
-    if diagnosis.certainty is Certainty.DIAGNOSED or not diagnosis.name.strip():
-        return diagnosis.name
-    return replace(typed_diagnosis(catalogue, diagnosis.name), certainty=diagnosis.certainty).choice
 
 
 def readings_in(node: Records, now: Standing, visit: ClinicVisit, *, sure: bool) -> list[Reading]:
@@ -190,40 +148,31 @@ async def draft_of(
     for start in filter(None, (each.start for each in visit.orders)):
         if abs((start - EPOCH).days - now.day) > START_DAYS_MAX:
             raise InvalidArgument.of("start", say("that is more than a year from the visit"))
-    said = await _words_of(node, now, visit)
+    said = findings_of(now.about.catalogue, visit, await _as_coded(node, now, visit.complaints))
     if said.reasons or now.came_for:
         now = replace(
             now, came_for=() if said.reasons else await _as_coded(node, now, now.came_for)
         )
-    findings = said.findings(now.about)
+    findings = said.resources(now.about)
     pregnancy = await pregnancy_of(node, now, findings, opened)
-    said, danger, expects = _judge(node, now, said, readings, pregnancy)
+    signs, danger, expects = _judge(node, now, visit, said, readings, pregnancy)
     entries = list[bytes]()
-    for make, texts in (
-        (fhir.condition, said.diagnoses),
-        (fhir.test, said.tests),
-        (fhir.closed_test, said.closed),
-        (fhir.procedure, said.procedures),
-        (fhir.note, (said.note,)),
-        (fhir.taken, said.takes),
-        (fhir.last_period, (said.period,)),
-        (fhir.sign, unsaid(now, said.signs, danger, pregnant=said.pregnant)),
-        (fhir.secret_reason, [*filter(now.about.secret_of, said.reasons)]),
-    ):
-        for text in filter(None, map(stripped, texts)):
-            await give_way()  # coding a long visit must not hold the loop
-            entries.append(make(now.about, text))
+    for raw in _entries(now, visit, said, unsaid(now, signs, danger, pregnant=visit.pregnant)):
+        await give_way()  # coding a long visit must not hold the loop
+        entries.append(raw)
     if visit.no_known_allergy or visit.pregnancy_status is not None:
         with reads_to("select"):
             chart = await node.charts.build(opened or await node.charts.open(now.about.patient))
         allergies = "none" if visit.no_known_allergy else ""
         answer = {True: "yes", False: "no", None: ""}[visit.pregnancy_status]
         entries += answers_of(now.about, chart, allergies=allergies, pregnancy=answer)
-    problems, day = [*said.reasons, *said.diagnoses], visit.next_visit
+    problems = [*fhir.problems_in(now.about.catalogue, said.reasons), *said.diagnoses]
+    day = visit.next_visit
     return VisitDraft(
         visit=visit,
         now=now,
         said=said,
+        signs=signs,
         readings=tuple(readings),
         danger=danger,
         numbers=tuple(fhir.numbers(now.about, readings)),
@@ -236,21 +185,22 @@ async def draft_of(
     )
 
 
-async def _words_of(node: Records, now: Standing, visit: ClinicVisit) -> VisitWords:
-    catalogue = now.about.catalogue
-    diagnoses = (diagnosis_text(catalogue, each) for each in visit.diagnoses)
-    return VisitWords(
-        reasons=await _as_coded(node, now, visit.complaints),
-        diagnoses=diagnoses_of(catalogue, visit.complaints, diagnoses),
-        signs=visit.danger_signs,
-        tests=tuple(each.text for each in visit.tests if not each.restricted),
-        closed=tuple(each.text for each in visit.tests if each.restricted),
-        note=visit.note,
-        takes=visit.takes,
-        period=visit.last_period.isoformat() if visit.last_period else "",
-        pregnant=visit.pregnant,
-        procedures=visit.procedures,
-    )
+def _entries(
+    now: Standing, visit: ClinicVisit, said: Findings, signs: Iterable[str]
+) -> Iterator[bytes]:
+    about = now.about
+    yield from (fhir.condition(about, each) for each in said.diagnoses)
+    yield from (fhir.lab_test(about, each) for each in said.tests)
+    yield from (fhir.lab_test(about, each, closed=True) for each in said.closed)
+    for make, texts in (
+        (fhir.procedure, visit.procedures),
+        (fhir.note, (visit.note,)),
+        (fhir.taken, visit.takes),
+        (fhir.last_period, (said.period,)),
+        (fhir.sign, signs),
+        (fhir.secret_reason, filter(about.secret_of, said.reasons)),
+    ):
+        yield from (make(about, text) for text in filter(None, map(stripped, texts)))
 
 
 async def _as_coded(node: Records, now: Standing, reasons: Texts) -> Texts:
@@ -265,16 +215,16 @@ async def _as_coded(node: Records, now: Standing, reasons: Texts) -> Texts:
 def _judge(
     node: Records,
     now: Standing,
-    said: VisitWords,
+    visit: ClinicVisit,
+    said: Findings,
     readings: Sequence[Reading],
     pregnancy: Pregnancy,
-) -> tuple[VisitWords, Danger, bool]:
-    """What was said, with the signs that results are; the danger; and whether the limits of a
-    pregnant woman hold.
+) -> tuple[Texts, Danger, bool]:
+    """The signs, with those that results are; the danger; and whether the limits of a pregnant
+    woman hold.
     """
-    expects = said.pregnant or pregnancy.alarms or PREGNANT in now.told
-    catalogue, signs = now.about.catalogue, tuple(said.signs)
-    tests = [typed_result(catalogue, each) for each in said.tests]
+    expects = visit.pregnant or pregnancy.alarms or PREGNANT in now.told
+    catalogue, signs, tests = now.about.catalogue, visit.danger_signs, said.tests
     reasons = [typed_diagnosis(catalogue, each) for each in said.reasons]
     readings = [*readings, *measured_by(catalogue, tests)]
     if tests:  # only they need the medicine rules, which are slow to load
@@ -282,12 +232,12 @@ def _judge(
         signs = (*signs, *signs_of(catalogue, tests, is_grave, now.age, pregnant=expects))
     signs += (*signs_in((each.counts_as() for each in reasons), now.age, pregnant=expects),)
     now = replace(now, came_for=(*now.came_for, *(e.row.name() for e in reasons if e.row)))
-    danger = danger_of(now, pregnancy, signs, readings, pregnant=said.pregnant)
-    return replace(said, signs=signs), danger, expects
+    danger = danger_of(now, pregnancy, signs, readings, pregnant=visit.pregnant)
+    return signs, danger, expects
 
 
 def next_appointment(
-    node: Records, now: Standing, day: int, problems: Sequence[str], *, pregnant: bool
+    node: Records, now: Standing, day: int, problems: Sequence[Diagnosis], *, pregnant: bool
 ) -> bytes:
     """Build the FHIR Appointment for a follow-up visit.
 
@@ -295,7 +245,9 @@ def next_appointment(
     """
     if not now.day < day < NEVER:
         raise Invalid.of("next", "that is no later day", hint="such as 4w, or 2027-03-31")
-    codes = [code for each in problems for code in fhir.codes_of(each, now.about.catalogue)]
+    codes = [
+        c for each in problems if each.certainty is not Certainty.RULED_OUT for c in each.codes
+    ]
     days, months = node.desk.days, now.age.youngest if now.age.is_known else None
     planned = fhir.Next(
         start=local_time(days.begins_ms(day)),

@@ -15,7 +15,6 @@ from aiohttp import web
 from p2pmed.errors import Invalid
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.medical.care.visits.asked import Ended
-from p2pmed.medical.care.visits.drafting import diagnosis_text
 from p2pmed.medical.care.visits.follow_up import next_contact
 from p2pmed.medical.care.visits.medicine_fields import Typed, texts_of
 from p2pmed.medical.care.visits.usual import usual
@@ -27,7 +26,6 @@ from p2pmed.medical.care.visits.value import (
     MedicationOrder,
     VisitDiagnosis,
 )
-from p2pmed.medical.catalogue import Catalogue
 from p2pmed.medical.catalogue.choices import without_choice
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.pages.counts_as import with_choice
@@ -56,17 +54,17 @@ def one_of(typed: Typed, name: str) -> str:
     return next(iter(typed.get(name, ())), "").strip()
 
 
-def stored_texts(catalogue: Catalogue, visit: ClinicVisit) -> dict[tuple[str, str], str]:
+def stored_texts(visit: ClinicVisit) -> dict[tuple[str, str], str]:
     """Index a visit's coded entries by their text on the form, so that edits keep the codes."""
     texts = {
         "reason": visit.complaints,
-        "diagnosis": [diagnosis_text(catalogue, each) for each in visit.diagnoses],
+        "diagnosis": [each.text for each in visit.diagnoses],
         "test": [each.text for each in visit.tests],
     }
     return {(kind, without_choice(text)): text for kind, some in texts.items() for text in some}
 
 
-def visit_fields(catalogue: Catalogue, visit: ClinicVisit) -> dict[str, list[str]]:
+def visit_fields(visit: ClinicVisit) -> dict[str, list[str]]:
     """Convert a visit to the values of its form fields, leaving out the medication orders."""
     tests = [without_choice(each.text).partition(": ") for each in visit.tests]
     ticked = {name: said for name, _, said in tests if said in usual().tests.get(name, ())}
@@ -85,7 +83,7 @@ def visit_fields(catalogue: Catalogue, visit: ClinicVisit) -> dict[str, list[str
     }
     return {name: [text] for name, text in single.items()} | {
         "reason": [*map(without_choice, visit.complaints)],
-        "diagnosis": [without_choice(diagnosis_text(catalogue, e)) for e in visit.diagnoses],
+        "diagnosis": [without_choice(e.text) for e in visit.diagnoses],
         "test": [without_choice(each.text) for each in others],
         "closed": ["1"] * any(each.restricted for each in others),
         "procedure": [*visit.procedures],
@@ -109,7 +107,7 @@ def visit_in(
     Raises ``ConfigError``.
     """
     catalogue = node.codes.catalogue()
-    shown, stored = visit_fields(catalogue, before), stored_texts(catalogue, before)
+    shown, stored = visit_fields(before), stored_texts(before)
     typed = {name: texts for name, texts in shown.items() if name not in _LISTS} | {**typed}
 
     def coded(kind: str) -> list[str]:
@@ -118,7 +116,7 @@ def visit_in(
         whole = (stored.get((kind, words), words) for words in ordered)
         return [each for text in whole for each in with_choice(catalogue, typed, kind, text)]
 
-    diagnoses = {diagnosis_text(catalogue, each): each for each in before.diagnoses}
+    diagnoses = {each.text: each for each in before.diagnoses}
     tests = {each.text: each for each in before.tests}
     is_closed, was_closed = bool(typed.get("closed")), bool(shown["closed"])
     ticks = (f"{e}: {said}" for e in usual().tests if (said := one_of(typed, f"test {e}")))

@@ -15,8 +15,8 @@ from p2pmed.medical.care.visits.value import (
     DoseStep,
     MedicationOrder,
     OrderedProduct,
-    number_text,
 )
+from p2pmed.medical.catalogue.results import number_text
 from p2pmed.medical.supply.medicines.infusions import infusions_in, running_with
 from p2pmed.medical.supply.medicines.orders import Frequency
 from p2pmed.medical.supply.medicines.wishes import LaterDose, Wish

@@ -7,12 +7,13 @@ because the next clinic could do harm without them: a medicine, a pregnancy, a u
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from itertools import compress
 from typing import Final
 
 from p2pmed.medical.care.visits.danger import THIN, Danger
 from p2pmed.medical.care.visits.usual import usual
-from p2pmed.medical.catalogue import Catalogue
-from p2pmed.medical.catalogue.choices import without_choice
+from p2pmed.medical.catalogue import Catalogue, Diagnosis, Result
+from p2pmed.medical.catalogue.choices import as_written, without_choice
 from p2pmed.medical.fhir.display.parts import listed
 from p2pmed.medical.fhir.secrecy import (
     RestrictedWords,
@@ -46,7 +47,7 @@ def _together(signs: Iterable[str]) -> str:
 
 
 def closed_and_open(
-    texts: Sequence[str],
+    entries: Sequence[str | Diagnosis | Result],
     signs: Sequence[str],
     medicines: Sequence[str],
     by_hand: Sequence[str],
@@ -54,8 +55,9 @@ def closed_and_open(
     restricted: RestrictedWords = _NO_WORDS,
 ) -> tuple[tuple[str, ...], tuple[str, ...]]:
     """The texts of a visit that are closed, and those that are delicate and stay open."""
+    texts = [each if isinstance(each, str) else as_written(each) for each in entries]
     with restricted.in_force():
-        named = [each for each in texts if usual().secret_of(each, catalogue)]
+        named = [*compress(texts, (usual().secret_of(each, catalogue) for each in entries))]
     secret_signs = filter(lambda each: is_secret_sign(each, restricted), signs)
     closed = _each_once((*named, *by_hand, *secret_signs, *filter(restricted.secret_of, medicines)))
     others = (each for each in _each_once((*texts, *signs, *medicines)) if each not in closed)

@@ -7,7 +7,7 @@ cannot be is kept as it was typed, and not as a value.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, Final
 
 from p2pmed.medical.care.visits.danger import Danger
@@ -16,7 +16,13 @@ from p2pmed.medical.care.visits.numbers import Reading, doubt_of_period
 from p2pmed.medical.care.visits.privacy import flag_text, is_secret_sign
 from p2pmed.medical.care.visits.typed_words import each_reason
 from p2pmed.medical.care.visits.usual import usual
-from p2pmed.medical.catalogue import Catalogue, starter, typed_diagnosis, typed_result
+from p2pmed.medical.catalogue import (
+    Catalogue,
+    Certainty,
+    Result,
+    starter,
+    typed_diagnosis,
+)
 from p2pmed.medical.catalogue.diagnoses import REASON, Diagnosis
 from p2pmed.medical.catalogue.medicines import MedicineCodes, StoredCodes
 from p2pmed.medical.fhir.display.findings import typed_text
@@ -68,8 +74,8 @@ class About(Discreet, kw_only=True):
         """A reference to it."""
         return {"reference": f"Encounter/{self.visit}"}
 
-    def secret_of(self, text: str) -> str:
-        """HL7's code for the kind of secret that a text is, by its words or its row; or empty."""
+    def secret_of(self, text: str | Diagnosis | Result) -> str:
+        """HL7's code for the kind of secret that an entry is, by its words or its row; or empty."""
         with self.restricted.in_force():
             return usual().secret_of(text, self.catalogue)
 
@@ -81,35 +87,40 @@ class Next(Value, kw_only=True):
     end: str
     needs: tuple[str, ...] = ()
     """Measurements that are due."""
-    reasons: tuple[str, ...] = ()
+    reasons: tuple[Diagnosis, ...] = ()
     urgent: bool = False
 
 
-def codes_of(text: str, catalogue: Catalogue | None = None) -> list[str]:
-    """The codes of a reason or diagnosis that is an exact name, or carries a choice."""
-    meant = typed_diagnosis(catalogue or starter(), text)
-    return [] if meant.certainty == "ruled-out" else list(meant.codes)
-
-
-def _problem(catalogue: Catalogue, text: str) -> Diagnosis:
-    """A reason or diagnosis to record. Raises for words that a typed record cannot hold."""
-    meant = typed_diagnosis(catalogue, text)
+def _must_fit(meant: Diagnosis) -> None:
+    """Raises for words that a typed record cannot hold."""
     if meant.waits and meant.words:
         check_text(meant.words, "reason")
-    return meant
+
+
+def _reason(about: About, meant: Diagnosis) -> dict[str, Any]:
+    _must_fit(meant)
+    return meant.as_reason(about.catalogue)
+
+
+def problems_in(catalogue: Catalogue, reasons: Iterable[str]) -> list[Diagnosis]:
+    """What each reason for a visit counts as."""
+    texts = each_reason(catalogue, filter(str.strip, reasons))
+    return [typed_diagnosis(catalogue, each) for each in texts]
 
 
 def _public_reasons(about: About, reasons: Sequence[str]) -> list[dict[str, Any]]:
     """The reasons that every reader may see; each of the others is a ``secret_reason``."""
-    catalogue = about.catalogue
-    public = each_reason(catalogue, (e for e in reasons if e.strip() and not about.secret_of(e)))
-    return [_problem(catalogue, each).as_reason(catalogue) for each in public]
+    public = (each for each in reasons if not about.secret_of(each))
+    return [_reason(about, each) for each in problems_in(about.catalogue, public)]
 
 
-def _each_once(catalogue: Catalogue, reasons: Sequence[str]) -> list[str]:
-    """Of reasons and diagnoses that mean the same, the last: a diagnosis also says how sure."""
-    meant = ((typed_diagnosis(catalogue, e), e) for e in each_reason(catalogue, reasons))
-    return [*{(e.row and e.row.id, *e.codes) if e.row else e.words: t for e, t in meant}.values()]
+def _each_once(reasons: Sequence[Diagnosis]) -> list[Diagnosis]:
+    """Of reasons and diagnoses that mean the same, the last: a diagnosis also says how sure.
+
+    What was ruled out is no reason to come back.
+    """
+    last = {(e.row and e.row.id, *e.codes) if e.row else e.words: e for e in reasons}
+    return [each for each in last.values() if each.certainty is not Certainty.RULED_OUT]
 
 
 def secret_reason(about: About, text: str) -> bytes:
@@ -222,13 +233,14 @@ def about_of(members: Mapping[str, Any], patient: bytes) -> About:
     return About(patient=patient, visit=visit, at=time_of(members))
 
 
-def condition(about: About, text: str) -> bytes:
-    """A diagnosis, or what is suspected."""
-    meant = _problem(about.catalogue, text)
+def condition(about: About, meant: Diagnosis) -> bytes:
+    """A diagnosis, or what is suspected. What was ruled out is not active."""
+    _must_fit(meant)
+    active = concept(Coding("active", TERMINOLOGY + "condition-clinical"))
     return fhir_json(
         resourceType="Condition",
-        meta=_labelled(about, text, None),
-        clinicalStatus=concept(Coding("active", TERMINOLOGY + "condition-clinical")),
+        meta=_labelled(about, meant, None),
+        clinicalStatus=None if meant.certainty is Certainty.RULED_OUT else active,
         verificationStatus=meant.status,
         code=meant.concept(about.catalogue),
         subject=reference(about.patient),
@@ -237,17 +249,9 @@ def condition(about: About, text: str) -> bytes:
     )
 
 
-def test(about: About, text: str) -> bytes:
-    """A test done here: ``Malaria test: negative``, or its name until there is a result."""
-    return _tested(about, text, None)
-
-
-def closed_test(about: About, text: str) -> bytes:
-    """A test whose result other places read only if the patient allows it."""
-    return _tested(about, text, RESTRICTED)
-
-
-def _labelled(about: About, name: str, label: Coding | None) -> dict[str, Any] | None:
+def _labelled(
+    about: About, name: str | Diagnosis | Result, label: Coding | None
+) -> dict[str, Any] | None:
     """What closes a resource to others: its own label if its words name a secret."""
     if secret := about.secret_of(name):
         label = Coding(secret, f"{TERMINOLOGY}v3-ActCode")
@@ -259,12 +263,12 @@ def _of_medicine(about: About, text: str) -> dict[str, Any] | None:
     return _labelled(about, text, None) if about.restricted.secret_of(text) else None
 
 
-def _tested(about: About, text: str, label: Coding | None) -> bytes:
-    meant = typed_result(about.catalogue, text)
+def lab_test(about: About, meant: Result, *, closed: bool = False) -> bytes:
+    """A test done here, or pending. Other places read a ``closed`` one only with consent."""
     is_done = meant.said or (meant.row and meant.row.kind == "service")
     return fhir_json(
         resourceType="Observation",
-        meta=_labelled(about, text, label),
+        meta=_labelled(about, meant, RESTRICTED if closed else None),
         status="final" if is_done else "registered",
         category=[concept(Coding("laboratory", TERMINOLOGY + "observation-category"))],
         subject=reference(about.patient),
@@ -371,7 +375,9 @@ def appointment(about: About, planned: Next) -> bytes:
             {"text": "Next visit"},
             *(concept(Coding(each.code, LOINC, each.label)) for each in due),
         ],
-        reasonCode=_public_reasons(about, _each_once(about.catalogue, planned.reasons)),
+        reasonCode=[
+            _reason(about, e) for e in _each_once(planned.reasons) if not about.secret_of(e)
+        ],
         priority=1 if planned.urgent else None,
         start=planned.start,
         end=planned.end,

@@ -27,7 +27,8 @@ from p2pmed.medical.care.visits.answers import (
     Recorded,
 )
 from p2pmed.medical.care.visits.asked import FINISHED
-from p2pmed.medical.care.visits.drafting import VisitDraft, VisitWords
+from p2pmed.medical.care.visits.drafting import VisitDraft
+from p2pmed.medical.care.visits.findings import Findings
 from p2pmed.medical.care.visits.follow_up import (
     days_until_again,
 )
@@ -46,14 +47,13 @@ from p2pmed.medical.care.visits.orders import all_wishes
 from p2pmed.medical.care.visits.privacy import closed_and_open
 from p2pmed.medical.care.visits.standing import Standing
 from p2pmed.medical.care.visits.typed_words import (
-    each_reason,
     must_be_few,
 )
 from p2pmed.medical.care.visits.urgency import mark
 from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.care.visits.value import ClinicVisit, MedicationOrder
 from p2pmed.medical.care.visits.withheld import VisitRecords
-from p2pmed.medical.catalogue.choices import Meaning, meaning_of, typed
+from p2pmed.medical.catalogue.choices import Meaning, as_written, meaning_in
 from p2pmed.medical.catalogue.suitability import Who
 from p2pmed.medical.patient.chart.treatments import may_last
 from p2pmed.medical.record.access.writing import Together
@@ -219,9 +219,9 @@ async def answer_of(
     """
     now, said, giving, next_day = draft.now, draft.said, handed.giving, draft.next_day
     saved = [e for e in draft.readings if any(e.name in of for of in measured.values())]
-    medicines = (*handed.given, *said.takes)
-    follow = (said.note.strip(), *medicines) if written.restricted else ()
-    texts = said.texts, said.signs, medicines, said.closed
+    medicines = (*handed.given, *draft.visit.takes)
+    follow = (draft.visit.note.strip(), *medicines) if written.restricted else ()
+    texts = draft.told, draft.signs, medicines, [*map(as_written, said.closed)]
     secret, left_open = closed_and_open(*texts, now.about.catalogue, now.about.restricted)
     held = {each.asked for each in giving.stopped}
     orders = zip(draft.visit.orders, all_wishes(draft.visit.orders), strict=True)
@@ -285,20 +285,20 @@ def _before_the_stock(node: Records, now: Standing, given: Sequence[Judged]) -> 
     )
 
 
-async def meanings_of(node: Records, now: Standing, said: VisitWords) -> tuple[Meaning, ...]:
+async def meanings_of(node: Records, now: Standing, said: Findings) -> tuple[Meaning, ...]:
     """Match a visit's complaints, diagnoses and tests to standard codes, or suggest a match."""
     catalogue, found = now.about.catalogue, []
     who = Who(now.person.gender, now.age.youngest, now.age.oldest)
-    for kind, texts in (
-        ("reason", each_reason(catalogue, said.reasons)),
+    for kind, some in (
+        ("reason", fhir.problems_in(catalogue, said.reasons)),
         ("diagnosis", said.diagnoses),
         ("test", (*said.tests, *said.closed)),
     ):
-        for text in filter(str.strip, texts):
-            if typed(catalogue, kind, text).waits:
+        for each in some:
+            if each.waits:
                 catalogue = await node.codes.searchable()
                 await give_way()
-            found.append(meaning_of(catalogue, kind, text, who=who))
+            found.append(meaning_in(catalogue, kind, each, who=who))
     return tuple(found)
 
 

@@ -53,7 +53,6 @@ from p2pmed.medical.care.visits.danger import (
 from p2pmed.medical.care.visits.day import DayLists
 from p2pmed.medical.care.visits.drafting import (
     Texts,
-    VisitWords,
     draft_of,
     moment_of,
     next_appointment,
@@ -61,6 +60,7 @@ from p2pmed.medical.care.visits.drafting import (
 )
 from p2pmed.medical.care.visits.facts import SIGN, Fact, What, when
 from p2pmed.medical.care.visits.fields import asked_first
+from p2pmed.medical.care.visits.findings import Findings
 from p2pmed.medical.care.visits.follow_up import (
     days_until_next,
     next_contact,
@@ -88,7 +88,7 @@ from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.care.visits.value import ClinicVisit, LabTest, Measurements, VisitDiagnosis
 from p2pmed.medical.care.visits.whole import WholeVisits
 from p2pmed.medical.care.visits.withheld import VisitRecords, WithheldEntries
-from p2pmed.medical.catalogue import Certainty, result_in
+from p2pmed.medical.catalogue import Certainty, result_in, typed_result
 from p2pmed.medical.clinic_time import local_time, today
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.observations import observations_in
@@ -351,7 +351,7 @@ class Visits:
         reasons = reasons or now.came_for or now.planned_for
         with reads_to("select"):
             pregnancy = (
-                await pregnancy_of(self._node, now, VisitWords(reasons).findings(now.about))
+                await pregnancy_of(self._node, now, Findings(reasons).resources(now.about))
                 if signs
                 else Pregnancy()
             )
@@ -410,9 +410,8 @@ class Visits:
         written = Together(self._node, patient)
         with reads_to("select"):
             before = await self.before(patient)
-        written.add(
-            next_appointment(self._node, now, day, before.planned_for, pregnant=before.pregnant)
-        )
+        problems = fhir.problems_in(now.about.catalogue, before.planned_for)
+        written.add(next_appointment(self._node, now, day, problems, pregnant=before.pregnant))
         return (await written.write())[-1]
 
     # --- the visit --------------------------------------------------------------------------
@@ -619,7 +618,8 @@ class Visits:
         """
         now = await standing_of(self._node, patient, None)
         period = day_text(last_period) if last_period is not None else ""
-        extra = VisitWords(words, tests=tests, period=period).findings(now.about)
+        results = tuple(typed_result(now.about.catalogue, e) for e in filter(str.strip, tests))
+        extra = Findings(words, tests=results, period=period).resources(now.about)
         extra += [
             raw
             for _, raw in fhir.numbers(

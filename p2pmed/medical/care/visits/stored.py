@@ -8,31 +8,43 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from datetime import date, datetime
+from decimal import Decimal
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
+from p2pmed.errors import ConfigError
 from p2pmed.medical.care.visits import resources as fhir
 from p2pmed.medical.care.visits.answers import StoredVisit, VisitEntry
 from p2pmed.medical.care.visits.asked import Ended
 from p2pmed.medical.care.visits.danger import CHEST_PAIN, GRAVE_RESULT, PREGNANT, THIN
 from p2pmed.medical.care.visits.facts import LAST_PERIOD, SIGN
+from p2pmed.medical.care.visits.findings import read_test
 from p2pmed.medical.care.visits.numbers import Reading
 from p2pmed.medical.care.visits.privacy import IN_THE_RECORD
 from p2pmed.medical.care.visits.stored_orders import StoredOrder, is_ordered, stored_orders
 from p2pmed.medical.care.visits.usual import usual
-from p2pmed.medical.care.visits.value import ClinicVisit, LabTest, Measurements, VisitDiagnosis
+from p2pmed.medical.care.visits.value import (
+    ClinicVisit,
+    LabTest,
+    Measurements,
+    VisitDiagnosis,
+    exact_number,
+)
 from p2pmed.medical.care.visits.whole import Whole
 from p2pmed.medical.catalogue import (
     Catalogue,
+    Result,
     diagnosis_in,
     is_test,
     result_in,
+    result_of,
     starter,
     typed_diagnosis,
-    typed_result,
 )
-from p2pmed.medical.catalogue.diagnoses import REASON, Diagnosis
+from p2pmed.medical.catalogue.diagnoses import REASON, Diagnosis, diagnosis_with
 from p2pmed.medical.catalogue.lookup import words_of
+from p2pmed.medical.catalogue.results import is_line
 from p2pmed.medical.fhir.display.codes import codes_in
 from p2pmed.medical.fhir.display.findings import typed_text
 from p2pmed.medical.fhir.display.no_allergy import NONE_KNOWN
@@ -194,10 +206,11 @@ def diagnosis_of(catalogue: Catalogue, condition: Members) -> VisitDiagnosis:
     """A stored Condition as a visit's diagnosis."""
     meant = diagnosis_in(catalogue, condition)
     if _says_it(catalogue, meant) and _says_it(starter(), meant):
-        return VisitDiagnosis(meant.words, certainty=meant.certainty)
+        is_like_code = meant.waits and not typed_diagnosis(catalogue, meant.words).waits
+        return VisitDiagnosis(meant.words, certainty=meant.certainty, literal=is_like_code)
     code = next(iter(meant.codes), "")
-    coded = typed_diagnosis(catalogue, f"{meant.words} ({code}, {meant.certainty})")
-    if meant.row and (coded.row != meant.row or coded.waits):
+    coded = diagnosis_with(catalogue, meant.words, code, meant.certainty)
+    if meant.row and (not code or coded.row != meant.row or coded.waits):
         code = f"#{meant.row.id}"
     return VisitDiagnosis(meant.words or code, code, meant.certainty)
 
@@ -205,17 +218,28 @@ def diagnosis_of(catalogue: Catalogue, condition: Members) -> VisitDiagnosis:
 def test_of(catalogue: Catalogue, members: Members) -> LabTest:
     """Convert a stored FHIR Observation to a ``LabTest``, with its name and result."""
     meant = result_in(catalogue, members)
-    name, result = meant.words, words_of(members.get("valueCodeableConcept")) or meant.said
-    if meant.row and typed_result(catalogue, f"{name}: ").row != meant.row:
-        name = f"{name} (#{meant.row.id})"
-    if meant.answer and typed_result(catalogue, f"{name}: {result}").answer != meant.answer:
-        result = f"{result} (#{meant.answer.id})"
+    is_named = meant.row is None or result_of(catalogue, meant.words).row == meant.row
+    name = meant.words if is_named or not meant.row else f"{meant.words} (#{meant.row.id})"
     labels = (e for meta in objects([members.get("meta")]) for e in objects(meta.get("security")))
-    test = LabTest(name, result, any(e.get("code") == fhir.RESTRICTED.code for e in labels))
-    if meant.row is None or meant.value is None:
-        return test
-    value = Quantity(value=meant.value, unit=meant.row.units[0], comparator=meant.comparator)
-    return LabTest(name, meant.value if meant.is_bare else value, test.restricted)
+    is_restricted = any(each.get("code") == fhir.RESTRICTED.code for each in labels)
+    if (number := _number_of(meant)) is not None:
+        return LabTest(name, number, is_restricted)
+    said = words_of(members.get("valueCodeableConcept")) or meant.said
+    if meant.answer and result_of(catalogue, name, said).answer != meant.answer:
+        said = f"{said} (#{meant.answer.id})"
+    return LabTest(name, said, is_restricted, literal=not said and is_line(catalogue, name))
+
+
+def _number_of(test: Result) -> Quantity | int | Decimal | None:
+    """In the unit of its row, or else in its writer's."""
+    if test.row and test.value is not None:
+        value = Quantity(value=test.value, unit=test.row.units[0], comparator=test.comparator)
+        return test.value if test.is_bare else value
+    with suppress(ConfigError):  # another program's unit that is no code stays words
+        if (given := test.given) and (given.unit or given.comparator):
+            return Quantity(value=given.value, unit=given.unit, comparator=given.comparator)
+        return exact_number("result", given.value) if given else None
+    return None
 
 
 def _signs(
@@ -223,7 +247,7 @@ def _signs(
 ) -> Iterator[str]:
     """The danger signs that somebody entered, without those that follow from other fields."""
     reasons = [typed_diagnosis(catalogue, each) for each in visit.complaints]
-    tests = (typed_result(catalogue, each.text) for each in visit.tests)
+    tests = (read_test(catalogue, each) for each in visit.tests)
     meant = (*(each.counts_as() for each in tests), *(each.counts_as() for each in reasons))
     derived = {usual().results.get(each) for each in meant}
     derived |= {e.row.name() for e in reasons if e.row and e.row.name() == CHEST_PAIN}

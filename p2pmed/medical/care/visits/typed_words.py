@@ -37,20 +37,6 @@ def each_reason(catalogue: Catalogue, reasons: Iterable[str]) -> list[str]:
     return found
 
 
-def diagnoses_of(
-    catalogue: Catalogue, reasons: Iterable[str], diagnoses: Iterable[str]
-) -> tuple[str, ...]:
-    """Return a visit's diagnoses or, if it has none, its suspected notifiable diseases.
-
-    Those are taken from the reasons for the visit.
-    """
-    found = tuple(filter(str.strip, diagnoses))
-    meant = ((text, typed_diagnosis(catalogue, text)) for text in reasons)
-    return found or tuple(
-        t for t, e in meant if e.row and e.row.notify and e.certainty == "suspected"
-    )
-
-
 def is_suspected(text: str) -> bool:
     """Whether a diagnosis is written as a question: "?malaria"."""
     return typed_diagnosis(starter(), text).certainty is Certainty.SUSPECTED

@@ -14,8 +14,15 @@ from typing import Literal, TypeAlias
 
 import msgspec
 
-from p2pmed.medical.catalogue import Catalogue, starter, typed_diagnosis, typed_result
-from p2pmed.medical.catalogue.choices import without_choice
+from p2pmed.medical.catalogue import (
+    Catalogue,
+    Diagnosis,
+    Result,
+    starter,
+    typed_diagnosis,
+)
+from p2pmed.medical.catalogue.choices import as_written, without_choice
+from p2pmed.medical.catalogue.results import named_test
 from p2pmed.medical.fhir.labels import KEPT
 from p2pmed.medical.fhir.secrecy import hints_at
 from p2pmed.medical.patient.chart import Age
@@ -159,11 +166,15 @@ class Usual(Value, kw_only=True):
         """The one of that name."""
         return next(each for each in self.measurements if each.name == name)
 
-    def secret_of(self, test: str, catalogue: Catalogue | None = None) -> str:
-        """HL7's code for the kind of secret that a text of a visit is; empty for all others."""
-        meant = [read(catalogue or starter(), test) for read in (typed_diagnosis, typed_result)]
-        codes = [code for e in meant for code in (*e.codes, e.row.secret if e.row else "")]
-        category = hints_at(without_choice(test), filter(None, codes))
+    def secret_of(self, entry: str | Diagnosis | Result, catalogue: Catalogue | None = None) -> str:
+        """HL7's code for the kind of secret that an entry of a visit is; empty for all others.
+
+        Its words count as an illness's and as a test's, whichever it was entered as.
+        """
+        text, own = (entry, []) if isinstance(entry, str) else (as_written(entry), [entry])
+        meant = [read(catalogue or starter(), text) for read in (typed_diagnosis, named_test)]
+        codes = [c for e in (*own, *meant) for c in (*e.codes, e.row.secret if e.row else "")]
+        category = hints_at(without_choice(text), filter(None, codes))
         return KEPT[category] if category else ""
 
     def codes_of(self, text: str) -> list[str]:

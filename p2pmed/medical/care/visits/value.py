@@ -22,6 +22,7 @@ from p2pmed.medical.care.visits.units import OTHERS, OURS
 from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.catalogue.diagnoses import Certainty, typed_diagnosis
 from p2pmed.medical.catalogue.lookup import starter
+from p2pmed.medical.catalogue.results import number_text
 from p2pmed.medical.record.typed_fields import Quantity
 from p2pmed.medical.supply.medicines.forms import DoseUnit, Route
 from p2pmed.medical.supply.medicines.orders import Frequency
@@ -60,12 +61,6 @@ def exact_number(name: str, given: object) -> int | Decimal:
         if number.is_finite() and abs(number.adjusted()) < _DIGITS_MAX:
             return int(number) if number == int(number) else Decimal(f"{number.normalize():f}")
     raise wrong_type(name, say("a number is needed"), given)
-
-
-def number_text(number: float | Decimal) -> str:
-    """Format a number so that its decimals cannot be misread as thousands."""
-    text = f"{Decimal(str(number)):f}"
-    return f"{text}0" if len(text.partition(".")[2]) == 3 else text
 
 
 def _quantity(name: str, given: Any) -> Quantity:
@@ -169,6 +164,8 @@ class VisitDiagnosis(CheckedValue):
     and is read back without one."""
     certainty: Certainty = Certainty.DIAGNOSED
     """How certain it is."""
+    literal: bool = False
+    """The name is only a name, even if it ends like a code: ``Vitamin deficiency (K12)``."""
 
     @property
     def text(self) -> str:
@@ -190,11 +187,13 @@ class LabTest(CheckedValue):
     """
 
     name: str
-    """The test's name."""
+    """The test's name. Without a ``result`` it may be a line: ``Malaria test: negative``."""
     result: Measure = ""
     """Words such as ``negative``, or a ``Quantity``. A bare number has the test's usual unit."""
     restricted: bool = False
     """Other facilities read it only if the patient allows it."""
+    literal: bool = False
+    """The name of a pending test is only a name, even if it reads as ``name: result``."""
 
     def __post_init__(self) -> None:
         super().__post_init__()

@@ -121,7 +121,7 @@ async def word_boxes(
     site: Site, request: web.Request, person: Person, typed: Typed, stored: StoredVisit | None
 ) -> dict[tuple[str, str], dict[str, Any]]:
     """Build the boxes that show a clinical code beside each complaint, diagnosis and test."""
-    texts = stored_texts(site.node.codes.catalogue(), stored.visit if stored else NEW)
+    texts = stored_texts(stored.visit if stored else NEW)
     language = site.language(request)
     return {
         (kind, words): await box(

@@ -98,7 +98,7 @@ class References(Generic[RecordT]):
     def named(self, source: RecordT) -> dict[str, Any]:
         """Return a resource's fields, adding names to its drug, device and specimen references.
 
-        A report's result has the report's time and specimen, unless it has its own.
+        A result has the time and specimen of its report or panel, unless it has its own.
         """
         if source.members.keys().isdisjoint(_POINTING) and source.record not in self._reports:
             return dict(source.members)  # most are such
@@ -131,13 +131,13 @@ class References(Generic[RecordT]):
 
     @cached_property
     def _reports(self) -> dict[bytes, RecordT]:
-        """By the record of a result, the report that lists it."""
+        """By the record of a result, the report or panel that lists it; the last has a specimen."""
         records = [beside[index] for _, beside, index in self._places.values()]
+        records.sort(key=lambda each: "specimen" in each.members)
         return {
             found.record: each
             for each in records
-            if each.members.get("resourceType") == "DiagnosticReport"
-            for result in objects(each.members.get("result"))
+            for result in objects(each.members.get("result") or each.members.get("hasMember"))
             if (found := self.lead(plain(result.get("reference")), each))
         }
 

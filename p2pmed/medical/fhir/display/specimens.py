@@ -67,6 +67,7 @@ def specimen_name(specimen: Mapping[str, Any]) -> str:
 def specimen_of(members: Mapping[str, Any]) -> str:
     """The name of the specimen of an Observation or a report; empty if it names none.
 
+    One that cannot be looked up is ``?``, and is never taken for the usual one.
     Of a report with different kinds of specimen, nothing says which result has which.
     """
     if not (given := members.get("specimen")):
@@ -76,4 +77,4 @@ def specimen_of(members: Mapping[str, Any]) -> str:
         specimen_name(within.get(plain(each.get("reference")), {})) or plain(each.get("display"))
         for each in objects(given if isinstance(given, list) else [given])
     ]
-    return "?" if len({*map(specimen_kind, names)}) > 1 else next(iter(names), "")
+    return "?" if len({*map(specimen_kind, names)}) > 1 else next(iter(names), "") or "?"

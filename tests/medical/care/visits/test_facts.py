@@ -8,6 +8,7 @@ from datetime import date
 
 import msgspec
 import pytest
+from typed_lines import condition_of, observation_of
 
 from p2pmed.medical.care.visits import resources as fhir
 from p2pmed.medical.care.visits.agenda import DAYS
@@ -61,11 +62,16 @@ def handed(about, text, days=0):
 def resources():
     """One of each kind that a visit writes."""
     readings = read_numbers({"upper": "138", "lower": "84", "weight": "724"}, months=600, last={})
-    planned = fhir.Next(start=ABOUT.at, end=ABOUT.at, needs=("upper",), reasons=("Fever",))
+    planned = fhir.Next(
+        start=ABOUT.at,
+        end=ABOUT.at,
+        needs=("upper",),
+        reasons=tuple(fhir.problems_in(ABOUT.catalogue, ["Fever"])),
+    )
     return [
         *(raw for _, raw in fhir.numbers(ABOUT, readings)),
-        fhir.condition(ABOUT, "High blood pressure"),
-        fhir.test(ABOUT, "Malaria test: negative"),
+        condition_of(ABOUT, "High blood pressure"),
+        observation_of(ABOUT, "Malaria test: negative"),
         handed(ABOUT, "Metformin, 60 tablets, 2 a day", days=30),
         fhir.danger_flag(ABOUT, Danger(level="first", words=("Very sleepy",))),
         fhir.appointment(ABOUT, planned),
@@ -125,7 +131,7 @@ def test_lists_show_usual_danger_signs_only(words, shown):
 @pytest.mark.promise("privacy.md", "An entry that mentions a sensitive topic")
 def test_every_text_of_a_visit_is_closed_by_what_it_says():
     """A medicine by the illness that it names, and the open mark repeats no secret sign."""
-    for make in (fhir.note, fhir.sign, fhir.test, fhir.condition, handed, fhir.taken):
+    for make in (fhir.note, fhir.sign, observation_of, condition_of, handed, fhir.taken):
         assert read_resource(make(ABOUT, "Tablets: for HIV")).category == "hiv_sti"
     assert read_resource(handed(ABOUT, "Dolutegravir 50 mg")).category == "medication"
     assert read_resource(fhir.secret_reason(ABOUT, "Period late")).category == "reproductive"
@@ -146,15 +152,15 @@ def test_every_text_of_a_visit_is_closed_by_what_it_says():
 )
 def test_a_result_is_found_however_it_is_typed(typed, said):
     """A test that has one does not read as if it were still awaited."""
-    assert describe(parse(fhir.test(ABOUT, typed), "record")).line() == said
+    assert describe(parse(observation_of(ABOUT, typed), "record")).line() == said
 
 
 @pytest.mark.parametrize("typed", ["?malaria", "Malaria?", "Suspected TB (A15.0)", "疑似结核"])
 def test_what_is_suspected_is_not_confirmed(typed):
     """Others read the code of the diagnosis, and not the nurse's question mark."""
-    told = parse(fhir.condition(ABOUT, typed), "record")
+    told = parse(condition_of(ABOUT, typed), "record")
     assert describe(told).marks == ("provisional",)
-    assert describe(parse(fhir.condition(ABOUT, "Tuberculosis"), "record")).marks == ()
+    assert describe(parse(condition_of(ABOUT, "Tuberculosis"), "record")).marks == ()
 
 
 def test_who_waits_at_a_hospital_does_not_wait_here():

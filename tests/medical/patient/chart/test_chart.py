@@ -8,6 +8,7 @@ from functools import partial
 from itertools import permutations
 
 import pytest
+from typed_lines import condition_of, observation_of
 
 from p2pmed.medical.care.visits import resources as fhir
 from p2pmed.medical.catalogue import starter
@@ -31,11 +32,11 @@ def written(make, text, days):
 
 
 def found(text, days=0):
-    return written(fhir.condition, text, days)
+    return written(condition_of, text, days)
 
 
 def strip(result, days=0):
-    return written(fhir.test, f"Pregnancy test: {result}", days)
+    return written(observation_of, f"Pregnancy test: {result}", days)
 
 
 def period(begun, days=0):

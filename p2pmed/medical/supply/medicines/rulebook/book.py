@@ -9,8 +9,8 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from p2pmed.medical.catalogue import Result, starter, typed_result
-from p2pmed.medical.catalogue.results import unit_of
+from p2pmed.medical.catalogue import Result, starter
+from p2pmed.medical.catalogue.results import GivenNumber, result_of, unit_of
 from p2pmed.medical.patient.chart import Age
 from p2pmed.medical.supply.medicines.alike import by_spelling
 from p2pmed.medical.supply.medicines.rulebook.facts import bare_row, row_with
@@ -121,8 +121,8 @@ class RuleBook(Mapping[str, Substance]):
             return False
         value, shipped = result.value, starter().rows.get(result.row.id)
         if shipped and unit_of(shipped) != unit_of(result.row):  # a county's own first unit
-            text = f"(#{shipped.id}): {value} {unit_of(result.row)}"
-            value = typed_result(starter(), text).value or value
+            given = GivenNumber(value, unit_of(result.row))
+            value = result_of(starter(), shipped, given).value or value
         number, sign = Fraction(value) * 1_000, result.comparator[:1]
         return any(
             (rule.under and number <= rule.under and sign != ">")
