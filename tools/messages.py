@@ -87,7 +87,7 @@ STANDINGS = (
         "resolved",
     ),
     *("arrived", "preparation", "stopped", "unconfirmed", standing.NOT_CONFIRMED),
-    *("requested", standing.NONE_HANDED_OUT, *standing.INTENTS.values()),
+    *("requested", standing.EARLIER, standing.NONE_HANDED_OUT, *standing.INTENTS.values()),
 )
 """How records stand, in their own codes' words."""
 REASONS = (

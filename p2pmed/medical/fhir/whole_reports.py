@@ -17,6 +17,11 @@ WHOLE_REPORT: Final = "urn:p2pmed:hl7:report"
 """The extension that marks the report. Its value changes with the words of any line."""
 UNREAD_FIELDS: Final = "urn:p2pmed:hl7:unread"
 """The modifier extension of a result that came with fields which nothing here interprets."""
+NOT_REPEATED: Final = "urn:p2pmed:hl7:earlier"
+"""The extension of a result that the newest message of its report left out.
+
+It is no modifier: the sender may have sent only what changed, so the checks still read the result.
+"""
 LISTS: Final = ("result", "diagnosis")
 """The elements that list the lines."""
 
@@ -34,6 +39,19 @@ def entry_name(members: Mapping[str, Any]) -> str:
 def is_whole_report(members: Mapping[str, Any]) -> bool:
     """Whether a FHIR resource is flagged as a report that holds the full text of its findings."""
     return any(each.get("url") == WHOLE_REPORT for each in objects(members.get("extension")))
+
+
+def is_earlier(members: Mapping[str, Any]) -> bool:
+    """Whether a result is from an earlier message, and its report's newest did not repeat it."""
+    return any(each.get("url") == NOT_REPEATED for each in objects(members.get("extension")))
+
+
+def differ_only_in_being_repeated(one: Mapping[str, Any], other: Mapping[str, Any]) -> bool:
+    """Whether two versions of a result say the same, and only one is marked as earlier."""
+    if is_earlier(one) == is_earlier(other):
+        return False
+    names = {*one, *other} - {"extension", "meta", "id"}
+    return all(one.get(name) == other.get(name) for name in names)
 
 
 def has_unread_fields(members: Mapping[str, Any]) -> bool:

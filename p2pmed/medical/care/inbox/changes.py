@@ -14,6 +14,7 @@ from p2pmed.medical.care.inbox.gravity import gravest, gravity_of
 from p2pmed.medical.care.inbox.resources import is_own_item, seen_record
 from p2pmed.medical.catalogue import is_test
 from p2pmed.medical.fhir.reading import is_void, status_of
+from p2pmed.medical.fhir.whole_reports import differ_only_in_being_repeated
 from p2pmed.medical.record.timeline import Mark
 from p2pmed.values import Discreet
 
@@ -101,8 +102,8 @@ def changes_in(
 
 def _found(versions: Versions, item: TimelineItem, seen: Container[str]) -> Found:
     chain = _chain(versions, item.id)
-    same = 1  # versions that say the same: all but the last of them are refilings
-    while same < len(chain) and chain[same - 1] in versions.refiled:
+    same = 1
+    while same < len(chain) and _says_the_same(versions, chain[same - 1], chain[same]):
         same += 1
     is_person = item.kind == "Patient"  # one line says nothing of what changed in it
     earlier = [name for name in chain[same:] if name in versions.members and not is_person]
@@ -134,6 +135,12 @@ def _found(versions: Versions, item: TimelineItem, seen: Container[str]) -> Foun
         covers=tuple(e for e in (*chain, *(end.id for end in ends if end)) if e != name),
         seen=any(each.hex() in seen for each in names),
     )
+
+
+def _says_the_same(versions: Versions, new: bytes, old: bytes) -> bool:
+    """Whether a version is no news: it was only refiled, or marked or unmarked as earlier."""
+    both = (versions.members.get(each, {}) for each in (new, old))
+    return new in versions.refiled or differ_only_in_being_repeated(*both)
 
 
 def _chain(versions: Versions, record: bytes) -> list[bytes]:

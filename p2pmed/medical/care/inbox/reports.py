@@ -17,7 +17,7 @@ from p2pmed.medical.care.inbox.resources import shortened, told_first
 from p2pmed.medical.fhir.display.codes import concept_text
 from p2pmed.medical.fhir.display.parts import listed, objects, one_line, plain
 from p2pmed.medical.fhir.display.record import LINE_CHARS_MAX, Described, describe
-from p2pmed.medical.fhir.whole_reports import entry_name, is_whole_report, report_lines
+from p2pmed.medical.fhir.whole_reports import entry_name, is_earlier, is_whole_report, report_lines
 from p2pmed.sentences import say, say_as
 from p2pmed.values import replace
 
@@ -77,7 +77,7 @@ def report_line(found: Found, members: Mapping[bytes, Members]) -> str:
     report = members[found.record]
     own, is_withdrawn = describe(report), found.change is Change.WITHDRAWN
     parts = [each for each in found.parts if is_withdrawn or each.change is not Change.WITHDRAWN]
-    parts.sort(key=lambda each: (each.seen, each.gravity.rank))
+    parts.sort(key=lambda each: (each.seen, each.gravity.rank, is_earlier(members[each.record])))
     results = [members[each.record] for each in parts]
     timed = {(str(each.get("code")), str(each.get("effectiveDateTime"))) for each in results}
     is_series = len(timed) > len({code for code, _ in timed})

@@ -94,6 +94,19 @@ class _ResultSegments(Mutable, kw_only=True):
     rest: list[Segment] = field(default_factory=list)
     is_of_specimen: bool = False
 
+    @property
+    def parts(self) -> list[Segment]:
+        """The first OBX of each sub-id, by which other results may name it; none of a file."""
+        first: dict[str, Segment] = {}
+        for each in self.obx if self.obx[0].get(2) != "ED" else ():
+            first.setdefault(each.get(4), each)
+        return [*first.values()]
+
+    @property
+    def sub_ids(self) -> str:
+        """The result's sub-id in words, or the first and last of a text that has several."""
+        return "–".join(dict.fromkeys((self.obx[0].words(4), self.obx[-1].words(4))))
+
 
 class _OrderSegments(Mutable, kw_only=True):
     own: list[Segment] = field(default_factory=list)
@@ -114,7 +127,7 @@ def _continues(last: Segment, obx: Segment) -> bool:
     """Whether an OBX differs from the one before it only in its piece of a text or file."""
     if obx.get(2) not in (*TEXTS, "ED") or obx.get(6):
         return False
-    free = (1, 4, 5) if obx.get(2) == "ED" else (1, 5)
+    free = (1, 4, 5)  # some senders number the lines of one text by their sub-ids
     ends = max(len(last.fields), len(obx.fields))
     compared = (at for at in range(ends) if at not in free and at not in FIELDS["OBX"].harmless)
     return all(last.raw(at) == obx.raw(at) for at in compared)
@@ -188,7 +201,7 @@ class OrderReader:
         groups = _grouped(self._header, segments)
         for group in groups:
             numbers = [e.get(at) for e in group.own if e.name in ("OBR", "ORC") for at in (2, 3)]
-            for obx in (each.obx[0] for each in group.results if each.obx[0].get(2) != "ED"):
+            for obx in (one for each in group.results for one in each.parts):
                 for number in (*numbers, ""):
                     self._organisms[number, _code_of(obx), obx.get(4)] = value_words(obx)
         return [self._order(each) for each in groups]
@@ -279,8 +292,8 @@ class OrderReader:
             if obx.get(2) == "ED" and not (each.rest or obx.get(8) or remarks_of([obx]).words):
                 continue
             is_tested = obx.get(8).upper() in SUSCEPTIBILITIES
-            if isolate and not is_tested and obx.get(2) not in ("NM", "SN", "ED"):
-                grown.setdefault(isolate, value_words(obx))
+            if not is_tested:
+                grown = _isolates(each) | grown
             named = organism or (grown.get(isolate, "") if is_tested else "")
             members = self._observation(each, ordered, status, shared, named)
             yield SentResult(
@@ -294,7 +307,7 @@ class OrderReader:
     def _observation(
         self, result: _ResultSegments, ordered: Members, status: str, shared: Members, organism: str
     ) -> Members:
-        obx, sub_id = result.obx[0], result.obx[0].words(4)
+        obx, sub_id = result.obx[0], result.sub_ids
         code = concept(obx.repeats(3)[0], self._sender.loinc) or ordered or {"text": "Result"}
         codings = code.get("coding", ())
         is_bare = codings and not any("system" in e or "display" in e for e in codings)
@@ -338,6 +351,12 @@ def _report(code: Members, shared: Members, organism: str) -> Members:
         category=[coded("v2-0074", "LAB")] if "category" in shared else None,  # it has the values
         specimen=[{"display": kind}] if kind else None,
     )
+
+
+def _isolates(result: _ResultSegments) -> dict[str, str]:
+    """The organisms that a result may name, by the first number of their sub-ids."""
+    named = (each for each in result.parts if each.get(4) and each.get(2) not in ("NM", "SN"))
+    return {each.get(4).partition(".")[0]: value_words(each) for each in reversed([*named])}
 
 
 def _code_of(obx: Segment) -> str:

@@ -14,10 +14,11 @@ from itertools import pairwise
 from typing import Any, Final, TypeAlias
 
 from p2pmed.medical.fhir.display.record import describe
+from p2pmed.medical.fhir.display.standing import EARLIER
 from p2pmed.medical.fhir.json import members_of, spelled
 from p2pmed.medical.fhir.labels import meta_of
 from p2pmed.medical.fhir.secrecy import secret_in
-from p2pmed.medical.fhir.whole_reports import ENTRY_NAMES, WHOLE_REPORT
+from p2pmed.medical.fhir.whole_reports import ENTRY_NAMES, NOT_REPEATED, WHOLE_REPORT, is_earlier
 from p2pmed.medical.record.typed_fields import TERMINOLOGY, filled
 from p2pmed.values import Discreet, replace
 
@@ -86,6 +87,14 @@ class ReportEntry(Discreet, kw_only=True):
     def ended(self, status: str, stamp: str) -> ReportEntry:
         """Return a copy of the entry with a cancelled or withdrawn ``status``."""
         return self if self.is_ended else self.revised(as_ended(self.members, status), stamp)
+
+    def as_earlier(self, is_left_out: bool) -> ReportEntry:
+        """Return this result, marked or unmarked as left out of its report's newest message."""
+        if not self.version or self.is_ended or is_earlier(self.members) == is_left_out:
+            return self
+        mark = [{"url": NOT_REPEATED, "valueString": EARLIER}] if is_left_out else None
+        # It keeps its time, so that a correction which is still on its way is not too old for it.
+        return self.revised(self.members | {"extension": mark}, "")
 
     def noted(self, words: str, stamp: str) -> ReportEntry:
         """Return a copy of this report entry with a text note added to its FHIR resource."""
@@ -213,10 +222,10 @@ def as_ended(members: Members, status: str) -> Members:
 def listing(lines: Sequence[ReportEntry], time: str = "") -> tuple[list[Members], Members]:
     """Build a report's FHIR References to its results, and the marker that it lists them all.
 
-    A line names its time unless that is ``time``.
+    A line names its time unless that is ``time``. Those that were not repeated come last.
     """
     listed, meta = [], None
-    for each in (each for each in lines if each.version):
+    for each in sorted((e for e in lines if e.version), key=lambda e: is_earlier(e.members)):
         members = each.members
         words, own = describe(members).line(_UNCUT), members.get("effectiveDateTime", time)
         # The words may not tell what the code does. Results restrict their report at the import.

@@ -2,6 +2,7 @@
 
 Rule: nothing is told apart by its place in a message, and nothing is overwritten on a guess. A line
 is replaced only if it is the only one that a result can mean; otherwise both stay, and both say so.
+The newest message is the report: the lines that it does not repeat stay, marked as earlier.
 """
 
 from __future__ import annotations
@@ -23,6 +24,7 @@ from p2pmed.medical.exchange.hl7.reports import (
 )
 from p2pmed.medical.fhir.display.record import describe
 from p2pmed.medical.fhir.json import spelled
+from p2pmed.medical.fhir.whole_reports import is_earlier
 from p2pmed.medical.record.typed_fields import filled
 from p2pmed.values import replace
 
@@ -142,7 +144,7 @@ def _applied(report: SentReport, order: SentOrder) -> SentReport:
     is_late = any(each.is_newer_than(order.stamp) for each in report.entries)
     if is_late and report.entries and all(each.is_ended for each in report.entries):
         return report
-    lines = _Lines(report, order).revised()
+    lines = _Lines(report, order).revised(is_late=is_late)
     if order.status in ENDED:
         stamp = order.stamp
         lines = [e if e.is_newer_than(stamp) else e.ended(order.status, stamp) for e in lines]
@@ -216,12 +218,26 @@ class _Lines:
             for code in line.codes:
                 self._free.setdefault(code, []).append(at)
         self._ids = {each.id for each in report.lines}
+        self._left_out = {*range(len(report.lines))}
+        """The earlier lines that this message neither repeats nor replaces."""
 
-    def revised(self) -> list[ReportEntry]:
+    def revised(self, *, is_late: bool) -> list[ReportEntry]:
         """Merge the order's results into the report, and return all its result entries.
 
         New results follow in the sender's order.
         """
+        self._merge()
+        known = self._report.lines
+        if is_late:  # the newest message is here already, and lacked whatever this one adds
+            marks = [is_earlier(each.members) for each in known]
+            marks += [True] * (len(self._lines) - len(known))
+        elif all(each.members["status"] in ENDED for each in self._order.results):
+            return self._lines  # a status or a withdrawal alone says nothing of other lines
+        else:
+            marks = [at in self._left_out for at in range(len(self._lines))]
+        return [line.as_earlier(mark) for line, mark in zip(self._lines, marks, strict=True)]
+
+    def _merge(self) -> None:
         left = [each for each in self._order.results if not self._repeat(each)]
         fitting = [self._fitting(each) for each in left]
         named = [found[0] for found in fitting if len(found) == 1]
@@ -290,6 +306,7 @@ class _Lines:
         return not _has_value(new) or (old["status"] == "unknown" and bool(self._order.number))
 
     def _replace(self, at: int, result: SentResult) -> None:
+        self._left_out.discard(at)
         line, stamp = self._lines[at], self._order.stamp
         old, new = line.members, result.members
         if line.is_newer_than(stamp):

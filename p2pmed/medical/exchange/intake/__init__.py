@@ -18,7 +18,16 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.exchange.intake.service:Intake",
     attribute="intake",
     context="records",
-    needs=("closing", "codes", "erasure", "medicines", "referrals", "search", "timelines"),
+    needs=(
+        "closing",
+        "codes",
+        "erasure",
+        "linking",
+        "medicines",
+        "referrals",
+        "search",
+        "timelines",
+    ),
     tasks=("keep",),
     woken_by=(
         "p2pmed.medical.exchange.intake.rows:SOURCES",

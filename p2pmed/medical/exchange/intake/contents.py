@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from typing import Any, Final
 
@@ -16,7 +16,7 @@ from p2pmed.medical.exchange.intake.store import Message, Source
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.display.parts import plain
 from p2pmed.medical.fhir.display.record import describe
-from p2pmed.medical.fhir.json import members_of
+from p2pmed.medical.fhir.json import members_of, spelled
 from p2pmed.medical.patient.importing.documents import read_document
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.supply.medicines.rulebook.book import RuleBook
@@ -27,11 +27,18 @@ HIDDEN: Final = "***"
 
 
 def contents(
-    message: Message, source: Source, rules: RuleBook, catalogue: Catalogue
+    message: Message,
+    source: Source,
+    rules: RuleBook,
+    catalogue: Catalogue,
+    filed: Sequence[bytes] = (),
 ) -> tuple[Gravity, tuple[str, ...]]:
-    """The gravity of a message, and a line for each of its gravest entries."""
+    """The gravity of a message, and a line for each of its gravest entries.
+
+    ``filed`` are further resources that are ranked with them.
+    """
     with suppress(P2pmedError, ValueError):
-        every = [*_resources(message, source)]
+        every = [*_resources(message, source), *_entries(_bundle(filed))]
         births = {plain(e.get("birthDate")) for e, _ in every if e["resourceType"] == "Patient"}
         born = births.pop() if len(births) == 1 else ""
         found = [
@@ -53,6 +60,16 @@ def _resources(message: Message, source: Source) -> Iterator[tuple[dict[str, Any
         part = part_in(raw, source)
         raw = part.bundle(bytes(16))
         yield part.person(), Category.GENERAL
+    yield from _entries(raw)
+
+
+def _bundle(resources: Sequence[bytes]) -> bytes:
+    entries = [{"resource": members_of(each)} for each in resources]
+    whole = {"resourceType": "Bundle", "type": "collection", "entry": entries}
+    return spelled(whole) if entries else b""
+
+
+def _entries(raw: bytes) -> Iterator[tuple[dict[str, Any], Category]]:
     for entry in read_document(raw, partly=True).bundle.entries if raw else ():
         yield dict(members_of(entry.resource.raw)), entry.resource.category
 

@@ -61,7 +61,7 @@ class MessageHolder:
         why, person = str(error), asked.person or message.person
         if any(each.hex()[:8] in why for each in asked.candidates):  # the page names them
             why = str(say("a known patient has this number or address, and other details"))
-        gravity, lines = await self._contents(message)
+        gravity, lines = await self._contents(message, asked.filed)
         came_ms = (before or message).came_ms
         message = replace(message, raw=b"") if message.filed_for else message
         header = Header(
@@ -173,10 +173,14 @@ class MessageHolder:
     def _source(self, message: Message) -> Source:
         return self._store.sources().get(message.source) or Source(name=message.source)
 
-    async def _contents(self, message: Message) -> tuple[Gravity, tuple[str, ...]]:
+    async def _contents(
+        self, message: Message, filed: tuple[bytes, ...] = ()
+    ) -> tuple[Gravity, tuple[str, ...]]:
         node = self._node
         about = message, self._source(message), node.medicines.tables, node.codes.catalogue()
-        return await node.desk.by_size(len(message.raw), contents, *about)
+        return await node.desk.by_size(
+            sum(map(len, (message.raw, *filed))), contents, *about, filed
+        )
 
     async def _put(self, message: Message, header: Header) -> None:
         sealed = await self._node.desk.by_size(len(message.raw), self._store.sealed, message)

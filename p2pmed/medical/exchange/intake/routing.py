@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any
 from p2pmed.errors import Denied, InvalidTransaction
 from p2pmed.functions.local import put_rows
 from p2pmed.medical.exchange.hl7.mapping import Part
+from p2pmed.medical.exchange.intake.merges import Merges
 from p2pmed.medical.exchange.intake.ties import Ties
 from p2pmed.medical.fhir.alike import agreement
 from p2pmed.medical.fhir.category import Category
@@ -44,6 +45,7 @@ class Router:
     def __init__(self, node: Records, own: OwnPatients, ties: Ties, *, may_register: bool) -> None:
         self._node, self._own, self._ties, self._may_register = node, own, ties, may_register
         self._journal, self._way_back = own.journal, node.opener.lent_records.way_back
+        self._merges = Merges(node, own, ties, self._takes_records)
 
     async def patient(self, part: Part, place: str, settled: Mapping[bytes, bytes]) -> bytes:
         """Match an HL7 v2 message to a patient; raise ``Question`` if a user must decide.
@@ -59,7 +61,10 @@ class Router:
         owners = [*dict.fromkeys((*owners, *self._tied_by_value(numbers)))]
         fitting = await self._fitting(person, owners, named)
         if (answer := settled.get(raw)) is not None:
-            return await self._answered(part, place, answer, owners, fitting)
+            merge = await self._merges.confirmed(part, fitting, answer)
+            patient = await self._answered(part, place, merge.patient, owners, fitting)
+            await self._merges.carry_out(merge)
+            return patient
         try:
             return await self._routed(part, named, owners, fitting)
         except Question as question:
@@ -72,7 +77,7 @@ class Router:
         raw, numbers = spelled(person), numbers_of(person)
         if not (numbers or fitting):
             raise _ask(raw, say("PID-3: it has no patient's number"), named)
-        await self._must_be_no_merge(part, fitting)
+        await self._merges.must_be_none(part, fitting)
         referred = [each for each in fitting if self._way_back(each)]
         if len(referred) > 1 and not {*referred} <= {*person_of(self._node.state(), referred[0])}:
             why = say("PID-3: several referred patients have this number")
@@ -166,14 +171,6 @@ class Router:
                     found[patient] = is_exact
         exact = [each for each in found if found[each]]
         return exact if any(map(self._way_back, fitting)) else exact or [*found]
-
-    async def _must_be_no_merge(self, part: Part, fitting: Sequence[bytes]) -> None:
-        former = await self._own.numbered(numbers_of({"identifier": part.former_numbers()}))
-        same = {each for one in fitting for each in person_of(self._node.state(), one)}
-        if others := [each for each in former if each not in same and self._takes_records(each)]:
-            why = say("MRG-1: the sender has merged two patients, or changed a number")
-            hint = "if both are registered here, join them: `p2pmed link join`"
-            raise Question(why, hint=hint).about(spelled(part.person()), [*fitting, *others])
 
     async def _answered(
         self,

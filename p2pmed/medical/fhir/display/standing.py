@@ -13,7 +13,7 @@ from typing import Any, Final
 
 from p2pmed.medical.fhir.display.codes import codes_in, concept_text
 from p2pmed.medical.fhir.display.parts import objects
-from p2pmed.medical.fhir.whole_reports import UNREAD_FIELDS
+from p2pmed.medical.fhir.whole_reports import UNREAD_FIELDS, is_earlier
 
 STATUSES: Final = (
     *("status", "docStatus", "lifecycleStatus", "verificationStatus", "clinicalStatus"),
@@ -62,6 +62,7 @@ REPORTED: Final = "reported, not ordered there"
 """What people take by their own word is a plan too (US Core, MedicationRequest.intent)."""
 CHANGED: Final = "an extension changes its meaning: read the whole record"
 UNREAD: Final = "sent with details that no check can read"
+EARLIER: Final = "earlier, not repeated"
 
 NOT_SO: Final = frozenset({"entered-in-error", "not-done", "refuted"})
 """It never was."""
@@ -86,9 +87,7 @@ def standing_marks(members: Mapping[str, Any]) -> Iterator[str]:
     kind = str(members.get("resourceType"))
     if members.get("doNotPerform") is True:
         yield "not to be given" if kind == "MedicationRequest" else "not to be done"
-    if _is_extended(members) or members.get("implicitRules"):
-        urls = {str(each.get("url")) for each in objects(members.get("modifierExtension"))}
-        yield UNREAD if urls == {UNREAD_FIELDS} else CHANGED
+    yield from _extension_marks(members)
     for name in STATUSES:
         if (value := members.get(name)) is None:
             continue
@@ -108,6 +107,14 @@ def standing_marks(members: Mapping[str, Any]) -> Iterator[str]:
         yield "inactive"
     if members.get("actuality") == "potential":
         yield "did not happen, but could have"
+
+
+def _extension_marks(members: Mapping[str, Any]) -> Iterator[str]:
+    if _is_extended(members) or members.get("implicitRules"):
+        urls = {str(each.get("url")) for each in objects(members.get("modifierExtension"))}
+        yield UNREAD if urls == {UNREAD_FIELDS} else CHANGED
+    if "extension" in members and is_earlier(members):
+        yield EARLIER
 
 
 def is_empty(members: Mapping[str, Any]) -> bool:

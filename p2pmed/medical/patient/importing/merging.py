@@ -21,6 +21,8 @@ class Question(InvalidTransaction):
     """The patients who have the number but other details, so that it may not be theirs."""
     is_open: bool = False
     """Whether it may be anybody: likely patients are searched when a person looks."""
+    filed: tuple[bytes, ...] = ()
+    """FHIR resources that are filed already, and that the answer concerns too."""
 
     def against(self, unlike: Iterable[bytes]) -> Question:
         """Attach to this patient-matching error the candidates whose demographics conflict.

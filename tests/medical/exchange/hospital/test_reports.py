@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from base64 import b64decode, b64encode
+from itertools import permutations
 
 import msgspec
 import pytest
@@ -22,6 +23,7 @@ from p2pmed.medical.exchange.intake.store import Source
 from p2pmed.medical.fhir.display.full_text import other_texts
 from p2pmed.medical.fhir.display.long_texts import long_texts
 from p2pmed.medical.fhir.display.record import describe, details
+from p2pmed.medical.fhir.display.standing import EARLIER
 from p2pmed.medical.fhir.json import members_of
 from p2pmed.medical.patient.importing.documents import read_document
 
@@ -70,9 +72,15 @@ class Sent:
 
     def lines(self, kind="Observation"):
         said = (describe(each).line().removeprefix("Glucose: ") for each in self.of(kind))
-        return [
+        said = (
             e.replace(f"; {MAY_REPLACE}", "?").replace(f"; {MAY_BE_REPLACED}", "?") for e in said
-        ]
+        )
+        return [e.replace(f" [{EARLIER}]", "").replace(f"{EARLIER}, ", "") for e in said]
+
+    def listed(self):
+        """The report's lines in its order; a star stands for "earlier, not repeated"."""
+        (report,) = self.of("DiagnosticReport")
+        return [each["display"].replace(EARLIER, "*") for each in report["result"]]
 
     def read(self):
         every = self.resources.values()
@@ -141,6 +149,69 @@ def test_a_line_is_replaced_only_if_no_other_can_be_meant(first, later, expected
     assert [each["display"].count(":") > 0 for each in report["result"]] == [True] * len(expected)
     before = dict(sent.resources)
     assert sent(obr(), *first, minute=1)(obr(), *later, minute=2).resources == before
+
+
+def test_lines_that_the_newest_message_leaves_out_stand_last_and_are_marked():
+    a, b, c = (obx(n, f3=f"{name}^{name}") for n, name in enumerate("ABC", 1))
+    sent = Sent()(obr(), a, b)
+    assert sent(obr(), b, c).listed() == ["B: 2", "C: 3", "A: 1 [*]"]
+    assert sent(obr(f25="F")).listed() == ["B: 2", "C: 3", "A: 1 [*]"]
+    assert sent(obr(), a, b, c).listed() == ["A: 1", "B: 2", "C: 3"]
+    withdrawn = sent(obr(), obx(3, "W", f3="C^C")).listed()
+    assert withdrawn == ["A: 1", "B: 2", "C: 3 [entered in error]"]
+
+
+@pytest.mark.parametrize("order", [*permutations(range(3))], ids=str)
+def test_the_order_of_arrival_does_not_decide_which_lines_are_earlier(order):
+    messages = obx(1, "P", f3="A^A"), obx(2, f3="A^A"), obx(3, f3="B^B")
+    sent = Sent()
+    for at in order:
+        sent(obr(), messages[at], minute=at + 1)
+    assert sent.listed() == ["B: 3", "A: 2 [*]"]
+
+
+def test_a_text_is_one_value_whatever_its_sub_ids():
+    def text(status, *lines):
+        return [obx(e, status, f2="TX", f3="T^Text", f4=n) for n, e in enumerate(lines, 1)]
+
+    sent = Sent()(obr(), *text("F", "Antrum.", "Invasion.", "Carcinoma."))
+    sent(obr(), *text("C", "Antrum.", "Gastritis."))
+    assert [each["valueString"] for each in sent.of("Observation")] == ["Antrum.\nGastritis."]
+    one_line = obx("Ulcer.", "C", f2="TX", f3="T^Text", f4=2)
+    now, before = sent(obr(), one_line).listed()
+    assert ("Ulcer" in now, "*" in now, "Antrum" in before, "*" in before) == (
+        True,
+        False,
+        True,
+        True,
+    )
+    grown = Sent()(obr(), *text("F", "Aa", "Bb"), obx(4, f4="2.1", f8="R"))
+    assert grown.lines()[-1] == "4 (Resistant); #2.1, Bb"
+
+
+@pytest.mark.parametrize("case", [()], indirect=True, ids=["referral key"])
+async def test_a_grave_result_that_is_not_repeated_reaches_inbox_and_check_once(case, tmp_path):
+    async def send(line, minute):
+        today = obr(f7=local_time(case.node.desk.now_ms())[:10])
+        (file := tmp_path / "a.hl7").write_text(message(today, line, minute=minute))
+        await case.node.intake.hl7((file,), source="lab")
+        for each in (await case.node.intake.waiting()).waiting:
+            await case.node.intake.answer(each.id, patient=case.patient)
+        await case.meet()
+        [item] = (await case.mu.inbox.of(case.patient)).items
+        return item
+
+    await case.mu.medicines.adopt()
+    await case.refer()
+    await send(obx(7.1, f3="2823-3^Potassium^LN", f6="mmol/L"), 1)
+    item = await send(obx(5, f3="A^A", f8="N"), 2)
+    assert (item.change, item.gravity, item.before) == ("new", "critical", "")
+    assert item.details[:2] == (("A", "5 (Normal)"), ("Potassium", f"7.1 mmol/L [{EARLIER}]"))
+    checked = await case.mu.medicines.check(case.patient, "Enalapril 5 mg", "1", times=1, days=5)
+    assert "7.1" in checked.against[0]
+    await case.mu.visits.seen(item.id)
+    item = await send(obx(6, f3="B^B", f8="N"), 3)
+    assert (item.change, item.gravity) == ("new", "treatment")
 
 
 def test_orders_that_share_number_test_and_time_are_told_apart_or_marked():
@@ -257,7 +328,7 @@ async def test_a_report_is_one_item_and_what_changes_in_it_is_new_again(case, tm
     text = "Panel: B: 2 (Critical high); A: 1 (Normal)"
     assert await items(obr(), a, b) == [("new", "critical", text, "", rows)]
     ((*said, rows),) = await items(obr(), obx(3, "C", f3="A^A", f8="N"), minute=1)
-    text = "Panel: A: 3 (Normal) [corrected]; B: 2 (Critical high)"
+    text = f"Panel: A: 3 (Normal) [corrected]; B: 2 (Critical high) [{EARLIER}]"
     assert said == ["corrected", "treatment", text, "A: 1 (Normal)"]
     assert len((await case.mu.referrals.show(case.referral)).returned) == 3
     ((_, _, text, *_),) = await items(obr(f3="S2"), obx(5, **EARLY), obx(9, **LATE))

@@ -1,0 +1,104 @@
+"""Ask about a sender's merge of two patient numbers (A40, A47), and carry out the answer.
+
+A referred patient's tie gets the former number, so that what was filed under it moves to her, and
+later messages follow. Two of the facility's own registrations are linked instead.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING
+
+from p2pmed.medical.exchange.hl7.mapping import Part
+from p2pmed.medical.exchange.intake.ties import Ties
+from p2pmed.medical.fhir.json import spelled
+from p2pmed.medical.fhir.subject import numbers_of
+from p2pmed.medical.patient.importing.merging import Question
+from p2pmed.medical.patient.importing.ties import identifier_of, keep_numbers, tied_numbers
+from p2pmed.medical.record.links import person_of
+from p2pmed.sentences import say
+from p2pmed.values import Discreet
+
+if TYPE_CHECKING:
+    from p2pmed.medical.exchange.intake.registry import OwnPatients
+    from p2pmed.medical.ports import Records
+
+
+class Merge(Discreet, kw_only=True):
+    """A merge that a person has confirmed. It has no numbers if the message was no merge."""
+
+    patient: bytes
+    """The registration that goes on."""
+    numbers: tuple[str, ...] = ()
+    """The former numbers (MRG-1)."""
+    others: tuple[bytes, ...] = ()
+    """The other registrations of the same person."""
+
+
+class Merges:
+    """The merges in one batch of messages. Changes are only staged: the caller flushes them."""
+
+    def __init__(
+        self, node: Records, own: OwnPatients, ties: Ties, takes_records: Callable[[bytes], bool]
+    ) -> None:
+        self._node, self._own, self._ties, self._takes_records = node, own, ties, takes_records
+        self._way_back = node.opener.lent_records.way_back
+
+    async def must_be_none(self, part: Part, fitting: Sequence[bytes]) -> None:
+        """Raise ``Question`` if the former number is somebody else's than the present one."""
+        same = {each for one in fitting for each in person_of(self._node.state(), one)}
+        former = await self._former_owners(part)
+        # If she has the former number too, this merge was carried out before.
+        others = former if same.isdisjoint(former) else []
+        if not others:
+            return
+        why = say("MRG-1: the sender has merged two patients, or changed a number")
+        question = Question(why).about(spelled(part.person()), [*fitting, *others])
+        for each in others:
+            question.filed += await self._filed_for(each)
+        raise question
+
+    async def confirmed(self, part: Part, fitting: Sequence[bytes], answer: bytes) -> Merge:
+        """What follows from choosing the patient ``answer`` for a message."""
+        former = await self._former_owners(part)
+        if not (answer and part.former_numbers()):
+            return Merge(patient=answer)
+        offered = [*fitting, *former]
+        if answer not in offered:  # a third patient: whoever has the present number stays apart
+            offered = [answer, *former]
+        # Either button says that they are one. Only a referred patient's entries reach a village.
+        patient = next(filter(self._way_back, (answer, *offered)), offered[0])
+        others = tuple(dict.fromkeys(each for each in offered if each != patient))
+        return Merge(patient=patient, numbers=tuple(_former_numbers(part)), others=others)
+
+    async def carry_out(self, merge: Merge) -> None:
+        """Give the patient her former numbers, and what was filed under them."""
+        node, patient = self._node, merge.patient
+        if not merge.numbers:
+            return
+        if self._way_back(patient):
+            await self._tie(merge)
+            return
+        for other in merge.others:
+            if other not in person_of(node.state(), patient):
+                await node.linking.link(patient, other, reason="merged")
+        keep_numbers(node, patient, {"identifier": [*map(identifier_of, merge.numbers)]})
+
+    async def _tie(self, merge: Merge) -> None:
+        # An emergency number has a made-up name and age, which would hold its reports back.
+        for other in merge.others:
+            for person in self._ties.mover.people_of(other, merge.numbers):
+                self._own.confirm(person, merge.patient)
+        numbers = dict.fromkeys((*merge.numbers, *tied_numbers(self._node, merge.patient)))
+        await self._ties.change(merge.patient, [*numbers], merge.others)
+
+    async def _former_owners(self, part: Part) -> list[bytes]:
+        return [*filter(self._takes_records, await self._own.numbered(_former_numbers(part)))]
+
+    async def _filed_for(self, patient: bytes) -> tuple[bytes, ...]:
+        reports = await self._ties.mover.filed_since(patient, 0)
+        return tuple(spelled(each) for _, resources in reports for each in resources)
+
+
+def _former_numbers(part: Part) -> list[str]:
+    return numbers_of({"identifier": part.former_numbers()})
