@@ -4,7 +4,7 @@
 annotation         also taken                                   refused, for example
 =================  ===========================================  ================================
 several of a type  a single one, as one item                    a ``dict``
-``bool``           0 and 1                                      ``"false"``
+``bool``           0 and 1; NumPy's ``bool_``                   ``"false"``
 ``bytes``          an id in hex; a document as text             other text
 ``str``            a number; an id as bytes; a date; a path     ``True``, a list
 ``int``            a date, where it is a day or a moment        ``"2"``, ``True``
@@ -12,6 +12,7 @@ several of a type  a single one, as one item                    a ``dict``
 an enumeration     its value, or what people type for it        other text
 =================  ===========================================  ================================
 
+A table's empty cell (``""``, ``None`` or NaN) stands for the argument's default, if it has one.
 Other annotations are left to the method. An application's operation gets the conversions, but only
 a wrong truth value is refused for it.
 """
@@ -27,6 +28,7 @@ from contextlib import suppress
 from datetime import date, datetime, time, timedelta
 from enum import Enum
 from functools import cache, cached_property, partial, wraps
+from math import isnan
 from numbers import Number
 from operator import is_
 from types import NoneType, UnionType
@@ -95,6 +97,12 @@ class CheckedSignature:
         bare = (name for name, each in self._declared.items() if each.default is each.empty)
         return {name for name in bare if name in self._hints and not is_optional(self._hints[name])}
 
+    @cached_property
+    def _defaults(self) -> Mapping[str, Any]:
+        """What an empty cell stands for. An application's operation gets the cell as it is."""
+        declared = self._declared.values() if self._is_built_in else ()
+        return {each.name: each.default for each in declared if each.default is not each.empty}
+
     def by_name(self, by_place: Sequence[Any], named: Mapping[str, Any]) -> dict[str, Any]:
         """Merge a call's positional and keyword arguments into one dict, by parameter name."""
         return {**dict(zip(self._places, by_place, strict=False)), **named}
@@ -111,9 +119,11 @@ class CheckedSignature:
 
     def _one(self, name: str, value: Any) -> Any:
         convert = self._converters.get(name)
-        if convert is None or (value is None and name not in self._needed):
+        if convert is None:
             return value
-        return convert(value)
+        if name in self._defaults and _is_empty_cell(value, convert):
+            return self._defaults[name]
+        return value if value is None and name not in self._needed else convert(value)
 
     def check_names(self, named: Iterable[str]) -> None:
         """Raise ``TypeError`` for an unknown keyword that ``**kwargs`` would silently accept."""
@@ -240,6 +250,15 @@ def _lenient(convert: Convert, value: Any) -> Any:
     return value
 
 
+def _is_empty_cell(value: Any, convert: Convert) -> bool:
+    """Whether a value means "not given", as ``csv``, ``dict.get`` and pandas say it."""
+    if isinstance(value, float):
+        return isnan(value)
+    # An empty text, id or list is a value of its own, which may clear a field.
+    is_blank = value is None or (isinstance(value, str) and not value)
+    return is_blank and convert.func in (_flag, _whole_number, _choice)
+
+
 def wrong_type(name: str, fault: str, value: object) -> InvalidArgument:
     """Build the error for a wrong argument. It omits the value, which may be a patient's."""
     hint = say("a {0} was given", type(value).__name__)
@@ -265,7 +284,8 @@ def _several(name: str, origin: type, each: Convert | None, value: Any) -> Any:
 
 
 def _flag(name: str, says: Says, value: Any) -> bool:
-    if isinstance(value, int) and value in (0, 1):
+    # A text or a list has no ``__bool__`` of its own, and 2 or 0.5 is no answer.
+    if hasattr(type(value), "__bool__") and not hasattr(value, "__len__") and value in (0, 1):
         return bool(value)
     raise wrong_type(name, say("true or false is needed"), value)
 

@@ -147,6 +147,29 @@ async def test_one_text_is_one_item_and_an_id_may_be_hex(opened, ask):
         assert (raised.value.field, wrong in raised.value.sentence) == (name, False)
 
 
+@pytest.mark.parametrize("cell", ["", None, float("nan")], ids=repr)
+async def test_an_empty_cell_stands_for_the_default(opened, cell):
+    node = await opened()
+    patient = await register(node)
+    empty = dict.fromkeys(("pregnant", "done", "at", "note"), cell)
+    await node.visits.record(patient, weight="60", **empty | {"note": cell or ""})
+    empty = dict.fromkeys(("route", "frequency", "lasting", "quantity"), cell)
+    await node.medicines.give(patient, "Zinc 20 mg tablet", "1", times=1, days=10, **empty)
+    said = b" ".join(each.resource for each in await node.patients.timeline(patient))
+    assert (b"Zinc" in said, b'"nan"' in said, b"regnan" in said) == (True, False, False)
+
+
+async def test_a_truth_value_of_numpy_is_taken_and_a_number_is_not(opened):
+    numpy = pytest.importorskip("numpy")
+    node = await opened()
+    patient = await register(node)
+    await node.visits.record(patient, weight="60", pregnant=numpy.True_)
+    assert b"regnan" in b" ".join(each.resource for each in await node.patients.timeline(patient))
+    for wrong in (2, 0.5, numpy.array([1, 0])):
+        with pytest.raises(InvalidArgument):
+            await node.visits.record(patient, weight="60", pregnant=wrong)
+
+
 async def test_another_patients_record_is_refused_unless_they_are_one_person(opened):
     node = await opened()
     wang, li = await register(node), await register(node, "Li")
