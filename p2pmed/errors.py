@@ -6,7 +6,7 @@ it never carries a key, a name or a diagnosis.
 ::
 
     P2pmedError
-    ├── LocalProtocolError       our caller's fault; state unchanged
+    ├── LocalProtocolError       our caller's fault; nothing changed but ``written``
     │   ├── InvalidTransaction   a field of a transaction breaks its type's rule
     │   ├── ConfigError          a setting, a file, a form or a command line
     │   │   ├── Invalid          the input is wrong in itself
@@ -85,6 +85,8 @@ class P2pmedError(Exception):
     """The sort of fault, such as ``invalid`` or ``not-found``."""
     code = ""
     """The cause, such as ``too-long``; the category if nothing finer is known."""
+    written: tuple[bytes, ...] = ()
+    """The ids of the entries that the operation had saved before it failed; as a rule, none."""
 
     def __init__(
         self,
@@ -108,9 +110,18 @@ class P2pmedError(Exception):
         said: Any = fault if type(fault) is Sentence else say(fault, *values)
         return cls(say(f"{field}: {said.english}", *said.values), hint=hint, code=code, field=field)
 
-    def values(self) -> dict[str, str]:
+    def after_saving(self, written: tuple[bytes, ...], message: str, hint: str) -> Self:
+        """Internal: this error in other words, since a part was saved. Class and code stay."""
+        # A copy, since a failed disk raises one error for all; subclasses take other arguments.
+        made = type(self).__new__(type(self), str(message))
+        vars(made).update(vars(self))
+        made.written, made.sentence, made.hint = written, error_text(message), error_text(hint)
+        return made
+
+    def values(self) -> dict[str, Any]:
         """What ``--json`` and HTTP say of it beside its words."""
-        return {"class": self.category, "code": self.code, "field": self.field}
+        written = {"written": [each.hex() for each in self.written]} if self.written else {}
+        return {"class": self.category, "code": self.code, "field": self.field, **written}
 
     @property
     def with_hint(self) -> str:
@@ -121,7 +132,7 @@ class P2pmedError(Exception):
 
 
 class LocalProtocolError(P2pmedError):
-    """The calling program or operator asked for something impossible; nothing changed."""
+    """The calling program or operator asked for something impossible; only ``written`` changed."""
 
     category = "invalid"
 
@@ -139,10 +150,7 @@ class Invalid(ConfigError):
 
 
 class InvalidArgument(Invalid, InvalidTransaction):
-    """An argument has the wrong type, or names a record of another patient.
-
-    Nothing was written.
-    """
+    """An argument has the wrong type, or names a record of another patient."""
 
 
 class NotFound(ConfigError):

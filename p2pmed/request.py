@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     from p2pmed.functions.as_of import AsOf
     from p2pmed.functions.importing.loads import Run
     from p2pmed.functions.notes import RequestNotes
+    from p2pmed.functions.partly_saved import SavedEntries
     from p2pmed.functions.roles import StaffRoles
     from p2pmed.node.access.sessions import SignedIn
     from p2pmed.node.access.tokens import Token
@@ -120,6 +121,8 @@ class RequestContext(Discreet, kw_only=True):
     # --- what it has done and chosen ---
     attempt: Attempt | None = None
     """Recognises the request if it is repeated."""
+    saved: SavedEntries | None = None
+    """What it has stored, which an error must name."""
     reading: Any = None
     """How its readings are audited, and which cards were presented."""
     written: Any = None

@@ -25,6 +25,7 @@ from p2pmed.errors import P2pmedError
 from p2pmed.functions.calls import HOSTS
 from p2pmed.functions.function import Act, Function, act, mark_of
 from p2pmed.functions.notes import RequestNotes
+from p2pmed.functions.partly_saved import naming_what_is_saved
 from p2pmed.node.access.staff_roles import built_in_act
 from p2pmed.node.writing.repeats import Repeats, note_change
 from p2pmed.request import PYTHON, OpenRequest, OperationCall, calling, opening, running_call
@@ -46,6 +47,8 @@ def leaves_rows(function: Function, operation: Act) -> bool:
 async def around_operation(node: Node, operation: Act, call: OperationCall) -> AsyncIterator[None]:
     """Run an operation inside the applications' hooks, then flush its changes to disk."""
     async with AsyncExitStack() as stack:
+        if operation.changes:
+            stack.enter_context(naming_what_is_saved())
         if node.sessions.is_attended:
             stack.enter_context(node.desk.noting(operation, call))
             for application in node.applications:

@@ -146,6 +146,7 @@ async def ask(
                     error = LocalProtocolError(message, hint=hint, patients=patients)
                     error.category = line.get("class", "failed")
                     error.code, error.field = line.get("code", "failed"), line.get("field", "")
+                    error.written = tuple(map(bytes.fromhex, line.get("written", ())))
                     raise error
     except OSError as cause:
         raise ConfigError(

@@ -19,6 +19,11 @@ _PROBLEM: Final = {
         "class": {"type": "string", "description": "such as invalid, not-found or conflict"},
         "code": {"type": "string", "description": "the cause; it stays when the words change"},
         "field": {"type": "string", "description": "the argument at fault, or empty"},
+        "written": {
+            "type": "array",
+            "items": {"type": "string"},
+            "description": "the ids of entries that were saved before the failure, if any",
+        },
     },
     "required": ["type", "status", "title", "detail"],
 }

@@ -39,7 +39,7 @@ CATEGORIES: Final = {
 }
 
 
-def problem(status: int, title: str, hint: str = "", **values: str) -> web.Response:
+def problem(status: int, title: str, hint: str = "", **values: object) -> web.Response:
     """An answer that says what is wrong; ``values`` are those of ``P2pmedError.values``."""
     category = CATEGORIES.get(status, "invalid" if status < 500 else "failed")
     body = {"type": "about:blank", "status": status, "title": title, "detail": hint}

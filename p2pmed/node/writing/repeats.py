@@ -88,10 +88,7 @@ _running: Final[dict[bytes, tuple[bytes, asyncio.Event]]] = {}
 def noting(node: Machine, drafts: Sequence[Draft], local: LocalRows | None) -> LocalRows | None:
     """``local``, with the note of the request for which ``drafts`` are submitted."""
     attempt = current().attempt
-    if attempt is None or attempt.is_over or attempt.node is not node:
-        return local
-    is_attended = not node.has_medicine or node.sessions.is_attended
-    if not is_attended or all(_is_by_the_way(node, each) for each in drafts):
+    if attempt is None or attempt.is_over or attempt.node is not node or not books(node, drafts):
         return local
     for each in drafts:
         attempt.concerns(each.subject)
@@ -100,6 +97,12 @@ def noting(node: Machine, drafts: Sequence[Draft], local: LocalRows | None) -> L
         attempt.note(ids[-1]),
         *((key, None) for key in attempt.ends),
     ]
+
+
+def books(node: Machine, drafts: Sequence[Draft]) -> bool:
+    """Whether a submission is what somebody asked for, and not upkeep or the trace of a reading."""
+    is_attended = not node.has_medicine or node.sessions.is_attended
+    return is_attended and not all(_is_by_the_way(node, each) for each in drafts)
 
 
 def note_change(node: Machine) -> None:

@@ -14,12 +14,14 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.aio.receipts import Receipt
 from p2pmed.aio.turns import give_way
 from p2pmed.errors import LocalProtocolError
+from p2pmed.functions.partly_saved import note_saved
 from p2pmed.kinds.fields import check_fields, check_types
 from p2pmed.ledger.drafts import Draft, LocalRows
 from p2pmed.ledger.transaction import Entry
 from p2pmed.node.core import events
 from p2pmed.node.core.logs.admission import Admission
-from p2pmed.node.writing.repeats import noting
+from p2pmed.node.writing.repeats import books, noting
+from p2pmed.request import current
 from p2pmed.sentences import say
 from p2pmed.values import replace
 from p2pmed.wire.codec import Wire
@@ -72,9 +74,15 @@ class Submissions:
             local = application.before_write(node, bodies, signed, local)
         reply = await self._in_turn(signed, local)
         receipts = [Receipt(node, entry) for entry in reply.entries]
-        for application in node.applications:
-            application.after_write(node, receipts)
+        self._announce(signed, receipts)
         return receipts
+
+    def _announce(self, drafts: Sequence[Draft], receipts: list[Receipt]) -> None:
+        """Tell the running request and the applications what was stored."""
+        if current().saved and books(self._node, drafts):
+            note_saved(receipts)
+        for application in self._node.applications:
+            application.after_write(self._node, receipts)
 
     def _attributed(self, draft: Draft) -> Draft:
         """``draft`` as an act of whoever is at the device, unless it names somebody."""

@@ -29,6 +29,7 @@ from p2pmed.functions.columns import is_dated_ahead
 from p2pmed.functions.form_rows import NOBODY
 from p2pmed.functions.function import Function, admitting
 from p2pmed.functions.hooks import load
+from p2pmed.functions.partly_saved import SavedEntries, saving
 from p2pmed.functions.roles import ANYBODY, CARE, StaffRole, StaffRoles
 from p2pmed.identity.chosen_secrets import strictly
 from p2pmed.ledger.partly import partly
@@ -69,6 +70,7 @@ Shared = Callable[[web.Request], bytes]
 PROGRAMS: Final = "/smart/"
 """Below it, an address has a question of a program's."""
 T = TypeVar("T")
+SAVED: Final = web.RequestKey[SavedEntries]("saved")
 MAIN: Final = '<main id="main">'
 OWN_SECRETS: Final = "/me"
 """The only page for a person whose passphrase somebody else chose."""
@@ -457,9 +459,11 @@ class Site:
         self, request: web.Request, template: str, status: int = 200, **words: Any
     ) -> web.Response:
         """A page made from a template. With ``person`` it has the strip that names the patient."""
-        known = self._known(request) | words
+        known, templates = self._known(request) | words, self._templates(request)
         with self._serving(request):
-            text = self._templates(request).get_template(template).render(known)
+            text = templates.get_template(template).render(known)
+            if _was_cut_short(request, words):
+                text = text.replace(MAIN, MAIN + templates.get_template("partly.html").render(), 1)
             text = self._for_roles(request)(self._with_own_links(request, text))
             return self._answer(request, with_tokens(text), status, words.get("author", b""))
 
@@ -486,6 +490,7 @@ class Site:
             "unfinished_forms": self.drafts.count,
             "for_patients": for_patients,
             "path": request.path,
+            "nothing_saved": lambda: not _has_saved(request),
             "handle": self.handles.handle,
             "works_with": self.frame.shown(),
             "may": self.may,
@@ -581,7 +586,8 @@ class Site:
         self, request: web.Request, page: Page, ends: Sequence[bytes] = ()
     ) -> web.StreamResponse:
         try:
-            with partly() as reach:  # before a form, the frame reads the patient's record too
+            # Before a form, the frame reads the patient's record too.
+            with saving() as request[SAVED], partly() as reach:
                 async with self.frame.serving(request):
                     answer = await self._once.serve(request, page, ends)
                     has_body = "Location" not in answer.headers and answer.status != 204
@@ -789,3 +795,13 @@ def _path(text: str) -> str:
     if not inside or parts.path.startswith("//"):
         return "/"
     return f"{parts.path}?{parts.query}" if parts.path.startswith(PROGRAMS) else parts.path
+
+
+def _has_saved(request: web.Request) -> bool:
+    return request.method == "POST" and SAVED in request and bool(request[SAVED].ids)
+
+
+def _was_cut_short(request: web.Request, words: Mapping[str, Any]) -> bool:
+    """Whether a form has saved something, and then met an error that its page shows or hides."""
+    has_failed = SAVED in request and (request[SAVED].has_failed or words.get("fault"))
+    return bool(has_failed) and _has_saved(request)

@@ -21,6 +21,7 @@ from p2pmed.functions.asked import Day, DeviceKey, Patient, ReasonCode
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import built, by_digits, own_place
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.partly_saved import reached
 from p2pmed.functions.roles import ANYBODY, DESK
 from p2pmed.functions.typed_dates import read_stamp
 from p2pmed.kinds.fields import DAY_MS
@@ -434,6 +435,7 @@ class Appointments:
             raise Denied("whose appointment it is is closed to this device")
         is_closed = self._node.closing.is_closed(name, visitor.patient)
         booked = await self._book(visitor.patient, slot, visitor.why, is_closed=is_closed)
+        reached(say("the new appointment"), say("cancel the former appointment"))
         await self._note(before.id, Note.CANCELLED, name, reason="moved")
         return booked
 

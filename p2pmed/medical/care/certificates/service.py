@@ -16,6 +16,7 @@ from p2pmed.functions.as_of import OWN
 from p2pmed.functions.asked import Day, Patient, Record
 from p2pmed.functions.finding import day_of, day_text
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.partly_saved import reached
 from p2pmed.functions.roles import ANYBODY, CARE
 from p2pmed.medical.care.certificates import words
 from p2pmed.medical.care.certificates.answers import Issued, Read, Standing
@@ -196,6 +197,7 @@ class Certificates:
                 known,
                 hint="correct the record first, if that is wrong",
             )
+        reached(say("the day of death"), say("write the death notice again"))
         cards = [fallback_number(card) for card in node.cards.known(patient)]
         told = death(
             day, sex=person.gender, card=", ".join(cards[:1]), place=place, reported=reported

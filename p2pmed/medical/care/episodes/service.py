@@ -14,6 +14,7 @@ from p2pmed.errors import Conflict, Invalid, NotFound, P2pmedError
 from p2pmed.functions.asked import Day, Patient, When
 from p2pmed.functions.finding import day_text, own_place
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.partly_saved import reached
 from p2pmed.functions.roles import CARE
 from p2pmed.medical.care.certificates import check_birth, newborn_grams
 from p2pmed.medical.care.episodes import resources as fhir
@@ -186,11 +187,19 @@ class Episodes:
         own.add(fhir.relative(newborn, "mother", mother))
         for _, raw in numbers(About(patient=newborn, visit="", at=born), weighed):
             own.add(raw)
+        reached(
+            say("the child's registration"), say("record the birth again, and choose this child")
+        )
         await own.write()
+        reached(
+            say("the child's record"),
+            say("record the birth again, with this child and without the weight"),
+        )
         receipt = (await hers.write())[0]
         is_new = node.desk.days.this_day() - day < NEWBORN_DAYS
         danger = find_danger((), weighed, months=0).words if is_new else ()
         if danger:
+            reached(say("the birth"), say("see the child now: it has a danger sign"))
             await node.visits.arrive(newborn, signs=danger)
         return Born(receipt=receipt, child=newborn, name=name, danger=danger)
 

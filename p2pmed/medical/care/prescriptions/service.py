@@ -22,6 +22,7 @@ from p2pmed.functions.desk import Receipt
 from p2pmed.functions.finding import day_text, own_place
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.importing.publishing import write_table
+from p2pmed.functions.partly_saved import reached
 from p2pmed.functions.references import references
 from p2pmed.functions.roles import COUNTER, PRESCRIBER
 from p2pmed.functions.sheet_tables import read_sheet
@@ -297,6 +298,10 @@ class Prescriptions:
         packs = await self._hand_out(as_given, scan, 0 if pack else count)
         packs += (gave,) if changed else ()
         body = self._written(found, wanted, medicine=medicine, reason=reason, packs=packs)
+        reached(
+            say("the packs that left the shelf"),
+            say("record the supply again, without scanning them"),
+        )
         receipt = await self._supply(found, body, loose)
         after = renewed(self._desk, found).facts.standing(self._desk.days.this_day())
         return Gave(

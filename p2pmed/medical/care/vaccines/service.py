@@ -17,6 +17,7 @@ from p2pmed.functions.asked import Day, Patient, Record
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.columns import when
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.partly_saved import reached
 from p2pmed.functions.roles import CARE
 from p2pmed.medical.care.certificates import vaccination_card
 from p2pmed.medical.care.certificates.answers import Issued
@@ -677,9 +678,11 @@ class Vaccines:
         receipt = await self._node.patients.amend(record, made, reason="dose-corrected")
         drawn = bool(vial and not not_so) - bool(before.vial and not before.not_given)
         if drawn:
+            reached(say("the change of the dose"), say("count the vaccine's stock"))
             await self.recount(before.vial, drawn)
         after = dose_of(made.to_fhir(), record=record, by_device=before.by_device, told=0)
         if after is not None and _single(after) != _single(before):
+            reached(say("the change of the dose"), say("count the vaccine's stock"))
             await self._rebook(before, -1)
             await self._rebook(after, 1)
         told = self._told(receipt, made, found, others)
@@ -731,6 +734,7 @@ class Vaccines:
         """Retract a dose that was recorded by mistake, such as for the wrong child."""
         _, before = await self._dose(dose)
         receipt = await self._node.patients.retract(dose, reason="typing-error")
+        reached(say("the change of the dose"), say("count the vaccine's stock"))
         if before.vial and not before.not_given:
             await self.recount(before.vial, -1)
         await self._rebook(before, -1)

@@ -29,6 +29,7 @@ from p2pmed.aio.threads import by_size
 from p2pmed.aio.turns import give_way
 from p2pmed.engine import Entropy
 from p2pmed.errors import P2pmedError, StorageError
+from p2pmed.functions.partly_saved import reached
 from p2pmed.medical.exchange.fhir_files.read_apart import Documents
 from p2pmed.medical.exchange.fhir_files.sources import FoundFile, Reader
 from p2pmed.medical.exchange.fhir_files.writing import Counts, Writer
@@ -44,6 +45,7 @@ from p2pmed.medical.patient.importing.things import THINGS
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.links import person_of
 from p2pmed.medical.record.shredding import shreds
+from p2pmed.sentences import say
 from p2pmed.values import Value, replace
 
 if TYPE_CHECKING:
@@ -150,6 +152,7 @@ class Importer:
         self._planner.all_are_in = self._persons.whole = True
         self._persons.look_again()
         document = None if is_known else await by_size(len(raw), self._document, raw)
+        reached(say("some of its entries"), say("send the same again: nothing is imported twice"))
         await self._take(_ReadAhead(file=file, more=False, raw=raw, key=key, document=document))
 
     async def who(self, raw: bytes) -> bytes | None:

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.errors import CredentialError, DecodeError, Invalid
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.notes import NotedAnswer
+from p2pmed.functions.partly_saved import reached
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.exchange.health_cards import (
     ForeignCard,
@@ -101,6 +102,7 @@ async def keep_card(
         new = [each for each in card.resources if canonical_json(each) not in known]
         if new or not card.resources:  # one that is kept already may come as a file, or as its code
             new.insert(0, _document(card, chunks))  # what proves the rest is never what a cut loses
+        reached(say("some of its entries"), say("send the same again: nothing is imported twice"))
         kept += [
             (await node.patients.add(resource, patient=patient, same_person=True)).id
             for resource in new

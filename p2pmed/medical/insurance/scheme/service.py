@@ -17,6 +17,7 @@ from p2pmed.functions.desk import Receipt
 from p2pmed.functions.finding import built, day_text, own_place
 from p2pmed.functions.function import Says, act, counts_as
 from p2pmed.functions.importing.publishing import write_table
+from p2pmed.functions.partly_saved import reached
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, BILLING
 from p2pmed.functions.typed_numbers import minor_units
@@ -351,6 +352,10 @@ class Scheme:
         policies = present(family, keys.name, day)
         self._insuring.in_force(
             family.insurer, policies[0].product.code, max(day, policies[0].start)
+        )
+        reached(
+            say("the end of one policy's cover"),
+            say("take the patient out again, for the other policies"),
         )
         bodies = [
             SchemeMember(one.id, each.id, day, leaves=(own.name,))

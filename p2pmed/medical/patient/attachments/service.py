@@ -32,6 +32,7 @@ from p2pmed.functions.dated import TextOrDate
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import find_one
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.partly_saved import reached
 from p2pmed.functions.roles import ANYBODY, CARE
 from p2pmed.ledger.drafts import Draft
 from p2pmed.limits import RECORD_BYTES_MAX
@@ -252,6 +253,7 @@ class Attachments:
         if category is not None:
             ring.current(category)
         attached = await self.add(source, **options)
+        reached(say("the file, which is in no record yet"), say("attach the file again"))
         is_media = attached.type.startswith(("image/", "audio/", "video/", DICOM)) and not kind
         record = (
             attached.media(patient)

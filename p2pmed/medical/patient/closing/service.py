@@ -18,6 +18,7 @@ from p2pmed.errors import ConfigError, Denied, Invalid
 from p2pmed.functions.asked import Card, Patient, PatientRecord
 from p2pmed.functions.finding import own_place
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.partly_saved import reached
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.roles import ANYBODY, CARE
 from p2pmed.kinds.fields import DAY_MS
@@ -605,6 +606,10 @@ class Closing:
             with reads_to("select"):
                 items = await self._node.timelines.of(patient, person=True)
             for item, steps in await self._of_visit(items, each.raw, each.category):
+                reached(
+                    say("the new entries"),
+                    say("restrict the earlier entries of this illness, which are still open"),
+                )
                 await self._refile_copy(patient, item, steps)
 
     async def close_pregnancies(
@@ -623,6 +628,10 @@ class Closing:
             with reads_to("select"):
                 items = await node.timelines.of(patient, person=True)
             for item, steps in await self._of_pregnancy(items, end.raw, end.category):
+                reached(
+                    say("the new entries"),
+                    say("restrict the earlier entries of this illness, which are still open"),
+                )
                 if remedy := await self._refile_copy(patient, item, steps):
                     left[item.id] = self._still_read(item, remedy)
         if (told := current().still_read) is not None:

@@ -22,6 +22,7 @@ from p2pmed.functions.asked import CardHolder, UncheckedCard
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import find_one
 from p2pmed.functions.function import Says, act, counts_as
+from p2pmed.functions.partly_saved import reached
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, DESK
 from p2pmed.identity.sealing import box_id
 from p2pmed.kinds.fields import DAY_MS
@@ -806,6 +807,7 @@ class Consent:
     ) -> RenewedKey:
         """Renew the key that this facility's devices share."""
         receipt = await self.facility.publish(devices or None)
+        reached(say("the facility's new key"), say("renew it again, for the other patients"))
         await self._node.catch_up()
         given = await self.own_place.run()
         await self._node.catch_up()

@@ -28,6 +28,7 @@ from p2pmed.errors import (
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import by_digits
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.partly_saved import reached
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, CARE
 from p2pmed.functions.upkeep import PAUSE_S, Upkeep
 from p2pmed.identity import persons, sealing
@@ -372,12 +373,17 @@ class Emergencies:
         event = self.find(opening)
         if not event.row.is_open(self._node.opener.now_ms()):
             await self.turn_keys(event.patient)
+            reached(say("the patient's new keys"), say("nothing"))
             raise LocalProtocolError("that emergency is over already")
         self._node.opener.glass.mend(event.patient, opening)
+        reached(say("the end of the access that was lent"), say("end the emergency again"))
         await self._give_back(event)
         refs = self._node.consent.refs(event.patient, opening)
         draft = Draft(body=EmergencyClose(opening=opening), subject=event.patient, refs=refs)
         receipt = (await self._node.submit_drafts([draft]))[-1]
+        reached(
+            say("the end of the emergency"), say("end it again, which changes the patient's keys")
+        )
         await self.turn_keys(event.patient)
         return receipt
 

@@ -25,6 +25,7 @@ from p2pmed.functions.as_of import NOT_CHECKED
 from p2pmed.functions.asked import Resource as ResourceFile
 from p2pmed.functions.asked import UncheckedCard
 from p2pmed.functions.function import Says, act, counts_as
+from p2pmed.functions.partly_saved import reached
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.roles import ANYBODY, CARE, DESK, PRESCRIBER
 from p2pmed.ledger.drafts import Draft
@@ -378,7 +379,9 @@ class Registration:
         if notes:  # first: without their key nothing changes, and a power cut loses no text
             await check_record(self._node, patient, await _read(raw), sure, amends=True)
             await self.write_notes(patient, notes)
+            reached(say("the restricted notes"), say("correct the details again"))
         receipt = await self.amend(people.newest(patient), raw, reason=reason, **sure)
+        reached(say("the corrected details"), say("nothing: the search follows by itself"))
         await self._node.search.follow()
         return receipt, raw
 
