@@ -1,4 +1,4 @@
-"""Care, supply, insurance and the pages ask the chart, and read no fact out of raw FHIR."""
+"""All areas of medicine ask the chart, and read no fact out of raw FHIR."""
 
 from __future__ import annotations
 
@@ -10,7 +10,10 @@ import pytest
 from p2pmed import medical
 
 ROOT = Path(medical.__file__).parent
-AREAS = ("care", "supply", "insurance", "pages")
+AREAS = (
+    *("care", "supply", "insurance", "pages"),
+    *("patient", "exchange", "public_health", "oversight"),
+)
 RAW = {
     "allergies": {"AllergyIntolerance", "AdverseEvent", "doNotPerform", "ALLERGY", "REACTION"},
     "values": {"valueQuantity", "component", "contained", "quantity_of"},
@@ -24,6 +27,8 @@ RAW = {
 """By fact, the types, members and readers by which code would work it out for itself."""
 READER = {f"supply/medicines/{each}" for each in ("dosage", "reading", "stored", "wishes")}
 """These are the one reader of a stored medicine."""
+CHART = "patient/chart/"
+"""This folder is the one reader of everything else."""
 ALLOWED = {
     # Views over many patients cannot open each chart.
     "care/messages/resources": ("medicines", "who got a lot, for a recall"),
@@ -33,6 +38,30 @@ ALLOWED = {
     "care/pathways/residents": ("problems", "keeps the Conditions for problems_of"),
     "care/visits/common_diagnoses": ("problems", "counts diagnoses, to offer the commonest"),
     "care/visits/facts": ("medicines results", "picks records for observations_in"),
+    "oversight/reports/events": ("problems", "asks the chart's problems_of, for a past day"),
+    "oversight/reports/facts": ("allergies medicines problems results values", "the reports' view"),
+    "public_health/outbreaks/contacts": ("results", "its own records of contacts"),
+    "public_health/outcomes/records": ("results values", "its own records of answers"),
+    "public_health/reactions/records": ("allergies", "its own records of side effects"),
+    # They restrict, import or export records, by their types.
+    "exchange/hl7/orders": ("results", "makes results of a message"),
+    "exchange/hl7/reports": ("allergies problems", "withdraws what a message made"),
+    "patient/closing/copies": ("medicines problems", "finds the entries that repeat one"),
+    "patient/closing/findings": ("medicines", "finds what derives from a restricted entry"),
+    "patient/closing/pages": ("medicines", "offers to restrict a visit's medicines"),
+    "patient/closing/service": ("medicines problems results", "restricts what goes with an entry"),
+    "patient/importing/documents": ("values", "finds whom a contained resource is about"),
+    "patient/importing/own_system": ("problems results", "marks cases as this facility's own"),
+    "patient/importing/way_back": ("medicines results", "picks what goes back with a referral"),
+    "patient/registration/following": ("medicines", "follows the records of one type"),
+    "patient/registration/service": ("medicines", "writes and withdraws records of any type"),
+    "patient/summaries/ips_profile": ("allergies problems results", "checks a document's profile"),
+    "patient/summaries/summary": ("allergies medicines results", "sorts records into sections"),
+    # They use such a word for something else.
+    "exchange/epcis/from_xml": ("values", "an element of EPCIS"),
+    "exchange/epcis/hashing": ("values", "an element of EPCIS"),
+    "exchange/hl7/fields": ("problems", "the name of a field of HL7 v2"),
+    "exchange/hl7/message": ("values", "a part of a field of HL7 v2"),
     # They write, copy, send or withdraw records.
     "care/consultations/deidentify": ("values", "lists the elements that may be copied"),
     "care/forms/extraction": ("results values", "writes a form's answers"),
@@ -96,6 +125,7 @@ def test_only_the_listed_modules_read_raw_resources():
     """New code asks ``Chart``, ``number_in`` or ``order_in``; an unused exemption fails too."""
     paths = (path for area in AREAS for path in (ROOT / area).rglob("*.py"))
     found = {e.relative_to(ROOT).as_posix()[:-3]: facts_read(e.read_text("utf-8")) for e in paths}
+    found = {name: facts for name, facts in found.items() if not name.startswith(CHART)}
     for name in READER:
         found[name] -= {"medicines"}
     listed = {name: {*facts.split()} for name, (facts, _) in ALLOWED.items()}
