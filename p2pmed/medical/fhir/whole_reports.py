@@ -50,7 +50,7 @@ def differ_only_in_being_repeated(one: Mapping[str, Any], other: Mapping[str, An
     """Whether two versions of a result say the same, and only one is marked as earlier."""
     if is_earlier(one) == is_earlier(other):
         return False
-    names = {*one, *other} - {"extension", "meta", "id"}
+    names = (name for name in (*one, *other) if name not in ("extension", "meta", "id"))
     return all(one.get(name) == other.get(name) for name in names)
 
 

@@ -242,17 +242,16 @@ class _Lines:
         fitting = [self._fitting(each) for each in left]
         named = [found[0] for found in fitting if len(found) == 1]
         for result, found in zip(left, fitting, strict=True):
-            if found and all(self._lines[at].is_newer_than(self._order.stamp) for at in found):
-                continue
-            if (
-                len(found) == 1
-                and named.count(found[0]) == 1
-                and self._may_replace(result, found[0])
-            ):
-                self._replace(found[0], result)
-            else:
-                self._add(result, [at for at in found if not self._lines[at].is_ended])
-        return self._lines
+            self._take(result, found, is_sure=len(found) == 1 and named.count(found[0]) == 1)
+
+    def _take(self, result: SentResult, found: Sequence[int], *, is_sure: bool) -> None:
+        """Replace the one line that a result means, or add it beside those that it may mean."""
+        if found and all(self._lines[at].is_newer_than(self._order.stamp) for at in found):
+            return
+        if is_sure and self._may_replace(result, found[0]):
+            self._replace(found[0], result)
+        else:
+            self._add(result, [at for at in found if not self._lines[at].is_ended])
 
     def _repeat(self, result: SentResult) -> bool:
         """Apply a result that repeats a line's value; return whether there is such a line."""
