@@ -24,6 +24,7 @@ from p2pmed.medical.record.access.ended import has_ended
 from p2pmed.medical.record.access.recall_contacts import kept_lots
 from p2pmed.medical.record.shredding import is_erased
 from p2pmed.medical.supply.drugs import REACHED, holders_of_lot, recalled_lots, shelf_of
+from p2pmed.medical.supply.medicines.recalled_lots import is_same_medicine
 from p2pmed.medical.supply.medicines.rules import RECALLS, compared_lot
 from p2pmed.medical.supply.stockbook import is_held, lot_number, own_place
 from p2pmed.values import Discreet, replace
@@ -246,7 +247,7 @@ class Occasions:
         given = [*map(tuple, query(TEXTED, lots, [since])), *(each[1:] for each in left)]
         to_call = dict[tuple[bytes, str, str], None]()
         for code, lot in dict.fromkeys(given):
-            if asked and (code, _compared(lot)) != (asked[0], _compared(asked[1])):
+            if asked and not self._is_same_lot((code, lot), asked):
                 continue
             is_recalled = is_held(desk, code, lot, own_place(desk)) == "recalled"
             if is_recalled or asked:
@@ -255,6 +256,11 @@ class Occasions:
                 to_call |= dict.fromkeys((each, code, lot_number(lot)) for each in patients)
         for patient, code, lot in to_call:
             yield replace(self._due(patient, Occasion.LOT, (code, lot)), lot=lot)
+
+    def _is_same_lot(self, one: tuple[str, str], other: tuple[str, str]) -> bool:
+        """Whether two pairs of code and lot are one lot, whatever each calls the medicine."""
+        desk, is_same_number = self._node.desk, _compared(one[1]) == _compared(other[1])
+        return is_same_number and is_same_medicine(desk.state(), own_place(desk), one[0], other[0])
 
     def has_recalls(self) -> bool:
         """Whether any lot of a medicine was ever recalled, loose or in packs."""

@@ -21,7 +21,7 @@ from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.supply.behind import is_behind
 from p2pmed.medical.supply.medicines import upkeep
 from p2pmed.medical.supply.medicines.checks import Finding
-from p2pmed.medical.supply.medicines.rules import recalled_as
+from p2pmed.medical.supply.medicines.recalled_lots import may_be_recalled_as
 from p2pmed.medical.supply.medicines.tables import Level
 from p2pmed.medical.supply.stockbook import (
     End,
@@ -162,9 +162,9 @@ class LooseGoods:
             if name in good and last < day + days - 1:
                 text = say("Lot {0} ends before the treatment does.", name or "-")
                 found.append(Finding(level=Level.ASK, text=text))
-            # The overseer's code for this medicine may not be the one that the book has.
-            for code in recalled_as(desk.state(), name):
-                if code != item and code not in lying:
+            # A name whose substances are not known may be the recalled medicine's.
+            for code in may_be_recalled_as(desk.state(), item, name, source.place):
+                if name in good and code not in lying:
                     text = say("Lot {0} of {1} is recalled. Is it this one?", name, code)
                     found.append(Finding(level=Level.ASK, text=text))
             if taken[name] > left:

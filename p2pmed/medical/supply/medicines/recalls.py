@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from functools import cache, partial
 from typing import Final
 
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import built
 from p2pmed.kinds.roles import OVERSEERS
 from p2pmed.medical.supply.drugs import typed_code
+from p2pmed.medical.supply.medicines.recalled_lots import is_same_medicine
 from p2pmed.medical.supply.medicines.rules import MedicineRecall, compared_lot
 from p2pmed.medical.supply.stockbook import SHELVES, Kept, held_in, own_place
 from p2pmed.medical.supply.stockbook.lot_names import lot_number
@@ -38,7 +40,8 @@ def _unknown_lot(desk: Desk, recall: MedicineRecall) -> str:
     me = member(state, desk.key)
     oversees = me is not None and not OVERSEERS.isdisjoint(me.roles)
     balances = held_in(state, below=True) if oversees else held_in(state, own_place(desk))
-    held = [each for each in balances if each.item == recall.medicine]
+    is_meant = cache(partial(is_same_medicine, state, own_place(desk), recall.medicine))
+    held = [each for each in balances if is_meant(each.item)]
     known = {compared_lot(name) for each in held for name in (each.lot, lot_number(each.lot))}
     if compared_lot(recall.lot) in known:
         return ""

@@ -136,17 +136,10 @@ def pack_name(state: Readable, place: str, gtin: str) -> str:
     return next((row.name for row in rows if gtin in row.gtins), "")
 
 
-def is_recalled(state: Readable, code: str, lot: str, place: str) -> bool:
-    """Whether a medicine lot was recalled by a supervising authority or by the given facility.
-
-    The lot ``ab12`` is ``AB-12``.
-    """
-    for start in (f"{by}\0{code}\0".encode() for by in ("", place)):
-        rows = ((key.decode().rpartition("\0")[2], e) for key, e in RECALLS.scan(state, start))
-        same = (row for name, row in rows if compared_lot(name) == compared_lot(lot))
-        if (last := max(same, key=lambda e: (e.hlc, e.id), default=None)) and not last.lifted:
-            return True
-    return False
+def written_row(state: Readable, place: str, code: str) -> Medicine | None:
+    """The row that an overseer, or else this place, has written under a code."""
+    rows = (_LIST.get(state, f"{by}\0{code}".encode()) for by in ("", place))
+    return next((row.medicine for row in rows if row), None)
 
 
 def compared_lot(lot: str) -> str:
@@ -154,12 +147,20 @@ def compared_lot(lot: str) -> str:
     return "".join(filter(str.isalnum, lot.casefold())) or lot
 
 
-def recalled_as(state: Readable, lot: str) -> Iterator[str]:
-    """The codes of which an overseer has recalled a lot of this number."""
-    for key, row in RECALLS.scan(state, b"\0"):
-        code, _, number = key.decode().partition("\0")
-        if number == lot and not row.lifted:
-            yield code
+def recalled_as(state: Readable, lot: str, place: str) -> list[str]:
+    """The codes under which an overseer or this place has recalled a lot of this number.
+
+    The lot ``ab12`` is ``AB-12``.
+    """
+    wanted, newest = compared_lot(lot), dict[tuple[str, str], _RecallRow]()
+    for by in dict.fromkeys(("", place)):
+        for key, row in RECALLS.scan(state, f"{by}\0".encode()):
+            code, _, number = key.decode().partition("\0")
+            if compared_lot(number) == wanted:
+                newest[by, code] = max(
+                    row, newest.get((by, code), row), key=lambda e: (e.hlc, e.id)
+                )
+    return [*dict.fromkeys(code for (_, code), row in newest.items() if not row.lifted)]
 
 
 def _scope(act: Act[Any]) -> str:

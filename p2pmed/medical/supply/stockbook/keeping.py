@@ -11,7 +11,7 @@ from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import day_at, day_text, own_place
 from p2pmed.medical.supply.coldchain import Stay, holds_of
 from p2pmed.medical.supply.drugs import lot_standing
-from p2pmed.medical.supply.medicines.rules import is_recalled
+from p2pmed.medical.supply.medicines.recalled_lots import is_recalled
 from p2pmed.medical.supply.stockbook.finding import Goods as Typed
 from p2pmed.medical.supply.stockbook.lineage import carried_holds, coded, warm_percent
 from p2pmed.medical.supply.stockbook.lot_names import lot_number
