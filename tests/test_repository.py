@@ -48,3 +48,9 @@ def test_only_a_tagged_commit_is_a_release(tmp_path):
     assert version() == "1.2.0.dev1"
     git("tag", "v1.2.0")
     assert version() == "1.2.0"
+
+
+def test_a_release_has_at_most_forty_lines_in_the_changelog():
+    _, *releases = (ROOT / "docs/changelog.md").read_text(encoding="utf-8").split("\n## ")
+    assert len(releases) >= 7
+    assert max(len(each.strip().splitlines()) for each in releases) <= 40
