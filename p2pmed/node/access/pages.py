@@ -211,12 +211,12 @@ class Pages:
         *,
         forget: Annotated[bool, Says(help="the authority too: no device trusts it")] = False,
     ) -> SharedPages:
-        """Keep the pages to this machine again; shared once more, devices trust them still.
+        """Stop sharing the web pages on the network.
 
-        Stops sharing the web pages on the network. Unless ``forget`` is given, the certificate
-        authority is kept, so devices need no new setup if sharing resumes.
-        ``forget`` deletes that HTTPS authority and its key from this node: if sharing resumes,
-        each phone or tablet must install a new certificate. The network's authority is unaffected.
+        Unless ``forget`` is given, the certificate authority is kept, so devices need no new setup
+        if sharing resumes. ``forget`` deletes that HTTPS authority and its key from this node: if
+        sharing resumes, each phone or tablet must install a new certificate. The network's
+        authority is unaffected.
         """
         kept = self._kept()
         await self._set(replace(kept, port=0) if kept and not forget else None)

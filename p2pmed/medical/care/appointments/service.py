@@ -275,18 +275,15 @@ class Appointments:
 
     @act(DESK, example="3f2a91c7", partly=True, reads_to="decide")
     async def done(self, booking: Booking) -> Receipt:
-        """Note that somebody was seen.
-
-        Marks the patient's appointment as completed.
-        """
+        """Mark a patient's appointment as completed."""
         slot, name = self._at_desk(booking)
         return await self._note(slot.id, Note.DONE, name)
 
     @act(DESK, example="3f2a91c7", partly=True, reads_to="decide")
     async def missed(self, booking: Booking) -> Receipt:
-        """Somebody did not come. Half an hour after the time somebody else may be taken.
+        """Mark an appointment as missed.
 
-        Marks the appointment as missed; allowed from half an hour after its start.
+        This is allowed from half an hour after its start; somebody else may then be taken.
         """
         slot, name = self._at_desk(booking)
         row = self._row(slot, booking)

@@ -226,10 +226,7 @@ class Prescriptions:
 
     @act(COUNTER, example="3f2a91c7", words=words.held, partly=True, reads_to="show")
     async def hold(self, prescription: Prescription) -> Holding:
-        """Prepare a prescription, so that no other pharmacy gives it.
-
-        Reserves the prescription for this pharmacy, until it is dispensed or released.
-        """
+        """Reserve a prescription for this pharmacy, until it is dispensed or released."""
         found = await find_shown(self._desk, prescription)
         self._refuse(found)
         left = found.facts.standing(self._desk.days.this_day()).left
@@ -241,10 +238,7 @@ class Prescriptions:
 
     @act(COUNTER, example="3f2a91c7", partly=True, reads_to="decide")
     async def release(self, prescription: Prescription) -> Receipt:
-        """Let another pharmacy prepare a prescription.
-
-        Ends the reservation made by ``hold``.
-        """
+        """End this pharmacy's reservation of a prescription, so that another may fill it."""
         found = find_prescription(self._desk, prescription)
         return await self._step(found, PrescriptionRelease(prescription=found.id))
 
@@ -364,10 +358,9 @@ class Prescriptions:
 
     @act(COUNTER, example="3f2a91c7", reads_to="decide")
     async def undo(self, prescription: Prescription) -> Receipt:
-        """Take back what this place gave last, while it is still on the counter.
+        """Reverse this facility's last dispensing, while the medicine is still on the counter.
 
-        Reverses this facility's last dispensing. Medicine that the patient took home is not
-        restocked.
+        Medicine that the patient took home is not restocked.
         """
         found, here = find_prescription(self._desk, prescription), own_place(self._desk)
         own = [entry_id for entry_id, row in found.facts.given if row.place == here]
@@ -822,9 +815,9 @@ class Prescriptions:
         ] = None,
         card: Card | None = None,
     ) -> Waiting:
-        """Prescriptions that this place wrote, prepares or alone may fill.
+        """List the open prescriptions that this facility wrote, reserved or alone may fill.
 
-        Lists those that are still open; with ``patient``, all of that patient's.
+        With ``patient``, list all of that patient's.
         """
         found = self.unfinished(patient=patient, card=card)
         await self._node.reader.settled()

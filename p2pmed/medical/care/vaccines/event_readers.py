@@ -41,10 +41,10 @@ class EventReaders:
 
     @act(STOCK, words=words.events, reads_to="list")
     def events(self) -> AdverseEvents:
-        """Adverse events of this place, and of those that this office oversees.
+        """List the reported reactions after vaccinations, here and at the facilities overseen.
 
-        These are the reported reactions after vaccinations. Only staff who read records get their
-        details; the audit entry is written on the loop's next turn.
+        Only staff who read records get their details; the audit entry is written on the loop's next
+        turn.
         """
         node, desk = self._node, self._node.desk
         if not desk.reads_records():

@@ -247,11 +247,10 @@ class VialDesk:
 
     @act(CARE, example="--team A", words=words.closed, does="Save")
     async def evening(self, *, team: Team = "") -> Evening:
-        """End the session: what may not be kept is thrown away, all else goes back to the store.
+        """Close a day's vaccination session: discard what may not be kept, and return the rest.
 
-        Closes a day's vaccination session. Unopened vials are returned in the number that the stock
-        book has, so count them. ``team`` names the outreach team whose session ends; without it,
-        only the clinic's own session ends.
+        Unopened vials are returned in the number that the stock book has, so count them. ``team``
+        names the outreach team whose session ends; without it, only the clinic's own session ends.
         """
         place, drawn, now = own_place(self._desk), await self._drawn(), self._desk.now_ms()
         holder, store = _holder(place, team), _holder(place, "")

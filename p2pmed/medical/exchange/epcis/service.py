@@ -134,9 +134,9 @@ class Epcis:
     async def place(
         self, gln: Annotated[str, Says(help="GS1's Global Location Number, 13 digits")]
     ) -> Written:
-        """Say which location number this device stands at.
+        """Set this device's GS1 Global Location Number (GLN).
 
-        Sets this device's GS1 Global Location Number (GLN). Shipments that name it come here.
+        Shipments that name it come here.
         """
         number = "".join(gln.split())
         return Written(receipt=await self._desk.submit(built(lambda: Location(gln=number))))

@@ -277,9 +277,9 @@ class Claims:
             Day | None, Says(help="the day of the care, where it was before today")
         ] = None,
     ) -> Claimed:
-        """Claim what was done for a patient.
+        """Submit an insurance claim for a patient's care.
 
-        Submits an insurance claim. Care of an earlier day is judged by the policy as it was then.
+        Care of an earlier day is judged by the policy as it was then.
         """
         given: dict[str, Any] = {"policy": policy, "encounters": encounters, "lines": lines}
         today = self._desk.days.this_day()
@@ -307,10 +307,7 @@ class Claims:
 
     @act(ADMINISTRATOR, example="c4c4", words=words.written)
     async def adjudicate(self, claim: ClaimId) -> Settled:
-        """Settle a claim: sign what its rule gives.
-
-        Calculates the payment by the insurance product's rules, and signs the result.
-        """
+        """Calculate a claim's payment by the insurance product's rules, and sign the result."""
         state = self._desk.state()
         right = adjudicate(state, claim)
         row = claim_row(state, claim)

@@ -184,10 +184,9 @@ class Discrepancies:
         ],
         reason: Annotated[str, Says(help="a code, without spaces")],
     ) -> Written:
-        """Decide which side of a contradiction stands.
+        """Record which of two conflicting transactions is right.
 
-        Records which of two conflicting transactions is right. The verdicts of both stay as they
-        are. A decision can be changed by a later one.
+        The verdicts of both stay as they are. A decision can be changed by a later one.
         """
         body = built(
             lambda: DiscrepancyResolve(discrepancy=discrepancy, ruling=ruling, reason=reason)

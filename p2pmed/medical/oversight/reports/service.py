@@ -187,10 +187,7 @@ class Reports:
         since: Annotated[Day | None, Says(help="a day of its first period; else today")] = None,
         calendar: Annotated[Calendar, Says(help="whose months are counted")] = Calendar.GREGORIAN,
     ) -> Defined:
-        """Publish what the places of a county count.
-
-        Publishes the report definition: the indicators that each facility reports.
-        """
+        """Publish the report definition: the indicators that each facility reports."""
         desk, (lines, left_out) = self._node.desk, await self.lines_of(table)
         day = desk.days.this_day() if since is None else since
         whole = ReportDefine(weekly=weekly, calendar=calendar.value, since=day, lines=lines)
@@ -515,10 +512,7 @@ class Reports:
 
     @act(CARE | ADMINISTRATOR, example="2027-03", words=words.totals)
     def totals(self, period: When = "") -> Totals:
-        """The sums of a county's places, and who is missing.
-
-        Adds up the facilities' signed reports, and lists facilities that have not reported.
-        """
+        """Add up the facilities' signed reports, and list those that have not reported."""
         if not self.oversees:
             raise Denied(say("this needs one of these roles: {0}", Role.COUNTY.value))
         return self.signed(period)

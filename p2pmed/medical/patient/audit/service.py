@@ -110,9 +110,9 @@ class Audit:
 
     @act(ADMINISTRATOR, name="reads", example="'Ward 1'", words=reads)
     async def of_device(self, device: DeviceKey) -> ReadsOf:
-        """What a device has read.
+        """List a device's audit entries for a supervisor, without the records' contents.
 
-        Lists its audit entries for a supervisor, without the records' contents. Raises as ``by``.
+        Raises as ``by``.
         """
         return self.told(await _beside_others(self._by(device)))
 

@@ -841,11 +841,7 @@ class Cards:
         people: Annotated[People, Says(help="who saw the patient", items=1)],
         card: Annotated[CardText, Says(help="a family card's, instead of this place's share")] = "",
     ) -> Receipt:
-        """Give a custodian's share.
-
-        Releases this custodian's share of a patient's recovery key, so that a lost card can be
-        replaced.
-        """
+        """Release this custodian's share of a patient's recovery key, to replace a lost card."""
         patient, name = request
         if not people:
             raise Invalid("who saw the patient?", hint="give --person FILE")

@@ -607,10 +607,7 @@ class Emergencies:
 
     @act(ANYBODY, name="asked", words=asked, reads_to="list")
     async def requests(self) -> Asks:
-        """What colleagues ask: who, for whom and why.
-
-        Lists colleagues' requests for a second approval of an emergency access.
-        """
+        """List colleagues' requests for a second approval of an emergency access."""
         return Asks(tuple([await self._asking(each) for each in self.asks.waiting()]))
 
     async def _asking(self, each: Asked) -> AskRow:
@@ -632,17 +629,14 @@ class Emergencies:
 
     @act(CARE, name="second", example="81b2", reads_to="decide")
     async def agree(self, ask: AskId, *, people: Signer = ()) -> Receipt:
-        """Agree to what a colleague asks.
-
-        Gives the second approval for a colleague's emergency access to a record.
-        """
+        """Give the second approval for a colleague's emergency access to a record."""
         return await self.asks.second(ask, by=next(iter(people), None))
 
     @act(CARE, name="take", example="81b2", words=opened, does="Open")
     async def take(self, ask: AskId, *, people: Signer = ()) -> EmergencyRow:
-        """Open a record once a colleague has agreed.
+        """Open a record in an emergency, once a colleague has approved.
 
-        Completes an emergency access that was requested with ``ask_colleague``.
+        The request is made with ``ask_colleague``.
         """
         return EmergencyRow(**self._told(await self.asks.open(ask, by=next(iter(people), None))))
 

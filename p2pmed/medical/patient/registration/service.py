@@ -642,10 +642,7 @@ class Registration:
         clock_behind: ClockBehind = False,
         **typed: Unpack[Typed],
     ) -> Alike:
-        """Who is here already and may be the person who is to be registered.
-
-        Finds possible duplicates among registered patients before a new registration.
-        """
+        """Find possible duplicates among registered patients, before a new registration."""
         who = self.typed(fhir, typed, clock_behind=clock_behind)
         return Alike(await self.namesakes(who, another_person=False), await _left_open(who))
 

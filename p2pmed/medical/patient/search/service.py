@@ -486,10 +486,7 @@ class Search:
     async def admit(
         self, device: DeviceKey, *, place: Place = None, linkage: Linkage = False
     ) -> Receipt:
-        """Let another device search there.
-
-        Gives that device the keys of the facility's search index.
-        """
+        """Give another device the keys of the facility's search index."""
         where = self.keys.own_place() if place is None else place
         return await self.keys.admit(_use(linkage), where, self._reader(device))
 

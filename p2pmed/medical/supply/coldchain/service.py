@@ -128,9 +128,9 @@ class ColdChain:
         shipment: Shipment = False,
         beside: Kept = (),
     ) -> ReadOut:
-        """Note what a thermometer shows. Twice a day is as good as a logger.
+        """Record a refrigerator's temperature by hand.
 
-        Records a manual refrigerator temperature reading.
+        Twice a day is as good as a logger.
         """
         now = at or self._desk.now_ms()
         if now > self._desk.now_ms():

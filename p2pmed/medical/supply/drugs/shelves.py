@@ -309,10 +309,7 @@ class Shelves:
 
     @act(ANYBODY, example="77c0", words=words.handed_over)
     def handover(self, shipment: Shipment) -> HandedOver:
-        """Who signed a shipment on both sides, and what nobody has received.
-
-        Shows a shipment's sender and receiver, and the packs that are still missing.
-        """
+        """Show a shipment's sender and receiver, and the packs that are still missing."""
         return handed_over(self._desk, shipment)
 
 

@@ -112,10 +112,9 @@ class Products:
             ),
         ],
     ) -> Described:
-        """Say what GTINs stand for.
+        """Publish the name, contents and maker of each product code (GTIN).
 
-        Publishes the name, contents and maker of each product code. An authority, a county or a
-        regulator does that for all, and a manufacturer for its own.
+        An authority, a county or a regulator does that for all, and a manufacturer for its own.
         """
         me = member(self._desk.state(), self._desk.key)
         makes = me is not None and Role.MANUFACTURER.value in me.roles

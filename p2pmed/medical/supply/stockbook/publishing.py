@@ -133,10 +133,7 @@ class StockNorms:
 
     @act(ANYBODY, words=listed)
     def norms(self) -> Norms:
-        """The numbers that count here: tolerances, intervals, classes of waste.
-
-        Shows the stock-keeping norms that apply at this facility.
-        """
+        """Show this facility's stock-keeping norms: tolerances, intervals and classes of waste."""
         found, published = norms_under(self._desk.state(), "")
         lines = (NormLine(name=name, value=n.value, text=n.text) for name, n in found.items())
         return Norms(norms=tuple(lines), published=published)

@@ -227,10 +227,9 @@ class Stockbook:
         because: Because = "",
         second: Second = (),
     ) -> Moved:
-        """Goods went from one place to another, to a patient, or to waste.
+        """Record a stock movement: to another place, to a patient, or to waste.
 
-        Records a stock movement. A medicine for a patient is checked first, and appears on the
-        chart.
+        A medicine for a patient is checked first, and appears on the chart.
         """
         place = own_place(self._desk)
         if bool(to) == (patient is not None):
@@ -420,10 +419,7 @@ class Stockbook:
         since: Annotated[Day, Says(help="the first day")] = 0,
         steps: Annotated[int, Says(help="how many", limit=1_000)] = STEPS_TOLD,
     ) -> Book:
-        """What came, went and was counted here, the newest first.
-
-        Lists the entries of this facility's stock book.
-        """
+        """List the entries of this facility's stock book, the newest first."""
         code = find_goods(self._desk, item).code if item else ""
         return book_of(self._desk, own_place(self._desk), code, since, steps)
 

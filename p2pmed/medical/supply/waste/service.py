@@ -57,10 +57,7 @@ class Waste:
     def bags(
         self, place: Annotated[str, Says(help="another place (default: this one)")] = ""
     ) -> Bags:
-        """Bags that are not closed, and what each lacks.
-
-        Lists bags of medical waste whose disposal is not yet fully documented.
-        """
+        """List the bags of medical waste whose disposal is not fully documented."""
         desk = self._desk
         return bags_at(desk, desk.facility(place) if place else own_place(desk))
 
