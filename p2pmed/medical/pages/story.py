@@ -16,7 +16,6 @@ from p2pmed.aio.receipts import Receipt
 from p2pmed.aio.threads import LIGHT, by_count
 from p2pmed.aio.turns import give_way
 from p2pmed.kinds.fields import DAY_MS
-from p2pmed.medical.care.visits.whole import visits_of
 from p2pmed.medical.fhir.display import Described
 from p2pmed.medical.fhir.display.standing import stands_in_summary
 from p2pmed.medical.fhir.resources import occurred_day
@@ -24,8 +23,10 @@ from p2pmed.medical.fhir.types import CATEGORY_OF
 from p2pmed.medical.pages.curves import is_curve
 from p2pmed.medical.pages.person import Person
 from p2pmed.medical.pages.pictures import Picture, pictures
+from p2pmed.medical.patient.chart import origins_of
 from p2pmed.medical.patient.timelines.service import TimelineItem
 from p2pmed.medical.record.keyring import Category
+from p2pmed.medical.record.origins import origin_in
 from p2pmed.medical.record.timeline import Mark
 from p2pmed.node.node import Node
 from p2pmed.system.local_time import local
@@ -108,6 +109,8 @@ class Day(Discreet, kw_only=True):
     """A FHIR date: when it happened, or was written down where an entry does not say."""
     visit: Happening | None
     entries: tuple[Happening, ...]
+    is_later: bool = False
+    """Whether ``visit`` is a later treatment, which follows a visit."""
 
     @property
     def source(self) -> tuple[str, Kept, int] | None:
@@ -123,7 +126,7 @@ async def history(
 
     It ends with the visit in which there are ``most`` entries.
     """
-    visits = await by_count(len(person.items) // LIGHT, visits_of, person.opened)
+    visits = await by_count(len(person.items) // LIGHT, lambda: origins_of(person.opened).event)
     groups = {each.id: [each] for each in items}
     for each in items:
         if (visit := visits.get(each.id, each.id)) != each.id and visit in groups:
@@ -135,16 +138,18 @@ async def history(
     await give_way()
     happened = [each async for each in node.desk.paced(_happenings(node, person, chosen), 200)]
     rows = groupby(happened, lambda each: visits.get(each.record) or _day_of(each))
-    return [_row(key, list(some)) for key, some in rows]
+    return [_row(person, key, list(some)) for key, some in rows]
 
 
-def _row(key: bytes | str, some: list[Happening]) -> Day:
+def _row(person: Person, key: bytes | str, some: list[Happening]) -> Day:
     visit = next((each for each in some if each.record == key), None)
     parts = [each for each in some if each is not visit]
     if visit is not None:
         parts.reverse()  # in the order of writing
         parts.sort(key=lambda each: ORDER.get(each.type, len(ORDER)))
-    return Day(day=_day_of(visit or some[0]), visit=visit, entries=tuple(parts))
+    is_later = visit is not None and bool(origin_in(person.said[visit.record][1]).follows)
+    day = _day_of(visit or some[0])
+    return Day(day=day, visit=visit, entries=tuple(parts), is_later=is_later)
 
 
 def _day_of(each: Happening) -> str:

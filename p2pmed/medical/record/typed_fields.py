@@ -433,9 +433,12 @@ def value_member(value: Quantity | Coding | str) -> dict[str, Any]:
     return {"valueString": value}
 
 
+RECORD_SYSTEM: Final = "urn:p2pmed:record"
+
+
 def record_named(record: bytes) -> dict[str, Any]:
     """A FHIR reference to another entry of the record, by its transaction's id."""
-    return {"identifier": {"system": "urn:p2pmed:record", "value": record.hex()}}
+    return {"identifier": {"system": RECORD_SYSTEM, "value": record.hex()}}
 
 
 def reference(patient: bytes) -> dict[str, str]:

@@ -7,11 +7,13 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import Conflict, Invalid
 from p2pmed.identity.persons import Signer
+from p2pmed.medical.care.prescriptions.origins import keep_origin
 from p2pmed.medical.care.prescriptions.renewals import check_prescription, last_prescription
 from p2pmed.medical.care.prescriptions.writing import Wanted, terms_of
 from p2pmed.medical.countries import country_of
 from p2pmed.medical.fhir.resources import read_resource
 from p2pmed.medical.record.access.noting import note_drafts
+from p2pmed.medical.record.origins import NO_ORIGIN, Origin
 from p2pmed.medical.supply.medicines.entry import NOTHING_TO_PRESCRIBE
 from p2pmed.medical.supply.medicines.forms import Dose, Route
 from p2pmed.medical.supply.medicines.gate import Judged
@@ -33,11 +35,17 @@ class VisitOrder:
     """One medicine to prescribe. Raises ``ConfigError`` if its fields make no prescription.
 
     ``renews``: the patient takes it already, and it is to go on. ``stops``: the FHIR resources
-    that will end what it replaces.
+    that will end what it replaces. ``origin``: its visit, and the order that it follows.
     """
 
     def __init__(
-        self, node: Records, wish: Wish, *, renews: bool = False, stops: Sequence[bytes] = ()
+        self,
+        node: Records,
+        wish: Wish,
+        *,
+        renews: bool = False,
+        stops: Sequence[bytes] = (),
+        origin: Origin = NO_ORIGIN,
     ) -> None:
         one = planned(wish, node.medicines.row_of)
         order, words = one.order, one.order.unread_dose
@@ -51,6 +59,7 @@ class VisitOrder:
             raise Invalid(say("“{0}” was not understood. Enter it again.", text[:40]))
         if order.dose and not (order.times or order.frequency):
             raise Invalid("choose how many times a day")
+        self._origin = origin
         self._node, self._unit = node, order.product.unit
         self._wish = Wish(
             medicine=one.wish.medicine if one.is_typed else one.text,
@@ -137,6 +146,7 @@ class VisitOrder:
         )
         if not issued.receipt.verdict.applied:
             raise Conflict(issued.receipt.meaning, code="refused")
+        await keep_origin(self._node, patient, issued.receipt.id, self._origin)
         stops = [*map(read_resource, self._wanted.stops)]
         notes = await note_drafts(self._node, patient, issued.receipt.id, stops)
         receipts = await self._node.submit_drafts(notes) if notes else ()

@@ -23,6 +23,7 @@ from p2pmed.medical.care.prescriptions.fhir import (
     request_json,
 )
 from p2pmed.medical.care.prescriptions.finding import Found, is_ours, opened, void_tag
+from p2pmed.medical.care.prescriptions.origins import origin_of
 from p2pmed.medical.care.prescriptions.privacy import secret_in
 from p2pmed.medical.care.prescriptions.rows import GIVEN, PRESCRIPTIONS, VOIDED
 from p2pmed.medical.care.prescriptions.showing import handed_of
@@ -36,6 +37,7 @@ from p2pmed.medical.record.access.refiled import is_shut, opening_key
 from p2pmed.medical.record.category_keys import CategoryKey
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.nameless_notes import NOTE
+from p2pmed.medical.record.origins import with_origin
 from p2pmed.medical.record.patients import PATIENTS
 from p2pmed.medical.supply.medicines.repeats import marks_in
 from p2pmed.values import replace
@@ -67,17 +69,19 @@ def prescriptions_of(node: Records, patient: bytes) -> list[Found]:
     return found
 
 
-def prescribed_here(node: Records, patient: bytes) -> Iterator[tuple[int, int, str]]:
-    """Day, moment and medicine of what this facility prescribed, and did not cancel that day.
+def prescribed_here(node: Records, patient: bytes) -> Iterator[tuple[int, int, str, str]]:
+    """Day, moment, medicine and visit of what was prescribed here, and not cancelled that day.
 
-    A restricted medicine has no name. The caller audits what it shows.
+    The visit is its Encounter's id, or empty. A restricted medicine has no name. The caller audits
+    what it shows.
     """
     for found in prescriptions_of(node, patient):
         day, entry = found.terms.written, node.find(found.id)
         is_void = any(end.cancelled and end.day <= day for _, end in found.facts.ended)
         if entry and is_of_this_place(node.desk, found.by) and not is_void:
             said = None if node.closing.is_closed(found.id, patient) else found.prescribed
-            yield day, entry.envelope.wall, said.medicine if said else ""
+            visit = origin_of(node, patient, found.id).event
+            yield day, entry.envelope.wall, said.medicine if said else "", visit
 
 
 TOLD: Final = (Category.DEMOGRAPHICS, Category.MEDICATION)
@@ -222,6 +226,7 @@ def _note(
         notes = filter(None, (read_note(node, patient, each) for each in beside))
         marks = [mark for each in notes for mark in marks_in(parse(each.resource, "record"))]
         resource = request_json(found, patient, day=day, wall=wall, secret=secret, marks=marks)
+        resource = with_origin(resource, origin_of(node, patient, entry.id))
     else:
         kind, row = DISPENSE, dict(found.facts.written).get(entry.id)
         handed = handed_of(node.desk, entry.id, found.key)

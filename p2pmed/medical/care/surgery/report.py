@@ -22,7 +22,7 @@ from p2pmed.medical.fhir.json import parse, spelled
 from p2pmed.sentences import say
 
 DONE: Final = "done"
-TAKEN: Final = ("code", "subject", "reasonCode", "bodySite", "note")
+TAKEN: Final = ("code", "subject", "reasonCode", "bodySite", "note", "extension")
 """What an order says that an operation says too."""
 
 

@@ -115,6 +115,7 @@ from p2pmed.medical.record.access.restricting import carrying
 from p2pmed.medical.record.access.sent_back import SENT_BACK
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.record.implants import DEVICE_TYPES, Implant, implant_record
+from p2pmed.medical.record.origins import Origin, with_origin
 from p2pmed.medical.record.person import Correction
 from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.medical.record.records import all_versions, record_row
@@ -131,7 +132,7 @@ from p2pmed.mesh.membership import member
 from p2pmed.mesh.qualifications import qualified
 from p2pmed.sentences import say
 from p2pmed.storage.given import given_path
-from p2pmed.values import Discreet
+from p2pmed.values import Discreet, replace
 from p2pmed.wire.codec import Wire
 
 if TYPE_CHECKING:
@@ -489,7 +490,13 @@ class Surgery:
                 hint=say("use {0}", " or ".join(PLANS)),
             )
         node, body = self._node, partial(SurgeryPlan, self._at(planned_ms), tuple(team))
-        decided = await decided_plan(node, patient, plan)
+        # Its sealed id names its bill, on a day without a visit.
+        name, referral = (
+            node.desk.entropy.token(16).hex(),
+            node.opener.lent_records.way_back(patient),
+        )
+        raw = await by_size(len(raw), with_origin, raw, Origin(event=name, referral=referral))
+        decided = await decided_plan(node, patient, replace(plan, raw=raw))
         drafts = await text_drafts(node, patient, decided, body, actor=actor)
         return (await node.submit_drafts(drafts))[-1]
 

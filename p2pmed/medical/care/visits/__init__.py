@@ -44,7 +44,6 @@ if TYPE_CHECKING:  # what other functions may import
     from p2pmed.medical.care.visits.sheet_pages import show_sheet
     from p2pmed.medical.care.visits.typed_words import is_suspected, without_doubt
     from p2pmed.medical.care.visits.units import OURS
-    from p2pmed.medical.care.visits.whole import visits_of
 
 __all__ = [
     "DAYS",
@@ -76,7 +75,6 @@ __all__ = [
     "show_orders_alone",
     "show_sheet",
     "typed_form",
-    "visits_of",
     "was_shown",
     "without_doubt",
 ]

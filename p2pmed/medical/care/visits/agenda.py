@@ -39,13 +39,13 @@ from p2pmed.medical.care.visits.lists import (
     rows_of,
     supplies_end,
 )
-from p2pmed.medical.care.visits.whole import VISIT_ID
 from p2pmed.medical.fhir.display.parts import plain
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.patient.chart.pregnancy import OVERDUE_WEEKS
 from p2pmed.medical.record.access.refiled import written_ms
 from p2pmed.medical.record.access.restricted_diagnoses import may_restrict_others
 from p2pmed.medical.record.consent import Purpose
+from p2pmed.medical.record.origins import VISIT_ID
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.mesh.membership import member
 from p2pmed.values import Discreet

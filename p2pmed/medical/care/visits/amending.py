@@ -50,6 +50,7 @@ from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.reading import status_of
 from p2pmed.medical.patient.chart import Source
 from p2pmed.medical.patient.chart.medicines import MEDICINE
+from p2pmed.medical.record.origins import origin_in
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.records import own_versions
 from p2pmed.medical.record.retracting import retraction
@@ -149,9 +150,6 @@ class VisitCorrection:
         ]
         found = list[StoredOrder | None]()
         for order in orders:
-            if order in orders[: len(found)] and not order.additives:  # as in a new visit: once
-                found.append(found[orders.index(order)])
-                continue
             key = self._key(order)
             at = next((at for at, (other, _) in enumerate(left) if other == key), None)
             found.append(None if at is None else left.pop(at)[1])
@@ -224,7 +222,12 @@ class VisitCorrection:
                 is_same = held == {_value(e) for e in self._draft.readings if e.name in names}
                 if is_same and status_of(parse(raw, "record")) == status_of(members):
                     yield raw, record
-        for record, members in parts["next_visit"] if self._draft.appointment else ():
+        yield from self._same_next_date()
+
+    def _same_next_date(self) -> Iterator[tuple[bytes, bytes]]:
+        for record, members in self._stored.parts["next_visit"] if self._draft.appointment else ():
+            if self._redated(record) == saving.appointment_of(self._draft):
+                yield self._draft.appointment, record
             new = parse(self._draft.appointment, "record")
             is_booked = any(new[name] != members.get(name) for name in ("start", "status"))
             if is_booked and plain(members.get("start"))[:10] == new["start"][:10]:
@@ -260,6 +263,11 @@ class VisitCorrection:
         numbers = {booking_of(members) for each in self._gone for _, members in each.given}
         since = (date.fromisoformat(self._stored.at[:10]) - EPOCH).days
         return self._node.medicines.loose.taken_under(numbers - {b""}, since)
+
+    def _follows(self) -> dict[str, bytes]:
+        """By medicine, what its order before the correction repeated or replaced."""
+        given = (members for each in self._gone for _, members in each.given)
+        return {words_of(e.get(MEDICINE)): order for e in given if (order := origin_in(e).order)}
 
     async def check(self) -> VisitCheck:
         """Run the safety checks of the correction, without writing anything."""
@@ -297,6 +305,7 @@ class VisitCorrection:
         await node.patients.must_have_role(patient, [*(e for e, _ in gone), *cancelled])
         written = VisitRecords(node, patient, _follower(gone, reason))
         self._restrict(written, staying)
+        await saving.restrict_as_followed(node, written, draft)
         measured, to_do = await self._add_facts(written, staying, there, reason)
         to_do += await self._prescribe(written, overrides.because)
         handed, reworded = await self._hand_out(written, overrides)
@@ -368,10 +377,11 @@ class VisitCorrection:
         offered = ((written.offer(raw), of) for of, raw in draft.numbers if raw not in there)
         measured = {at: of for at, of in offered if at is not None}
         stops, to_do = await saving.stops_in(self._node, draft)
+        stamped = {draft.appointment: saving.appointment_of(draft)}
         for raw in (*draft.entries, *stops, draft.appointment):
             if raw and raw not in there:
                 await give_way()
-                written.offer(raw)
+                written.offer(stamped.get(raw, raw))
         if not self._is_danger_same:
             is_new = done != self._before.visit.danger_handled  # else later flags would end too
             mark(
@@ -401,7 +411,7 @@ class VisitCorrection:
         if draft.now.day < node.desk.days.this_day():
             answers = replace(answers, happened=True)
         reworded = {code: members for code, (_, members) in same.items()}
-        wanted = Wanted(wishes, answers, draft.opened, self._returned(), reworded)
+        wanted = Wanted(wishes, answers, draft.opened, self._returned(), reworded, self._follows())
         facts = [each for each in draft.facts if each not in written.resources]
         handed = await hand_out(node, written, draft.now.about, wanted, facts)
         if handed.refused:
@@ -469,7 +479,8 @@ async def _standing(node: Records, stored: VisitParts, at: datetime | date | Non
     now = await standing_of(node, answer.patient, moment, without=parts)
     about = replace(now.about, visit=answer.encounter, at=stored.at if is_same else now.about.at)
     start = stored.arrived if is_same else ""
-    return replace(now, about=about, arrived=answer.record, start=start, came_for=())
+    origin = replace(origin_in(stored.opened.said.members[answer.record]), event="")
+    return replace(now, about=about, arrived=answer.record, start=start, came_for=(), origin=origin)
 
 
 def _is_same_time(node: Records, at: datetime | date, stored: VisitParts) -> bool:

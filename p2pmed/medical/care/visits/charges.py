@@ -13,10 +13,9 @@ from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from enum import StrEnum
 from fractions import Fraction
 from math import ceil
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from p2pmed.functions.finding import day_of
-from p2pmed.medical.care.visits.whole import visits_of
 from p2pmed.medical.catalogue import Catalogue, Result, is_test, result_in, result_of
 from p2pmed.medical.fhir.display.codes import codes_in, codings_of, concept_text
 from p2pmed.medical.fhir.display.parts import objects, plain
@@ -24,8 +23,10 @@ from p2pmed.medical.fhir.display.standing import is_empty
 from p2pmed.medical.fhir.reading import status_of
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.fhir.secrecy import is_delicate
-from p2pmed.medical.patient.chart import Source
+from p2pmed.medical.patient.chart import Origins, Source, origins_of
+from p2pmed.medical.patient.chart.medicines import fills_order
 from p2pmed.medical.record.implants import implants_in
+from p2pmed.medical.record.origins import event_in, origin_in
 from p2pmed.medical.supply.drugs import GTIN_SYSTEM
 from p2pmed.medical.supply.medicines.stored import order_in
 from p2pmed.values import Discreet, replace
@@ -33,6 +34,7 @@ from p2pmed.values import Discreet, replace
 if TYPE_CHECKING:
     from p2pmed.medical.patient.chart.service import Opened
 
+Members: TypeAlias = Mapping[str, Any]
 FEE: Final = "Consultation fee"
 NIGHTS: Final = "Nights in hospital"
 
@@ -111,6 +113,8 @@ class ChargedVisit(Discreet, kw_only=True):
     parts: tuple[Source, ...]
     at_counter: bool = False
     """Whether there was no encounter; ``record`` is then the first thing that was given."""
+    is_later: bool = False
+    """Whether it is a later treatment whose visit was withdrawn. It has no fee."""
 
 
 def charges_of(
@@ -123,7 +127,10 @@ def charges_of(
     nights = visit.last_day - visit.first_day
     kind, name = (ChargeKind.NIGHTS, NIGHTS) if nights else (ChargeKind.FEE, FEE)
     own = Charge(kind=kind, record=visit.record, name=name, quantity=max(1, nights))
-    return [*([] if visit.at_counter else [own]), *charges_in(visit.parts, catalogue, restricted)]
+    return [
+        *([] if visit.at_counter or visit.is_later else [own]),
+        *charges_in(visit.parts, catalogue, restricted),
+    ]
 
 
 def charges_in(
@@ -209,29 +216,19 @@ def charged_visits(
 ) -> list[ChargedVisit]:
     """Group one facility's current ``records`` into billable visits, the newest first.
 
-    ``visits_of`` says which visit a record names. What names none, as at the counter, is charged
-    with the first visit of its day, or alone if the day has none.
+    Its origin says which visit a record is of. What has none, such as an operation or a medicine at
+    the counter, is charged with the first visit of its day, or alone if the day has none.
 
     A claim fixes that choice. ``claimed`` has the visits, and the days alone, that were claimed.
     ``stays`` are the last days that claims give to encounters: such a stay takes what was given
     on its further days, unless a claimed visit has that.
     """
     visits = {each.record: each for each in filter(None, map(_encounter, records))}
-    visit_of = visits_of(opened)
-    for each in (e.id for e in opened.items if e.replaces and e.id in visits):
-        if visit_of[each] != each and visit_of[each] in visits:  # corrected on two devices
-            del visits[each]
-    parts: dict[bytes, list[Source]] = {record: [] for record in visits}
-    loose: dict[int, list[Source]] = {}
-    by_id = {f"Encounter/{e.get('id')}": record for record, e in records if record in visits}
-    for record, members in (each for each in records if each[0] not in visits):
-        named = objects([members.get("encounter") or members.get("context")])
-        if record in visit_of or named:  # a result may come days after an imported visit
-            reference = plain(named[0].get("reference")).rpartition("/")[2] if named else ""
-            owner = visit_of.get(record) or by_id.get(f"Encounter/{reference}", b"")
-            parts.get(owner, []).append((record, members))
-        elif members.get("resourceType") in _KINDS and (day := day_of_care(members)) is not None:
-            loose.setdefault(day, []).append((record, members))
+    origins = origins_of(opened)
+    # Neither a later treatment has a bill of its own, nor a version that another device wrote.
+    joined = {e for e in visits if origins.visit.get(e, e) != e and origins.visit[e] in visits}
+    visits = {record: each for record, each in visits.items() if record not in joined}
+    parts, loose = _sorted_out(origins, records, visits)
     alone = []
     for day, some in loose.items():
         given = [record for record, members in some if _is_given(members)]
@@ -244,6 +241,48 @@ def charged_visits(
     return sorted((*found, *alone), key=lambda each: each.first_day)[::-1]
 
 
+def _sorted_out(
+    origins: Origins, records: Sequence[Source], visits: Mapping[bytes, ChargedVisit]
+) -> tuple[dict[bytes, list[Source]], dict[int, list[Source]]]:
+    """The records that are of each visit; and by day, the chargeable ones that are of none."""
+    parts: dict[bytes, list[Source]] = {record: [] for record in visits}
+    loose: dict[int, list[Source]] = {}
+    standing = dict(records)
+    # A result may come days after an imported visit.
+    by_id = {event_in(standing[record]): record for record in visits}
+    for record, members in (each for each in records if each[0] not in visits):
+        head = _charged_with(origins, standing, record)
+        owner = origins.visit.get(head)
+        if owner or standing[head].get("encounter") or standing[head].get("context"):
+            parts.get(owner or by_id.get(event_in(standing[head]), b""), []).append(
+                (record, members)
+            )
+        elif (
+            members.get("resourceType") in _KINDS
+            and (day := day_of_care(standing[head])) is not None
+        ):
+            loose.setdefault(day, []).append((record, members))
+    return parts, loose
+
+
+def _charged_with(origins: Origins, standing: Mapping[bytes, Members], record: bytes) -> bytes:
+    """The record whose bill an entry shares: an implant's operation, or the prescription that was
+    filled on the day of its visit; else the entry itself.
+
+    Those of version 0.6 state no origin, so their bills stay as they are.
+    """
+    kind = standing[record].get("resourceType")
+    if kind == "DeviceUseStatement":
+        operation = origins.operation.get(record, b"")
+        return operation if operation in standing and event_in(standing[operation]) else record
+    order = origins.order.get(record, b"") if fills_order(standing[record]) else b""
+    visit = origins.visit.get(order, b"")
+    is_same_day = visit in standing and day_of_care(standing[visit]) == day_of_care(
+        standing[record]
+    )
+    return visit if is_same_day else record
+
+
 def _encounter(source: Source) -> ChargedVisit | None:
     record, members = source
     if members.get("resourceType") != "Encounter" or status_of(members) in _NO_CARE_YET:
@@ -254,7 +293,12 @@ def _encounter(source: Source) -> ChargedVisit | None:
     ends = [day_of(plain(each.get("end"))) for each in objects([members.get("period")])]
     last = (ends[0] if ends and kind in _INPATIENT else None) or first
     return ChargedVisit(
-        record=record, first_day=first, last_day=last, emergency=kind == "EMER", parts=()
+        record=record,
+        first_day=first,
+        last_day=last,
+        emergency=kind == "EMER",
+        parts=(),
+        is_later=bool(origin_in(members).follows),
     )
 
 

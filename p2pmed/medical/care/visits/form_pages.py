@@ -11,8 +11,8 @@ from typing import Final
 from aiohttp import web
 
 from p2pmed.medical.care.visits.sheet import own_visits
-from p2pmed.medical.care.visits.whole import visits_of
 from p2pmed.medical.pages.person import Person
+from p2pmed.medical.patient.chart import origins_of
 from p2pmed.medical.record.access.request import Audited
 from p2pmed.web.pages.site import Page, Site
 
@@ -63,5 +63,5 @@ def named_visit(site: Site, person: Person, handle: str) -> bytes:
     own = [each.id for each in own_visits(site.node, person.opened)]
     if not handle:
         return own[-1] if own else b""
-    record = visits_of(person.opened).get(site.handles.patient(handle), b"")
+    record = origins_of(person.opened).event.get(site.handles.patient(handle), b"")
     return record if record in own else b""

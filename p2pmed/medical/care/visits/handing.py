@@ -17,6 +17,7 @@ from p2pmed.medical.fhir.json import spelled
 from p2pmed.medical.patient.chart import Chart
 from p2pmed.medical.patient.chart.service import Opened
 from p2pmed.medical.record.access.writing import Together
+from p2pmed.medical.record.origins import Origin
 from p2pmed.medical.supply.medicines.booking import Taken
 from p2pmed.medical.supply.medicines.dosage import ADDED_IN_WORDS
 from p2pmed.medical.supply.medicines.fhir import reworded
@@ -62,6 +63,12 @@ class Wanted(Discreet):
     """In a correction, the loose goods that come back."""
     reworded: Mapping[str, Mapping[str, Any]] = {}
     """In a correction, by its code, the record of each pack that stays with another dose."""
+    follows: Mapping[str, bytes] = {}
+    """By a medicine's name, the record of the order that it repeats or replaces."""
+
+    def origin_of(self, wish: Wish) -> Origin:
+        """What a medicine follows from, beside its visit."""
+        return Origin(order=self.follows.get(wish.instead or wish.medicine, b""))
 
 
 class Handed(Discreet, kw_only=True):
@@ -88,15 +95,21 @@ def stops_of(node: Records, about: About, chart: Chart, names: Container[str]) -
     return tuple(dict.fromkeys(found))
 
 
-async def replaced_by(
-    node: Records, about: About, wishes: Iterable[Wish], opened: Opened | None = None
-) -> dict[str, tuple[bytes, ...]]:
-    """By its name, what ends each medicine that one of ``wishes`` replaces."""
-    if not (names := [each.instead for each in wishes if each.instead]):
-        return {}
+async def earlier_orders(
+    node: Records, about: About, wishes: Sequence[Wish], opened: Opened | None = None
+) -> tuple[dict[str, tuple[bytes, ...]], dict[str, bytes]]:
+    """Look up by name the chart's medicines that ``wishes`` replace or repeat.
+
+    Returns the resources that end each replaced one, and the record of each one's last order.
+    """
+    replaced = {each.instead for each in wishes if each.instead}
+    if not (names := replaced | {each.medicine for each in wishes if each.is_repeat}):
+        return {}, {}
     with reads_to("select"):
         chart = await node.charts.build(opened or await node.charts.open(about.patient))
-    return {name: stops_of(node, about, chart, {name}) for name in names}
+    by_day = sorted((*chart.medicines.past, *chart.medicines.items), key=lambda each: each.day)
+    last = {each.name: each.record for each in by_day if each.name in names}
+    return {name: stops_of(node, about, chart, {name}) for name in sorted(replaced)}, last
 
 
 async def hand_out(
@@ -107,9 +120,10 @@ async def hand_out(
     A medicine that is replaced stops only if the new one is given.
     """
     here = (e for e in wanted.wishes if not e.elsewhere and (e.medicine.strip() or e.pack))
-    wishes = with_infusions([*dict.fromkeys(here)])  # an additive that is held keeps its days
+    wishes = with_infusions([*here])  # an additive that is held keeps its days
     wanted = replace(wanted, wishes=wishes)
-    ends = await replaced_by(node, about, wishes, wanted.opened)
+    ends, follows = await earlier_orders(node, about, wishes, wanted.opened)
+    wanted = replace(wanted, follows={**follows, **wanted.follows})
     refused = _refused_infusions(node, about, wishes)
     wanted = replace(wanted, wishes=[each for each in wishes if each not in refused])
     ending, stopped = await _foreseen(node, about, wanted, (*written.resources, *extra), ends)
@@ -126,6 +140,7 @@ async def hand_out(
         happened=wanted.overrides.happened,
         opened=wanted.opened,
         returned=wanted.returned,
+        origin_of=wanted.origin_of,
     )
     given, stopped = list(giving.given), [*giving.stopped, *stopped]
     for wish in (each for each in going if each.pack):
@@ -250,16 +265,17 @@ async def _pack(
         because = one_line(answers.because) if judged.against else ""
         written.offer(spelled(reworded(stored, name, because=because)))
         return judged, True
-    await node.drugs.hand_out(
-        written,
-        patient,
-        code,
-        drug=drug,
-        because=answers.because,
-        second=answers.second,
-        happened=answers.happened,
-        encounter=about.encounter,
-    )
+    with written.following(wanted.origin_of(wish)):
+        await node.drugs.hand_out(
+            written,
+            patient,
+            code,
+            drug=drug,
+            because=answers.because,
+            second=answers.second,
+            happened=answers.happened,
+            encounter=about.encounter,
+        )
     return judged, True
 
 

@@ -1,7 +1,8 @@
 """The *Give medicine* and *Prescribe* pages, which open the visit form at its medicines.
 
-The form is that of today's visit if there is one. Who records no visits, such as a pharmacist, gets
-its medicines alone, and they are sent to these addresses, as are the released forms' fields.
+The form is empty, and follows today's visit if there is one (``later.py``). Who records no visits,
+such as a pharmacist, gets its medicines alone, and they are sent to these addresses, as are the
+released forms' fields.
 Rule: such a request gives nothing whose findings and gaps the page has not shown.
 """
 
@@ -15,7 +16,6 @@ from aiohttp import web
 
 from p2pmed.errors import Invalid, P2pmedError
 from p2pmed.medical.care.prescriptions import VisitOrder
-from p2pmed.medical.care.visits.correction_pages import show_correction
 from p2pmed.medical.care.visits.field_pages import one_of, typed_form
 from p2pmed.medical.care.visits.form_answers import answers_of
 from p2pmed.medical.care.visits.form_pages import OpenForms
@@ -23,12 +23,10 @@ from p2pmed.medical.care.visits.medicine_fields import Typed, must_be_complete, 
 from p2pmed.medical.care.visits.orders import all_wishes
 from p2pmed.medical.care.visits.pages import overrides, show_new_visit
 from p2pmed.medical.care.visits.resources import About
-from p2pmed.medical.care.visits.sheet import own_visits
+from p2pmed.medical.care.visits.sheet import visit_of_today
 from p2pmed.medical.care.visits.visit_form_pages import FormCheck, medicine_variables, shown_amounts
-from p2pmed.medical.clinic_time import local_time, today
+from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.fhir.json import parse, spelled
-from p2pmed.medical.fhir.resources import occurred_day
-from p2pmed.medical.pages.person import Person
 from p2pmed.medical.patient.chart import State
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.supply.medicines.gate import Judged
@@ -56,20 +54,11 @@ async def show_order_form(site: Site, request: web.Request, **more: Any) -> web.
         return await show_orders_alone(site, request, {}, **more)
     person = await site.person(request)
     more |= {"opens_treatment": True, "adds_order": True}
-    if record := _visit_of_today(site, person):
-        return await show_correction(site, request, person, record, **more)
     return await show_new_visit(site, request, person, **more)
 
 
 def _has_visits(site: Site) -> bool:
     return any(each.name == "visits" for each in site.node.offered())
-
-
-def _visit_of_today(site: Site, person: Person) -> bytes:
-    """The Encounter of the last visit here today; empty if there is none."""
-    visits = own_visits(site.node, person.opened) if _has_visits(site) else []
-    members, day = person.opened.said.members, str(today(site.node))
-    return next((e.id for e in reversed(visits) if occurred_day(members[e.id]) == day), b"")
 
 
 async def show_orders_alone(
@@ -183,7 +172,8 @@ async def _hand_out(
 ) -> tuple[Judged, ...]:
     """Give all or none, as a part of today's visit if there is one. Raises ``Against``."""
     node, person = site.node, await site.person(request, strip=True)
-    written, record = Together(node, person.patient), _visit_of_today(site, person)
+    written = Together(node, person.patient)
+    record = visit_of_today(node, person.opened) if _has_visits(site) else b""
     name = person.opened.said.members[record]["id"] if record else ""
     async with overrides(site, typed) as said:
         del said["seen"]

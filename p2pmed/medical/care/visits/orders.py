@@ -53,7 +53,14 @@ def wishes_of(order: MedicationOrder, number: int = 0) -> list[Wish]:
 
 def all_wishes(orders: Iterable[MedicationOrder]) -> list[list[Wish]]:
     """Split each of a visit's medication orders into one request per product."""
-    return [wishes_of(each, number) for number, each in enumerate(orders, 1)]
+    found = list[list[Wish]]()
+    for number, order in enumerate(orders, 1):
+        wishes = wishes_of(order, number)
+        # A pack or a prescription that is named twice is still one.
+        is_loose = not (order.pack or order.at_pharmacy)
+        copy = sum(replace(each[0], copy=0) == wishes[0] for each in found) if is_loose else 0
+        found.append([replace(wishes[0], copy=copy), *wishes[1:]])
+    return found
 
 
 def _text(dose: Amount) -> str:

@@ -36,10 +36,11 @@ from p2pmed.medical.care.visits.handing import (
     Handed,
     Overrides,
     Wanted,
+    earlier_orders,
     hand_out,
-    replaced_by,
     stops_of,
 )
+from p2pmed.medical.care.visits.later import restriction_of
 from p2pmed.medical.care.visits.numbers import (
     Reading,
 )
@@ -57,6 +58,7 @@ from p2pmed.medical.catalogue.choices import Meaning, as_written, meaning_in
 from p2pmed.medical.catalogue.suitability import Who
 from p2pmed.medical.patient.chart.treatments import may_last
 from p2pmed.medical.record.access.writing import Together
+from p2pmed.medical.record.origins import Origin, with_origin
 from p2pmed.medical.supply.medicines.booking import Taken
 from p2pmed.medical.supply.medicines.dosage import STEPS_MAX
 from p2pmed.medical.supply.medicines.entry import NOTHING_TO_PRESCRIBE
@@ -111,13 +113,14 @@ async def save(
     now, visit = draft.now, draft.visit
     written = VisitRecords(node, now.about.patient)
     written.restrict_by([*draft.findings, *further])
+    await restrict_as_followed(node, written, draft)
     measured = {at: of for of, raw in draft.numbers if (at := written.offer(raw)) is not None}
     stops, to_do = await stops_in(node, draft)
     for raw in (*draft.entries, *further, *stops):
         await give_way()  # sealing a long visit must not hold the loop
         written.offer(raw)
     if draft.appointment:
-        written.add(draft.appointment)
+        written.add(appointment_of(draft))
     wishes = [*chain(*all_wishes(visit.orders))]
     is_told = draft.said.reasons or draft.danger.level or visit.danger_handled
     if not (written or written.withheld or is_told or wishes):
@@ -129,6 +132,19 @@ async def save(
     add_encounter(written, draft, FINISHED)
     answer = await answer_of(node, draft, written, await written.write(), measured, handed)
     return replace(answer, to_do=(*to_do, *answer.to_do))
+
+
+def appointment_of(draft: VisitDraft) -> bytes:
+    """A visit's next date, with the visit as its origin; empty if it has none."""
+    raw = draft.appointment
+    return raw and with_origin(raw, Origin(event=draft.now.about.visit))
+
+
+async def restrict_as_followed(node: Records, written: Together, draft: VisitDraft) -> None:
+    """Restrict a later treatment's note and medicines as those of the visit that it follows."""
+    if (visit := draft.now.origin.follows) and not written.restricted:
+        opened = draft.opened or await node.charts.open(draft.now.about.patient)
+        written.restricted = restriction_of(node, opened, visit)
 
 
 async def stops_in(node: Records, draft: VisitDraft) -> tuple[Sequence[bytes], list[str]]:
@@ -158,8 +174,14 @@ async def prescribe(
     """Save a visit's draft prescriptions, and return those awaiting a prescriber's signature."""
     about = draft.now.about
     ordered = [each for each in dict.fromkeys(wishes) if each.elsewhere]
-    ends = await replaced_by(node, about, ordered, draft.opened)
-    new = [unsigned.order_of(node, about, e, ends.get(e.instead, ()), because) for e in ordered]
+    ends, follows = await earlier_orders(node, about, ordered, draft.opened)
+    new = [
+        replace(
+            unsigned.order_of(node, about, each, ends.get(each.instead, ()), because),
+            follows=follows.get(each.instead or each.medicine, b""),
+        )
+        for each in ordered
+    ]
     written.local += unsigned.rows(node, about, [*kept, *new])
     return unsigned.reminders(new)
 
@@ -173,7 +195,7 @@ def add_encounter(written: Together, draft: VisitDraft, reason: str) -> None:
     times = {"start": now.start or now.about.at, "end": now.about.at if now.start else ""}
     why = draft.said.reasons or now.came_for
     raw = fhir.encounter(now.about, status="finished", reasons=why, **times)
-    written.add(raw, instead=now.arrived, reason=reason)
+    written.add(with_origin(raw, now.origin), instead=now.arrived, reason=reason)
 
 
 async def verdicts_of(
@@ -186,7 +208,7 @@ async def verdicts_of(
     about, groups = draft.now.about, all_wishes(orders)
     if not (wishes := [each for each in chain(*groups) if each.medicine.strip()]):
         return [OrderVerdict(order=each) for each in orders]
-    ends = await replaced_by(node, about, wishes, draft.opened)
+    ends = (await earlier_orders(node, about, wishes, draft.opened))[0]
     extra = [*draft.facts, *(await stops_in(node, draft))[0], *chain(*ends.values())]
     day = EPOCH + timedelta(draft.now.day)
     judged = await node.medicines.judge(

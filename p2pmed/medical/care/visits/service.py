@@ -14,7 +14,7 @@ import msgspec
 
 from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import Invalid, InvalidArgument
-from p2pmed.functions.asked import Day, Patient, Record, When
+from p2pmed.functions.asked import Day, Patient, PatientRecord, Record, When
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.finding import day_text
 from p2pmed.functions.function import Says, act
@@ -69,6 +69,7 @@ from p2pmed.medical.care.visits.follow_up import (
 from p2pmed.medical.care.visits.growth import GrowthTables, read_table
 from p2pmed.medical.care.visits.handing import Overrides
 from p2pmed.medical.care.visits.known import danger_signs, known_of
+from p2pmed.medical.care.visits.later import visit_followed
 from p2pmed.medical.care.visits.orders import orders_from
 from p2pmed.medical.care.visits.resources import About
 from p2pmed.medical.care.visits.saving import as_measured, must_fit, verdicts_of
@@ -106,6 +107,7 @@ from p2pmed.medical.record.access.by_hand import by_hand
 from p2pmed.medical.record.access.dates import check_dates
 from p2pmed.medical.record.access.opening import parsed
 from p2pmed.medical.record.access.writing import Together
+from p2pmed.medical.record.origins import Origin
 from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.medical.supply.medicines.asked import Because, Happened, Second
 from p2pmed.medical.supply.medicines.gate import Judged
@@ -149,6 +151,7 @@ VisitValue: TypeAlias = Annotated[
 ]
 Seen: TypeAlias = Annotated[Container[str] | None, Says(hidden=True)]
 More: TypeAlias = Annotated[Callable[[About], Iterable[bytes]] | None, Says(hidden=True)]
+Follows: TypeAlias = PatientRecord | None
 LEAVES: Final = "left without being seen"
 
 
@@ -435,6 +438,7 @@ class Visits:
         happened: Happened = False,
         seen: Seen = None,
         more: More = None,
+        follows: Follows = None,
     ) -> Recorded:
         """Save a visit.
 
@@ -445,10 +449,22 @@ class Visits:
         ``seen`` lists the notices about impossible checks that the user has already seen; if it is
         given, any other such notice holds the order back too. ``more`` makes further FHIR
         resources of this visit.
+
+        With ``follows`` it is a later treatment after that visit, such as the afternoon's
+        injection: it joins that visit's sheet and bill, and is no further consultation.
         """
         must_fit(visit)
         overrides = Overrides(because, second, happened, seen)
-        return await self._save(patient, visit, overrides, more, sure=sure)
+        return await self._save(patient, visit, overrides, more, sure=sure, follows=follows)
+
+    async def _origin(self, patient: bytes, follows: bytes | None) -> Origin:
+        """The origin of a new Encounter. Raises ``NotFound`` if ``follows`` is no visit here."""
+        referral = self._node.opener.lent_records.way_back(patient)
+        if not follows:
+            return Origin(referral=referral)
+        opened = await self._node.charts.open(patient)
+        visit = visit_followed(opened, self._whole.newest(opened, follows).id)
+        return Origin(follows=visit, referral=referral)
 
     async def _save(
         self,
@@ -459,11 +475,13 @@ class Visits:
         *,
         sure: bool,
         named: Sequence[str] = (),
+        follows: bytes | None = None,
     ) -> Recorded:
         """The answer has the measurements in the order in which they were ``named``."""
         node = self._node
         with node.reader.once():
             now = await standing_of(node, patient, undoubted(node, moment_of(node, visit.at)))
+            now = replace(now, origin=await self._origin(patient, follows))
             if any(e.pack for order in visit.orders for e in (order, *order.additives)):
                 # Under older rules packs leave the shelf before the visit is written.
                 await check_dates(node, [("at", now.about.at)], patient)

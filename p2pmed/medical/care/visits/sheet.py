@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import timedelta
 from functools import cache, partial
 from typing import TYPE_CHECKING, Any
@@ -13,16 +13,18 @@ from p2pmed.medical.care.prescriptions import PaperLine, line_of
 from p2pmed.medical.care.visits.charges import Charge, ChargeKind, charges_in
 from p2pmed.medical.care.visits.resources import readings_of
 from p2pmed.medical.care.visits.usual import usual
-from p2pmed.medical.care.visits.whole import VISIT_ID, saved_versions, visits_of
+from p2pmed.medical.care.visits.whole import saved_versions
 from p2pmed.medical.catalogue import Diagnosis
+from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.codes import concept_text, concept_words
 from p2pmed.medical.fhir.display.parts import objects, plain, worded
 from p2pmed.medical.fhir.display.standing import is_empty, stands_in_summary
 from p2pmed.medical.fhir.reading import status_of
 from p2pmed.medical.fhir.resources import occurred_day
-from p2pmed.medical.patient.chart import GONE, Item, Pregnancy, State
+from p2pmed.medical.patient.chart import GONE, Item, Pregnancy, Source, State, moment_of, origins_of
 from p2pmed.medical.patient.chart.medicines import MEDICINE, is_stop
 from p2pmed.medical.patient.chart.problems import diagnoses_in
+from p2pmed.medical.record.origins import VISIT_ID, event_in
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.stored_english import read
 from p2pmed.medical.supply.medicines.fhir import is_handed_out
@@ -45,6 +47,14 @@ class Given(Discreet, kw_only=True):
     """By which the bill finds its charge."""
 
 
+class SheetEvent(Discreet, kw_only=True):
+    """The visit itself, or a later treatment that is on its sheet."""
+
+    record: bytes
+    encounter: str
+    at_ms: int
+
+
 class VisitSheet(Discreet, kw_only=True):
     """What a visit of this facility has recorded."""
 
@@ -63,6 +73,10 @@ class VisitSheet(Discreet, kw_only=True):
     """All but the fee; ``given`` has the directions of the medicines among them."""
     formulas: tuple[tuple[str, str], ...] = ()
     """Each traditional formula's name, and how it is prepared."""
+    events: tuple[SheetEvent, ...] = ()
+    """The visit and its later treatments, the oldest first; each is corrected by itself."""
+    kept_at_home: tuple[bytes, ...] = ()
+    """The records of ``at_home``."""
 
 
 def own_visits(node: Records, opened: Opened) -> list[TimelineItem]:
@@ -80,6 +94,12 @@ def own_visits(node: Records, opened: Opened) -> list[TimelineItem]:
     return sorted(newest.values(), key=lambda each: saved_versions(opened, each)[-1].recorded_ms)
 
 
+def visit_of_today(node: Records, opened: Opened) -> bytes:
+    """The Encounter that this facility saved last for today; empty if there is none."""
+    visits, members, day = own_visits(node, opened), opened.said.members, str(today(node))
+    return next((e.id for e in reversed(visits) if occurred_day(members[e.id]) == day), b"")
+
+
 def last_visit(node: Records, opened: Opened) -> VisitSheet | None:
     """The visit that this facility has recorded last."""
     return visit_sheet(node, opened)
@@ -88,35 +108,50 @@ def last_visit(node: Records, opened: Opened) -> VisitSheet | None:
 def visit_sheet(node: Records, opened: Opened, record: bytes = b"") -> VisitSheet | None:
     """Build the summary sheet of this facility's visit ``record``, by default the last visit.
 
-    ``record`` may be any version of the visit.
+    ``record`` may be any version of the visit, or of a later treatment that follows it.
     """
-    visit_of, visits = visits_of(opened), [each.id for each in own_visits(node, opened)]
-    record = visit_of.get(record, record) or next(reversed(visits), b"")
-    if record not in visits:
+    visit_of, visits = origins_of(opened).visit, [each.id for each in own_visits(node, opened)]
+    record = record or next(reversed(visits), b"")
+    if (record := visit_of.get(record, record)) not in visits:
         return None
     visit = opened.said.members[record]
     parts = [each for each in opened.records if visit_of.get(each[0]) == record]
-    is_public = partial(_is_public, node)
-    public = diagnoses_in((each for each in parts if is_public(each[0])), node.codes.catalogue())
+    is_open = partial(is_public, node)
+    public = diagnoses_in((each for each in parts if is_open(each[0])), node.codes.catalogue())
     reasons = (say_as("complaint", concept_text(e)) for e in objects(visit.get("reasonCode")))
     resources = [members for _, members in parts]
-    restricted = {at for at, _ in parts if not is_public(at)}
+    restricted = {at for at, _ in parts if not is_open(at)}
     charges = tuple(charges_in(parts, node.codes.catalogue(), restricted))
     by_record = dict(parts)
     given = [(e.record, by_record[e.record]) for e in charges if e.kind is ChargeKind.MEDICINE]
     given = [given[at] for order in stored_infusions([e for _, e in given]) for at in order]
+    at_home = _at_home(parts)
     return VisitSheet(
         record=record,
         encounter=plain(visit.get("id")),
         day=occurred_day(visit),
         diagnoses=tuple(_diagnoses(public)) or tuple(reasons),
-        measured=tuple(_measured([members for at, members in parts if is_public(at)])),
-        given=tuple(Given(line=_line(node, e), record=at) for at, e in given),
-        at_home=tuple(_line(node, e) for e in resources if is_handed_out(e) and is_empty(e)),
+        measured=tuple(_measured([members for at, members in parts if is_open(at)])),
+        given=tuple(Given(line=line_of_given(node, e), record=at) for at, e in given),
+        at_home=tuple(line_of_given(node, by_record[at]) for at in at_home),
+        kept_at_home=at_home,
+        events=tuple(_events(opened, (e for e in visits if visit_of[e] == record))),
         charges=charges,
-        formulas=tuple(_formulas([members for at, members in parts if is_public(at)])),
+        formulas=tuple(_formulas([members for at, members in parts if is_open(at)])),
         stopped=tuple(dict.fromkeys(concept_text(e[MEDICINE]) for e in resources if is_stop(e))),
     )
+
+
+def _at_home(parts: Iterable[Source]) -> tuple[bytes, ...]:
+    return tuple(record for record, e in parts if is_handed_out(e) and is_empty(e))
+
+
+def _events(opened: Opened, records: Iterable[bytes]) -> Iterator[SheetEvent]:
+    for record in records:
+        members = opened.said.members[record]
+        period = next(iter(objects([members.get("period")])), {})
+        at_ms = moment_of({"effectiveDateTime": period.get("end") or period.get("start")})
+        yield SheetEvent(record=record, encounter=event_in(members), at_ms=at_ms)
 
 
 async def pregnancy_at(node: Records, opened: Opened, sheet: VisitSheet) -> Pregnancy | None:
@@ -129,12 +164,13 @@ async def pregnancy_at(node: Records, opened: Opened, sheet: VisitSheet) -> Preg
     found = (await node.charts.build(opened, day=EPOCH + timedelta(day))).pregnancy
     if found.state is not State.KNOWN or found.weeks is None:
         return None
-    visit_of = visits_of(opened)
+    visit_of = origins_of(opened).visit
     is_its_matter = any(visit_of.get(each, each) == sheet.record for each in found.records)
-    return found if is_its_matter and all(_is_public(node, e) for e in found.records) else None
+    return found if is_its_matter and all(is_public(node, e) for e in found.records) else None
 
 
-def _is_public(node: Records, record: bytes) -> bool:
+def is_public(node: Records, record: bytes) -> bool:
+    """Whether a record may be named on paper."""
     return node.patients.category_of(node.find(record)) not in SENSITIVE
 
 
@@ -162,7 +198,8 @@ def _measured(resources: Sequence[Mapping[str, Any]]) -> Iterator[tuple[str, str
             yield from ((label, say("{0}?", text)) for label, text in found.items())
 
 
-def _line(node: Records, members: Mapping[str, Any]) -> PaperLine:
+def line_of_given(node: Records, members: Mapping[str, Any]) -> PaperLine:
+    """A medicine that was given, as papers print it."""
     stored = order_in(members, row_of=node.medicines.row_of)
     item = stored.name if stored.is_in_words else stored.product
     line = line_of(node, item, stored.order, stored.amount)

@@ -8,9 +8,10 @@ write names no patient.
 
 from __future__ import annotations
 
+from collections.abc import Container, Iterator, Sequence
 from contextlib import AsyncExitStack, suppress
 from functools import partial
-from typing import Any
+from typing import Any, Final
 
 from aiohttp import web
 
@@ -19,20 +20,32 @@ from p2pmed.functions.columns import money
 from p2pmed.functions.roles import PRESCRIBER
 from p2pmed.medical.care.prescriptions import Line, Paper, open_papers, papers_of
 from p2pmed.medical.care.visits import unsigned
+from p2pmed.medical.care.visits.answers import Recorded
 from p2pmed.medical.care.visits.form_pages import OpenForms, named_visit
-from p2pmed.medical.care.visits.sheet import VisitSheet, own_visits, pregnancy_at, visit_sheet
+from p2pmed.medical.care.visits.sheet import (
+    VisitSheet,
+    is_public,
+    own_visits,
+    pregnancy_at,
+    visit_sheet,
+)
+from p2pmed.medical.care.visits.sheet_stops import Stop, no_longer_taken, stops_by_record
 from p2pmed.medical.care.visits.whole import saved_versions
 from p2pmed.medical.care.visits.withheld import VisitRecords
 from p2pmed.medical.countries import country_of
 from p2pmed.medical.pages.form_page import FormPage, add_form
 from p2pmed.medical.pages.person import Person
 from p2pmed.medical.pages.storeroom import second_person, staff_of
-from p2pmed.medical.pages.today import Saved, coming
-from p2pmed.medical.patient.chart import Ended
+from p2pmed.medical.pages.today import Saved, clock, coming
+from p2pmed.medical.patient.chart import origins_of
+from p2pmed.medical.patient.chart.guessed_origins import visit_before
+from p2pmed.medical.record.origins import event_in
 from p2pmed.values import replace
 from p2pmed.web.pages.rights import is_of_here
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.square_codes import drawn, drawn_to_scale
+
+NEVER: Final = 2**62
 
 
 def add_sheet(site: Site) -> None:
@@ -61,22 +74,15 @@ async def _sheet(page: FormPage, request: web.Request) -> web.StreamResponse:
     record = named_visit(site, person, request.query.get("of", ""))
     if not record or (visit := visit_sheet(node, person.opened, record)) is None:
         raise web.HTTPSeeOther(f"/p/{person.handle}")
-    rules, saved = country_of(node.desk).papers, site.shared(Saved).visit(person.patient)
-    saved = saved if saved and saved.encounter == visit.encounter else None
-    if saved and saved.to_do:  # told once: the sheet itself shows what waits to be signed or paid
-        site.shared(Saved).keep(person.patient, replace(saved, to_do=()), news=False)
+    rules, saved = country_of(node.desk).papers, _just_saved(site, person, visit)
     before = await node.visits.known_before(person.patient, (), chart=person.chart)
-    is_last = record == own_visits(node, person.opened)[-1].id
-    planned = (
-        before.planned if is_last else node.visits.stored(person.opened, record).visit.next_visit
-    )
-    lines = [each.line for each in visit.given] if rules.covers_given else []
-    goes_on = {each.name for each in person.chart.medicines.items}
+    is_last = own_visits(node, person.opened)[-1].id == visit.events[-1].record
+    stored = None if is_last else node.visits.stored(person.opened, visit.record)
+    planned = stored.visit.next_visit if stored else before.planned
     to_sign, to_stop = unsigned.waiting(node, person.patient, person.opened)
-    if not is_last:
-        to_sign = [each for each in to_sign if each.encounter == visit.encounter]
-    stopped = [name for name in visit.stopped if name not in goes_on]
-    stopped += [each.wish.instead for each in to_stop if each.wish.instead != each.medicine]
+    events = {each.encounter for each in visit.events}
+    to_sign = [each for each in to_sign if is_last or each.encounter in events]
+    ended = stops_by_record(person.chart.medicines)
     bill = None
     if "cashier" in site.frame.shown():
         with suppress(Denied, NotFound):  # another computer's receipt, which does not open here
@@ -94,10 +100,12 @@ async def _sheet(page: FormPage, request: web.Request) -> web.StreamResponse:
         reasons={each.medicine: each.because for each in to_sign},
         withheld=node.visits.withheld(patient=person.patient).entries if saved else (),
         planned=str(planned or ""),
-        stopped=stopped,
+        stopped=_stopped(site, person, visit, to_stop),
+        ended=ended,
+        time_of_day=clock,
         checks=[await each.order(node).check(person.patient, person.opened) for each in to_sign],
         replacing=to_stop,
-        own_papers=papers_of(node, lines, visit.day, _prescriber(site, visit)),
+        own_papers=[*_own_papers(site, person, visit, ended)] if rules.covers_given else [],
         bill=bill,
         takes=bill and bill.is_open,
         coming=coming(node, saved),
@@ -105,35 +113,86 @@ async def _sheet(page: FormPage, request: web.Request) -> web.StreamResponse:
         money=money,
         drawn=drawn_to_scale,
         square=drawn,
-        **await _prescriptions(site, person, visit),
+        **await _prescriptions(site, person, visit, ended),
     )
 
 
-def _prescriber(site: Site, visit: VisitSheet) -> str:
-    """The name of whoever recorded the visit, if that is a prescriber of this computer."""
-    node, entry = site.node, site.node.find(visit.record)
+def _just_saved(site: Site, person: Person, visit: VisitSheet) -> Recorded | None:
+    """The answer of saving the visit or its later treatment, if this sign-in did that last."""
+    saved = site.shared(Saved).visit(person.patient)
+    if saved is None or all(each.encounter != saved.encounter for each in visit.events):
+        return None
+    if saved.to_do:  # told once: the sheet itself shows what waits to be signed or paid
+        site.shared(Saved).keep(person.patient, replace(saved, to_do=()), news=False)
+    return saved
+
+
+def _stopped(
+    site: Site, person: Person, visit: VisitSheet, to_stop: Sequence[unsigned.Unsigned]
+) -> dict[str, Stop]:
+    """What the sheet lists under *No longer take*."""
+
+    def may_print(record: bytes) -> bool:
+        return is_public(site.node, record) or any(e.record == record for e in visit.given)
+
+    found = no_longer_taken(person.chart.medicines, visit.stopped, may_print)
+    replaced = (each.wish.instead for each in to_stop if each.wish.instead != each.medicine)
+    return dict.fromkeys(replaced, Stop.STOPPED) | found
+
+
+def _own_papers(
+    site: Site, person: Person, visit: VisitSheet, ended: Container[bytes]
+) -> Iterator[tuple[Paper, list[bytes]]]:
+    """Yield the prescriptions for what was given here and goes on, each with its lines' records."""
+    event_of = origins_of(person.opened).event
+    for event in visit.events:
+        given = [e for e in visit.given if event_of[e.record] == event.record]
+        given = [each for each in given if each.record not in ended]
+        lines, records = [each.line for each in given], iter(each.record for each in given)
+        for paper in papers_of(site.node, lines, visit.day, _prescriber(site, event.record)):
+            yield paper, [next(records) for _ in paper.lines]
+
+
+def _prescriber(site: Site, event: bytes) -> str:
+    """The name of whoever recorded an Encounter, if that is a prescriber of this computer."""
+    node, entry = site.node, site.node.find(event)
     person = entry.envelope.actor if entry else b""
     return node.desk.staff()[person] if node.sessions.may(person, "prescription.issue") else ""
 
 
-async def _prescriptions(site: Site, person: Person, visit: VisitSheet) -> dict[str, Any]:
-    """What is prescribed here from the visit until the next, and what should be cancelled."""
-    node, patient = site.node, person.patient
-    ended = {e.record for e in person.chart.medicines.past if e.ended is Ended.RECORD}
-    visits = own_visits(node, person.opened)
-    times = [saved_versions(person.opened, each)[-1].recorded_ms for each in visits]
-    since, *later = times[[each.id for each in visits].index(visit.record) :]
-    since = since if later else min(since, node.desk.days.begins_ms(node.desk.days.this_day()))
-    own = {each.id for each in node.visits.whole(person.opened, visits[-1 - len(later)]).going}
+async def _prescriptions(
+    site: Site, person: Person, visit: VisitSheet, ended: Container[bytes]
+) -> dict[str, Any]:
+    """The visit's prescriptions, and the stopped ones that should be cancelled.
+
+    One that names no visit is printed from the visit before it until the next.
+    """
+    node, patient, opened = site.node, person.patient, person.opened
+    visit_of, events = origins_of(opened).visit, own_visits(node, opened)
+    visits = [each for each in events if visit_of[each.id] == each.id]
+    times = [saved_versions(opened, each)[-1].recorded_ms for each in visits]
+    at = [each.id for each in visits].index(visit.record)
+    own = {each.id for each in node.visits.whole(opened, visits[at]).going}
+    # The last sheet also has all that was prescribed today outside a visit.
+    since = (
+        node.desk.days.begins_ms(node.desk.days.this_day()) if visits[at] is visits[-1] else NEVER
+    )
     stale = list[Line]()
+
+    def is_of_it(record: bytes, written_ms: int) -> bool:
+        if event_in(opened.said.members.get(record, {})):
+            return visit_of.get(record) == visit.record
+        is_next = written_ms >= times[at] and visit_before(written_ms, times) == at
+        return is_next or written_ms >= since or record in own
 
     def is_new(line: Line) -> bool:
         entry = node.find(line.prescription)
         if entry is None or not is_of_here(node, entry.author):
             return False
-        stale.extend([line] if line.prescription in ended else [])
-        is_in_time = entry.envelope.wall >= since and all(entry.envelope.wall < e for e in later)
-        return (is_in_time or line.prescription in own) and line.prescription not in ended
+        if line.prescription in ended:
+            stale.append(line)
+            return False
+        return is_of_it(line.prescription, entry.envelope.wall)
 
     papers: list[Paper] = await open_papers(node, patient, is_new)
     return {"papers": papers, "stale": stale, "signers": staff_of(site, PRESCRIBER)}

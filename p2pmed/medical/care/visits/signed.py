@@ -1,7 +1,8 @@
 """Track locally which visit each prescription was signed for.
 
-A prescription names no visit. Rows of ``Space.LOCAL``: ``visit.rx`` + a hash of the prescription
-and of the visit's id, which only the patient's record has; so a row ties nobody to anything.
+It serves a prescription that lacks the note with its origin: one of version 0.6, or one before a
+power cut. Rows of ``Space.LOCAL``: ``visit.rx`` + a hash of the prescription and of the visit's id,
+which only the patient's record has; so a row ties nobody to anything.
 """
 
 from __future__ import annotations

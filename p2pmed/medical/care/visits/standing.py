@@ -36,6 +36,7 @@ from p2pmed.medical.patient.chart import (
     age_of,
 )
 from p2pmed.medical.record.access import lookups
+from p2pmed.medical.record.origins import NO_ORIGIN, Origin
 from p2pmed.values import Discreet
 
 if TYPE_CHECKING:
@@ -72,6 +73,8 @@ class Standing(Discreet, kw_only=True):
     """Danger signs of that day that put nobody first by themselves."""
     growth: GrowthTables | None
     """For a child that may be under five, where they are loaded."""
+    origin: Origin = NO_ORIGIN
+    """What the visit's Encounter follows from."""
 
     @property
     def coming(self) -> int:

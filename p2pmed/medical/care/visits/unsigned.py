@@ -22,6 +22,7 @@ from p2pmed.functions.purposes import reads_to
 from p2pmed.medical.care.prescriptions import Line, State, VisitOrder
 from p2pmed.medical.care.visits.resources import About
 from p2pmed.medical.care.visits.signed import signed_row
+from p2pmed.medical.record.origins import Origin
 from p2pmed.medical.supply.medicines.wishes import Wish
 from p2pmed.sentences import say
 from p2pmed.values import Discreet, replace
@@ -49,10 +50,13 @@ class Unsigned(Discreet, kw_only=True):
     """The FHIR resources that end the medicine which it replaces."""
     because: str = ""
     """The reason that the visit's form gave for its warnings."""
+    follows: bytes = b""
+    """The record of the order that it repeats or replaces."""
 
     def order(self, node: Records) -> VisitOrder:
         """To check or to sign."""
-        return VisitOrder(node, self.wish, renews=self.renews, stops=self.stops)
+        origin = Origin(event=self.encounter, order=self.follows)
+        return VisitOrder(node, self.wish, renews=self.renews, stops=self.stops, origin=origin)
 
 
 def _prescribed(node: Records, patient: bytes, medicine: str) -> list[Line]:

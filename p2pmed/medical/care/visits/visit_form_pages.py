@@ -14,6 +14,7 @@ from p2pmed.errors import ConfigError, P2pmedError
 from p2pmed.functions.finding import day_text
 from p2pmed.functions.roles import PRESCRIBER
 from p2pmed.kinds.roles import Role
+from p2pmed.medical.care.prescriptions import PaperLine
 from p2pmed.medical.care.visits import unsigned
 from p2pmed.medical.care.visits.answers import BeforeVisit, StoredVisit
 from p2pmed.medical.care.visits.card import trends
@@ -34,19 +35,19 @@ from p2pmed.medical.care.visits.medicine_fields import (
 from p2pmed.medical.care.visits.numbers import Question
 from p2pmed.medical.care.visits.orders import orders_from
 from p2pmed.medical.care.visits.repeating import additives_in, infusion_of, repeats, words_only
-from p2pmed.medical.care.visits.sheet import visit_sheet
+from p2pmed.medical.care.visits.sheet import line_of_given, visit_sheet
 from p2pmed.medical.care.visits.typed_words import TEXTS_MAX
 from p2pmed.medical.care.visits.usual import usual
-from p2pmed.medical.care.visits.whole import visits_of
 from p2pmed.medical.catalogue import starter, typed_diagnosis, typed_result
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.countries import country_of
+from p2pmed.medical.fhir.display.standing import is_empty
 from p2pmed.medical.pages.counts_as import box
 from p2pmed.medical.pages.person import Person
 from p2pmed.medical.pages.record_words import ClinicLanguage
 from p2pmed.medical.pages.storeroom import staff_of
-from p2pmed.medical.pages.today import picked_day
-from p2pmed.medical.patient.chart import Chart, State, could_bear
+from p2pmed.medical.pages.today import clock, picked_day
+from p2pmed.medical.patient.chart import Chart, State, could_bear, moment_of, origins_of
 from p2pmed.medical.supply.medicines.gate import Judged
 from p2pmed.medical.supply.medicines.regimens import proposals, suitable
 from p2pmed.medical.supply.medicines.wishes import Wish
@@ -163,6 +164,8 @@ async def show_visit_form(
         "is_visit": True,
         "after": "",
         "is_second": True,
+        "follows": "",
+        "given_today": _given_today(site, person),
         "saved": None,
         "stored": stored,
         "is_of_today": is_of_today,
@@ -183,6 +186,16 @@ async def show_visit_form(
     }
     variables["handle_of"] = site.handles.handle
     return site.show(request, "visit.html", 400 if fault else status, **(variables | more))
+
+
+def _given_today(site: Site, person: Person) -> list[tuple[str, PaperLine]]:
+    """The time and the words of each medicine that was handed out or administered today."""
+    given = sorted(person.chart.given_today, key=lambda each: moment_of(each.resource))
+    return [
+        (clock(at) if (at := moment_of(e.resource)) else "", line_of_given(site.node, e.resource))
+        for e in given
+        if not is_empty(e.resource)
+    ]
 
 
 def _day_of(node: Node, typed: Typed) -> int:
@@ -239,7 +252,7 @@ async def _taken(
     taken = {each.name: each for each in chart.medicines.items}
     by_day = sorted((*chart.medicines.past, *chart.medicines.items), key=lambda each: each.day)
     last = {each.name: each.record for each in by_day}
-    visit_of = visits_of(person.opened) if before.medicines and before.problems else {}
+    visit_of = origins_of(person.opened).visit if before.medicines and before.problems else {}
 
     @cache
     def reasons(visit: bytes) -> tuple[str, ...]:

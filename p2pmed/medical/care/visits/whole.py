@@ -1,16 +1,14 @@
 """A visit as a whole: withdrawn, or moved to the right patient, in one submission.
 
-Its parts are the records of this place that name its Encounter, and the next date that was saved
-with it. Its scanned packs follow their records. A prescription names no visit, so it is the visit's
-by its time, and is cancelled. What cannot go with it, or may be another visit's, is named.
+Its parts are the records of this place that name its Encounter as their origin. Its scanned packs
+follow their records, and its prescriptions are cancelled. What cannot go with it, or may be another
+visit's, is named; so is a later treatment, which is an event of its own.
 """
 
 from __future__ import annotations
 
 import asyncio
-import re
 from collections.abc import Awaitable, Callable, Container, Iterator, Mapping, Sequence
-from itertools import pairwise
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from p2pmed.errors import Conflict, Invalid, NotFound
@@ -26,13 +24,13 @@ from p2pmed.medical.care.visits.danger import Danger
 from p2pmed.medical.care.visits.signed import is_signed_for
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.fhir.display.codes import concept_text
-from p2pmed.medical.fhir.display.findings import WARNED
 from p2pmed.medical.fhir.display.no_allergy import NONE_KNOWN
-from p2pmed.medical.fhir.display.parts import objects, plain
+from p2pmed.medical.fhir.display.parts import plain
 from p2pmed.medical.fhir.json import parse, spelled
 from p2pmed.medical.fhir.reading import own_codes
 from p2pmed.medical.fhir.resources import occurred_day
-from p2pmed.medical.patient.chart import GONE, orders_of
+from p2pmed.medical.patient.chart import GONE, orders_of, origins_of
+from p2pmed.medical.patient.chart.guessed_origins import is_prescribed_at
 from p2pmed.medical.patient.chart.medicines import MEDICINE
 from p2pmed.medical.patient.chart.service import Opened
 from p2pmed.medical.patient.timelines.service import TimelineItem
@@ -41,6 +39,14 @@ from p2pmed.medical.record.access.sent_back import SENT_BACK
 from p2pmed.medical.record.access.writing import Together, must_be_short
 from p2pmed.medical.record.nameless_notes import NOTE
 from p2pmed.medical.record.operations import PLANNED
+from p2pmed.medical.record.origins import (
+    NO_ORIGIN,
+    VISIT_ID,
+    Origin,
+    event_in,
+    origin_in,
+    with_origin,
+)
 from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.medical.supply.medicines.fhir import unanswered
 from p2pmed.medical.supply.medicines.undoing import returning
@@ -53,18 +59,12 @@ if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
 
 WRITTEN: Final = frozenset({"record.add", "record.amend", SENT_BACK, PLANNED})
-KINDS_OF_A_PLAN: Final = ("Appointment", "Encounter")
-"""As a visit with a next date writes them."""
-VISIT_ID: Final = re.compile(r"[0-9a-f]{32}")
-"""As a visit is named here. An imported one may share its id with another."""
 MOVED: Final = "wrong-patient"
 REQUEST: Final = "MedicationRequest"
 FORMULA: Final = "CarePlan"
 ALLERGY: Final = "AllergyIntolerance"
 PRESCRIBED: Final = "prescription.issue"
 TWICE: Final = "written-twice"
-NEAR_MS: Final = 2 * 3_600_000
-"""A prescription that was written so close to the saving of a visit is of that visit."""
 
 Rejudge: TypeAlias = Callable[
     [Together, bytes, str, Sequence[bytes]], Awaitable[tuple[Danger, tuple[str, ...]]]
@@ -220,15 +220,14 @@ class WholeVisits:
             if stands and each.replaces and each.id != visit.id and _is_visit(opened, each)
             if [*_versions(before, each.id)][-1] == first
         ]
-        encounters = (e for each in (visit, *twins) for e in _versions(before, each.id))
-        planned = {*map(_next_dates(opened).get, encounters)}
+        origins = origins_of(opened)
         parts = [
             each
             for each in standing
             if VISIT_ID.fullmatch(name) and each.kind != "Encounter"
             if each.patient == visit.patient
-            if (versions := list(_versions(before, each.id)))[-1] in planned
-            or _visit_named(opened, versions[-1]) == name
+            if (versions := list(_versions(before, each.id)))
+            if _visit_named(opened, origins.event.get(versions[-1], b"")) == name
             if self._all_ours(versions)
         ]
         day = occurred_day(opened.said.members[visit.id])
@@ -277,7 +276,11 @@ class WholeVisits:
             if _visit_named(opened, each.id) == name
             if (title := plain(opened.said.members[each.id].get("title")))
         )
-        return [*found, *on_other_devices(self._node, opened, whole)]
+        return [
+            *found,
+            *_later_treatments(opened, name),
+            *on_other_devices(self._node, opened, whole),
+        ]
 
     def _is_note_of(self, item: TimelineItem, prescriptions: Container[bytes]) -> bool:
         """Whether it is the stop of a medicine that one of ``prescriptions`` replaced."""
@@ -292,10 +295,7 @@ class WholeVisits:
         standing: Sequence[TimelineItem],
         rivals: Sequence[TimelineItem],
     ) -> list[TimelineItem]:
-        """A visit's prescriptions: those signed for it here, and others by their time.
-
-        If its day has other visits, only those after the last one are sure to be that one's.
-        """
+        """A visit's prescriptions: those that name it, or were signed for it, or else a guess."""
         if not _is_visit(opened, visit):
             return []
         order = {each.id: at for at, each in enumerate(opened.items)}
@@ -305,11 +305,14 @@ class WholeVisits:
         names = [_visit_named(opened, e.id) for e in (*standing, visit) if e.kind == "Encounter"]
 
         def is_of_it(each: TimelineItem) -> bool:
+            if stored := _visit_named(opened, each.id):
+                return stored == name
             if signed := [e for e in names if is_signed_for(self._node.desk, e, each.id)]:
                 return name in signed
-            is_near = any(abs(each.recorded_ms - e.recorded_ms) <= NEAR_MS for e in saved)
             is_after = not rivals or (is_last and order[each.id] > first)
-            return is_near and is_after and occurred_day(opened.said.members[each.id]) == day
+            times = [e.recorded_ms for e in saved]
+            is_near = is_prescribed_at(each.recorded_ms, times, is_after_others=is_after)
+            return is_near and occurred_day(opened.said.members[each.id]) == day
 
         return [
             each
@@ -379,6 +382,15 @@ class WholeVisits:
         )
 
 
+def _later_treatments(opened: Opened, visit: str) -> Iterator[str]:
+    """Name the medicines of the treatments that followed a visit: they stay when it goes."""
+    later = {event_in(e) for _, e in opened.records if origin_in(e).follows == visit}
+    for record, members in opened.records if later else ():
+        if MEDICINE in members and event_in(members) in later:
+            entry = opened.said[record][0].shown()
+            yield say("It is not changed. Check that it is still right: {0}", entry)
+
+
 def other_orders(opened: Opened, whole: Whole) -> list[TimelineItem]:
     """List a visit's medication orders and dispenses that undoing the visit would not retract.
 
@@ -417,26 +429,6 @@ def on_other_devices(node: Records, opened: Opened, whole: Whole) -> list[str]:
     ]
 
 
-def visits_of(opened: Opened) -> dict[bytes, bytes]:
-    """For each record that is part of a visit, the record of that visit in its newest version."""
-
-    def name_of(record: bytes) -> tuple[str, str]:
-        name = _visit_named(opened, record)
-        return name, "" if VISIT_ID.fullmatch(name) else occurred_day(opened.said.members[record])
-
-    known = [each for each in opened.items if each.id in opened.said.members]
-    names = {each.id: name_of(each.id) for each in known}
-    visits = {names[each.id]: each.id for each in known if each.kind == "Encounter"}
-    found = {record: visits[name] for record, name in names.items() if name[0] and name in visits}
-    found |= {day: found[at] for at, day in _next_dates(opened).items() if at in found}
-    for each in known:  # a correction stays in its visit
-        if each.replaces in found:
-            found.setdefault(each.id, found[each.replaces])
-        elif each.kind == "Encounter":  # of another program, which gave it no name
-            found.setdefault(each.id, each.id)
-    return found
-
-
 def _no_visit() -> NotFound:
     hint = "see `p2pmed patient timeline`"
     return NotFound("that is no visit of this place, or it is withdrawn already", hint=hint)
@@ -452,23 +444,6 @@ def saved_versions(opened: Opened, visit: TimelineItem) -> list[TimelineItem]:
     items = {each.id: each for each in opened.items if each.id in opened.said}
     versions = _versions({key: each.replaces for key, each in items.items()}, visit.id)
     return [items[each] for each in versions if each in items and _is_visit(opened, items[each])]
-
-
-def _next_dates(opened: Opened) -> dict[bytes, bytes]:
-    """By visit, the appointment that was saved with it. It names no visit: it is the last one since
-    its author's previous visit, and was made at the time of this one.
-    """
-    written = [e for e in opened.items if e.kind in KINDS_OF_A_PLAN and e.id in opened.said]
-    written.sort(key=lambda each: each.author)  # stable: each log stays in its order
-    found = {}
-    for plan, visit in pairwise(written):
-        if plan.author == visit.author and (plan.kind, visit.kind) == KINDS_OF_A_PLAN:
-            period = opened.said.members[visit.id].get("period", {})
-            if opened.said.members[plan.id].get("created") == (
-                period.get("end") or period.get("start")
-            ):
-                found[visit.id] = plan.id
-    return found
 
 
 def _lines(opened: Opened, items: Sequence[TimelineItem]) -> tuple[VisitEntry, ...]:
@@ -493,20 +468,16 @@ def _knows_no_allergy(opened: Opened, item: TimelineItem) -> bool:
 
 
 def _for_another(item: TimelineItem) -> bytes:
-    """A part's resource, without what the gate found for the wrong patient."""
+    """A part's resource, without the gate's findings and its origins in the wrong record."""
     must_be_short(raw := item.resource or b"")
+    is_plan = item.kind == "Appointment"  # it has no other place for its visit's id
+    raw = with_origin(raw, Origin(event=event_in(parse(raw, "record"))) if is_plan else NO_ORIGIN)
     return spelled(unanswered(parse(raw, "record"))) if item.kind == "MedicationDispense" else raw
 
 
 def _visit_named(opened: Opened, record: bytes) -> str:
     """The id of the visit that a record is, or belongs to; empty if there is none."""
-    members = opened.said.members.get(record, {})
-    if members.get("resourceType") == "Encounter":
-        return plain(members.get("id"))
-    named = objects([members.get("encounter") or members.get("context")])
-    if "implicated" in members and concept_text(members.get("code")) == WARNED:
-        named = objects(members.get("implicated"))
-    return plain(named[0].get("reference")).rpartition("/")[2] if named else ""
+    return event_in(opened.said.members.get(record, {}))
 
 
 def _versions(before: dict[bytes, bytes], record: bytes) -> Iterator[bytes]:

@@ -58,7 +58,7 @@ class VisitRecords(Together):
 
     def offer(self, raw: bytes) -> int | None:
         """As ``add``; ``None`` if it is withheld."""
-        raw = self._labelled(raw)
+        raw = self._with_origin(self._labelled(raw))
         earlier = self._follows(raw)
         try:
             number = self.add(raw, **earlier)

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.errors import Denied
 from p2pmed.functions.columns import money
+from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import day_text, own_place
 from p2pmed.medical.care.visits import (
     FEE,
@@ -15,17 +16,20 @@ from p2pmed.medical.care.visits import (
     ChargeKind,
     charges_in,
     day_of_care,
-    visits_of,
 )
 from p2pmed.medical.countries import country_of
 from p2pmed.medical.fhir.display.parts import plain
 from p2pmed.medical.fhir.display.stored import describe_person
+from p2pmed.medical.fhir.reading import status_of
 from p2pmed.medical.insurance.cashier.answers import BillLine, VisitBill
 from p2pmed.medical.insurance.cashier.prices import EarlierPrices, earlier_prices, list_prices
 from p2pmed.medical.insurance.cashier.receipts import ReceiptBook, total_of, visit_name
 from p2pmed.medical.insurance.cashier.visit_bill import PricedCharge, bill_lines, receipt_items
 from p2pmed.medical.insurance.cashier.words import NO_PRICE
 from p2pmed.medical.insurance.scheme import ListedCharge, Status, VisitClaim
+from p2pmed.medical.patient.chart import origins_of
+from p2pmed.medical.record.operations import SURGERIES
+from p2pmed.medical.record.origins import event_in
 from p2pmed.medical.record.records import first_version
 from p2pmed.medical.supply.medicines.listing import medicines_at
 from p2pmed.sentences import say
@@ -63,15 +67,55 @@ class Bills:
             if self._desk.describe(each.author).place == place
             if (day := day_of_care(opened.said.members[each.id])) is not None
         }
-        return [*found, *withdrawn.values()]
+        visit_of = origins_of(opened).visit  # a withdrawn later treatment is on its visit's bill
+        bills = {each.record for each in found}
+        own = (each for each in withdrawn.values() if visit_of.get(each.record) not in bills)
+        return [*found, *own, *self._withdrawn_operations(opened, found)]
+
+    def _withdrawn_operations(
+        self, opened: Opened, standing: Sequence[ChargedVisit]
+    ) -> list[ChargedVisit]:
+        """A bill for each day without a visit of which only withdrawn operations are left."""
+        days = {each.first_day for each in standing if each.at_counter}
+        return [
+            ChargedVisit(
+                record=record,
+                first_day=day,
+                last_day=day,
+                emergency=False,
+                parts=(),
+                at_counter=True,
+            )
+            for day, record in {day: at for at, (_, day) in _withdrawn(opened).items()}.items()
+            if day not in days
+        ]
+
+    def _operation_names(self, patient: bytes, opened: Opened, visit: ChargedVisit) -> list[bytes]:
+        """The names under which a bill's operations may have been paid, on a bill of their own.
+
+        A visit that is recorded afterwards takes over the operation, and so its receipts.
+        """
+        own = [found for _, members in visit.parts if (found := _operation(members))]
+        if visit.at_counter:
+            own += (e for e in _withdrawn(opened).values() if e[1] == visit.first_day)
+            return [name for name, _ in own]
+        insured = (e for _, day in own for e in self._drafts.counter_names(patient, day))
+        return [*(name for name, _ in own), *insured]
 
     def of(self, patient: bytes, opened: Opened, visit: ChargedVisit) -> VisitBill:
         """Build a visit's bill. Raises ``Denied`` if this device cannot decrypt a receipt."""
         is_withdrawn = all(record != visit.record for record, _ in opened.records)
         told = self._drafts.claim_of(patient, visit)
         secret = plain(opened.said.members[visit.record].get("id")).encode()
+        operations = self._operation_names(patient, opened, visit)
         if visit.at_counter:
-            secret = b"alone" + b"".join(told.names[:1])
+            secret = (
+                b"".join((b"alone", *told.names[:1]))
+                if told.names or not operations
+                else operations[0]
+            )
+        first = told.names or (secret,)  # a sale takes the first name, or after a claim the last
+        told = replace(told, names=(*first, *operations))
         former = None if is_withdrawn else self._former(opened, visit, secret)
         bill = self._bill(patient, visit, told, secret, former)
         return replace(bill, patient_name=describe_person(opened.registration)["name"])
@@ -87,7 +131,7 @@ class Bills:
         """``secret`` names the visit for receipts; ``former`` is ``None`` if it was withdrawn."""
         is_withdrawn = former is None
         place = own_place(self._desk)
-        names = tuple(visit_name(each, place) for each in (*told.names, secret))
+        names = tuple(dict.fromkeys(visit_name(each, place) for each in (*told.names, secret)))
         rows = self._receipts.of_visit(names)
         receipts = self._receipts.all_of(rows)
         sales = [(row, paid) for row, paid in receipts if not row.body.claim]
@@ -133,7 +177,7 @@ class Bills:
 
     def _former(self, opened: Opened, visit: ChargedVisit, secret: bytes) -> set[str]:
         """What receipts may call the charges that a correction took out of a visit."""
-        visit_of, standing = visits_of(opened), {record for record, _ in opened.records}
+        visit_of, standing = origins_of(opened).visit, {record for record, _ in opened.records}
         gone = (
             (record, members)
             for record, members in opened.said.members.items()
@@ -206,15 +250,47 @@ class Bills:
         """Yield the bills of a patient's visits from the day ``since`` on.
 
         Yields ``None`` for a bill with a receipt that this device cannot decrypt.
-        A day without a visit has a bill only once it is claimed: else no receipt can name it.
+        A day without a visit has a bill only with an operation, or once it is claimed: else no
+        receipt can name it.
         """
         for visit in self.visits(patient, opened):
             if visit.last_day >= since:
                 bill = None
                 with suppress(Denied):
                     bill = self.of(patient, opened, visit)
-                if not (bill and visit.at_counter and not (bill.claim or bill.receipts)):
+                if bill is None or is_billed(visit) or bill.claim or bill.receipts:
                     yield bill
+
+
+def operated_since(desk: Desk, since_ms: int) -> Iterator[bytes]:
+    """Yield the patients with an operation at this facility that is open, or was closed since."""
+    place = own_place(desk)
+    for _, row in SURGERIES.scan(desk.state()):
+        close = desk.find(row.closed) if row.closed else None
+        if (not close or close.envelope.wall >= since_ms) and desk.describe(
+            row.author
+        ).place == place:
+            yield row.patient
+
+
+def is_billed(visit: ChargedVisit) -> bool:
+    """Whether it has a bill without a claim: a visit does, and so does a day with an operation."""
+    return not visit.at_counter or any(_operation(members) for _, members in visit.parts)
+
+
+def _operation(members: Mapping[str, Any]) -> tuple[bytes, int] | None:
+    """The sealed name and the day of an operation that has begun, and names no Encounter."""
+    if members.get("resourceType") != "Procedure" or "encounter" in members:
+        return None
+    name, day = event_in(members), day_of_care(members)
+    has_begun = status_of(members) not in ("preparation", "not-done")
+    return (name.encode(), day) if name and day is not None and has_begun else None
+
+
+def _withdrawn(opened: Opened) -> dict[bytes, tuple[bytes, int]]:
+    """By record, the name and day of each operation that was withdrawn."""
+    gone = (each.id for each in opened.items if each.retracted and each.id in opened.said.members)
+    return {record: found for record in gone if (found := _operation(opened.said.members[record]))}
 
 
 def _to_do(bill: VisitBill) -> tuple[str, ...]:

@@ -40,7 +40,7 @@ from p2pmed.medical.insurance.cashier.answers import (
     Verified,
     VisitBill,
 )
-from p2pmed.medical.insurance.cashier.bills import Bills
+from p2pmed.medical.insurance.cashier.bills import Bills, is_billed, operated_since
 from p2pmed.medical.insurance.cashier.medicines_bill import MedicinesBill, medicines_bill
 from p2pmed.medical.insurance.cashier.prices import list_prices
 from p2pmed.medical.insurance.cashier.receipts import (
@@ -63,6 +63,7 @@ from p2pmed.medical.insurance.cashier.rules import (
 from p2pmed.medical.insurance.cashier.views import has_issued, issued
 from p2pmed.medical.insurance.cashier.visit_bill import sale_lines, spread
 from p2pmed.medical.insurance.scheme import CLAIMS, HEADS, Judged, Status
+from p2pmed.medical.patient.chart import origins_of
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.medical.record.records import first_version
@@ -231,9 +232,9 @@ class Cashier:
         opened = opened or await self._scheme.drafts.open(patient)
         await self._desk.catch_up()
         bills, state = Bills(self._node, self._receipts), self._desk.state()
-        wanted = first_version(state, visit) if visit else None
+        wanted = first_version(state, origins_of(opened).visit.get(visit, visit)) if visit else None
         for each in bills.visits(patient, opened):
-            if first_version(state, each.record) == wanted or not (wanted or each.at_counter):
+            if first_version(state, each.record) == wanted or (not wanted and is_billed(each)):
                 self._audit((bill := bills.of(patient, opened, each)).receipts)
                 return bill
         raise NotFound(say("this is no visit of this patient at this facility, or it was undone"))
@@ -316,6 +317,7 @@ class Cashier:
         since = desk.days.this_day() - UNPAID_DAYS + 1 if since is None else since
         await desk.views.refresh(DAYS)
         patients = [each.patient for each in recorded_visits(desk.views, since=since)]
+        patients += operated_since(desk, desk.days.begins_ms(since))
         patients += drafts.with_retractions(desk.days.begins_ms(since))
         patients += await drafts.claimed_since(desk.days.begins_ms(since))
         bills, found = Bills(self._node, self._receipts, many=True), dict[bytes, VisitBill]()

@@ -27,6 +27,7 @@ from p2pmed.medical.pages.form_page import Fields, FormPage, add_form
 from p2pmed.medical.pages.person import Person
 from p2pmed.medical.pages.story import moment_of
 from p2pmed.medical.patient.chart import GONE
+from p2pmed.medical.record.origins import origin_in
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.supply.medicines.fhir import LIST
 from p2pmed.node.node import Node
@@ -169,6 +170,7 @@ def _visits(site: Site, person: Person) -> list[tuple[str, str, str]]:
         and not GONE.intersection(item.marks)
         and moment_of(item) > since
     ]
+    found = [each for each in found if not origin_in(each[1][1]).follows]
     return [
         (site.handles.handle(item.id), occurred_day(members), described.what if is_shown else "")
         for item, (described, members) in found[:VISITS_MAX]

@@ -48,7 +48,7 @@ from p2pmed.medical.insurance.scheme.reasons import sentence
 from p2pmed.medical.insurance.scheme.sealed import MemberKeys
 from p2pmed.medical.insurance.scheme.settling import promise
 from p2pmed.medical.insurance.scheme.terms import Place, Product
-from p2pmed.medical.patient.chart import age_of
+from p2pmed.medical.patient.chart import age_of, origins_of
 from p2pmed.medical.patient.chart.problems import diagnoses_in
 from p2pmed.medical.patient.chart.service import Opened
 from p2pmed.medical.patient.chart.sources import Source, days_of
@@ -311,6 +311,11 @@ class Claiming:
         first = first_version(self._desk.state(), record)
         return [keys.visit(first) for _, keys in self._families(patient)]
 
+    def counter_names(self, patient: bytes, day: int) -> list[bytes]:
+        """The insurers' pseudonyms for a day without a visit, unless that day is claimed."""
+        families, first = self._families(patient), self._counter(day)
+        return [] if self._is_claimed(families, first) else [e.visit(first) for _, e in families]
+
     def is_claimed(self, patient: bytes, record: bytes) -> bool:
         """Whether a visit already has an insurance claim that prevents another one.
 
@@ -538,6 +543,7 @@ class Claiming:
                 raise NotFound(say("No visit here waits for a claim."))
             return waiting[0]
         state, families = self._desk.state(), self._insuring.families(patient)
+        record = origins_of(opened).visit.get(record, record)
         for each in self._own_visits(families, opened):
             if first_version(state, each.record) == first_version(state, record):
                 if self._is_claimed(families, self._first(each)):

@@ -251,9 +251,14 @@ class History:
         """What was done at a visit; what names no visit of its day belongs to the first."""
         day = [each for each in self.facts if each.day == visit.day and each.here]
         visits = [each for each in day if each.what == "visit"]
-        named = {each.visit: each for each in visits if each.visit}
-        said = (each for each in day if each.what != "visit")
+        named = self.visits_named(visit.day)
+        said = (each for each in day if each.what not in ("visit", "later"))
         return [each for each in said if named.get(each.visit, visits[0]) is visit]
+
+    def visits_named(self, day: int) -> dict[str, Fact]:
+        """This facility's visits of a day, by their ids and by those of their later treatments."""
+        named = {e.visit: e for e in self.of("visit") if e.day == day and e.here and e.visit}
+        return named | {e.visit: named[e.text] for e in self.of("later") if e.text in named}
 
     def cases(self, period: Period) -> Iterator[Event]:
         """New episodes. One that is confirmed after it was suspected is not ``new`` again."""

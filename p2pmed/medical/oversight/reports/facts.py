@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator, Mapping
 from datetime import date
 from typing import Any, Final
@@ -44,6 +43,7 @@ from p2pmed.medical.patient.chart.problems import is_cure
 from p2pmed.medical.patient.chart.sources import days_of, moment_of
 from p2pmed.medical.patient.importing.own_system import is_from_own_system
 from p2pmed.medical.record.keyring import Category
+from p2pmed.medical.record.origins import event_in, origin_in
 from p2pmed.medical.stored_english import value_in
 from p2pmed.medical.supply.medicines import LIST, Resolver, allergens_in, medicine_name
 from p2pmed.medical.supply.medicines.fhir import given_in, is_deducted
@@ -76,8 +76,8 @@ class Fact(Discreet, kw_only=True):
 
     what: str
     """``visit``, ``reason``, ``illness``, ``denial``, ``cure``, ``test``, ``upper``, ``lower``,
-    ``temperature``, ``fever``, ``dose``, ``given``, ``clue`` (of a pregnancy), ``uncoded``, or
-    ``referral``."""
+    ``temperature``, ``fever``, ``dose``, ``given``, ``clue`` (of a pregnancy), ``uncoded``,
+    ``referral``, or ``later`` (a treatment that follows the visit named in ``text``)."""
     day: int
     """The day of care, as an ordinal; 0 if the record does not say which."""
     record: bytes
@@ -166,8 +166,6 @@ def facts_in(record: OpenedRecord, catalogue: Catalogue | None = None) -> Iterat
         ]
     if not said:
         return
-    named = members.get("encounter") or members.get("context")
-    visit = plain(named.get("reference")) if isinstance(named, dict) else ""
     is_own = is_ours(members) or is_from_own_system(members)
     is_here = record.ours and is_own and members.get("primarySource") is not False
     labels = objects((members.get("meta") or {}).get("security"))
@@ -180,7 +178,7 @@ def facts_in(record: OpenedRecord, catalogue: Catalogue | None = None) -> Iterat
         "here": is_here,
         "is_imported": record.ours and not is_own,
         "at": moment_of(members),
-        "visit": re.split("[/:]", visit)[-1],
+        "visit": event_in(members).rpartition(":")[2],
         "is_closed": record.category in CLOSED or is_restricted,
     }
     for each in said:
@@ -198,6 +196,11 @@ def _clues(
         yield {"what": "clue", "day": clue.day, "mark": mark, "numbers": numbers}
 
 
+def _as_later(visit: dict[str, Any], follows: str) -> dict[str, Any]:
+    """A later treatment is no consultation; its fact has the id of the visit that it follows."""
+    return visit | {"what": "later", "text": follows} if follows else visit
+
+
 def _said(
     catalogue: Catalogue, record: OpenedRecord, members: Mapping[str, Any]
 ) -> Iterator[dict[str, Any]]:
@@ -207,7 +210,8 @@ def _said(
         at = moment_of({"effectiveDateTime": start})
         end = moment_of({"effectiveDateTime": (members.get("period") or {}).get("end")})
         waited = ((end - at) / 60_000,) if 0 < at <= end else ()
-        yield {"what": "visit", "visit": visit, "codes": codes, "at": at, "numbers": waited}
+        said = {"what": "visit", "visit": visit, "codes": codes, "at": at, "numbers": waited}
+        yield _as_later(said, origin_in(members).follows)
         yield from (e | {"visit": visit, "at": at} for e in _proposed_reasons(catalogue, members))
     elif record.type == "Condition":
         meant = diagnosis_in(catalogue, members)
@@ -371,7 +375,7 @@ def _rows(record: OpenedRecord) -> Iterator[Row]:
 
 FACTS: Final = View(
     name="reports",
-    version=17,
+    version=18,
     tables={
         "report_person": "died INT, died_by INT, undated_ms INT, born INT, who BLOB",
         "report_fact": "day INT, here INT, written_ms INT, found TEXT, fact BLOB",

@@ -41,6 +41,7 @@ from p2pmed.medical.oversight.reports.facts import (
 from p2pmed.medical.oversight.reports.periods import Period
 from p2pmed.medical.oversight.reports.rules import Line
 from p2pmed.medical.patient.chart import age_of
+from p2pmed.medical.patient.chart.guessed_origins import visit_before
 from p2pmed.medical.record.access.case_texts import is_of_this_place
 from p2pmed.medical.record.access.lent_records import LATE_DAYS
 from p2pmed.medical.record.patients import patient_row
@@ -390,7 +391,7 @@ async def paper_referrals(
 def prescribed_at(node: Records, history: History) -> dict[bytes, list[str]]:
     """By the record of a visit, the medicines that were prescribed at it.
 
-    A prescription names no visit: it is of its day's last one before it, or else of the first.
+    One that names no visit of its day is listed under a guessed one.
     """
     sql = """SELECT patient FROM registration
         WHERE person IN (SELECT person FROM registration WHERE patient = ?)"""
@@ -399,9 +400,10 @@ def prescribed_at(node: Records, history: History) -> dict[bytes, list[str]]:
         lines = sorted(line for each in patients for line in prescribed_here(node, each))
     visits = sorted((e for e in history.of("visit") if e.here), key=lambda each: each.written_ms)
     found = dict[bytes, list[str]]()
-    for day, moment, medicine in lines:
+    for day, moment, medicine, name in lines:
         if of_day := [each for each in visits if each.day == day + EPOCH.toordinal()]:
-            visit = next((e for e in reversed(of_day) if e.written_ms <= moment), of_day[0])
+            guessed = of_day[visit_before(moment, [each.written_ms for each in of_day])]
+            visit = history.visits_named(guessed.day).get(name, guessed)
             found.setdefault(visit.record, []).append(medicine or HIDDEN)
     return found
 

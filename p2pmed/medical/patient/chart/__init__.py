@@ -20,6 +20,7 @@ if TYPE_CHECKING:  # what other functions may import
     from p2pmed.medical.patient.chart.assembling import GONE, Chart, chart_of
     from p2pmed.medical.patient.chart.family import Relative
     from p2pmed.medical.patient.chart.medicines import HANDED_OUT, MEDICINES, orders_of
+    from p2pmed.medical.patient.chart.origins import Origins, origins_of
     from p2pmed.medical.patient.chart.pregnancy import LONGEST_DAYS, Pregnancy, could_bear
     from p2pmed.medical.patient.chart.pregnancy_clues import PERIOD_WORDS, TICK_WORDS, TOLD_IN
     from p2pmed.medical.patient.chart.problems import problems_of
@@ -51,6 +52,7 @@ __all__ = [
     "Ended",
     "Item",
     "Listed",
+    "Origins",
     "Pregnancy",
     "Relative",
     "Source",
@@ -62,6 +64,7 @@ __all__ = [
     "days_of",
     "moment_of",
     "orders_of",
+    "origins_of",
     "problems_of",
     "spoken_age",
 ]

@@ -7,7 +7,7 @@ prescription, a booking or a pack has no versions: ``nameless.py``.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Container, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import partial
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
@@ -70,6 +70,7 @@ from p2pmed.medical.record.access.writing import TELLING
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.keyring import Category, KeyRing
 from p2pmed.medical.record.links import person_of
+from p2pmed.medical.record.origins import ORIGIN, origin_in
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.records import RecordAmend, all_versions, later_versions, record_row
 from p2pmed.medical.record.refiling import REFILE
@@ -571,6 +572,7 @@ class Closing:
         """
         members, found = await parsed(raw), []
         day, visits = diagnosed_on(members), visits_of(members)
+        visits |= await _later_treatments(items, visits)
         async for e in self._node.desk.paced(items if day is not None else (), 50):
             is_ordered = e.kind == "MedicationRequest" and not self._why_not(e.id)
             if (
@@ -781,3 +783,10 @@ def _steps(
 
 def _end_day(raw: bytes) -> int:
     return max(end_days(parse(raw, "record")), default=0)
+
+
+async def _later_treatments(items: Iterable[TimelineItem], visits: Container[str]) -> set[str]:
+    """The references to the Encounters that follow one of ``visits``."""
+    raws = (each.resource for each in items if each.kind == "Encounter" and each.resource)
+    origins = [origin_in(await parsed(raw)) for raw in raws if ORIGIN.encode() in raw]
+    return {f"Encounter/{each.event}" for each in origins if f"Encounter/{each.follows}" in visits}

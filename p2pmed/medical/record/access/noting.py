@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import DecodeError, Denied, LocalProtocolError
 from p2pmed.functions.hooks import Result
@@ -27,22 +27,31 @@ from p2pmed.medical.record.nameless_notes import (
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.sealed import OpenedBody
 from p2pmed.values import replace
+from p2pmed.wire.hashing import digest
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
 
+NAME_BYTES: Final = 16
+
 
 async def note_drafts(
-    node: Records, patient: bytes, prescription: bytes, resources: Sequence[Resource]
+    node: Records,
+    patient: bytes,
+    prescription: bytes,
+    resources: Sequence[Resource],
+    *,
+    aside: bool = False,
 ) -> list[Draft]:
     """``resources`` under the name of a prescription, each as closed as its category.
 
-    Empty under older rules, or if a key is missing here.
+    Empty under older rules, or if a key is missing here. A note ``aside`` is no entry of the
+    record: only ``notes_aside`` finds it.
     """
     about, drafts = node.find(prescription), []
     if about is None or not node.desk.knows(NOTE, 1):
         return []
-    name = about.envelope.subject
+    name, refs = (_aside(prescription), ()) if aside else (about.envelope.subject, (prescription,))
     for each in await decide(node, patient, resources):
         keys, raw = medicine_keys(node, patient), each.raw
         if each.category in SENSITIVE:
@@ -51,8 +60,19 @@ async def note_drafts(
         if (key := next(keys, None)) is None:
             return []
         body = seal_note(replace(each, raw=raw), key, node.opener.place(name), node.desk.entropy)
-        drafts.append(Draft(body=body, subject=name, refs=(prescription,)))
+        drafts.append(Draft(body=body, subject=name, refs=refs))
     return drafts
+
+
+def notes_aside(node: Records, patient: bytes, prescription: bytes) -> list[Result]:
+    """The notes that were written ``aside`` of a prescription, as far as they open here."""
+    notes = (each for each in node.desk.about(_aside(prescription)) if each.kind == NOTE)
+    return [*filter(None, (read_note(node, patient, each) for each in notes))]
+
+
+def _aside(prescription: bytes) -> bytes:
+    """Under the prescription's own name, version 0.6 would take the note for a closed entry."""
+    return digest("note aside", prescription)[:NAME_BYTES]
 
 
 def read_note(node: Records, patient: bytes, entry: Entry) -> Result | None:

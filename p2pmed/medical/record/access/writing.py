@@ -6,7 +6,8 @@ patient was referred to this place and gave it no such key, it goes back with th
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Awaitable, Callable, Iterable, Iterator
+from contextlib import contextmanager
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import Denied, Invalid, InvalidTransaction
@@ -26,6 +27,7 @@ from p2pmed.medical.record.consent import EPOCHS
 from p2pmed.medical.record.drafts import record_drafts
 from p2pmed.medical.record.links import person_of
 from p2pmed.medical.record.lived import dates_in
+from p2pmed.medical.record.origins import NO_ORIGIN, Origin, with_origin
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.records import own_versions
 from p2pmed.medical.record.retracting import retraction
@@ -91,9 +93,19 @@ class Together:
         """What is done once they are written; each step once."""
         self.restricted: Category | None = None
         """The category of a restricted diagnosis; ``offer`` puts ``TELLING`` types there too."""
+        self._origin = NO_ORIGIN
 
     def __len__(self) -> int:
         return len(self._ends)
+
+    @contextmanager
+    def following(self, origin: Origin) -> Iterator[None]:
+        """Store ``origin`` in each resource that is added in this block."""
+        self._origin = origin
+        try:
+            yield
+        finally:
+            self._origin = NO_ORIGIN
 
     def add(self, raw: bytes, *, instead: bytes = b"", reason: str = "", about: bytes = b"") -> int:
         """Add a FHIR resource; its number among the receipts. ``instead`` of an earlier record, for
@@ -102,6 +114,7 @@ class Together:
         Raises ``InvalidTransaction``, also beyond ``RESOURCE_BYTES_MAX``, or ``Denied``.
         """
         must_be_short(raw)
+        raw = self._with_origin(raw)
         node, resource = self._node, read_resource(raw)
         if instead or about:
             instead = instead and as_refiled(node, instead)
@@ -117,6 +130,9 @@ class Together:
         self._steps.append(step)
         self._ends.append(len(self._drafts) - 1)
         return len(self._ends) - 1
+
+    def _with_origin(self, raw: bytes) -> bytes:
+        return raw if self._origin == NO_ORIGIN else with_origin(raw, self._origin)
 
     def _sealed(self, step: _Sealing) -> list[Draft]:
         """The drafts of one resource, to follow those that are there."""

@@ -250,9 +250,15 @@ class LooseGoods:
                     yield patient, row.item, part.lot
         given = (each for each in held_in(desk.state(), place) if each.end.kind is Kept.PATIENT)
         for held in (each for each in given if is_recalled(each.item, each.lot)):
-            for entry_id, booked in entries_of_lot(desk, place, held.lot, held.item):
-                if booked.day >= since and (patient := patient_of(desk, entry_id)):
+            for entry_id in self._given_since(held.item, held.lot, since):
+                if patient := patient_of(desk, entry_id):
                     yield patient, held.item, held.lot
+
+    def _given_since(self, item: str, lot: str, since: int) -> Iterator[bytes]:
+        """The book's entries of a lot from a day on, without those that were taken back here."""
+        back = {entry for _, row in returns(self._node.desk) for entry in row.entries}
+        entries = entries_of_lot(self._node.desk, self.store.place, lot, item)
+        return (key for key, row in entries if row.day >= since and key not in back)
 
     def taken_under(self, numbers: Collection[bytes], since: int) -> Taken:
         """Add up, by lot, the stock that the given dispensings used.

@@ -34,9 +34,13 @@ from p2pmed.medical.patient.chart.medicines import (
     ORDERED,
     STATED,
     assumed_over,
+    fills_order,
+    orders_of,
 )
 from p2pmed.medical.patient.chart.results import RECENT_DAYS, UNNAMED, Measured
 from p2pmed.medical.patient.chart.sources import first_day
+from p2pmed.medical.patient.chart.treatments import start_of
+from p2pmed.medical.record.origins import origin_in
 from p2pmed.medical.supply.medicines.names import Resolver
 from p2pmed.medical.supply.medicines.orders import Frequency, Intake
 from p2pmed.medical.supply.medicines.rulebook.rule import AFTER_DAYS_MAX
@@ -81,6 +85,8 @@ class Taken(Discreet, kw_only=True):
     as_needed: bool = False
     given_today: tuple[Intake, ...] = ()
     """Each dose that was given for today only."""
+    ordered_today: tuple[Intake, ...] = ()
+    """A day's amount of each order of today that goes on; they are all taken."""
     rest: Wish | None = None
     """How often, and for how many days from today on, it is still given; ``None`` if unknown."""
 
@@ -296,11 +302,30 @@ def _all_taken(chart: Chart) -> Iterator[Taken]:
     never = (each for each in chart.must_not_have.items if each.ground is BarReason.ORDER)
     # Nobody has recorded yet that these were stopped, so they may still be taken.
     unsure = (each for each in chart.medicines.past if each.ended is Ended.ALLERGY)
+    new = {*_ordered_today(chart)}
     for item in sorted((*never, *chart.medicines.items, *unsure), key=lambda each: each.record):
-        yield _taken(item, chart.day)
+        yield _counted(_taken(item, chart.day), is_of_today=item.record in new)
     current = {each.record for each in chart.medicines.items}
     doses = (_taken(each, chart.day) for each in chart.given_today if each.record not in current)
     yield from (each for each in doses if each.given_today)
+
+
+def _counted(taken: Taken, *, is_of_today: bool) -> Taken:
+    return replace(taken, ordered_today=(taken.daily,)) if is_of_today and taken.goes_on else taken
+
+
+def _ordered_today(chart: Chart) -> Iterator[bytes]:
+    """Yield the records of today's orders; one that is repeated or filled counts once."""
+    day, medicines = str(chart.day), chart.medicines
+    today = [each for each in medicines.items if each.day == day]
+    repeated = {origin_in(each.resource).order for each in today} - {b""}
+    closed = (each for each in medicines.past if (each.day, each.is_order) == (day, True))
+    filled = {number for each in closed for number in orders_of(each.resource)}
+    for each in today:
+        # A supply stands for its prescription only once that is filled, and so is past.
+        is_order = not fills_order(each.resource) or not filled.isdisjoint(orders_of(each.resource))
+        if is_order and each.record not in repeated and start_of(each.resource) <= day:
+            yield each.record
 
 
 def _taken(item: Item, today: date) -> Taken:
@@ -339,12 +364,16 @@ def _taken(item: Item, today: date) -> Taken:
 def _each_once(taken: Iterable[Taken]) -> tuple[Taken, ...]:
     """What was prescribed and then given is one medicine: how long it lasts is the better word.
 
-    Its single doses of today all count.
+    Its single doses and its orders of today all count.
     """
     found: dict[tuple[str, bool], Taken] = {}
     for each in taken:
         name = (each.words[0].casefold(), each.never)
-        before = found.get(name, replace(each, given_today=()))
+        before = found.get(name, replace(each, given_today=(), ordered_today=()))
         better = max(before, each, key=lambda one: (one.goes_on, one.days or 0, not one.ran_out))
-        found[name] = replace(better, given_today=(*before.given_today, *each.given_today))
+        found[name] = replace(
+            better,
+            given_today=(*before.given_today, *each.given_today),
+            ordered_today=(*before.ordered_today, *each.ordered_today),
+        )
     return tuple(found.values())

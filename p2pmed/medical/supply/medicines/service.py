@@ -7,7 +7,7 @@ findings go to the day's list.
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable, Mapping, Sequence
+from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from contextlib import suppress
 from datetime import date, timedelta
 from functools import partial
@@ -38,6 +38,7 @@ from p2pmed.medical.record.access import visiting
 from p2pmed.medical.record.access.medicine_names import with_card
 from p2pmed.medical.record.access.opening import parsed
 from p2pmed.medical.record.access.writing import Together
+from p2pmed.medical.record.origins import NO_ORIGIN, Origin
 from p2pmed.medical.supply.behind import is_behind
 from p2pmed.medical.supply.drugs import OrderLine
 from p2pmed.medical.supply.medicines import (
@@ -518,6 +519,7 @@ class Medicines:
         source: End | None = None,
         opened: Opened | None = None,
         returned: Shelved | None = None,
+        origin_of: Callable[[Wish], Origin] = lambda _: NO_ORIGIN,
     ) -> Giving:
         """Add each medicine that passes the safety checks, and its stock movement, to the batch
         ``written``; the caller submits it.
@@ -540,18 +542,18 @@ class Medicines:
             why = because + self.seconded(second, each) if passes and each.grave else because
             number = self._node.desk.entropy.token(NUMBER_BYTES) if lowers_stock(each.lots) else b""
             written.local += regimens.counted(self._node.desk.disk, each)
-            written.offer(
-                fhir.dispense_json(
-                    each if passes else replace(each, marks=()),
-                    patient,
-                    codes,
-                    at=at,
-                    encounter=encounter,
-                    booking=number,
-                    infusion=bags.get(each.wish.infusion, b""),
-                    because=why,
-                )
+            raw = fhir.dispense_json(
+                each if passes else replace(each, marks=()),
+                patient,
+                codes,
+                at=at,
+                encounter=encounter,
+                booking=number,
+                infusion=bags.get(each.wish.infusion, b""),
+                because=why,
             )
+            with written.following(origin_of(each.wish)):
+                written.offer(raw)
             if each.row is not None and number:
                 when = {"source": source, "day": (day - EPOCH).days, "patient": patient}
                 written.local.append(self.loose.row(number, each.row.code, each.lots, **when))  # type: ignore[arg-type]
@@ -580,14 +582,14 @@ class Medicines:
         ``extra`` are FHIR resources that are written with them, such as today's weight;
         ``opened`` is the record, if the caller has it; ``returned`` comes back to the stock.
         """
-        wishes = [each for each in dict.fromkeys(wishes) if each.medicine.strip()]
+        wishes = [each for each in wishes if each.medicine.strip()]
         if not wishes:
             return ()
         day = day or today(self._node)
         known, found = await known_about(self._node, patient, day, extra, opened), list[Judged]()
         for wish, read in zip(wishes, with_infusions(wishes), strict=True):
             one, order = self._planned(running_with(read, self._running(known[0], wish.added_to)))
-            order = replace(order, is_last=wish is wishes[-1])
+            order = replace(order, is_last=wish is wishes[-1], is_repeat=wish.is_repeat)
             is_loose = not (wish.elsewhere or wish.pack)
             lots, bad, gaps = (
                 self.lots_for(one, day, source, returned) if is_loose else ((), [], ())

@@ -148,6 +148,8 @@ class Wish(Discreet, kw_only=True):
     """In a visit, the scanned code of its pack."""
     infusion: int = 0
     """In a visit, a number that a bag shares with its additives."""
+    copy: int = 0
+    """In a visit, how many equal orders come before it: each is checked and given by itself."""
 
 
 def read_line(wish: Wish) -> Wish:

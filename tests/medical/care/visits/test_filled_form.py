@@ -1,4 +1,4 @@
-"""A saved visit opens in its form again, also for *Give medicine* and *Prescribe*."""
+"""A saved visit opens in its form again; *Give medicine* and *Prescribe* open an empty one."""
 
 import html
 import re
@@ -81,12 +81,13 @@ async def test_the_filled_form_changes_only_what_is_changed_in_it(desk):
     assert node.medicines.find(AMLODIPINE).medicines[0].stock == 44
 
 
-async def test_giving_and_prescribing_add_to_the_visit_of_today(desk):
+async def test_giving_and_prescribing_join_the_sheet_of_today(desk):
     await desk.save(await desk.open("/give") | rows(DAILY | {"medicine": AMLODIPINE}))
     form = await desk.open("/prescribe")
-    assert (form["medicine"][:2], form["elsewhere"][:2]) == ([AMLODIPINE, ""], ["", "yes"])
+    assert (form["medicine"][0], form["elsewhere"][0]) == ("", "yes")
+    assert re.search(rf"Given today \S+ {AMLODIPINE} 28 tablets", words(desk.page))
     for name, text in (DAILY | {"medicine": METFORMIN}).items():
-        form[name][1] = text
+        form[name][0] = text
     await desk.save(form)
     await desk.press('value="sign"', act="sign")
     released = [("medicine", "Zinc 20 mg tablet"), ("quantity", "10"), ("act", "give")]
@@ -94,7 +95,7 @@ async def test_giving_and_prescribing_add_to_the_visit_of_today(desk):
     assert "Handed out." in desk.page
     sheet = await desk.sheet()
     assert all(each in sheet for each in (AMLODIPINE, METFORMIN, "Zinc 20 mg tablet 10 tablets"))
-    assert (await desk.clinic.get(desk.at)).count("/slip?of=") == 1
+    assert (await desk.clinic.get(desk.at)).count("Later treatment") == 1
 
 
 async def test_nothing_is_saved_of_a_form_whose_only_medicine_or_change_is_held(desk):

@@ -214,7 +214,7 @@ def products(visit):
     return sorted((each.medicine, *(e.medicine for e in each.additives)) for each in visit.orders)
 
 
-IDS = {"record", "records", "encounter", "patient", "visit", "answered", "names"}
+IDS = {"record", "records", "encounter", "patient", "visit", "answered", "names", "kept_at_home"}
 
 
 def bare(value):

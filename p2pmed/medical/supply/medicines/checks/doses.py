@@ -316,7 +316,7 @@ def _compared(
     at_once = _over(once, limits.once, _at_once(once, unit), known, unit) if once else []
     found += [each for each in at_once if all(each.level > other.level for other in found)]
     found += _too_little(order, limits.rules, daily, known, unit)
-    more = other_doses(order, same[own[0].code], own[0].code) if rules and same else []
+    more = other_doses(order, same[own[0].code], own[0].code, daily) if rules and same else []
     if much and not found:
         found += _in_all(limits.day, much, more, known, unit)
     if again := _weigh_first(known) if daily and _goes_by_weight(own, rules, limits) else None:

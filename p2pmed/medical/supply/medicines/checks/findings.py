@@ -93,6 +93,8 @@ class Order(Discreet, kw_only=True):
     """Of medicines that are given together; each is compared with those before it."""
     is_new: bool = True
     """A new treatment; else more of what the patient takes is no surprise."""
+    is_repeat: bool = False
+    """It is a medicine of the chart once more, so it counts once in the day's total."""
     is_direct: bool = False
     """Handed out without a prescription."""
     is_ingredient: bool = False

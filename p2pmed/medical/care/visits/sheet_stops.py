@@ -1,0 +1,45 @@
+"""What a sheet must no longer direct, by the chart of the day on which it is printed. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from enum import StrEnum
+
+from p2pmed.medical.patient.chart import Ended, Listed
+
+
+class Stop(StrEnum):
+    """Why the directions of a medicine are no longer printed."""
+
+    STOPPED = "stopped"
+    ALLERGY = "allergy"
+    CHANGED = "changed"
+    """The patient still takes it, by a newer order."""
+
+
+def stops_by_record(medicines: Listed) -> dict[bytes, Stop]:
+    """The orders and supplies that ended before their time."""
+    goes_on = {each.name for each in medicines.items}
+    ended = (each for each in (*medicines.past, *medicines.replaced) if each.ended)
+    return {
+        each.record: Stop.CHANGED
+        if each.name in goes_on
+        else Stop.ALLERGY
+        if each.ended is Ended.ALLERGY
+        else Stop.STOPPED
+        for each in ended
+    }
+
+
+def no_longer_taken(
+    medicines: Listed, stopped: Iterable[str], may_print: Callable[[bytes], bool]
+) -> dict[str, Stop]:
+    """By name, a visit's own ``stopped`` medicines, and all that an allergy has ended.
+
+    The patient may have those at home from any visit.
+    """
+    found = dict.fromkeys(stopped, Stop.STOPPED)
+    barred = (each for each in medicines.past if each.ended is Ended.ALLERGY)
+    found |= {each.name: Stop.ALLERGY for each in barred if may_print(each.record)}
+    goes_on = {each.name for each in medicines.items}
+    return {name: why for name, why in found.items() if name not in goes_on}

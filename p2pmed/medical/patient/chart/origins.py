@@ -1,0 +1,112 @@
+"""The origins of a patient's entries: their visit, the order that they follow, their referral.
+
+Withdrawal, correction, sheet, bill and timeline all ask ``origins_of``. It resolves the names that
+writers stored (``record/origins.py``), and asks ``guessed_origins.py`` only where there is none.
+
+An *event* is what was saved at once, and is corrected or withdrawn at once: an Encounter with its
+entries. A *visit* is an event with the later treatments that follow it; it has one sheet and bill.
+"""
+
+from __future__ import annotations
+
+from functools import cached_property
+from typing import TYPE_CHECKING
+
+from p2pmed.medical.fhir.resources import occurred_day
+from p2pmed.medical.patient.chart.assembling import GONE
+from p2pmed.medical.patient.chart.guessed_origins import next_dates
+from p2pmed.medical.patient.chart.medicines import ORDERED, fills_order, orders_of
+from p2pmed.medical.record.origins import VISIT_ID, event_in, origin_in
+from p2pmed.medical.record.referrals import ResultReturn
+
+if TYPE_CHECKING:
+    from p2pmed.medical.patient.chart.service import Opened
+    from p2pmed.medical.ports import Records
+
+
+class Origins:
+    """What each open entry of one record follows from. All keys and values are record ids.
+
+    An Encounter is named by its newest version, and a corrected entry keeps its origin.
+    """
+
+    def __init__(self, opened: Opened) -> None:
+        self._members = opened.said.members
+        self._items = [each for each in opened.items if each.id in self._members]
+        self._opened = opened
+
+    @cached_property
+    def event(self) -> dict[bytes, bytes]:
+        """By entry, the Encounter with which it was saved."""
+        names = {each.id: self._event_name(each.id) for each in self._items}
+        events = {names[each.id]: each.id for each in self._items if each.kind == "Encounter"}
+        found = {at: events[name] for at, name in names.items() if name[0] and name in events}
+        guessed = next_dates(self._opened).items()
+        found |= {plan: found[at] for at, plan in guessed if at in found}
+        for each in self._items:
+            if each.replaces in found:
+                found.setdefault(each.id, found[each.replaces])
+            elif each.kind == "Encounter":  # of another program, which gave it no name
+                found.setdefault(each.id, each.id)
+        return found
+
+    def _event_name(self, record: bytes) -> tuple[str, str]:
+        """Another program may use one id on several days."""
+        name = event_in(members := self._members[record])
+        return name, "" if VISIT_ID.fullmatch(name) else occurred_day(members)
+
+    @cached_property
+    def visit(self) -> dict[bytes, bytes]:
+        """By entry, the Encounter whose sheet and bill it is on.
+
+        A later treatment stands alone once its visit is withdrawn.
+        """
+        events = [each for each in self._items if each.kind == "Encounter"]
+        standing = {event_in(self._members[e.id]): e.id for e in events if GONE.isdisjoint(e.marks)}
+        later = ((each.id, origin_in(self._members[each.id]).follows) for each in events)
+        joined = {at: self.event[standing[name]] for at, name in later if name and name in standing}
+        return {record: joined.get(event, event) for record, event in self.event.items()}
+
+    @cached_property
+    def order(self) -> dict[bytes, bytes]:
+        """By medicine, the order that it repeats, replaces or fills."""
+        requests = (each.id for each in self._items if each.kind == ORDERED)
+        numbered = {number: at for at in requests for number in orders_of(self._members[at])}
+        found = self._stored("order")
+        supplies = (each.id for each in self._items if fills_order(self._members[each.id]))
+        filled = ((at, number) for at in supplies for number in orders_of(self._members[at]))
+        found |= {at: numbered[number] for at, number in filled if number in numbered}
+        return found
+
+    @cached_property
+    def operation(self) -> dict[bytes, bytes]:
+        """By implant, the newest version of its operation's record."""
+        newest = dict[bytes, bytes]()
+        for each in (each for each in reversed(self._items) if each.replaces):
+            newest[each.replaces] = newest.get(each.id, each.id)
+        return {at: newest.get(plan, plan) for at, plan in self._stored("operation").items()}
+
+    def referral(self, node: Records) -> dict[bytes, bytes]:
+        """By entry, the referral that it answers: its own, or that of its visit or operation."""
+        found = self._stored("referral")
+        for each in self._items:
+            entry = node.find(each.id)
+            if entry and not entry.is_blank and isinstance(body := node.body(entry), ResultReturn):
+                found[each.id] = body.referral
+        for parents in (self.event, self.visit, self.operation):
+            found = {at: found[parent] for at, parent in parents.items() if parent in found} | found
+        return found
+
+    def _stored(self, name: str) -> dict[bytes, bytes]:
+        found = dict[bytes, bytes]()
+        for each in self._items:
+            if value := getattr(origin_in(self._members[each.id]), name) or found.get(
+                each.replaces
+            ):
+                found[each.id] = value
+        return found
+
+
+def origins_of(opened: Opened) -> Origins:
+    """Read the origins of a patient's entries; each kind is worked out when it is first used."""
+    return Origins(opened)

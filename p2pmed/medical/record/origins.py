@@ -1,0 +1,101 @@
+"""What an entry follows from, as its writer stored it inside the sealed FHIR resource. Pure.
+
+An entry names its visit in FHIR's own element, if it has one: ``encounter``, ``context`` or
+``implicated``. All else stands in one extension, which earlier releases ignore.
+``patient/chart/origins.py`` resolves these names over a whole record.
+Implements ``spec/clinical.md``, "Origins".
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from typing import Any, Final
+
+from p2pmed.medical.fhir.display.codes import concept_text
+from p2pmed.medical.fhir.display.findings import WARNED
+from p2pmed.medical.fhir.display.parts import objects, plain
+from p2pmed.medical.fhir.json import parse, spelled
+from p2pmed.medical.record.typed_fields import RECORD_SYSTEM
+from p2pmed.values import Discreet
+
+ORIGIN: Final = "urn:p2pmed:origin"
+VISIT_ID: Final = re.compile(r"[0-9a-f]{32}")
+"""The FHIR id of an Encounter of ours. An imported one may share its id with another."""
+_RECORD_ID: Final = re.compile(r"[0-9a-f]{64}")
+
+
+class Origin(Discreet, kw_only=True):
+    """What one entry follows from; a field is empty if it does not apply."""
+
+    event: str = ""
+    """The id of the Encounter with which it was recorded. An operation has an id of its own."""
+    follows: str = ""
+    """Of a later treatment's Encounter: the id of the visit whose sheet and bill it joins."""
+    order: bytes = b""
+    """The record of the order that it repeats or replaces."""
+    operation: bytes = b""
+    """Of an implant: the record of its operation."""
+    referral: bytes = b""
+    """The referral that it answers."""
+
+
+NO_ORIGIN: Final = Origin()
+
+
+def origin_in(members: Mapping[str, Any]) -> Origin:
+    """Read the origin that a FHIR resource states."""
+    stored = _stored(members)
+    return Origin(
+        event=event_in(members),
+        follows=stored.get("follows", ""),
+        order=_record(stored.get("order", "")),
+        operation=_named(members.get("derivedFrom")),
+        referral=_record(stored.get("referral", "")) or _named(members.get("basedOn")),
+    )
+
+
+def event_in(members: Mapping[str, Any]) -> str:
+    """``Origin.event`` alone, for callers that read every record. An Encounter names itself."""
+    if members.get("resourceType") == "Encounter":
+        return plain(members.get("id"))
+    named = objects([members.get("encounter") or members.get("context")])
+    if "implicated" in members and concept_text(members.get("code")) == WARNED:
+        named = objects(members.get("implicated"))
+    if named:
+        return plain(named[0].get("reference")).rpartition("/")[2]
+    return _stored(members).get("event", "")
+
+
+def with_origin(raw: bytes, origin: Origin) -> bytes:
+    """The FHIR resource ``raw`` with ``origin`` in place of the extension that it has, if any."""
+    said = {"event": origin.event, "follows": origin.follows}
+    said |= {"order": origin.order.hex(), "referral": origin.referral.hex()}
+    parts = [{"url": name, "valueString": text} for name, text in said.items() if text]
+    if not parts and ORIGIN.encode() not in raw:
+        return raw
+    members = parse(raw, "record")
+    others = [each for each in objects(members.get("extension")) if each.get("url") != ORIGIN]
+    members["extension"] = [*others, *([{"url": ORIGIN, "extension": parts}] if parts else [])]
+    if not members["extension"]:
+        del members["extension"]
+    return spelled(members)
+
+
+def _stored(members: Mapping[str, Any]) -> dict[str, str]:
+    if "extension" not in members:
+        return {}
+    ours = (each for each in objects(members["extension"]) if each.get("url") == ORIGIN)
+    parts = (part for each in ours for part in objects(each.get("extension")))
+    return {plain(each.get("url")): plain(each.get("valueString")) for each in parts}
+
+
+def _named(references: Any) -> bytes:
+    """The first entry of the record that these FHIR references name by its transaction's id."""
+    names = objects([each.get("identifier") for each in objects(references)])
+    ours = (plain(each.get("value")) for each in names if each.get("system") == RECORD_SYSTEM)
+    return _record(next(ours, ""))
+
+
+def _record(text: str) -> bytes:
+    return bytes.fromhex(text) if _RECORD_ID.fullmatch(text) else b""
