@@ -180,7 +180,8 @@ class Locked(LocalProtocolError):
 class CommandFailed(LocalProtocolError):
     """A command of a ``Machine`` raised, and changed nothing.
 
-    Raise it in a command to give the caller a reason; of other errors only the class is passed on.
+    Raise it in a command to give the caller a reason and a ``code``. Of other errors only the
+    class is passed on, with the code ``raised``.
     """
 
 

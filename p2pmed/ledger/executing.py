@@ -179,7 +179,7 @@ class Executor:
             return stored, below.log
         stored.writes = {key: value for key, value in layer.writes.items() if key[:2] != PACKED}
         stored.added = {key: None for key in layer.added if key[:2] != PACKED}
-        return stored, pack(packed, stored, below.log or self._decided_log())
+        return stored, pack(packed, stored, below.log or self._decided_log(), edition)
 
     def _carries_effects(self, machine: StateMachine) -> bool:
         return self._genesis.engine == "raft" or machine.edition >= BFT_EFFECTS_SINCE

@@ -25,6 +25,7 @@ from collections.abc import (
 )
 from contextlib import AbstractAsyncContextManager
 from functools import cached_property, lru_cache, partial
+from itertools import islice, takewhile
 from typing import (
     TYPE_CHECKING,
     Annotated,
@@ -57,12 +58,18 @@ from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.ledger.state import EmptyState, Layer, Readable, View
 from p2pmed.ledger.transaction import Entry
-from p2pmed.mesh.machines import answers, conflicts, groups, restating, villages
+from p2pmed.mesh.machines import answers, conflicts, groups, origins, restating, villages
 from p2pmed.mesh.machines.groups import RAISED, REFUSED, RETURNED, Effect
 from p2pmed.mesh.machines.history import History
 from p2pmed.mesh.machines.leases import Tokens
 from p2pmed.mesh.machines.results import Answer, Overturned
-from p2pmed.mesh.machines.rows import KEY_BYTES_MAX, CommandRows, FieldDropped, RowStore
+from p2pmed.mesh.machines.rows import (
+    DELETES_MAX,
+    KEY_BYTES_MAX,
+    CommandRows,
+    FieldDropped,
+    RowStore,
+)
 from p2pmed.mesh.machines.schema import (
     VERSION_MAX,
     Part,
@@ -92,6 +99,7 @@ RESERVED: Final = frozenset({"read", "kinds", "rows_max", "_caller", "_calling"}
 SLOTS: Final = 64
 """Before edition 7: commands that one device may have under way, each with a row."""
 REASON_CHARS_MAX: Final = 1_024
+CODE_CHARS_MAX: Final = 64
 FAILURES_MAX: Final = 1_024
 """The most exceptions of commands, and traces of groups, that are kept for their callers."""
 
@@ -169,6 +177,7 @@ class Caller(Protocol):
     ) -> Answer[Any]: ...
     async def read(self, span: Span, *, local: bool) -> Rows[Any]: ...
     def overturned(self) -> AsyncIterator[Overturned]: ...
+    async def purge(self) -> None: ...
     def places(self) -> list[str]: ...
     def watch(self, prefix: str, after: int | None) -> AsyncIterator[Change[Any]]: ...
     def lease(self, name: str, seconds: float) -> AbstractAsyncContextManager[Lease]: ...
@@ -274,6 +283,30 @@ class Machine(Generic[V]):
         rows = self.rows
         keys = rows.keys_from(prefix) if isinstance(rows, CommandRows) else sorted(rows)
         return ((key, rows[key]) for key in keys if key.startswith(prefix) and key in rows)
+
+    def delete_range(
+        self, prefix: str = "", *, start: str = "", end: str | None = None, limit: int | None = None
+    ) -> int:
+        """Inside a command: delete the rows that ``read`` would give, and return their number.
+
+        A command fails if it deletes more than 10,000 rows, so pass ``limit`` for a larger range.
+        """
+        rows = self.rows
+        keys = rows.keys_from(prefix, start) if isinstance(rows, CommandRows) else sorted(rows)
+        keys = (key for key in keys if key.startswith(prefix) and key >= start)
+        count = 0
+        for key in islice(takewhile(lambda key: end is None or key < end, keys), limit):
+            del rows[key]
+            count += 1
+        return count
+
+    async def purge(self) -> None:
+        """Remove deleted and replaced values from every node's disk, with the calls so far.
+
+        It returns when they have left this node's; the others follow, also those that come later.
+        Raises ``LocalProtocolError`` on a medical node, and until the network has edition 10.
+        """
+        await self._calling().purge()
 
     def overturned(self) -> AsyncIterator[Overturned]:
         """Iterate over state machine calls that conflicted when re-executed, as after a merge.
@@ -650,7 +683,7 @@ class Rules:
     ) -> bool:
         """Run a call on ``trial``: whether it stores a value that the agreed types would drop."""
         machine = self._machine_for(trial, by, time_ms)
-        (_, writes, count, _), error = self.run(
+        (_, writes, count, *_), error = self.run(
             machine, name, arguments, trial, read_schema(agreed)
         )
         if writes:
@@ -663,7 +696,9 @@ class Rules:
         if isinstance(cause, FieldDropped) and mark == RETURNED:
             raise cause
         if mark == REFUSED:
-            raise CommandFailed(rest.decode())
+            reason, _, code = rest.partition(answers.CODE_MARK)
+            is_reused = outcome == groups.KEY_REUSED
+            raise CommandFailed(reason.decode(), code="key-reused" if is_reused else code.decode())
         if mark == groups.MIGRATED:
             raise LocalProtocolError(
                 "a call with this key was run before the migration, and this one was not",
@@ -671,7 +706,7 @@ class Rules:
             )
         if mark == RAISED:
             text = say("{0} raised {1}, and changed nothing", name, rest.decode())
-            raise CommandFailed(text) from cause
+            raise CommandFailed(text, code="raised") from cause
         try:
             return self.commands[name].gives.decode(rest)
         except msgspec.ValidationError:
@@ -707,14 +742,16 @@ class Rules:
         """Run a command without changing ``state``; with ``older``, as code with those types."""
         machine = self._machine_for(state, act.entry.author, act.context.time_ms)
         try:
-            effect, error = self.run(machine, name, arguments, state, older)
+            effect, error = self.run(machine, name, arguments, state, older, act.edition)
         except Exception:
             raise  # the clause below is only for what is no ordinary error
         except BaseException as stop:
             # SystemExit or the like. If the command raises it, it does so again, on every node
             # and after every restart. If a signal handler did, it must not get into the state.
             machine = self._machine_for(state, act.entry.author, act.context.time_ms)
-            effect, error = self.run(machine, name, arguments, state, older, BaseException)
+            effect, error = self.run(
+                machine, name, arguments, state, older, act.edition, BaseException
+            )
             if effect[0] != _raised(stop):
                 raise
         if self.failures:
@@ -749,22 +786,25 @@ class Rules:
         arguments: bytes,
         state: Readable,
         older: Schema | None = None,
+        edition: int = origins.SINCE,
         caught: type[BaseException] = Exception,
     ) -> tuple[Effect, BaseException | None]:
         """Run a command on ``machine``: what it did, and an error that it did not mean to raise."""
         agreed = older.rows if older else None
-        machine.rows = rows = CommandRows(self.store, state, self.machine.rows_max, agreed)
+        deletes_max = DELETES_MAX if edition >= origins.SINCE else 0
+        rows = CommandRows(self.store, state, self.machine.rows_max, agreed, deletes_max)
+        machine.rows = rows
         try:
             result = self.commands[name].run(machine, arguments)
         except (StorageError, MemoryError):
             raise  # this node's trouble, which the others do not share
         except CommandFailed as error:
-            reason = str(error)[:REASON_CHARS_MAX].encode(errors="replace")
-            return (REFUSED + reason, {}, 0, rows.found), None
+            return (_refused(error, edition), {}, 0, rows.found, set()), None
         except caught as error:
-            return (_raised(error), {}, 0, rows.found), error
+            return (_raised(error), {}, 0, rows.found, set()), error
         result = narrow(result, older.commands[name][1]) if older else result
-        effect = RETURNED + result, rows.writes, rows.count if rows.writes else 0, rows.found
+        count = rows.count if rows.writes else 0
+        effect = RETURNED + result, rows.writes, count, rows.found, rows.unread
         if not rows.narrowed:
             return effect, None
         return effect, FieldDropped(
@@ -775,7 +815,7 @@ class Rules:
     def _apply(self, name: str, act: Act[Call], view: View) -> None:
         if act.context.provisional:
             return  # nobody reads a machine's rows before they are final
-        outcome, writes, count, _ = self.execute(name, act.body.arguments, act, view)
+        outcome, writes, count, *_ = self.execute(name, act.body.arguments, act, view)
         if writes:
             self.store.write(view, writes, count)
             if (history := History(view, self.prefix)).exists:  # only from edition 7 on
@@ -842,10 +882,17 @@ class _WithoutNode:
             hint="use the object that node.machine() gives",
         )
 
-    answer = lease = overturned = places = watch
+    answer = lease = overturned = places = purge = watch
 
     def waiting_for(self) -> str:
         return ""
+
+
+def _refused(error: CommandFailed, edition: int) -> bytes:
+    outcome = REFUSED + str(error)[:REASON_CHARS_MAX].encode(errors="replace")
+    if edition < origins.SINCE or error.code in ("", CommandFailed.category):
+        return outcome
+    return outcome + answers.CODE_MARK + str(error.code)[:CODE_CHARS_MAX].encode(errors="replace")
 
 
 def _raised(error: BaseException) -> bytes:

@@ -46,18 +46,19 @@ _RECLAIM: Final = Kind(
     check=lambda act, view: None,
     apply=lambda act, view: None,
     local=True,
-    since=9,
+    since=10,
     rules="Written by a restored device for what it spent in an earlier ledger, also while its "
     "credential has expired; from edition 8 also for what a revoked device of its place spent. "
     "Other entries, and executed ones, are left alone.",
 )
 KINDS: Final[tuple[Kind[Any], ...]] = (
     _RECLAIM,
+    replace(_RECLAIM, since=9, until=10),
     replace(_RECLAIM, since=8, until=9),
     replace(_RECLAIM, since=7, until=8),
 )
 """Edition 8 compares the outcomes of calls that run again (``machines/answers.py``), and edition 9
-their rows too (``machines/conflicts.py``)."""
+their rows too (``machines/conflicts.py``). Edition 10 notes their origins (``origins.py``)."""
 
 
 def reclaims(rules: Registry) -> bool:

@@ -40,6 +40,13 @@ def interpret(rows, listed, name, steps):
                 raise p2pmed.CommandFailed("taken")
             case "list":
                 rows[one] = sum(1 for _ in rows)
+            case "extend":
+                rows[one] = f"{rows.get(one, '')} {name}"
+            case "count":
+                result = rows["n" + one] = rows.get("n" + one, 0) + 1
+            case "swap":
+                rows.get(one)
+                rows[one] = name
             case "peek":
                 result = rows.get(one)
     return result
@@ -47,7 +54,7 @@ def interpret(rows, listed, name, steps):
 
 class Random(p2pmed.Machine[int | str]):
     @p2pmed.command
-    def run(self, name: str, steps: list[tuple[str, str, str]]) -> str | None:
+    def run(self, name: str, steps: list[tuple[str, str, str]]) -> int | str | None:
         return interpret(self.rows, lambda start: list(self.scan(start)), name, steps)
 
 

@@ -34,7 +34,7 @@ def new_id():
 
 
 class Ledger:
-    def __init__(self, judge, elder=None, edition=9):
+    def __init__(self, judge, elder=None, edition=10):
         self.judge, self.edition, self.time_ms = judge, edition, 1_000
         self.line = (new_id(), *(elder.line if elder else ()))
         self.states = Layer(EmptyState()), Layer(EmptyState())
@@ -135,7 +135,7 @@ def begun(judge, dice, keys, edition):
     return successor, devices
 
 
-def play(seed, edition=9):
+def play(seed, edition=10):
     dice, judge, resolved = random.Random(seed), Judge(), []
     sides = [
         begun(judge, dice, dice.sample(KEYS, dice.choice((2, 3, 6))), edition)

@@ -2,7 +2,8 @@
 
 It has one record per block, and is checkpointed into the tables' pages in steps.
 Rule: a block's share of the work is in proportion to its own writes, so no block holds the event
-loop for a whole checkpoint. All limits here are rules of the ledger: they change the state root.
+loop for a whole checkpoint, unless it asks for one. All limits here are rules of the ledger:
+they change the state root.
 """
 
 from __future__ import annotations
@@ -21,6 +22,9 @@ from p2pmed.world import LONG_ROWS
 PACKED: Final = b"x/"
 """The prefix of the rows that are packed: those of an application."""
 PACKED_SINCE: Final = 9
+CHECKPOINT_NOW: Final = PACKED + b"\x00"
+CHECKPOINT_NOW_SINCE: Final = 10
+"""From this edition, a block that writes that key merges the whole log into the pages."""
 HEAD: Final = b"\x00h"
 _PIECES: Final = LONG_ROWS + b"l"
 
@@ -127,7 +131,7 @@ def read_head(stored: Readable) -> Head | None:
     return None if raw is None else _HEAD.decode(raw)
 
 
-def pack(writes: Writes, stored: View, below: WriteLog) -> WriteLog:
+def pack(writes: Writes, stored: View, below: WriteLog, edition: int = PACKED_SINCE) -> WriteLog:
     """Append a block's row writes to the stored write log, and return the new ``WriteLog``.
 
     The block also does its share of a checkpoint. Raises ``RottenRow``.
@@ -136,6 +140,8 @@ def pack(writes: Writes, stored: View, below: WriteLog) -> WriteLog:
     for key in writes if head.has_plain else ():
         if stored.get(key) is not None:
             stored.delete(key)
+    if edition >= CHECKPOINT_NOW_SINCE and CHECKPOINT_NOW in writes:
+        return _merge_all(stored, head, below, writes)
     weight = _append(stored, head, writes)
     log = WriteLog(writes, below.checkpoint, below.index, below)
     limit = min(max(LOG_TO_PAGES * head.pages.size_bytes, LOG_WEIGHT_MIN), LOG_WEIGHT_MAX)
@@ -147,6 +153,17 @@ def pack(writes: Writes, stored: View, below: WriteLog) -> WriteLog:
     _delete_old_pieces(stored, head, weight)
     stored.put(HEAD, msgspec.msgpack.encode(head))
     return log
+
+
+def _merge_all(stored: View, head: Head, below: WriteLog, writes: Writes) -> WriteLog:
+    """Merge the log and a block's writes into the pages at once, and delete every record."""
+    writes = (below.checkpoint.writes if below.checkpoint else {}) | below.all_recent() | writes
+    index = merge(stored, below.index, head.pages, sorted(writes), writes)
+    for number in range(head.oldest, end := head.end):
+        stored.delete(_piece_key(number))
+    empty = Head(head.has_plain, oldest=end, first=end, split=end, end=end, pages=head.pages)
+    stored.put(HEAD, msgspec.msgpack.encode(empty))
+    return WriteLog({}, None, index)
 
 
 def _append(stored: View, head: Head, writes: Writes) -> int:

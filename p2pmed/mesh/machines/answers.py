@@ -36,6 +36,8 @@ _REPORTED: Final = HASHED
 """A placeholder for the second outcome of a call that has its own report (``conflicts.py``)."""
 RETURNED: Final = b"="
 """Begins an outcome that is a result, before its JSON."""
+CODE_MARK: Final = b"\xff"
+"""From edition 10, between a refusal's reason and its code. UTF-8 never has this byte."""
 _RERUN: Final = msgspec.msgpack.Decoder(tuple[list[bytes], list[str]])
 
 
@@ -68,6 +70,11 @@ class Decided(Wire):
     discrepancy: Bytes32
     statement: Bytes32
     sealed: Annotated[bytes, msgspec.Meta(max_length=OUTCOMES_BYTES_MAX + 8 * 1024)]
+
+
+def without_code(outcome: bytes) -> bytes:
+    """An outcome as two ledgers compare it: one of them may have older rules, without codes."""
+    return outcome.partition(CODE_MARK)[0] if outcome[:1] == b"-" else outcome
 
 
 def shortened(outcomes: Sequence[bytes]) -> tuple[bytes, ...]:

@@ -28,9 +28,18 @@ from p2pmed.mesh.discrepancies import (
     is_decided,
     record_discrepancy,
 )
-from p2pmed.mesh.machines import answers
+from p2pmed.mesh.machines import answers, origins
 from p2pmed.mesh.machines.history import History
-from p2pmed.mesh.machines.rows import KEY_BYTES_MAX, Writes, last_write, stamped, time_of, unstamped
+from p2pmed.mesh.machines.origins import Origin, Way
+from p2pmed.mesh.machines.rows import (
+    KEY_BYTES_MAX,
+    Reads,
+    Writes,
+    last_write,
+    stamped,
+    time_of,
+    unstamped,
+)
 from p2pmed.mesh.machines.shadows import SETTLED_REPORTS
 from p2pmed.mesh.membership import is_revoked
 from p2pmed.mesh.nested_imports import has_gap
@@ -89,8 +98,8 @@ class Step(Discreet):
     """The number of rows after the command's writes."""
     checksum: int
     """A checksum of the rows that the command read or replaced."""
-    reads: dict[bytes, bool]
-    """The keys of those rows, with false if only listed; filled only in another ledger."""
+    reads: Reads
+    """The keys of those rows; filled only in another ledger."""
 
 
 class Run(Discreet):
@@ -124,6 +133,20 @@ class ReportedRow(Discreet, array_like=True):
     """Whether times cannot decide, as when a counter's two runs left other values."""
     order: tuple[int, int] | None = None
     """After a recovery: the revisions at which ``first`` and ``now`` were written."""
+    origin: Origin | None = None
+    """From edition 10: how the calls that ran again wrote it."""
+
+    @property
+    def is_computed(self) -> bool:
+        """Whether ``now`` differs from ``first`` because it was made from the other side's rows."""
+        if self.origin is None or self.first is None or self.origin.way is Way.LOOKED_AT:
+            return False
+        # One call may also fill a row that the other side never wrote, from rows that it did.
+        is_filled = self.other == self.shadowed and self.origin.way is Way.REPLACED
+        is_filled = is_filled and (self.seen is None or time_of(self.first) == time_of(self.now))
+        # Without ``is_ambiguous``, a recovery has only reversed two calls.
+        differs = self.is_ambiguous and unstamped(self.first) != unstamped(self.now)
+        return differs and (is_filled or self.origin.way is Way.READ_FIRST)
 
 
 class Report(Discreet, array_like=True):
@@ -143,6 +166,8 @@ class Report(Discreet, array_like=True):
     """The prefix of the table that stands for its own side."""
     table: bytes
     """The prefix of the table on which it ran again."""
+    gave_computed: bool | None = None
+    """From edition 10: true once a later report has taken over a computed row of this one."""
 
 
 class Comparison(Discreet):
@@ -151,7 +176,7 @@ class Comparison(Discreet):
     report: Report
     rows: list[ReportedRow]
     checksums: tuple[int, int]
-    first_reads: dict[bytes, bool]
+    first_reads: Reads
 
 
 class _Pending(Value, array_like=True):
@@ -171,6 +196,12 @@ class _Contested(Discreet, array_like=True):
 
 
 _NOTHING: Final = Step(b"", {}, 0, 0, {})
+
+
+def _stored(value: Report | ReportedRow) -> tuple[Any, ...]:
+    """The fields that the state has: the last one is of edition 10, and is left out if empty."""
+    fields = msgspec.structs.astuple(value)
+    return fields[:-1] if fields[-1] is None else fields
 
 
 def trace_of(steps: Mapping[int, Step], ran: int, revision: int) -> Trace:
@@ -225,11 +256,30 @@ def compare(
             for key in sorted({*one.reads, *two.reads} - before.keys())
         ]
         rows += sorted(read, key=lambda each: not each.differs)[:READ_ROWS_MAX]
-        was, now = (run.outcomes[at] if at < len(run.outcomes) else b"" for run in (first, again))
+        was, now = (_outcome_at(run, at) for run in (first, again))
         report = Report(
             entry.id, entry.author, at, wall, call, was, now, first.prefix, again.prefix
         )
+        rows = _with_origins(act, rows, one, two)
         yield Comparison(report, rows, (one.checksum, two.checksum), one.reads)
+
+
+def _outcome_at(run: Run, at: int) -> bytes:
+    return answers.without_code(run.outcomes[at]) if at < len(run.outcomes) else b""
+
+
+def _with_origins(
+    act: Act[Any], rows: list[ReportedRow], first: Step, again: Step
+) -> list[ReportedRow]:
+    if act.edition < origins.SINCE:
+        return rows
+    facts = first.writes, again.writes, again.reads, act.entry.envelope.wall
+    return [replace(row, origin=origins.origin_of(row.key, *facts)) for row in rows]
+
+
+def _rebuilt(row: ReportedRow, seen: bytes, other: bytes, first: bytes, now: bytes) -> ReportedRow:
+    """A row with the values of its caller's first run; its second run stays what it was."""
+    return replace(_written_row(row.key, seen, other, first, now, True), origin=row.origin)
 
 
 def _written_row(
@@ -315,6 +365,17 @@ def awaited_groups(state: Readable, prefix: bytes, device: bytes) -> list[bytes]
     return [key[-32:] for key, _ in state.scan(prefix + _PENDING + device)]
 
 
+def is_awaited(state: Readable, prefix: bytes, rows: Sequence[ReportedRow]) -> bool:
+    """Whether a lost call has run again on one of these rows, and awaits its caller's statement."""
+    keys = {row.key for row in rows}
+    for key, raw in state.scan(prefix + _PENDING):
+        for each in msgspec.msgpack.decode(raw, type=list[_Pending]):
+            stored = find_report(state, prefix, discrepancy_id(key[-32:], each.fingerprint))
+            if stored and any(row.key in keys for row in stored[1]):
+                return True
+    return False
+
+
 def apply_first_run(prefix: bytes, act: Act[FirstRun], view: View) -> None:
     """Report a conflict for each re-executed call whose result differs from its original one.
 
@@ -361,13 +422,13 @@ def _refreshed(state: Readable, report: Report, row: ReportedRow) -> ReportedRow
     held = last_write(state, report.table, row.key)
     if held == row.now or (time_of(held) or 0) >= report.time_ms:
         return row
-    return _written_row(row.key, row.seen, held, row.first, held, True)
+    return _rebuilt(row, row.seen, held, row.first, held)
 
 
 def _repeated_row(row: ReportedRow) -> ReportedRow:
     """Rebuild a row whose second run repeated the first; checksums cannot tell deletions apart."""
     seen = row.other if unstamped(row.other) else row.shadowed
-    return _written_row(row.key, seen, row.other, row.now, row.now, True)
+    return _rebuilt(row, seen, row.other, row.now, row.now)
 
 
 def _stated_rows(
@@ -379,7 +440,7 @@ def _stated_rows(
         held = last_write(state, report.table, key)  # for a key that no second run has touched
         row = found.get(key) or _read_row(key, b"", held, True)
         first = stamped(raw, report.time_ms)
-        found[key] = _written_row(key, row.shadowed, row.other, first, row.now, True)
+        found[key] = _rebuilt(row, row.shadowed, row.other, first, row.now)
     return list(found.values())
 
 
@@ -413,7 +474,7 @@ def note_equal_writes(view: View, found: list[Comparison]) -> None:
 
 def _note_contested(view: View, shadow: bytes, row: ReportedRow, name: bytes) -> None:
     if row.seen is not None and (row.differs or row.order or row.seen != row.other):
-        view.put(shadow + _CONTESTED + row.key, msgspec.msgpack.encode(_Contested(row, name)))
+        view.put(shadow + _CONTESTED + row.key, msgspec.msgpack.encode((_stored(row), name)))
 
 
 def _continued(
@@ -454,7 +515,24 @@ def _joined(start: ReportedRow, last: ReportedRow, row: ReportedRow) -> Reported
     joined = _written_row(row.key, seen, start.other, first, by_now.now, True)
     hides_other = by_now is last and not last.differs and _is_later(last.other, first, start.other)
     is_ambiguous = by_first.is_ambiguous or by_now.is_ambiguous or hides_other
-    return replace(joined, is_ambiguous=is_ambiguous, order=order)
+    origin = row.origin
+    if last in (start, by_first, by_now):
+        origin = _joined_origin(*((row, last) if by_now is last else (last, row)), by_first)
+    return replace(joined, is_ambiguous=is_ambiguous, order=order, origin=origin)
+
+
+def _joined_origin(
+    earlier: ReportedRow, later: ReportedRow, by_first: ReportedRow
+) -> Origin | None:
+    """Fold the origins of two writes, which are given in the order of their second runs."""
+    # A call whose two runs leave one value has made no use of what it read. If the other call's
+    # runs then stand for the row, their difference must not pass for the other side's value.
+    was_gone = earlier.differs and later.is_ambiguous and not earlier.is_ambiguous
+    is_gone = by_first is earlier and earlier.is_ambiguous and not later.is_ambiguous
+    origin = earlier.origin
+    if origin and (was_gone or is_gone):
+        origin = replace(origin, way=Way.DROPPED)
+    return origins.folded(origin, later.origin)
 
 
 def _is_later(stored: bytes, *others: bytes) -> bool:
@@ -466,6 +544,8 @@ def _withdraw(act: Act[Any], view: View, prefix: bytes, name: bytes, keys: list[
     if (stored := find_report(view, prefix, name)) is None:
         return
     report, rows = stored[0], [row for row in stored[1] if row.key not in keys]
+    if any(row.is_computed for row in stored[1] if row.key in keys):
+        report = replace(report, gave_computed=True)
     _delete(view, prefix, name)
     first, command = report.first, report.call[0]
     if rows or first is None or not answers.agree(view, prefix, command, first, report.now):
@@ -496,19 +576,21 @@ def _open(
 
 def _store(view: View, prefix: bytes, name: bytes, report: Report, rows: list[ReportedRow]) -> None:
     """Store a report, each row under a key of its own: together they may have megabytes."""
-    view.put(prefix + _REPORT + name, msgspec.msgpack.encode(report))
+    view.put(prefix + _REPORT + name, msgspec.msgpack.encode(_stored(report)))
     for at, row in enumerate(rows):
-        view.put(prefix + _REPORT + name + at.to_bytes(2, "big"), msgspec.msgpack.encode(row))
+        key = prefix + _REPORT + name + at.to_bytes(2, "big")
+        view.put(key, msgspec.msgpack.encode(_stored(row)))
 
 
 def _store_settled(
     view: View, prefix: bytes, name: bytes, report: Report, rows: list[ReportedRow]
 ) -> None:
-    """Keep a settled report for a ``:newest`` whose caller still saw it open.
+    """Keep a settled report for a ``:newest`` or ``:settle`` whose caller still saw it open.
 
     Ledgers execute the two in different orders, so the rows must not depend on which is first.
     """
-    if rows and not any(row.first is None or row.seen is None or row.is_ambiguous for row in rows):
+    is_plain = not any(row.first is None or row.seen is None or row.is_ambiguous for row in rows)
+    if (rows and is_plain) or report.gave_computed or any(row.origin for row in rows):
         _store(view, prefix + SETTLED_REPORTS, name, report, rows)
 
 
@@ -533,6 +615,13 @@ def find_report(
 # --- settling ---------------------------------------------------------------------------------
 
 
+def find_open_or_settled(
+    state: Readable, prefix: bytes, name: bytes
+) -> tuple[Report, list[ReportedRow]] | None:
+    """Read a report, also one that ``Settled`` has closed and that is still kept."""
+    return find_report(state, prefix, name) or find_report(state, prefix + SETTLED_REPORTS, name)
+
+
 def newest_writes(
     state: Readable, prefix: bytes, table: bytes, name: bytes
 ) -> dict[bytes, bytes] | None:
@@ -541,8 +630,7 @@ def newest_writes(
     The rows are returned with their timestamps.
     ``None`` if times cannot decide the whole report, or if it is closed and was not kept.
     """
-    stored = find_report(state, prefix, name) or find_report(state, prefix + SETTLED_REPORTS, name)
-    if stored is None:
+    if (stored := find_open_or_settled(state, prefix, name)) is None:
         return None
     (report, rows), writes = stored, {}
     if not report.first or not answers.agree(

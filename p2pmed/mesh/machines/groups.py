@@ -9,8 +9,10 @@ Byte-exact: ``spec/machines.md``.
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from functools import partial
 from itertools import takewhile
-from typing import TYPE_CHECKING, Annotated, Final
+from typing import TYPE_CHECKING, Annotated, Any, Final
 
 import msgspec
 
@@ -18,10 +20,20 @@ from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked
 from p2pmed.ledger.epochs import epoch_of
 from p2pmed.ledger.state import Effects, Layer, Readable, View
-from p2pmed.mesh.machines import answers, conflicts, leases, rows, shadows, villages
+from p2pmed.mesh.machines import (
+    answers,
+    conflicts,
+    leases,
+    origins,
+    purging,
+    rows,
+    settling,
+    shadows,
+    villages,
+)
 from p2pmed.mesh.machines.conflicts import Run, Step
 from p2pmed.mesh.machines.history import History
-from p2pmed.mesh.machines.rows import KEY_BYTES_MAX, WRITES_MAX, Found, Writes
+from p2pmed.mesh.machines.rows import DELETES_MAX, KEY_BYTES_MAX, WRITES_MAX, Found, Reads, Writes
 from p2pmed.mesh.machines.schema import VERSION_MAX, Schema, can_follow, read_schema
 from p2pmed.mesh.machines.values import ENCODER
 from p2pmed.wire.codec import Wire
@@ -43,12 +55,14 @@ ANNOUNCE, LEASE, OFFER = ":schema", ":lease", ":offer"
 """Calls that every machine has; no method can have such a name."""
 NEWEST: Final = ":newest"
 """The built-in command that gives each key of a report its newest write (from edition 9)."""
+SETTLE, PURGE = ":settle", ":purge"
+"""From edition 10: decide a report by its rows' origins, and take old values out of the state."""
 PLACE: Final = ":place"
 """From edition 8, last in a village's group: no call, but the village's place."""
 RETURNED, REFUSED, RAISED = answers.RETURNED, b"-", b"!"
 """The first byte of an outcome. JSON, the reason, or the exception's class follows."""
 KEPT: Final = RETURNED + b"true"
-"""The outcome of ``NEWEST`` if it has decided the report."""
+"""The outcome of ``NEWEST`` or ``SETTLE`` if it has decided the report."""
 MIGRATED: Final = b"?"
 """The outcome of a call whose key another version of the class used, with other arguments."""
 # Outcomes are part of the state: these texts must never be reworded.
@@ -57,8 +71,9 @@ KEY_REUSED: Final = REFUSED + b"this key was used for another call"
 
 Call = tuple[str, bytes, Annotated[bytes, msgspec.Meta(max_length=16 + KEY_BYTES_MAX)]]
 """A command's name, its arguments, and ``Rules.keyed`` or nothing."""
-Effect = tuple[bytes, Writes, int, Found]
-"""What a command did: its outcome, its writes, how many rows it left, and those that it found."""
+Effect = tuple[bytes, Writes, int, Found, set[bytes]]
+"""What a command did: its outcome, its writes, how many rows it left, those that it found, and
+the keys that it wrote unread."""
 CALLS: Final = msgspec.msgpack.Decoder(
     Annotated[list[Call], msgspec.Meta(max_length=GROUP_CALLS_MAX)]
 )
@@ -66,12 +81,18 @@ _RowKey = Annotated[bytes, msgspec.Meta(max_length=KEY_BYTES_MAX)]
 _RowCount = Annotated[int, msgspec.Meta(ge=0, le=2**62)]
 _Quote = tuple[_RowCount, _RowCount]
 """From edition 8, in place of a row that is a part of its call's arguments: start and end."""
-_SentWrites = Annotated[dict[_RowKey, bytes | _Quote | None], msgspec.Meta(max_length=WRITES_MAX)]
-_SentEffect = tuple[bytes, _SentWrites, _RowCount, _RowCount, dict[bytes, bool]]
+_SentWrites = dict[_RowKey, bytes | _Quote | None]
+_ShortWrites = Annotated[_SentWrites, msgspec.Meta(max_length=WRITES_MAX)]
+_LongWrites = Annotated[_SentWrites, msgspec.Meta(max_length=WRITES_MAX + DELETES_MAX)]
+_SentEffect = tuple[bytes, _LongWrites, _RowCount, _RowCount, Reads]
 """The fields of a ``Step``; before edition 9 only the first three."""
 _EFFECTS: Final = msgspec.msgpack.Decoder(list[_SentEffect])
-_EFFECTS_8: Final = msgspec.msgpack.Decoder(list[tuple[bytes, _SentWrites, _RowCount]])
+_EFFECTS_9: Final = msgspec.msgpack.Decoder(
+    list[tuple[bytes, _ShortWrites, _RowCount, _RowCount, dict[bytes, bool]]]
+)
+_EFFECTS_8: Final = msgspec.msgpack.Decoder(list[tuple[bytes, _ShortWrites, _RowCount]])
 _QUOTED_BYTES_MIN: Final = 64
+_Chooser = Callable[[Readable, bytes, bytes, bytes], dict[bytes, bytes] | None]
 _OUTCOMES: Final = msgspec.msgpack.Decoder(list[bytes])
 UNREADABLE: Final = (ValueError, RecursionError, msgspec.MsgspecError)
 
@@ -259,7 +280,7 @@ def has_commands(calls: list[Call]) -> bool:
 def of_commands(calls: list[Call], outcomes: list[bytes]) -> list[bytes]:
     """Outcomes to compare between two runs: those of leases and announcements are left empty."""
     pairs = zip(calls, outcomes, strict=False)
-    return [b"" if call[0].startswith(":") else outcome for call, outcome in pairs]
+    return [b"" if call[0][:1] == ":" else answers.without_code(each) for call, each in pairs]
 
 
 def _read_effects(raw: bytes | None, edition: int) -> list[_SentEffect] | None:
@@ -267,7 +288,8 @@ def _read_effects(raw: bytes | None, edition: int) -> list[_SentEffect] | None:
     try:
         if raw and edition < conflicts.SINCE:
             return [(*each, 0, {}) for each in _EFFECTS_8.decode(raw)]
-        return _EFFECTS.decode(raw) if raw else None
+        decoder: msgspec.msgpack.Decoder[Any] = _EFFECTS_9 if edition < origins.SINCE else _EFFECTS
+        return decoder.decode(raw) if raw else None
     except UNREADABLE:
         return None
 
@@ -277,6 +299,13 @@ def _unquoted(sent: _SentEffect, arguments: bytes) -> Step:
     for key, raw in sent[1].items():
         writes[key] = arguments[raw[0] : raw[1]] if isinstance(raw, tuple) else raw
     return Step(sent[0], writes, sent[2], sent[3], sent[4])
+
+
+def _if_readable(execute: Callable[[bytes], bytes], arguments: bytes) -> bytes:
+    try:
+        return execute(arguments)
+    except UNREADABLE:
+        return _MALFORMED
 
 
 def _enqueue(view: View, order: bytes, start: bytes, key: bytes, most: int) -> None:
@@ -418,15 +447,8 @@ class _Execution:
 
     def _outcome(self, place: int, name: str, arguments: bytes, key: bytes) -> bytes | None:
         """``None`` if the call cannot run now."""
-        if name == OFFER:
-            return RETURNED  # only other ledgers read it
-        if name == NEWEST and self._stamp:
-            return self._keep_newest(arguments)
-        if name in (ANNOUNCE, LEASE):
-            try:
-                return (self._announce if name == ANNOUNCE else self._lease)(arguments)
-            except UNREADABLE:
-                return _MALFORMED
+        if name[:1] == ":" and (built_in := self._built_in(name)) is not None:
+            return built_in(arguments)
         if not key:
             return self._command(place, name, arguments)
         call, key = [key[:8], key[8:16], self._act.body.version.to_bytes(2)], key[16:]
@@ -440,19 +462,43 @@ class _Execution:
             self._view.put(self._prefix + b"k/" + key, msgspec.msgpack.encode([*call, outcome]))
         return outcome
 
-    def _keep_newest(self, discrepancy: bytes) -> bytes:
-        """Restore a report's newest writes; each keeps its time, so it does not look new."""
-        view, store = self._view, self._rules.store
-        found = None
+    def _built_in(self, name: str) -> Callable[[bytes], bytes] | None:
+        """What executes a call that every machine has, if these rules know it."""
+        known: dict[str, tuple[int, Callable[[bytes], bytes]]] = {
+            OFFER: (0, lambda _: RETURNED),  # only other ledgers read it
+            ANNOUNCE: (0, partial(_if_readable, self._announce)),
+            LEASE: (0, partial(_if_readable, self._lease)),
+            NEWEST: (conflicts.SINCE, partial(self._decide, conflicts.newest_writes)),
+            SETTLE: (origins.SINCE, partial(self._decide, settling.settled_writes)),
+            PURGE: (origins.SINCE, self._purge),
+        }
+        return known[name][1] if name in known and known[name][0] <= self._act.edition else None
+
+    def _purge(self, arguments: bytes) -> bytes:
+        if not self._is_foreign:  # another ledger's purge says nothing of what is kept here
+            time_ms = self._act.context.time_ms
+            purging.purge(self._view, self._prefix, self._history, arguments, time_ms)
+        return RETURNED
+
+    def _decide(self, choose: _Chooser, discrepancy: bytes) -> bytes:
+        """Decide a report by the writes that ``choose`` gives for it."""
+        view, found = self._view, None
         if len(discrepancy) == len(self._act.entry.id):
-            found = conflicts.newest_writes(view, self._own_prefix, self._prefix, discrepancy)
+            found = choose(view, self._own_prefix, self._prefix, discrepancy)
             if self._village and conflicts.is_lacking(view, self._own_prefix, discrepancy):
                 self._can_follow = False
-        writes: Writes = {key: rows.unstamped(raw) or None for key, raw in (found or {}).items()}
-        count = store.count(view) + sum(raw is not None for raw in writes.values())
-        count -= sum(view.get(store.start + key) is not None for key in writes)
         if found is None:
             return RETURNED + b"false"
+        self._restore(found)
+        self._kept.append(discrepancy)
+        return KEPT
+
+    def _restore(self, found: dict[bytes, bytes]) -> None:
+        """Write stamped rows; each keeps its time, so it does not look new."""
+        view, store = self._view, self._rules.store
+        writes: Writes = {key: rows.unstamped(raw) or None for key, raw in found.items()}
+        count = store.count(view) + sum(raw is not None for raw in writes.values())
+        count -= sum(view.get(store.start + key) is not None for key in writes)
         if writes:
             self._note_written(writes)
         for key, raw in writes.items():
@@ -460,8 +506,6 @@ class _Execution:
             store.write(view, {key: raw}, count, stamp)
             if raw is None:
                 view.put(self._prefix + rows.DELETED + key, stamp)
-        self._kept.append(discrepancy)
-        return KEPT
 
     def _command(self, place: int, name: str, arguments: bytes) -> bytes | None:
         if (step := self._step(place, name, arguments)) is None:
@@ -517,8 +561,10 @@ class _Execution:
         return self._traced(effect)
 
     def _traced(self, effect: Effect) -> Step:
-        outcome, writes, count, found = effect
-        reads = rows.keys_of(found) if self._is_foreign else {}
+        outcome, writes, count, found, unread = effect
+        reads: Reads = {}
+        if self._is_foreign:
+            reads = rows.keys_of(found, unread if self._act.edition >= origins.SINCE else ())
         return Step(outcome, writes, count, rows.checksum_of(found), reads)
 
     def _announce(self, raw: bytes) -> bytes:

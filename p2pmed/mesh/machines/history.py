@@ -119,6 +119,14 @@ class History:
             head.first, head.size = head.first + 1, head.size - len(raw)
         view.put(self._prefix + b"h", msgspec.msgpack.encode(head))
 
+    def forget(self, view: View) -> None:
+        """Delete all changes so far, also those that are not saved yet."""
+        head = self._head
+        for number in range(head.first, head.end):
+            view.delete(self._key(number))
+        head.floor, head.first, head.size = head.revision, head.end, 0
+        self._chunks, self._room = [], 0
+
     def after(self, revision: int, ledger: bytes) -> list[Written]:
         """The next changes above ``revision``, each command's whole. Raises ``Compacted``."""
         head = self._head

@@ -61,6 +61,9 @@ class RowConflict(Discreet, kw_only=True):
     """The row after the call ran again. Later calls may have changed it."""
     current: RowVersion
     """The row as it stood when ``overturned()`` gave the call."""
+    origin: Literal["computed", "replaced", "read", "unknown"] = "unknown"
+    """Whether ``now`` was computed from the other side's rows, replaced its value unread, or was
+    only read."""
 
 
 class Overturned(Discreet, kw_only=True, dict=True):
@@ -85,15 +88,22 @@ class Overturned(Discreet, kw_only=True, dict=True):
     rows: tuple[RowConflict, ...] = ()
     """The rows that differ, by key."""
 
+    async def settle(self) -> bool:
+        """Decide this conflict by its rows; return false, and change nothing, if a person must.
+
+        A row that was computed from the other side's value stays. One that was replaced unread
+        gets the newest write. Returns true also if the report is closed already. Raises as
+        ``resolve`` does.
+        """
+        return bool(await self._callback("_settle")(self.discrepancy))
+
     async def resolve(self) -> None:
         """Mark this merge conflict as resolved on all nodes, and wait until that is committed.
 
         It changes no row.
         Any member may call it, also again. Raises ``LocalProtocolError`` if the node has closed.
         """
-        if (settle := vars(self).get("_settle")) is None:
-            raise LocalProtocolError("only a call that `overturned()` gave can be resolved")
-        await settle(self.discrepancy)
+        await self._callback("_resolve")(self.discrepancy)
 
     async def keep_newest(self) -> bool:
         """Resolve this conflict by keeping each row's newest write; return whether that worked.
@@ -102,16 +112,20 @@ class Overturned(Discreet, kw_only=True, dict=True):
         It never replaces a write that was made since. It changes nothing if a time is unknown, or
         if the call's outcome or values depended on the rows. Raises as ``resolve`` does.
         """
-        if (keep := vars(self).get("_keep")) is None:
+        return bool(await self._callback("_keep")(self.discrepancy))
+
+    def _callback(self, name: str) -> Any:
+        if (callback := vars(self).get(name)) is None:
             raise LocalProtocolError("only a call that `overturned()` gave can be resolved")
-        return bool(await keep(self.discrepancy))
+        return callback
 
 
 def resolvable(
     call: Overturned,
-    settle: Callable[[bytes], Awaitable[None]],
+    resolve: Callable[[bytes], Awaitable[None]],
     keep: Callable[[bytes], Awaitable[bool]],
+    settle: Callable[[bytes], Awaitable[bool]],
 ) -> Overturned:
     """Attach the callbacks to a conflict report that let a program resolve it."""
-    vars(call).update(_settle=settle, _keep=keep)
+    vars(call).update(_resolve=resolve, _keep=keep, _settle=settle)
     return call

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping, MutableMapping
+from collections.abc import Callable, Container, Iterator, Mapping, MutableMapping
 from contextlib import suppress
 from typing import Any, Final
 from zlib import crc32
@@ -18,6 +18,8 @@ from p2pmed.sentences import say
 KEY_BYTES_MAX: Final = 128
 WRITES_MAX: Final = 256
 """Rows that one command may change."""
+DELETES_MAX: Final = 10_000
+"""From edition 10, rows that it may delete beside those."""
 _STAMP: Final = b"\x00"
 """Begins a row of a version above 1, before that version (2); no JSON begins so."""
 _TIMED: Final = b"\x01"
@@ -33,6 +35,9 @@ _COUNTED: Final = b"\xff"
 Writes = dict[bytes, bytes | None]
 Found = dict[bytes, bytes | None]
 """The stored rows that a command read or replaced; an empty one if it only listed the key."""
+Reads = dict[bytes, bool | int]
+"""Their keys: false if only listed, else true; from edition 10 ``UNREAD`` if only replaced."""
+UNREAD: Final = 2
 
 
 def stamped(raw: bytes | None, time_ms: int) -> bytes:
@@ -61,12 +66,13 @@ def checksum_of(found: Found) -> int:
     return crc32(msgspec.msgpack.encode(sorted(found.items())))
 
 
-def keys_of(found: Found) -> dict[bytes, bool]:
+def keys_of(found: Found, unread: Container[bytes] = ()) -> Reads:
     """Return a command's read set: each row key, and whether the row's value was read too.
 
     The flag is false for a key that was only listed.
     """
-    return {key: raw != _LISTED for key, raw in sorted(found.items()) if key != _COUNTED}
+    rows = (row for row in sorted(found.items()) if row[0] != _COUNTED)
+    return {key: UNREAD if key in unread else raw != _LISTED for key, raw in rows}
 
 
 class FieldDropped(LocalProtocolError):
@@ -149,11 +155,17 @@ class RowStore:
 class CommandRows(MutableMapping[str, Any]):
     """``Machine.rows``: collects writes. What exceeds a limit raises ``CommandFailed``."""
 
-    def __init__(self, store: RowStore, state: Readable, rows_max: int, agreed: Type | None):
+    def __init__(
+        self, store: RowStore, state: Readable, rows_max: int, agreed: Type | None, deletes_max: int
+    ) -> None:
         self._store, self._state, self._rows_max, self._agreed = store, state, rows_max, agreed
+        self._deletes_max, self._deleted = deletes_max, 0
+        """Deletions that do not count towards ``WRITES_MAX``, and those among ``writes``."""
         self._count: int | None = None
         self.writes: Writes = {}
         self.found: Found = {}
+        self.unread: set[bytes] = set()
+        """The keys of rows that were written without being read."""
         self.narrowed: set[bytes] = set()
         """The keys of written rows that lost a value to the agreed types."""
 
@@ -185,23 +197,34 @@ class CommandRows(MutableMapping[str, Any]):
         self._write(key.encode(), None)
 
     def _write(self, key: bytes, raw: bytes | None) -> None:
-        count = self.count + (raw is not None) - (self._raw(key) is not None)
+        writes, is_unread = self.writes, self.found.get(key, _LISTED) == _LISTED
+        before = self._raw(key)
+        count = self.count + (raw is not None) - (before is not None)
         if count > self._rows_max:
             raise TooLarge("more than {0} rows", self._rows_max)
-        if key not in self.writes and len(self.writes) >= WRITES_MAX:
-            raise TooLarge("more than {0} rows changed by one command", WRITES_MAX)
-        self._count, self.writes[key] = count, raw
+        deleted = self._deleted + (raw is None) - (before is None and key in writes)
+        if (changed := len(writes) + (key not in writes)) > WRITES_MAX:
+            self._check_long(changed, deleted)
+        self._count, self._deleted, writes[key] = count, deleted, raw
+        if is_unread:
+            self.unread.add(key)
         if self.narrowed:
             self.narrowed.discard(key)
+
+    def _check_long(self, changed: int, deleted: int) -> None:
+        if deleted > self._deletes_max > 0:
+            raise TooLarge("more than {0} rows deleted by one command", self._deletes_max)
+        if changed - min(deleted, self._deletes_max) > WRITES_MAX:
+            raise TooLarge("more than {0} rows changed by one command", WRITES_MAX)
 
     def __iter__(self) -> Iterator[str]:
         return self.keys_from("")
 
-    def keys_from(self, prefix: str) -> Iterator[str]:
-        """The keys that begin with ``prefix``, in order."""
+    def keys_from(self, prefix: str, first: str = "") -> Iterator[str]:
+        """The keys that begin with ``prefix``, in order, from the key ``first``."""
         start, layer = self._store.start, Layer(self._state)
         layer.writes.update((start + key, raw) for key, raw in self.writes.items())
-        rows = scan_from(layer, start + prefix.encode())
+        rows = scan_from(layer, start + prefix.encode(), start + first.encode())
         return (self._listed(key[len(start) :]) for key, _ in rows)
 
     def _listed(self, key: bytes) -> str:

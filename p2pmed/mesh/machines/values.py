@@ -34,6 +34,8 @@ _BRACKETS: Final = re.compile(rb"[\[\]{}]")
 class TooLarge(CommandFailed, ValueError):
     """A limit was exceeded. The text is part of the state, so it must never be reworded."""
 
+    code = "too-large"
+
     def __init__(self, text: str, limit: int) -> None:
         super().__init__(text.format(limit))
 

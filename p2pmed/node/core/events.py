@@ -246,6 +246,8 @@ class Prune(Value):
     """How many other devices must have an entry."""
     dry: bool
     """Only say what the rules allow; nobody is asked."""
+    purged_ms: int = 0
+    """The time of a machine's purge; ages then count from it."""
 
 
 Command: TypeAlias = (

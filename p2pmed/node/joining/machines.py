@@ -8,6 +8,7 @@ import secrets
 import traceback
 from collections.abc import AsyncIterator, Awaitable, Coroutine, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 import msgspec
@@ -15,11 +16,13 @@ import msgspec
 from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import ConfigError, InvalidTransaction, LocalProtocolError, NotFound, P2pmedError
 from p2pmed.ledger.state import Readable
-from p2pmed.mesh.machines import conflicts, groups, leases, villages
+from p2pmed.mesh.discrepancies import is_decided
+from p2pmed.mesh.machines import conflicts, groups, leases, origins, purging, settling, villages
 from p2pmed.mesh.machines.history import History
 from p2pmed.mesh.machines.results import Answer, Overturned, resolvable
-from p2pmed.mesh.machines.rows import KEY_BYTES_MAX
+from p2pmed.mesh.machines.rows import KEY_BYTES_MAX, last_write, unstamped
 from p2pmed.mesh.own_machine import Change, Lease, LeaseLost, Machine, Rows, Span
+from p2pmed.mesh.reclaiming import RECLAIM
 from p2pmed.node.joining.calls import CallQueue
 from p2pmed.node.joining.obstacles import leaving_obstacle, seats_away
 from p2pmed.node.joining.overturned import OverturnedCalls
@@ -45,6 +48,8 @@ ASK_AGAIN_S: Final = 0.05
 LEASE_USED: Final = 0.9
 """The part of a lease that its holder uses: clocks drift, and cancelling takes time."""
 RELEASE_S: Final = 2.0
+STATEMENT_S: Final = 30.0
+"""How long ``settle`` waits for a returned device to state its lost calls' first runs."""
 NO_CAUSE: Final = (
     "enough seats are in reach, but they have not decided; `p2pmed doctor` on each may tell why"
 )
@@ -174,7 +179,9 @@ class _Caller:
                 return
             await self._state()
             for call in calls.news():
-                yield resolvable(call, calls.settle, self._keep_newest)
+                yield resolvable(
+                    call, calls.resolve, self._keep_newest, partial(self._settle, calls)
+                )
 
     async def _keep_newest(self, discrepancy: bytes) -> bool:
         """Restore a report's newest writes in one ledger step, so no call can come between."""
@@ -185,6 +192,45 @@ class _Caller:
         sent = self.queue.put(groups.NEWEST, discrepancy)
         outcome, *_ = await self._explained("keep_newest", sent)
         return outcome == groups.KEPT
+
+    async def _settle(self, calls: OverturnedCalls, discrepancy: bytes) -> bool:
+        """Decide a report by its rows. The ledger looks again, in the step in which it writes."""
+        node, prefix = self._node, self.queue.rules.prefix
+        with suppress(TimeoutError):
+            async with asyncio.timeout(STATEMENT_S):
+                await node.inner.until(lambda: not self._is_awaited(discrepancy))
+        state = await self._state()
+        if (stored := conflicts.find_report(state, prefix, discrepancy)) is None:
+            return is_decided(state, discrepancy)
+        table = stored[0].table
+        if (writes := settling.settled_writes(state, prefix, table, discrepancy)) is None:
+            return False
+        if table == prefix:
+            await self._explained("settle", self.queue.put(groups.SETTLE, discrepancy))
+        elif all(unstamped(writes[e]) == unstamped(last_write(state, table, e)) for e in writes):
+            await calls.resolve(discrepancy)  # a county may accept a village's rows, but not write
+        return is_decided(await self._state(), discrepancy)
+
+    def _is_awaited(self, discrepancy: bytes) -> bool:
+        state, prefix = self._node.final_state(), self.queue.rules.prefix
+        stored = conflicts.find_report(state, prefix, discrepancy)
+        return stored is not None and conflicts.is_awaited(state, prefix, stored[1])
+
+    async def purge(self) -> None:
+        node, purger = self._node, self.queue.purger
+        if self._place is not None or not purger.is_possible:
+            raise LocalProtocolError(
+                "a medical node keeps its calls, for a county or a merge runs them again"
+            )
+        await self._explained("purge", self._barrier())
+        if not (kind := node.desk.kind(RECLAIM, 1)) or kind.since < origins.SINCE:
+            raise LocalProtocolError(
+                "the network's rules are too old for this", hint="update this program"
+            )
+        await self._explained("purge", self.queue.put(groups.PURGE, purging.BEGIN))
+        time_ms = purging.purged_ms(await self._state(), self._rules.prefix)
+        await node.inner.until(lambda: purger.done_ms >= time_ms or node.inner.halted)
+        node.inner.refuse_if_halted()
 
     async def _state(self) -> Readable:
         """The final state, once no snapshot is half in place."""

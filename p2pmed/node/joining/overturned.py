@@ -13,7 +13,7 @@ import secrets
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from itertools import dropwhile, islice
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, Literal
 
 import msgspec
 
@@ -30,6 +30,7 @@ from p2pmed.mesh.discrepancies import (
     open_discrepancies,
 )
 from p2pmed.mesh.machines import answers, conflicts, groups, villages
+from p2pmed.mesh.machines.origins import Way
 from p2pmed.mesh.machines.results import Outcome, Overturned, RowConflict, RowVersion
 from p2pmed.mesh.machines.rows import last_write, time_of, unstamped
 from p2pmed.mesh.merging import admissions
@@ -291,7 +292,7 @@ class CountyOutcomes:
                     for call, old, new in zip(calls, said or (), second[id_] or (), strict=False):
                         if call[2] and not new.startswith(answers.HASHED):
                             self._by_key[call[2][16:], old] = new
-        return self._by_key.get((key, first), first)
+        return self._by_key.get((key, answers.without_code(first)), first)
 
 
 class OverturnedCalls:
@@ -334,7 +335,7 @@ class OverturnedCalls:
         ordered = sorted(reports, key=lambda e: (reports[e][0].time_ms, reports[e][0].position))
         return [_overturned(rules, state, name, *reports[name]) for name in ordered]
 
-    async def settle(self, discrepancy: bytes) -> None:
+    async def resolve(self, discrepancy: bytes) -> None:
         """Mark a state machine call's conflict report as resolved, and wait until that is final.
 
         Under older rules, only roles that decide discrepancies can do so.
@@ -398,10 +399,18 @@ def _overturned(
                 other=_version(rules, row.other),
                 now=_version(rules, row.now),
                 current=_version(rules, last_write(state, report.table, row.key)),
+                origin=_origin(row),
             )
             for row in sorted(rows, key=lambda row: row.key)
         ),
     )
+
+
+def _origin(row: conflicts.ReportedRow) -> Literal["computed", "replaced", "read", "unknown"]:
+    way = row.origin and row.origin.way
+    if row.is_computed:
+        return "computed"
+    return "replaced" if way is Way.REPLACED else "read" if way is Way.LOOKED_AT else "unknown"
 
 
 def _version(rules: Rules, stored: bytes) -> RowVersion:

@@ -86,6 +86,7 @@ class _Upkeep:
         await self._queue.answers.state_due()
         await tell_villages(self._node, self._rules)
         self._forget_deleted()
+        await self._queue.purger.look()
 
     def _forget_deleted(self) -> None:
         """Delete old answers one step in each look, so that neither calls nor leases wait."""

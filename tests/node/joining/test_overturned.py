@@ -366,3 +366,27 @@ async def test_a_node_that_is_ahead_of_a_recovery_is_told_the_call_that_works(tm
         assert "recover(rewind=True)" in b.waiting_for()
         await net.nodes["b"].mesh.recover(rewind=True)
         assert await b.get("n") == 2
+
+
+async def test_settle_adds_up_a_counter_and_keeps_the_newest_write():
+    invite("shan", "county", "shan")
+    text = invite("shan", "clinic", "shan/mu")
+    async with joined("east", text, Random) as east, joined("west", text, Random) as west:
+        ours, theirs = east.machine(Random), west.machine(Random)
+        await ours.run("east", [("set", "b", "b")])
+        for step in (
+            ("add", "a", "a"),
+            ("set", "a", "a"),
+            ("extend", "a", "a"),
+            ("claim", "b", "b"),
+        ):
+            await theirs.run("west", [step])
+        await ours.run("east", [("add", "a", "a"), ("set", "a", "a")])
+        meet(west, east)
+        await until(lambda: east.ledger == west.ledger, "the merge", seconds=60)
+        await theirs.read(), await ours.read()
+        stream = ours.overturned()
+        calls = [await anext(stream) for _ in range(3)]
+        assert [await call.settle() for call in (*calls, calls[1])] == [True, True, False, True]
+        assert await ours.read() == {"a": "east", "b": "east", "na": 2}
+        assert len(east.discrepancies()) == 1

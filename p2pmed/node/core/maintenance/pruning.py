@@ -26,6 +26,7 @@ from collections.abc import Iterator
 from hashlib import blake2b
 from typing import TYPE_CHECKING, Final
 
+from p2pmed.consensus.interface import Compact
 from p2pmed.engine import Instant
 from p2pmed.errors import LocalProtocolError, OutOfReach
 from p2pmed.ledger.block import decode_body
@@ -70,12 +71,15 @@ class Expiry:
         self._ledgers = replica.ledgers
         self.days: int | None = None
         """``Retention.expiry_days``; set by whoever makes the replica."""
+        self.purged_ms = 0
+        """The time up to which a purge has deleted calls early."""
 
     def has_block_passed(self, stored: StoredBlock | None) -> bool:
         """Whether the entries of this block may have expired."""
         if self.days is None or stored is None:
             return False
-        return block_time_ms(stored) + self.days * DAY_MS <= self._ledgers.time.wall_ms()
+        expired_ms = self._ledgers.time.wall_ms() - self.days * DAY_MS
+        return block_time_ms(stored) <= max(expired_ms, self.purged_ms)
 
     def has_entry_passed(self, lane: LaneKey, seq: int) -> bool:
         """Whether the entry in this place may have expired."""
@@ -166,7 +170,14 @@ class Pruning(Component):
         disputed = frozenset(name for row in rows for name in (row.first, row.second))
         now_ms = max(home.chain.time_ms, 0 if command.copies else self._ledgers.time.wall_ms())
         self._pass = _Pass(command, now_ms, disputed, iter(self._logs))
+        self._begin_purge(turn, self._pass, home)
         self.deadline = turn.now
+
+    def _begin_purge(self, turn: Turn, work: _Pass, home: LocalLedger) -> None:
+        """Count ages from the purge, and empty Raft's log, whose blocks have what calls wrote."""
+        if work.command.purged_ms:
+            work.now_ms = work.command.purged_ms
+            home.run(turn, Compact(home.chain.height))
 
     # --- a pass -----------------------------------------------------------------------------------
 

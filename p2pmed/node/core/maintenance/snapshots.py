@@ -69,6 +69,8 @@ BLOCKS_BEHIND: Final = 1_024
 NEWCOMER_BLOCKS: Final = 16
 """A node with machines that has executed fewer takes a snapshot if it is as many behind."""
 STUCK_MS: Final = 300_000
+STARVED_MS: Final = 30_000
+"""Without any new entry for so long, the calls that it lacks may have been purged."""
 LOOK_MS: Final = 250
 """Between two looks at what peers tell: each asks the disk, and a hostile member tells at will."""
 
@@ -105,6 +107,9 @@ class Snapshots(Component):
         self._ledgers.heads_seen = self.look
         self.from_file: StateImport = StateImport(replica, self)
         self._placing: Placing | None = None
+        self._fed: tuple[tuple[int, int], Instant] = (0, 0), Instant(0)
+        """The height and the logs' growth while it was behind, and since when they are so."""
+        self._fed_looked = Instant(0)
         self._moved: tuple[int, Instant] | None = None
         """Executed height, and since when it is that."""
         self._again_at = Instant(0)
@@ -220,6 +225,15 @@ class Snapshots(Component):
 
     # --- joining ----------------------------------------------------------------------------
 
+    def _lacks_deleted(self, turn: Turn, home: LocalLedger) -> bool:
+        """Whether the next block's entries may be on no node any more."""
+        progress, (before, since) = (home.chain.height, self._logs.grown), self._fed
+        if progress != before or turn.now - self._fed_looked > STARVED_MS // 2:
+            self._fed = progress, (since := turn.now)  # also if it has only now fallen behind
+        self._fed_looked = turn.now
+        is_starved = self._has_machines and turn.now - since >= STARVED_MS
+        return is_starved or self.expiry.has_block_passed(home.proven.following())
+
     def look(self, turn: Turn) -> None:
         """Peers told their heights: begin with a snapshot if this node is far behind."""
         home = self._ledgers.home
@@ -248,7 +262,7 @@ class Snapshots(Component):
         behind = sum(self._chains.claimed(ledger) for ledger, _ in line) - height
         stuck = behind > 0 and turn.now - self._moved[1] >= STUCK_MS
         if behind > 0 and self.expiry.days is not None:
-            stuck = stuck or self.expiry.has_block_passed(home.proven.following())
+            stuck = stuck or self._lacks_deleted(turn, home)
             self._look_at = self._again_at
         if home.halted:  # only the successor's state leads on, once it has a block
             if self._chains.claimed(line[-1][0]):
