@@ -58,7 +58,7 @@ def test_no_page_has_fragments_that_do_not_run():
     pages = {page for page, fragments in FRAGMENTS.items() if fragments}
     about_machines = {"machines", "coordination", "changes", "overturned", "county-rows"}
     pages -= {"consensus", "consensus-members"}  # see tests/consensus/member/test_member_pages.py
-    assert pages == about_machines | {"join", "files", "add-a-function"}
+    assert pages == about_machines | {"deleting", "join", "files", "add-a-function"}
 
 
 async def test_machines():
@@ -82,6 +82,17 @@ async def test_coordination(join):
         assert (await run(read, beds=beds))["rows"].may_be_stale
         assert await beds.read() == {"B3": "Wang", "report": "all quiet"}
     await watching
+
+
+async def test_deleting(join):
+    command, purge = FRAGMENTS["deleting"]
+    machine = (await run(BEDS + textwrap.indent(command, "    ")))["Beds"]
+    async with join(machine) as node:
+        log = node.machine(machine)
+        await log.take("visits/1/a", "Wang"), await log.take("visits/2/a", "Li")
+        assert await log.drop_day("1") == 1
+        await run(purge, log=log)
+        assert await log.read() == {"visits/2/a": "Li"}
 
 
 async def test_changes(join):

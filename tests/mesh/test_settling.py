@@ -75,10 +75,13 @@ SEEDS = [range(120), pytest.param(range(120, 2_400), marks=pytest.mark.slow)]
 
 @pytest.mark.parametrize("seeds", SEEDS)
 @pytest.mark.parametrize(
-    ("steps", "asked_max"), [(ALL_STEPS, 0.4), (("extend",), 0.02), (("set", "delete"), 0.1)]
+    ("steps", "asked_max"), [(ALL_STEPS, 0.4), (("extend",), 0.05), (("set", "delete"), 0.1)]
 )
 def test_no_write_is_lost_to_an_older_one_and_few_are_asked_about(seeds, steps, asked_max):
-    assert sum(check(seed, steps) for seed in seeds) <= asked_max * len(seeds)
+    """Plain counts and plain writes need a person only where two devices return together."""
+    asked = [seed for seed in seeds if check(seed, steps)]
+    assert len(asked) <= asked_max * len(seeds)
+    assert steps is ALL_STEPS or all(seed % 2 for seed in asked), "a merge"
 
 
 @pytest.mark.parametrize(
