@@ -6,10 +6,9 @@ import gc
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, nullcontext
-from functools import cache
+from functools import cache, partial
 from importlib import import_module
-from itertools import chain
-from types import ModuleType
+from types import CodeType, ModuleType
 from typing import Any, Final
 
 MANY_MODULES: Final = 50
@@ -40,25 +39,29 @@ def imported(name: str) -> ModuleType:
         return import_module(name)
 
 
+def _imports_in(code: CodeType) -> dict[str, tuple[str, str]]:
+    """The module and the name behind each name that compiled code imports with ``from``."""
+    import dis
+
+    found, module, name = {}, "", ""
+    for each in dis.get_instructions(code):
+        if each.opname == "IMPORT_NAME":
+            module = each.argval
+        elif each.opname == "IMPORT_FROM":
+            name = each.argval
+        elif each.opname == "STORE_NAME" and name:
+            found[each.argval], name = (module, name), ""
+    return found
+
+
 def on_demand(package: dict[str, Any]) -> Callable[[str], Any]:
     """A ``__getattr__`` for the package with these globals.
 
     It provides each name of ``__all__`` as the package imports it under ``if TYPE_CHECKING``, so
-    programs get exactly what type checkers see.
+    programs get exactly what type checkers see. The package itself must call this.
     """
-
-    @cache
-    def origins() -> dict[str, tuple[str, str]]:
-        import ast
-
-        source = package["__loader__"].get_source(package["__name__"])
-        guarded = (each.body for each in ast.parse(source).body if isinstance(each, ast.If))
-        return {
-            alias.asname or alias.name: (node.module or "", alias.name)
-            for node in chain.from_iterable(guarded)
-            if isinstance(node, ast.ImportFrom)
-            for alias in node.names
-        }
+    code = sys._getframe(1).f_code  # a frozen program has no source to read them from
+    origins = cache(partial(_imports_in, code))
 
     def get(name: str) -> Any:
         if name not in package["__all__"]:

@@ -5,8 +5,11 @@ from __future__ import annotations
 import importlib
 import inspect
 import json
+import pkgutil
+import runpy
 import subprocess
 import sys
+import tomllib
 import typing
 from collections.abc import Iterator
 from enum import Enum
@@ -134,3 +137,25 @@ def test_importing_node_loads_no_medicine() -> None:
 def test_the_arguments_of_act_can_be_inspected():
     """Editors and ``help`` evaluate its annotations."""
     assert "reads" in inspect.signature(p2pmed.functions.act).parameters
+
+
+def test_public_names_import_without_the_sources(tmp_path):
+    """As in a frozen program, whose loader has compiled code only."""
+    program = """
+import importlib.machinery
+importlib.machinery.SourceFileLoader.get_source = lambda self, name: None
+from p2pmed.consensus import Member
+from p2pmed.medical import ClinicVisit
+from p2pmed.testing import local_network
+"""
+    subprocess.run([sys.executable, "-c", program], check=True, cwd=tmp_path)
+
+
+def test_pyinstaller_is_told_of_modules_and_files_that_are_loaded_by_name():
+    (point,) = tomllib.loads((Path(__file__).parents[1] / "pyproject.toml").read_text("utf-8"))[
+        "project"
+    ]["entry-points"]["pyinstaller40"].values()
+    (folder,) = pkgutil.resolve_name(point)()
+    hook = runpy.run_path(str(Path(folder, "hook-p2pmed.py")))
+    assert {"p2pmed.consensus.raft", "p2pmed.mesh.news"} <= set(hook["hiddenimports"])
+    assert ("commands.json", "cli") in {(Path(a).name, Path(b).name) for a, b in hook["datas"]}

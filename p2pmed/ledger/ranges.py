@@ -38,15 +38,22 @@ def walk(step: Stepper, prefix: bytes, start: bytes) -> Iterator[tuple[bytes, by
         count = min(2 * count, STEP_KEYS_MAX)
 
 
+def _first_end(
+    end: bytes | None, sources: Sequence[Source], places: Sequence[int], count: int
+) -> bytes | None:
+    for (keys, _), at in zip(sources, places, strict=True):
+        if at + count < len(keys) and (end is None or keys[at + count] < end):
+            end = keys[at + count]
+    return end
+
+
 def merge_step(
     below: Step, sources: Sequence[Source], prefix: bytes, start: bytes, count: int
 ) -> Step:
     """Lay ``sources``, the oldest first, over a step; it ends where the first of them does."""
     rows, end = below
     places = [bisect_left(keys, start) for keys, _ in sources]
-    for (keys, _), at in zip(sources, places, strict=True):
-        if at + count < len(keys) and (end is None or keys[at + count] < end):
-            end = keys[at + count]
+    end = _first_end(end, sources, places, count)
     found: dict[bytes, bytes | None] = dict(rows)
     for (keys, values), at in zip(sources, places, strict=True):
         for key in keys[at : None if end is None else bisect_left(keys, end, at)]:

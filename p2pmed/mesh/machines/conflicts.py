@@ -515,16 +515,21 @@ def _joined(start: ReportedRow, last: ReportedRow, row: ReportedRow) -> Reported
     joined = _written_row(row.key, seen, start.other, first, by_now.now, True)
     hides_other = by_now is last and not last.differs and _is_later(last.other, first, start.other)
     is_ambiguous = by_first.is_ambiguous or by_now.is_ambiguous or hides_other
-    origin = row.origin
-    if last in (start, by_first, by_now):
-        origin = _joined_origin(*((row, last) if by_now is last else (last, row)), by_first)
+    origin = _joined_origin(start, last, row, by_first, by_now)
     return replace(joined, is_ambiguous=is_ambiguous, order=order, origin=origin)
 
 
 def _joined_origin(
-    earlier: ReportedRow, later: ReportedRow, by_first: ReportedRow
+    start: ReportedRow,
+    last: ReportedRow,
+    row: ReportedRow,
+    by_first: ReportedRow,
+    by_now: ReportedRow,
 ) -> Origin | None:
-    """Fold the origins of two writes, which are given in the order of their second runs."""
+    """Fold the origins of two writes, in the order of their second runs."""
+    if last not in (start, by_first, by_now):
+        return row.origin
+    earlier, later = (row, last) if by_now is last else (last, row)
     # A call whose two runs leave one value has made no use of what it read. If the other call's
     # runs then stand for the row, their difference must not pass for the other side's value.
     was_gone = earlier.differs and later.is_ambiguous and not earlier.is_ambiguous

@@ -16,6 +16,7 @@ goes is gone while rows change, so what a power cut leaves half done is made aga
 from __future__ import annotations
 
 import asyncio
+import sys
 from collections.abc import Mapping
 from functools import cache
 from pathlib import Path
@@ -149,7 +150,10 @@ def _sources() -> bytes:
     """What changes with an installation: sizes and times of the files that decide a verdict."""
     package = Path(__file__).parents[2]
     found = []
-    for path in sorted(path for name in JUDGING for path in (package / name).rglob("*.py")):
-        status, place = path.stat(), str(path.relative_to(package))
+    folders = [package / name for name in JUDGING]
+    # A program may come without its sources, or frozen into one executable.
+    kinds = ([path for each in folders for path in each.rglob(end)] for end in ("*.py", "*.pyc"))
+    for path in sorted(next(filter(None, kinds), [Path(sys.executable)])):
+        status, place = path.stat(), str(path).removeprefix(str(package))[1:]
         found.append([place, status.st_size, status.st_mtime_ns // 1_000])
     return cbor.encode(found)
