@@ -71,7 +71,8 @@ def with_origin(raw: bytes, origin: Origin) -> bytes:
     """The FHIR resource ``raw`` with ``origin`` in place of the extension that it has, if any."""
     said = {"event": origin.event, "follows": origin.follows}
     said |= {"order": origin.order.hex(), "referral": origin.referral.hex()}
-    parts = [{"url": name, "valueString": text} for name, text in said.items() if text]
+    # Not ``valueString``: that is searched for secrets, and hex digits can spell an illness's code.
+    parts = [{"url": name, "valueId": text} for name, text in said.items() if text]
     if not parts and ORIGIN.encode() not in raw:
         return raw
     members = parse(raw, "record")
@@ -87,7 +88,7 @@ def _stored(members: Mapping[str, Any]) -> dict[str, str]:
         return {}
     ours = (each for each in objects(members["extension"]) if each.get("url") == ORIGIN)
     parts = (part for each in ours for part in objects(each.get("extension")))
-    return {plain(each.get("url")): plain(each.get("valueString")) for each in parts}
+    return {plain(each.get("url")): plain(each.get("valueId")) for each in parts}
 
 
 def _named(references: Any) -> bytes:

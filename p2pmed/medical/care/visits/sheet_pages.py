@@ -39,7 +39,6 @@ from p2pmed.medical.pages.storeroom import second_person, staff_of
 from p2pmed.medical.pages.today import Saved, clock, coming
 from p2pmed.medical.patient.chart import origins_of
 from p2pmed.medical.patient.chart.guessed_origins import visit_before
-from p2pmed.medical.record.origins import event_in
 from p2pmed.values import replace
 from p2pmed.web.pages.rights import is_of_here
 from p2pmed.web.pages.site import Site
@@ -165,13 +164,14 @@ async def _prescriptions(
 ) -> dict[str, Any]:
     """The visit's prescriptions, and the stopped ones that should be cancelled.
 
-    One that names no visit is printed from the visit before it until the next.
+    One that names no standing visit is printed from the visit before it until the next.
     """
     node, patient, opened = site.node, person.patient, person.opened
     visit_of, events = origins_of(opened).visit, own_visits(node, opened)
     visits = [each for each in events if visit_of[each.id] == each.id]
     times = [saved_versions(opened, each)[-1].recorded_ms for each in visits]
-    at = [each.id for each in visits].index(visit.record)
+    standing = [each.id for each in visits]
+    at = standing.index(visit.record)
     own = {each.id for each in node.visits.whole(opened, visits[at]).going}
     # The last sheet also has all that was prescribed today outside a visit.
     since = (
@@ -180,8 +180,8 @@ async def _prescriptions(
     stale = list[Line]()
 
     def is_of_it(record: bytes, written_ms: int) -> bool:
-        if event_in(opened.said.members.get(record, {})):
-            return visit_of.get(record) == visit.record
+        if visit_of.get(record) in standing:  # a visit that was written twice leaves its own
+            return visit_of[record] == visit.record
         is_next = written_ms >= times[at] and visit_before(written_ms, times) == at
         return is_next or written_ms >= since or record in own
 

@@ -275,7 +275,8 @@ def operated_since(desk: Desk, since_ms: int) -> Iterator[bytes]:
 
 def is_billed(visit: ChargedVisit) -> bool:
     """Whether it has a bill without a claim: a visit does, and so does a day with an operation."""
-    return not visit.at_counter or any(_operation(members) for _, members in visit.parts)
+    is_withdrawn = not visit.parts  # only an operation leaves such a day behind
+    return not visit.at_counter or is_withdrawn or any(_operation(e) for _, e in visit.parts)
 
 
 def _operation(members: Mapping[str, Any]) -> tuple[bytes, int] | None:

@@ -1,0 +1,236 @@
+"""An entry stores what it follows from; withdrawal, sheet, bill and reports go by that."""
+
+from __future__ import annotations
+
+import json
+import random
+
+import pytest
+from toy_scheme import Village
+
+from p2pmed.errors import InvalidArgument, NotFound
+from p2pmed.medical import ClinicVisit, MedicationOrder, Procedure, VisitDiagnosis
+from p2pmed.medical.care.visits import unsigned
+from p2pmed.medical.clinic_time import local_time, today
+from p2pmed.medical.fhir.resources import read_resource
+from p2pmed.medical.patient.chart import origins_of
+from p2pmed.medical.record.origins import NO_ORIGIN, Origin, origin_in, with_origin
+from p2pmed.values import replace
+from tests.medical.care.visits.test_filled_form import rows
+from tests.medical.care.visits.test_sheet import AMLODIPINE, DAILY, METFORMIN, words
+from tests.medical.care.visits.test_sheet import desk as desk
+
+PAIN, ZINC = "Paracetamol 500 mg tablet", "Zinc 20 mg tablet"
+
+
+def giving(medicine, *, times=1, dose=1, **more):
+    order = MedicationOrder(medicine=medicine, dose=dose, times=times, days=5, **more)
+    return ClinicVisit(orders=(order,))
+
+
+async def saved(node, patient, visit, **more):
+    return (await node.visits.save(patient, visit, **more)).receipt.id
+
+
+async def sign(node, patient):
+    for each in unsigned.kept(node, patient)[0]:
+        await each.order(node).issue(patient, "", (), extended=False)
+
+
+async def of_kind(node, patient, kind):
+    return [
+        e for e, said in (await node.charts.open(patient)).records if said["resourceType"] == kind
+    ]
+
+
+def test_an_origin_comes_back_and_leaves_other_extensions():
+    raw = b'{"extension":[{"url":"x"}],"resourceType":"Basic"}'
+    origin = Origin(event="a" * 32, follows="b" * 32, order=bytes(32), referral=b"r" * 32)
+    stored = with_origin(raw, origin)
+    assert (origin_in(json.loads(stored)), with_origin(stored, NO_ORIGIN)) == (origin, raw)
+    odd = {"extension": [{"url": "urn:p2pmed:origin", "extension": [{"url": "order"}, 3]}]}
+    assert origin_in(odd) == NO_ORIGIN
+
+
+def test_no_id_of_an_origin_is_taken_for_a_secret():
+    raw = b'{"resourceType":"Basic","code":{"text":"Next"}}'
+    ids = (random.Random(each).randbytes(16).hex() for each in range(400))
+    stored = [with_origin(raw, Origin(event=each)) for each in (*ids, "b20", "f32")]
+    assert {read_resource(each).category for each in stored} == {read_resource(raw).category}
+
+
+async def test_a_later_treatment_is_counted_at_its_own_visit_and_is_none(desk):
+    node, patient = desk.node, desk.patient
+    await saved(node, patient, ClinicVisit(complaints=("Cough",)))
+    second = await saved(node, patient, ClinicVisit(complaints=("Fever",)))
+    later = await saved(node, patient, giving(ZINC), follows=second)
+    await saved(node, patient, giving(METFORMIN, at_pharmacy=True), follows=later)
+    await saved(node, patient, ClinicVisit(complaints=("Headache",)))
+    await sign(node, patient)
+    lines = (await node.reports.register(f"{today(node):%Y%m}")).lines
+    found = [(ZINC in each.treatment, METFORMIN in each.prescribed) for each in lines]
+    assert found == [(False, False), (True, True), (False, False)]
+    other = (await node.patients.receive(family="Li", age="40")).patient
+    with pytest.raises(InvalidArgument, match="another patient"):
+        await node.visits.save(other, giving(ZINC), follows=second)
+
+
+async def test_each_event_cancels_only_its_own_prescription_on_any_device(desk, monkeypatch):
+    """No local row helps, and the note with the origin is no closed entry of the record."""
+    monkeypatch.setattr(unsigned, "_signed", lambda *_: [])
+    node, patient = desk.node, desk.patient
+    first = await saved(node, patient, giving(AMLODIPINE, at_pharmacy=True))
+    await saved(node, patient, giving(METFORMIN, at_pharmacy=True), follows=first)
+    await sign(node, patient)
+    assert not (await node.charts.open(patient)).has_closed
+    undone = await node.visits.withdraw(first, reason="typing-error")
+    assert await desk.takes() == [METFORMIN]
+    assert [METFORMIN in each for each in undone.to_do] == [True]
+    assert (METFORMIN in await desk.sheet(), AMLODIPINE in desk.papers()[0]) == (True, False)
+
+
+async def test_same_counts_once_and_names_its_order_also_after_a_correction(desk):
+    node, patient = desk.node, desk.patient
+    await saved(node, patient, giving(PAIN, dose=2, times=2))
+    await desk.save(await desk.open("/give") | {"give": [PAIN]})
+    first, again = await of_kind(node, patient, "MedicationDispense")
+    assert origins_of(await node.charts.open(patient)).order == {again: first}
+    form = await desk.open("/visit/saved")
+    await desk.save(form | {"quantity": ["30", *form["quantity"][1:]], "proposed": [""]})
+    corrected = (await of_kind(node, patient, "MedicationDispense"))[-1]
+    assert origins_of(await node.charts.open(patient)).order[corrected] == first != corrected
+    assert not (await node.visits.save(patient, giving(PAIN, times=4))).stopped
+    [against] = (
+        await node.visits.save(patient, replace(giving(PAIN), note="More"))
+    ).stopped.values()
+    assert "4500 mg" in str(against).replace(",", "")
+
+
+async def test_another_dose_than_yesterdays_is_a_question_on_the_page_alone(desk):
+    node, patient = desk.node, desk.patient
+    before = local_time(node.desk.now_ms() - 86_400_000)[:10]
+    await saved(node, patient, replace(giving(PAIN, dose=2, times=4), at=before))
+    order = {"medicine": PAIN, "dose": "2", "times": "3", "days": "3"}
+    await desk.save(await desk.open("/give") | rows(order), 400)
+    await node.visits.unfinished.drop(patient)
+    [checked] = (await node.visits.check(patient, giving(PAIN, dose=2, times=3))).orders
+    assert not checked.parts[0].against
+    await desk.save(await desk.open("/give") | rows(order) | {"change": [PAIN]})
+
+
+async def test_a_sheet_directs_nothing_that_was_changed_or_stopped_since(desk):
+    await desk.save(
+        await desk.open("/visit") | rows(*(DAILY | {"medicine": e} for e in (AMLODIPINE, ZINC)))
+    )
+    form = await desk.open("/give") | {"change": [AMLODIPINE], "stop": [ZINC]}
+    await desk.save(form | rows(DAILY | {"medicine": AMLODIPINE, "dose": "2"}))
+    sheet = desk.papers()[0]
+    assert f"{AMLODIPINE} 28 tablets Changed since" in sheet
+    assert f"{ZINC} 28 tablets No longer take" in sheet
+    assert (sheet.count("once a day"), sheet.count(f"No longer take: {ZINC} Next")) == (1, 1)
+    assert "Correct it: Later treatment" in words(desk.page)
+
+
+async def test_a_ticked_consultation_has_its_own_sheet(desk):
+    await desk.save(await desk.open("/visit") | rows(DAILY | {"medicine": AMLODIPINE}))
+    form = await desk.open("/give") | {"consultation": ["1"]}
+    await desk.save(form | rows(DAILY | {"medicine": ZINC}))
+    assert AMLODIPINE not in desk.papers()[0]
+
+
+@pytest.mark.parametrize("is_closed_later", [False, True])
+async def test_a_later_treatment_is_as_restricted_as_its_visit(desk, is_closed_later):
+    node, patient = desk.node, desk.patient
+    ill = VisitDiagnosis("Gout" if is_closed_later else "Depression")
+    first = await saved(node, patient, ClinicVisit(diagnoses=(ill,)))
+    await saved(node, patient, giving(ZINC), follows=first)
+    if is_closed_later:
+        await node.closing.close(patient, *await of_kind(node, patient, "Condition"))
+    [given] = await of_kind(node, patient, "MedicationDispense")
+    assert node.closing.is_closed(given, patient)
+
+
+async def test_a_moved_event_names_nothing_of_the_wrong_patient(desk):
+    node, patient = desk.node, desk.patient
+    first = await saved(node, patient, giving(ZINC))
+    visit = replace(giving(ZINC, is_repeat=True), next_visit=today(node).replace(year=2028, day=1))
+    later = await saved(node, patient, visit, follows=first)
+    other = (await node.patients.receive(family="Li", age="40")).patient
+    await node.visits.move(later, other)
+    records = (await node.charts.open(other)).records
+    [name] = {origin_in(each).event for _, each in records} - {""}
+    assert {origin_in(each) for _, each in records} == {NO_ORIGIN, Origin(event=name)}
+    assert origin_in(dict(records)[(await of_kind(node, other, "Appointment"))[0]]).event == name
+
+
+async def test_a_later_treatment_is_claimed_with_its_visit(opened, meet):
+    village = await Village.of(opened, meet)
+    node, [patient] = village.clinic, await village.family()
+    first = await saved(node, patient, giving("Amlodipine 5 mg"))
+    later = await saved(node, patient, giving("Amlodipine 5 mg"), follows=first, happened=True)
+    await node.scheme.claim(patient, visit=later)
+    claim = node.scheme.show((await node.cashier.bill_of(patient, later)).claim)
+    assert sorted((each.item, each.units) for each in claim.lines) == [
+        ("amlo5", 10),
+        ("consult", 1),
+    ]
+    with pytest.raises(NotFound):
+        await node.scheme.claim(patient)
+
+
+async def test_what_the_receiver_of_a_referral_records_answers_it(opened, meet):
+    village = await Village.of(opened, meet)
+    patient, node = await village.person(), village.hospital
+    referral = (
+        await village.clinic.referrals.send(patient, "shan/county", reason="Pain")
+    ).receipt.id
+    await village.meet()
+    await saved(node, patient, replace(giving(ZINC), diagnoses=(VisitDiagnosis("Gout"),)))
+    await operated(node, patient)
+    opened_record = await node.charts.open(patient)
+    answers = origins_of(opened_record).referral(node)
+    kinds = {e["resourceType"] for at, e in opened_record.records if answers.get(at) == referral}
+    assert kinds == {
+        "Encounter",
+        "Condition",
+        "MedicationDispense",
+        "Procedure",
+        "DeviceUseStatement",
+    }
+
+
+async def operated(node, patient):
+    plan = Procedure(patient=patient, code="80146002", performed=str(today(node)))
+    surgery = (await node.surgery.plan(patient, plan)).id
+    await node.surgery.implant(surgery, name="Mesh")
+    return surgery
+
+
+async def unpaid(node):
+    return [
+        (e.left, sorted(line.kind for line in e.lines)) for e in (await node.cashier.unpaid()).bills
+    ]
+
+
+@pytest.mark.parametrize("is_insured", [False, True])
+async def test_an_operation_is_on_one_bill_and_is_paid_once(opened, meet, is_insured):
+    village = await Village.of(opened, meet)
+    node = village.clinic
+    [patient, other] = (
+        await village.family(2) if is_insured else [await village.person() for _ in "ab"]
+    )
+    surgery = await operated(node, patient)
+    assert await unpaid(node) == [(0, ["device"])]
+    await node.cashier.take(patient, prices=("Mesh:50.00",), currency="CNY")
+    assert await unpaid(node) == []
+    wrong = await operated(node, other)
+    assert await unpaid(node) == [(5_000, ["device"])], "another's receipt does not pay it"
+    await node.cashier.take(other)
+    await node.patients.take_back(other, wrong, reason="wrong-patient")
+    assert [left for left, _ in await unpaid(node)] == [-5_000]
+    await node.cashier.take(other)
+    visit = await saved(node, patient, ClinicVisit(complaints=("Cough",)))
+    bill = await node.cashier.bill_of(patient, visit)
+    assert [(e.paid, e.left) for e in bill.lines if e.kind == "device"] == [(5_000, 0)]
+    with pytest.raises(NotFound):
+        await node.cashier.bill_of(patient, surgery)
