@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING
 from p2pmed.exports import on_demand
 
 if TYPE_CHECKING:
-    from p2pmed.consensus.member import Member, Ready, public_key
+    from p2pmed.consensus.member import Member, Progress, Ready, Recovery, public_key
 
-__all__ = ["Member", "Ready", "public_key"]
+__all__ = ["Member", "Progress", "Ready", "Recovery", "public_key"]
 if not TYPE_CHECKING:  # or type checkers would accept every misspelt name
     __getattr__ = on_demand(globals())

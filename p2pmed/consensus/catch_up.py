@@ -135,6 +135,11 @@ class BlockFetcher(Generic[PeerT, BlockT]):
             self.claims.pop(peer, None)
         return was_asked
 
+    def prolong(self, peer: PeerT, until: int) -> None:
+        """Wait longer for a peer whose page is on its way."""
+        if peer == self.asked and self.deadline is not None:
+            self.deadline = Instant(max(self.deadline, until))
+
     def drop_loose(self) -> None:
         """Discard the fetched blocks that still lack a finality certificate.
 

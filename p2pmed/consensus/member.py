@@ -18,26 +18,27 @@ from p2pmed.consensus import interface as core
 from p2pmed.consensus.group import formats
 from p2pmed.consensus.group.catch_up import CLAIMS_MAX, LogFetcher
 from p2pmed.consensus.group.driver import EngineDriver
-from p2pmed.consensus.group.formats import COMMAND_BYTES_MAX
+from p2pmed.consensus.group.formats import COMMAND_BYTES_MAX, COMMANDS_MAX
 from p2pmed.consensus.group.identity import HashRng, MemberSigner, last_run, run_after
 from p2pmed.consensus.group.log import CommandLog
-from p2pmed.consensus.group.output import HEAD_BYTES, Ready, ReadyBuffer
+from p2pmed.consensus.group.output import ENGINE, HEAD_BYTES, MARKS, Ready, ReadyBuffer
+from p2pmed.consensus.group.peers import PeerTable, Progress
 from p2pmed.consensus.group.proposals import ProposalPool
 from p2pmed.consensus.group.reads import ReadQueue
-from p2pmed.consensus.group.rosters import RosterChain, roster_fault
+from p2pmed.consensus.group.recovery import Founding, Recovery
+from p2pmed.consensus.group.rosters import ADDRESS_FAULT, RosterChain, roster_fault
 from p2pmed.consensus.group.serving import LogServer
 from p2pmed.consensus.group.snapshots import SnapshotStore
 from p2pmed.consensus.raft.bounds import HEARTBEAT_MS
 from p2pmed.engine import DeadlineReached, Instant, Rng, earliest
 from p2pmed.errors import ConfigError, InvalidTransaction, LocalProtocolError
+from p2pmed.values import replace
 from p2pmed.wire.hashing import digest
 
-__all__ = ["Member", "Ready", "public_key"]
+__all__ = ["Member", "Progress", "Ready", "Recovery", "public_key"]
 
 TICK_MS: Final = 5 * HEARTBEAT_MS
 """The interval of a member's heartbeats, on the engine's clock; retries are counted in it."""
-SILENT_TICKS: Final = 4
-"""Ticks without a message after which a peer no longer counts towards ``has_quorum``."""
 _OLD_MARK, _OLD_BYTES = b"a", 9
 """The first byte and length of the message that a member of 0.5.0 sends twice a second."""
 
@@ -83,6 +84,7 @@ class Member:
             group, engine, signer.key, run_after(run, dice.randint(0, 2**64))
         )
         self._key, self._heartbeat_ms = signer.key, heartbeat_ms
+        self._engine, self._signer = engine, signer
         self._out = out = ReadyBuffer(group, applied)
         self._rosters = rosters = RosterChain(group, keys, is_bft=engine == "bft", out=out)
         self._log = log = CommandLog(rosters, out)
@@ -106,8 +108,9 @@ class Member:
         self._fetcher = LogFetcher(log, rosters, snapshots, self._driver, out)
         self._strangers: dict[int, bool] = {}
         """By address: whether that sender is known to run 0.5.0."""
-        self._heard: dict[int, int] = {}
-        """By address: ticks since the last message of a member that was heard lately."""
+        self._peers = PeerTable(out.versions)
+        self._held: formats.GroupRoster | None = None
+        """A change that waits for learners to catch up, or for members to be updated."""
         self._now, self._is_due = now, True
         self._tick_at = self._scaled(now)
         self._roster, self._epoch = rosters.latest, log.position.epoch
@@ -126,7 +129,7 @@ class Member:
             )
 
     def _address_in(self, rosters: Sequence[formats.GroupRoster]) -> int | None:
-        pairs = (pair for roster in reversed(rosters) for pair in roster.members)
+        pairs = (pair for roster in reversed(rosters) for pair in roster.members + roster.learners)
         return next((address for address, key in pairs if key == self._key), None)
 
     def _find_address(self, given: int | None) -> int:
@@ -161,13 +164,30 @@ class Member:
     @property
     def has_quorum(self) -> bool:
         """Whether a quorum of ``members`` was heard within about 20 heartbeats; a hint only."""
-        heard = (each == self.index or each in self._heard for each in self._rosters.members)
+        heard = (
+            each == self.index or self._peers.is_active(each) for each in self._rosters.members
+        )
         return sum(heard) >= self._rosters.epochs[-1].quorum
 
     @property
     def members(self) -> dict[int, bytes]:
         """The members' keys by address, after the latest change that this member knows of."""
         return dict(self._rosters.members)
+
+    @property
+    def learners(self) -> dict[int, bytes]:
+        """The keys by address of those that get every command, but do not vote."""
+        return dict(self._rosters.latest.learners)
+
+    @property
+    def progress(self) -> dict[int, Progress]:
+        """How far each member and learner is, this one too. It is up to five heartbeats old."""
+        learners, peers = self.learners, self._peers
+        found = {e: peers.progress(e, is_learner=e in learners) for e in self._rosters.everyone}
+        if self._rosters.everyone.get(self.index) == self._key:
+            own = {"is_active": True, "is_caught_up": True, "version": formats.VERSION}
+            found[self.index] = replace(found[self.index], index=self._log.index, **own)
+        return found
 
     @property
     def is_voting(self) -> bool:
@@ -225,22 +245,74 @@ class Member:
         self._reads.add(token)
         return self._run(now)
 
-    def change(self, members: Mapping[int, bytes] | Sequence[bytes], now: int) -> Ready:
+    def change(
+        self,
+        members: Mapping[int, bytes] | Sequence[bytes],
+        now: int,
+        *,
+        learners: Mapping[int, bytes] | None = None,
+    ) -> Ready:
         """Propose a new membership, as public keys by address or as a list in address order.
 
+        ``learners`` get every command and do not vote; by default those stay that do not become
+        members. A change that promotes a learner waits until that one has caught up, and one with
+        learners until no running member has 0.6.0.
         Under BFT it takes the same request from one member more than may be faulty. A request
         lapses if another change comes first. Raises ``ConfigError``, and as ``propose`` does.
         """
-        pairs = list(members.items() if isinstance(members, Mapping) else enumerate(members))
-        if not all(type(address) is int and _is_key(key) for address, key in pairs):
-            raise ConfigError("members are public keys of 32 bytes, by address", field="members")
-        wanted, latest = tuple(sorted(pairs)), self._rosters.latest
+        voters, latest = _pairs_of(members, "members"), self._rosters.latest
+        if learners is None:
+            taken = {part for pair in voters for part in pair}
+            learners = dict(each for each in latest.learners if taken.isdisjoint(each))
+        wanted = formats.GroupRoster.of(latest.epoch + 1, voters, _pairs_of(learners, "learners"))
         if fault := roster_fault(wanted, latest):
             raise ConfigError(fault, field="members")
-        if wanted != latest.members:
+        self._held = None
+        if wanted.pairs != latest.pairs:
             self._check_is_member()
-            self._pool.add(formats.GroupRoster(latest.epoch + 1, wanted))
+            if self._is_safe(wanted):
+                self._pool.add(wanted)
+            else:
+                self._held = wanted
         return self._run(now, core.Work())
+
+    def _is_safe(self, wanted: formats.GroupRoster) -> bool:
+        """Whether a change would stop nothing, as far as learners are concerned."""
+        promoted = set(wanted.members) & set(self._rosters.latest.learners)
+        if not (promoted or wanted.learners):
+            return True
+        progress = self.progress
+        # 0.6.0 cannot read a roster with learners. Only a quorum that was heard shows its versions.
+        is_old = any(each.is_active and each.version == 1 for each in progress.values())
+        is_read = self.has_quorum and not (wanted.learners and is_old)
+        return is_read and all(progress[address].is_caught_up for address, _ in promoted)
+
+    def _propose_held(self) -> None:
+        wanted = self._held
+        if wanted is not None and wanted.epoch <= self._rosters.latest.epoch:
+            self._held = None
+        elif wanted is not None and self._pool.undecided < COMMANDS_MAX and self._is_safe(wanted):
+            self._held = None
+            self._pool.add(wanted)
+            self._driver.events.append(core.Work())
+
+    def recover(self) -> Recovery:
+        """Begin a new group with this member's commands, after a quorum is lost for good.
+
+        Call it on one survivor, after its first ``tick``; it changes nothing here. The new group
+        has only this member, with its secret and address, and is a stranger to the old one.
+        Commands that only the lost members had are gone.
+        """
+        tip = self._log.position.digest + repr((self._now, self.index)).encode()
+        secret = digest("group founder", self._signer.sign(digest("group recovery", tip)))
+        founder = Member(self._engine, [public_key(secret)], secret, stored={}, now=0)
+        founding = Founding(founder, founder._log)
+        if (stable := self._snapshots.stable) is not None:
+            founding.begin_at(self.compacted, stable.state)
+        # A lost leader may have answered for blocks that this member does not know to be decided.
+        commands = self._log.commands_after(self.compacted) + self._driver.undecided_commands()
+        founding.commit(commands)
+        return founding.hand_to(self.index, self._key)
 
     def hand_over(self, to: int | None, now: int) -> Ready:
         """Request a leadership transfer to member ``to``, or to any member that is up to date.
@@ -275,24 +347,27 @@ class Member:
 
     def receive(self, sender: int, message: bytes, now: int) -> Ready:
         """Take a message. Your transport must prove that it comes from the member ``sender``."""
-        head, driver = message[:HEAD_BYTES], self._driver
+        driver, mark = self._driver, MARKS.get(message[:1])
         if sender == self.index:
             return self._run(now)
-        if head[1:] == self._out.member_head[1:] and sender in self._rosters.members:
-            self._heard[sender] = 0
-        if head == self._out.engine_head:
-            driver.receive(sender, message)
-        elif head == self._out.member_head:
-            self._strangers.pop(sender, None)
-            try:
-                decoded = formats.decode_message(memoryview(message)[HEAD_BYTES:])
-            except msgspec.DecodeError:
-                return self._run(now)
-            self._dispatch(sender, decoded, self._scaled(now))
-            if sender in driver.seats:
-                driver.events.append(core.Heard(driver.seats[sender]))
-        else:
+        if mark is None or not message.startswith(self._out.group_tag, 1):
             self._note_stranger(sender, message)
+            return self._run(now)
+        if sender in self._rosters.everyone:
+            self._peers.heard(sender)
+        if mark[1] > 1:
+            self._peers.speaks(sender, mark[1])
+        if mark[0] == ENGINE:
+            driver.receive(sender, message)
+            return self._run(now)
+        self._strangers.pop(sender, None)
+        try:
+            decoded = formats.decode_message(memoryview(message)[HEAD_BYTES:])
+        except msgspec.DecodeError:
+            return self._run(now)
+        self._dispatch(sender, decoded, self._scaled(now))
+        if sender in driver.seats:
+            driver.events.append(core.Heard(driver.seats[sender]))
         return self._run(now)
 
     def tick(self, now: int) -> Ready:
@@ -302,9 +377,10 @@ class Member:
             self._tick_at = Instant(scaled + TICK_MS)
             self._pool.tick()
             self._reads.tick()
-            self._server.holds.expire(scaled)
+            self._server.tick(scaled)
             self._fetcher.tick(scaled)
-            self._heard = {peer: n + 1 for peer, n in self._heard.items() if n + 1 < SILENT_TICKS}
+            self._peers.tick(self._log.position.height)
+            self._propose_held()
             self._send_heartbeat()
         due = self._driver.runner.deadline.get()
         return self._run(now, *([DeadlineReached()] if due is not None and scaled >= due else []))
@@ -329,37 +405,57 @@ class Member:
                     self._driver.events.append(core.Work())
             case formats.Heartbeat():
                 self._on_heartbeat(sender, message, now)
+            case formats.Hello():
+                self._peers.speaks(sender, min(message.version, formats.VERSION))
+            case formats.LeadRequest():
+                if key is not None and not self._rosters.is_bft:
+                    self._leave(message.to)
+            case _:
+                self._catch_up(sender, message, now)
+
+    def _catch_up(self, sender: int, message: formats.GroupMessage, now: Instant) -> None:
+        """Serve a peer that lags, or take a peer's answer."""
+        match message:
             case formats.LogRequest():
-                self._server.serve_log(sender, message)
-            case formats.LogReply():
-                self._fetcher.take_reply(sender, message, now)
+                self._server.serve_log(sender, message, now)
             case formats.SnapshotRequest():
                 self._server.serve_snapshot(sender, now)
             case formats.StatePartRequest():
                 self._server.serve_part(sender, message, now)
+            case formats.SliceRequest():
+                self._server.serve_slice(sender, message, now)
+            case formats.LogReply():
+                self._fetcher.take_reply(sender, message, now)
             case formats.SnapshotOffer() | formats.StatePart():
                 self._fetcher.take_piece(sender, message, now)
-            case formats.LeadRequest():
-                if key is not None and not self._rosters.is_bft:
-                    self._leave(message.to)
+            case formats.Slice():
+                self._fetcher.take_slice(sender, message, now)
 
     def _on_heartbeat(self, sender: int, heartbeat: formats.Heartbeat, now: Instant) -> None:
+        self._peers.note_heartbeat(sender, heartbeat)
+        if sender not in self._rosters.everyone and heartbeat.epoch > self._rosters.latest.epoch:
+            self._out.post([sender], formats.Hello(formats.VERSION))  # it will be asked for blocks
         self._fetcher.heard(sender, heartbeat, now)
         if (key := self._rosters.members.get(sender)) is not None:
             self._snapshots.receive(key, heartbeat.votes)
             if heartbeat.is_waiting:
                 self._driver.nudge(now)
+        elif sender in self._rosters.everyone:
+            pass  # a learner
         elif (last := self._rosters.last_epoch_of(sender)) is not None and heartbeat.epoch <= last:
             self._send_heartbeat([sender])  # it does not know that it was removed
 
     def _send_heartbeat(self, receivers: Sequence[int] | None = None) -> None:
         if receivers is None:
-            receivers = [each for each in self._rosters.members if each != self.index]
+            receivers = [each for each in self._rosters.everyone if each != self.index]
         is_waiting = bool(self._pool.undecided or self._reads.count)
         epoch, height = self._rosters.latest.epoch, self._log.position.height
-        self._out.post(
-            receivers, formats.Heartbeat(epoch, height, is_waiting, self._snapshots.votes)
-        )
+        fields = epoch, height, is_waiting, self._snapshots.votes
+        if older := [each for each in receivers if each not in self._out.versions]:
+            self._out.post(older, formats.Hello(formats.VERSION))
+            self._out.post(older, formats.Heartbeat(*fields))
+        newer = [each for each in receivers if each in self._out.versions]
+        self._out.post(newer, formats.IndexedHeartbeat(*fields, self._log.index))
 
     def _leave(self, to: int | None) -> None:
         if to is None or (to != self.index and to in self._driver.seats):
@@ -384,12 +480,25 @@ class Member:
             self._fetcher.behind(*driver.behind, self._scaled(now))
             driver.behind = None
         if self._roster is not self._rosters.latest or self._epoch != driver.epoch.number:
+            gone = {*self._roster.members, *self._roster.learners} - self._rosters.everyone.items()
+            self._peers.forget(address for address, _ in gone)
             self._roster, self._epoch = self._rosters.latest, driver.epoch.number
             if (address := self._address_in([self._roster])) is not None:
                 self.index = address
             self._is_removed = self._rosters.is_removed(self._key)
             self._send_heartbeat()
         return self._out.take()
+
+
+def _pairs_of(
+    keys: Mapping[int, bytes] | Sequence[bytes], field: str
+) -> tuple[tuple[int, bytes], ...]:
+    pairs = list(keys.items() if isinstance(keys, Mapping) else enumerate(keys))
+    if not all(type(address) is int and _is_key(key) for address, key in pairs):
+        raise ConfigError(f"{field} are public keys of 32 bytes, by address", field=field)
+    if not all(0 <= address <= formats.ADDRESS_MAX for address, _ in pairs):
+        raise ConfigError(ADDRESS_FAULT, field=field)
+    return tuple(sorted(pairs))
 
 
 def _is_key(key: object) -> bool:

@@ -196,6 +196,14 @@ class SnapshotFetcher(Generic[PeerT, PartT]):
         source.request, source.until = None, now + self._times.rest_ms if is_empty else now
         return True
 
+    def prolong(self, peer: PeerT, until: int) -> bool:
+        """Wait longer for a peer whose answer is on its way; return whether one is awaited."""
+        source = self._peers.get(peer)
+        if source is None or source.request is None:
+            return False
+        source.until = max(source.until, until)
+        return True
+
     def postpone(self, peer: PeerT, now: Instant) -> None:
         """Delay the next request to a peer whose response came too early to be used."""
         self._peers[peer].until = now + self._times.look_ms

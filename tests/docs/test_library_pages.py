@@ -57,7 +57,8 @@ def test_no_page_has_fragments_that_do_not_run():
     """Each of these has a test below, which unpacks all of them."""
     pages = {page for page, fragments in FRAGMENTS.items() if fragments}
     about_machines = {"machines", "coordination", "changes", "overturned", "county-rows"}
-    pages -= {"consensus", "consensus-members"}  # see tests/consensus/member/test_member_pages.py
+    # See tests/consensus/member/test_member_pages.py.
+    pages -= {"consensus", "consensus-members", "consensus-recovery"}
     assert pages == about_machines | {"deleting", "join", "files", "add-a-function"}
 
 

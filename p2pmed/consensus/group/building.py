@@ -73,7 +73,7 @@ class BlockBuilder:
                 return core.Check.INVALID
             position = replace(below.position, height=header.height, digest=digest)
             executed: ExecutedBlock | None = ExecutedBlock(
-                position, header.view, tails=below.tails + 1
+                position, header.view, tails=below.tails + 1, parent=header.parent
             )
         else:
             executed = execute(block, below.position, self._rosters)

@@ -7,11 +7,15 @@ It uses the same ``BlockFetcher`` as nodes do.
   the same blocks.
 * Peers take turns, so one that answers slowly on purpose only delays it.
 * If a peer has compacted them, a member also begins to download a snapshot.
+* No request runs out while its reply comes in slices.
 """
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import Final
+
+import msgspec
 
 from p2pmed.consensus.catch_up import AnswerTimeouts, BlockFetcher, LooseLimits
 from p2pmed.consensus.group.download import SnapshotDownload
@@ -21,12 +25,16 @@ from p2pmed.consensus.group.formats import (
     LogReply,
     LogRequest,
     ProvenBlock,
+    Slice,
     SnapshotOffer,
     StatePart,
+    decode_reply,
 )
 from p2pmed.consensus.group.log import CommandLog
 from p2pmed.consensus.group.output import ReadyBuffer
 from p2pmed.consensus.group.rosters import RosterChain
+from p2pmed.consensus.group.serving import REPLY_BYTES
+from p2pmed.consensus.group.slices import PULL_MS_MAX, SliceFetcher
 from p2pmed.consensus.group.snapshots import SnapshotStore
 from p2pmed.consensus.raft.bounds import LOG_BYTES_MAX, LOG_ENTRIES_MAX
 from p2pmed.engine import Instant
@@ -63,6 +71,7 @@ class LogFetcher:
         self._turn: tuple[int, int] | None = None
         """The peer that was asked last, and when its turn ends."""
         self._download: SnapshotDownload | None = None
+        self._slices = SliceFetcher(out)
 
     def heard(self, sender: int, heartbeat: Heartbeat, now: Instant) -> None:
         """Record the log height in a peer's heartbeat, and fetch missed blocks if necessary.
@@ -99,12 +108,48 @@ class LogFetcher:
     def tick(self, now: Instant) -> None:
         """Time out unanswered block requests, and fetch again if the lagging log has stalled."""
         height = self._log.position.height
+        self._slices.tick(now)
+        self._await_slices()
+        self._driver.is_muted = self._rosters.is_bft and self._is_pulling(height)
         if self._blocks.expire(now) or self._lagged_at == height:
             self._ask(now)
         claims = self._blocks.claims
         self._blocks.claims = {peer: claim for peer, claim in claims.items() if claim > height}
         self._lagged_at = height if self._blocks.claims else None
+        if claims and self._lagged_at is None and self._download is None:
+            self._slices.give_up()  # the engine has brought what was asked for
         self._go_on(now)
+
+    def _is_pulling(self, height: int) -> bool:
+        """Whether slices are coming, while an honest peer is ahead and the log stands still."""
+        ahead = [peer for peer, claim in self._blocks.claims.items() if claim > height]
+        is_behind = sum(peer in self._rosters.members for peer in ahead) > self._driver.epoch.liars
+        return is_behind and self._lagged_at == height and bool(self._slices.pulled_from)
+
+    def _await_slices(self) -> None:
+        for peer, due in self._slices.flowing.items():
+            self._blocks.prolong(peer, due + REPLY_MS)
+            if self._download is not None:
+                self._download.prolong(peer, due + REPLY_MS)
+
+    def take_slice(self, sender: int, piece: Slice, now: Instant) -> None:
+        """Collect a long reply, and take it once it is whole."""
+        if sender not in self._blocks.claims and self._rosters.last_epoch_of(sender) is None:
+            return  # nothing was asked of it
+        raw, reply = self._slices.take(sender, piece, now), None
+        self._await_slices()
+        with suppress(msgspec.DecodeError):
+            reply = None if raw is None else decode_reply(raw)
+        if isinstance(reply, LogReply):
+            self.take_reply(sender, reply, now)
+        elif reply is not None:
+            self.take_piece(sender, reply, now)
+
+    def _keep_turn(self, sender: int, reply: LogReply, now: Instant) -> None:
+        """On a thin line one page outlasts a turn, and an unproven one would be dropped with it."""
+        is_full = sum(map(ProvenBlock.size, reply.blocks)) >= REPLY_BYTES
+        if is_full and self._blocks.asked == sender and not reply.blocks[-1].is_certified():
+            self._turn = sender, now + TURN_MS + PULL_MS_MAX
 
     def take_reply(self, sender: int, reply: LogReply, now: Instant) -> None:
         """Verify and apply the membership changes and blocks in a peer's catch-up reply.
@@ -123,13 +168,14 @@ class LogFetcher:
                     return before < (rosters.latest.epoch, log.position.height), loose
                 self._driver.append(run, now)
 
+        self._keep_turn(sender, reply, now)
         try:
             was_asked = self._blocks.receive(sender, reply.blocks, now, take)
         except CredentialError:
             was_asked = self._blocks.forget(sender)
         if was_asked:
             self._ask(now)
-            if reply.is_compacted and self._driver.key in rosters.members.values():
+            if reply.is_compacted and self._driver.key in rosters.everyone.values():
                 self._begin_download(sender, now)
 
     def _begin_download(self, sender: int, now: Instant) -> None:

@@ -116,6 +116,11 @@ class SnapshotDownload:
         last = self._rosters.last_epoch_of(address)
         return last is not None and last >= self._rosters.latest.epoch - 1
 
+    def prolong(self, address: int, until: int) -> None:
+        """Wait for a peer whose offer or part is coming in slices."""
+        if self._fetcher.prolong(address, until):
+            self._stalls_at = max(self._stalls_at, until)
+
     def ask(self, now: Instant) -> None:
         """Send peers the requests for snapshot offers and chunks that are due."""
         if now >= self._stalls_at and self._fetcher.giver is not None:

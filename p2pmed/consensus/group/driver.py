@@ -16,7 +16,7 @@ from p2pmed.consensus.group.building import BlockBuilder
 from p2pmed.consensus.group.formats import ENGINE_ROWS, ProvenBlock
 from p2pmed.consensus.group.identity import MemberSigner
 from p2pmed.consensus.group.log import CommandLog, ProvenRun
-from p2pmed.consensus.group.output import HEAD_BYTES, ReadyBuffer
+from p2pmed.consensus.group.output import ENGINE, HEAD_BYTES, ReadyBuffer
 from p2pmed.consensus.group.proposals import ProposalPool
 from p2pmed.consensus.group.reads import ReadQueue
 from p2pmed.consensus.group.rosters import RosterChain
@@ -79,8 +79,11 @@ class EngineDriver:
         self.seats: dict[int, int] = {}
         """The seat of each address, while an engine runs."""
         self._head = b""
-        """The prefix of this epoch's engine messages."""
+        """What this epoch's engine messages have after their head."""
         self.events: deque[core.ConsensusEvent] = deque()
+        self.is_muted = False
+        """Whether the engine's messages are dropped. A BFT engine that lags asks ten times a
+        second, and the answers would fill a thin line on which the missing blocks are coming."""
         self.behind: tuple[int | None, int] | None = None
         """Set when the engine lacks blocks: who has them, if that is known, and their height."""
 
@@ -90,6 +93,18 @@ class EngineDriver:
         engine = self.runner.engine
         seat = -1 if engine is None else int(engine.status()["leader"])
         return None if seat < 0 else self._addresses[seat]
+
+    def undecided_commands(self) -> list[bytes]:
+        """The commands in the newest run of valid blocks that are not known to be decided."""
+        blocks, found = self._builder.executed, list[bytes]()
+        newest = max(blocks.values(), key=lambda e: (e.view, e.position.height), default=None)
+        digest = newest.position.digest if newest else self._log.position.digest
+        while digest != self._log.position.digest:
+            if (block := blocks.get(digest)) is None:
+                return []  # another block was decided in their place
+            found[:0] = (command for batch in block.batches for command in batch.commands)
+            digest = block.parent
+        return found
 
     def restart(self, now: Instant) -> None:
         """Start the consensus engine from the last block, at startup or after a snapshot loads."""
@@ -105,7 +120,7 @@ class EngineDriver:
         self._builder.executed.clear()
         self._reads.tick()
         self._pool.send_again()
-        self._head = self._out.engine_head + number.to_bytes(_EPOCH_BYTES, "big")
+        self._head = number.to_bytes(_EPOCH_BYTES, "big")
         self._addresses = [address for address, _ in self._rosters.rosters[number].members]
         seat = self.epoch.index_of(self.key)
         if seat is None:
@@ -138,7 +153,7 @@ class EngineDriver:
 
     def receive(self, sender: int, message: bytes) -> None:
         """Queue a peer's message for the consensus engine, unless it is from another epoch."""
-        if sender in self.seats and message.startswith(self._head):
+        if sender in self.seats and message.startswith(self._head, HEAD_BYTES):
             body = message[HEAD_BYTES + _EPOCH_BYTES :]
             self.events.append(core.Receive(self.seats[sender], body))
 
@@ -220,11 +235,9 @@ class EngineDriver:
 
         It goes into the next ``Ready``.
         """
-        raw = self._head + message
-        if seat is None:
-            self._out.send += [(address, raw) for address in self._others]
-        else:
-            self._out.send.append((self._addresses[seat], raw))
+        receivers = self._others if seat is None else (self._addresses[seat],)
+        if not self.is_muted:
+            self._out.post_encoded(receivers, self._head + message, ENGINE)
 
     def observe(self, step: MemberStep, notice: EngineNotice) -> None:
         """Record the engine's notice that it is behind, so that the blocks get fetched."""

@@ -42,6 +42,7 @@ class ExecutedBlock(Discreet):
     """The next roster, if this block is a seal."""
     tails: int = 0
     """The number of empty blocks from the undecided seal up to this one."""
+    parent: bytes = b""
 
     @property
     def is_sealed(self) -> bool:
@@ -86,7 +87,7 @@ class BatchExecution:
         if (
             motion is not None
             and motion.epoch == self._roster.epoch + 1
-            and not roster_fault(motion.members, self._roster)
+            and not roster_fault(motion, self._roster)
         ):
             self._motions[author] = motion
             if sum(each == motion for each in self._motions.values()) > self._epoch.liars:
@@ -133,4 +134,5 @@ def execute(block: Block, parent: LogPosition, chain: RosterChain) -> ExecutedBl
     ):
         return None
     position = execution.position(header_digest(header))
-    return ExecutedBlock(position, header.view, batches, unbatched, execution.following)
+    following = execution.following
+    return ExecutedBlock(position, header.view, batches, unbatched, following, 0, header.parent)

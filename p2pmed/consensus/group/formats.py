@@ -22,10 +22,16 @@ COMMAND_BYTES_MAX: Final = 32 * 1024
 COMMANDS_MAX: Final = 1_024
 """The most undecided proposals of one member, and so the most that one batch holds."""
 ADDRESS_MAX: Final = 2**32 - 1
+_LEARNER: Final = ADDRESS_MAX + 1
 VOTES_MAX: Final = 4
 """Snapshots that a member signs at a time: the stored one, and those that wait for signatures."""
 PART_BYTES: Final = 128 * 1024
 """A snapshot's state travels in parts of this size."""
+SLICE_BYTES_MAX: Final = 448 * 1024
+REPLY_BYTES_MAX: Final = 64 * 1024 * 1024
+"""Of a reply that comes in slices; an offer may have a long run of blocks."""
+VERSION: Final = 2
+"""Of messages. Version 2 brought learners, slices, and the index in a heartbeat."""
 
 IDENTITY_ROW: Final = b"g"
 SNAPSHOT_ROW: Final = b"s"
@@ -38,6 +44,7 @@ ENGINE_ROWS: Final = b"v"
 """Key prefix of an engine's row; the engine's own key follows."""
 
 Address = Annotated[int, msgspec.Meta(ge=0, le=ADDRESS_MAX)]
+Pairs = tuple[tuple[int, bytes], ...]
 Tail = Annotated[tuple[Header, ...], msgspec.Meta(max_length=TAIL_MAX)]
 
 encode: Final = msgspec.msgpack.Encoder().encode
@@ -67,10 +74,27 @@ class MemberIdentity(Wire):
 
 
 class GroupRoster(Wire):
-    """A consensus group's member list for one epoch: (address, public key) pairs, sorted."""
+    """A consensus group's members and learners for one epoch."""
 
     epoch: Count
-    members: tuple[tuple[Address, Bytes32], ...]
+    pairs: tuple[tuple[Annotated[int, msgspec.Meta(ge=0, lt=2 * _LEARNER)], Bytes32], ...]
+    """Sorted addresses with their keys. A learner's address is raised by 2**32, so a roster without
+    learners has the bytes of 0.6.0."""
+
+    @classmethod
+    def of(cls, epoch: int, members: Pairs, learners: Pairs) -> GroupRoster:
+        """The roster of these addresses, which are from 0 to ``ADDRESS_MAX``."""
+        return cls(epoch, members + tuple((address + _LEARNER, key) for address, key in learners))
+
+    @property
+    def members(self) -> Pairs:
+        """The addresses and keys of those that vote."""
+        return tuple(pair for pair in self.pairs if pair[0] < _LEARNER)
+
+    @property
+    def learners(self) -> Pairs:
+        """The addresses and keys of those that only get the log."""
+        return tuple((at - _LEARNER, key) for at, key in self.pairs if at >= _LEARNER)
 
 
 class RosterProof(Wire):
@@ -160,6 +184,13 @@ class Heartbeat(Wire, tag=2):
     """Digests of snapshot heads, each with the sender's signature."""
 
 
+class IndexedHeartbeat(Heartbeat, tag=13):
+    """The heartbeat of version 2."""
+
+    index: Count
+    """The number of the sender's last committed command."""
+
+
 class LogRequest(Wire, tag=3):
     """A catch-up request for membership changes after ``epoch`` and blocks after ``height``."""
 
@@ -213,6 +244,30 @@ class LeadRequest(Wire, tag=9):
     to: Address | None
 
 
+class Hello(Wire, tag=10):
+    """The newest version that the sender reads, for a peer that it writes an older one to."""
+
+    version: Annotated[int, msgspec.Meta(ge=2)]
+
+
+class SliceRequest(Wire, tag=11):
+    """A request for some bytes of an announced reply."""
+
+    name: Count
+    start: Count
+    size: Annotated[int, msgspec.Meta(ge=0, le=SLICE_BYTES_MAX)]
+
+
+class Slice(Wire, tag=12):
+    """Some bytes of a long reply; without any, it announces that reply."""
+
+    name: Count
+    """The reply's CRC-32, which only tells it from the one before."""
+    length: Annotated[int, msgspec.Meta(ge=1, le=REPLY_BYTES_MAX)]
+    start: Count
+    content: Annotated[bytes, msgspec.Meta(max_length=SLICE_BYTES_MAX)]
+
+
 GroupMessage: TypeAlias = (
     CommandBatch
     | Heartbeat
@@ -223,5 +278,10 @@ GroupMessage: TypeAlias = (
     | StatePartRequest
     | StatePart
     | LeadRequest
+    | IndexedHeartbeat
+    | Hello
+    | SliceRequest
+    | Slice
 )
 decode_message: Final = msgspec.msgpack.Decoder(GroupMessage).decode
+decode_reply: Final = msgspec.msgpack.Decoder(LogReply | SnapshotOffer | StatePart).decode

@@ -27,7 +27,7 @@ from p2pmed.consensus.group.rosters import RosterChain
 from p2pmed.consensus.proofs import ChainWalk
 from p2pmed.errors import CredentialError, StorageError
 from p2pmed.quorum.certificate import Epoch
-from p2pmed.values import Discreet
+from p2pmed.values import Discreet, replace
 from p2pmed.wire.hashing import HASH_BYTES, hash_bytes
 
 SPARE_BLOCKS: Final = 4
@@ -132,6 +132,23 @@ class CommandLog:
         spare = islice(self._spare, len(self._spare) + min(start, 0), None)
         places = range(max(start, 0), len(self._entries))
         return chain(spare, (self._entries[place].proven for place in places))
+
+    def commands_after(self, index: int) -> list[bytes]:
+        """The commands after number ``index``, which must not be below the snapshot's."""
+        replay = CommandLog(self._rosters, out := ReadyBuffer(self._rosters.group, index))
+        replay.position, replay.index = self.base, self._base_index
+        replay._unbatched = {e: at for e, at in self._unbatched.items() if at <= self.base.height}
+        for entry in self._entries:
+            executed = execute(entry.proven.block, replay.position, self._rosters)
+            assert executed is not None  # it was valid when it was stored
+            replay._deliver(entry.proven, executed)
+        return out.take().committed
+
+    def renumber(self, index: int) -> None:
+        """Give the last command the number ``index``; a snapshot must then cover it."""
+        self._entries = [replace(entry, index=min(entry.index, index)) for entry in self._entries]
+        self._entries[-1] = replace(self._entries[-1], index=index)
+        self.index = self._out.index = index
 
     def head_at(self, index: int, state: bytes) -> SnapshotHead:
         """Build the metadata of a snapshot taken after command ``index``.

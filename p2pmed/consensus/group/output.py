@@ -5,11 +5,27 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any, Final
 
-from p2pmed.consensus.group.formats import GroupMessage, encode
+from p2pmed.consensus.group.formats import VERSION, GroupMessage, encode
 from p2pmed.values import Discreet, field
 
 HEAD_BYTES: Final = 9
 """Each message begins with a mark, and the first eight bytes of its group's id."""
+ENGINE, MEMBER = 0, 1
+"""Whose message it is."""
+_FIRST_MARKS: Final = b"EM"
+
+
+def mark_of(kind: int, version: int) -> bytes:
+    """The first byte of a message: a letter in version 1, and then the version and one bit."""
+    return bytes([_FIRST_MARKS[kind] if version == 1 else 0x80 | version << 1 | kind])
+
+
+MARKS: Final = {
+    mark_of(kind, version): (kind, version)
+    for version in range(1, VERSION + 1)
+    for kind in (ENGINE, MEMBER)
+}
+"""The marks that this program reads."""
 
 
 class Ready(Discreet, kw_only=True):
@@ -33,8 +49,9 @@ class ReadyBuffer:
     """Collects a member's output for one step: disk writes, messages and committed commands."""
 
     def __init__(self, group: bytes, index: int) -> None:
-        self.engine_head = b"E" + group[: HEAD_BYTES - 1]
-        self.member_head = b"M" + group[: HEAD_BYTES - 1]
+        self.group_tag = group[: HEAD_BYTES - 1]
+        self.versions: dict[int, int] = {}
+        """By address: the version of messages that a peer gets, if that is above 1."""
         self.index = index
         """Number of the last command that the program has, or gets with the next ``Ready``."""
         self.store: dict[bytes, bytes | None] = {}
@@ -45,8 +62,15 @@ class ReadyBuffer:
 
     def post(self, receivers: Iterable[int], message: GroupMessage) -> None:
         """Send one message to each receiver."""
-        raw = self.member_head + encode(message)
-        self.send.extend((receiver, raw) for receiver in receivers)
+        self.post_encoded(receivers, encode(message))
+
+    def post_encoded(self, receivers: Iterable[int], body: bytes, kind: int = MEMBER) -> None:
+        """Send one body to each receiver, marked with the version that this receiver reads."""
+        made: dict[int, bytes] = {}
+        for receiver in receivers:
+            if (version := self.versions.get(receiver, 1)) not in made:
+                made[version] = b"".join((mark_of(kind, version), self.group_tag, body))
+            self.send.append((receiver, made[version]))
 
     def commit(self, index: int, commands: list[bytes]) -> None:
         """Queue committed commands for the application, skipping those already delivered.

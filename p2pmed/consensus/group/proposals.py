@@ -40,12 +40,12 @@ REPEAT_TICKS_MAX: Final = 4
 
 _COMMAND_OVERHEAD: Final = 3
 _BATCH_OVERHEAD: Final = 160
-_MEMBER_BYTES: Final = 40
+_MEMBER_BYTES: Final = 44
 
 
 def _size(batch: CommandBatch) -> int:
     """An upper bound on the size of an encoded batch, in bytes."""
-    members = 0 if batch.motion is None else len(batch.motion.members)
+    members = 0 if batch.motion is None else len(batch.motion.pairs)
     commands = sum(map(len, batch.commands)) + _COMMAND_OVERHEAD * len(batch.commands)
     return _BATCH_OVERHEAD + commands + _MEMBER_BYTES * members
 
@@ -182,7 +182,7 @@ class ProposalPool:
         self, cursors: dict[bytes, tuple[int, int]], epoch: int
     ) -> Iterator[CommandBatch]:
         """Yield each member's waiting batch that is next in that member's sequence."""
-        for _, author in self._rosters.rosters[epoch].members:
+        for author in (each.node for each in self._rosters.epochs[epoch].validators):
             for any_batch in (kept := self._batches.get(author, {})).values():
                 number = next_number(cursors.get(author), any_batch.run)
                 if number in kept:

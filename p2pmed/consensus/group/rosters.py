@@ -7,6 +7,7 @@ an engine of its own. Proofs are never compacted: a newcomer trusts only the fir
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from typing import Final
 
 from p2pmed.consensus.group.formats import (
     ADDRESS_MAX,
@@ -24,20 +25,26 @@ from p2pmed.limits import VALIDATORS_MAX
 from p2pmed.quorum.certificate import Epoch, Validator
 from p2pmed.wire.hashing import digest
 
+ADDRESS_FAULT: Final = f"addresses are distinct numbers from 0 to {ADDRESS_MAX}"
+
 
 def seal_hash(content: bytes, roster: GroupRoster) -> bytes:
     """Compute the content hash of an epoch's last block, which also covers the next member list."""
     return digest("consensus seal", content + encode(roster))
 
 
-def roster_fault(members: Sequence[tuple[int, bytes]], before: GroupRoster) -> str:
-    """Return why ``members`` is not a valid next member list, or "" if it is valid."""
-    addresses = [address for address, _ in members]
-    earlier = {key: address for address, key in before.members}
-    if not 1 <= len(members) <= VALIDATORS_MAX:
-        return f"a group has 1 to {VALIDATORS_MAX} members"
-    if addresses != sorted(set(addresses)) or addresses[0] < 0 or addresses[-1] > ADDRESS_MAX:
-        return f"addresses are distinct numbers from 0 to {ADDRESS_MAX}"
+def roster_fault(roster: GroupRoster, before: GroupRoster) -> str:
+    """Return why ``roster`` is not a valid next member list, or "" if it is valid."""
+    members = roster.members + roster.learners
+    earlier = {key: address for address, key in before.members + before.learners}
+    if not 1 <= len(roster.members) <= VALIDATORS_MAX or len(roster.learners) > VALIDATORS_MAX:
+        return f"a group has 1 to {VALIDATORS_MAX} members, and up to as many learners"
+    if list(roster.pairs) != sorted(roster.pairs) or len(dict(members)) < len(members):
+        return ADDRESS_FAULT
+    return _key_fault(members, earlier)
+
+
+def _key_fault(members: Sequence[tuple[int, bytes]], earlier: Mapping[bytes, int]) -> str:
     if len({key for _, key in members}) < len(members):
         return "two members have the same key"
     for address, key in members:
@@ -59,6 +66,8 @@ class RosterChain:
         """``proofs[n]`` ends epoch ``n``."""
         self.members: dict[int, bytes] = {}
         """The latest roster, by address."""
+        self.everyone: dict[int, bytes] = {}
+        """Those with its learners."""
         self._last_epochs: dict[int, int] = {}
         self._note(GroupRoster(0, tuple(enumerate(keys))))
 
@@ -68,7 +77,7 @@ class RosterChain:
         return self.rosters[-1]
 
     def last_epoch_of(self, address: int) -> int | None:
-        """The latest epoch that has a member at ``address``."""
+        """The latest epoch that has a member or learner at ``address``."""
         return self._last_epochs.get(address)
 
     def epoch_of(self, roster: GroupRoster) -> Epoch:
@@ -86,9 +95,8 @@ class RosterChain:
 
     def is_removed(self, key: bytes) -> bool:
         """Whether ``key`` belongs to a former member that has been removed from the group."""
-        return key not in self.members.values() and any(
-            epoch.index_of(key) is not None for epoch in self.epochs
-        )
+        pairs = (pair for roster in self.rosters for pair in roster.members + roster.learners)
+        return key not in self.everyone.values() and any(key == each for _, each in pairs)
 
     def load(self, stored: Mapping[bytes, bytes]) -> None:
         """Load the proofs of past membership changes from storage. Raises ``StorageError``."""
@@ -118,5 +126,6 @@ class RosterChain:
     def _note(self, roster: GroupRoster) -> None:
         self.rosters.append(roster)
         self.members = dict(roster.members)
-        self._last_epochs |= dict.fromkeys(self.members, roster.epoch)
+        self.everyone = dict(roster.members + roster.learners)
+        self._last_epochs |= dict.fromkeys(self.everyone, roster.epoch)
         self.epochs.append(self.epoch_of(roster))

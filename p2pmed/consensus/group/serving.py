@@ -1,6 +1,6 @@
 """Answer the requests of members that lag, with rosters, blocks or a snapshot.
 
-Only members are served. A removed one gets the proof of its removal, and no later command.
+Only members and learners are served. A removed one gets the proof of that, and no later command.
 """
 
 from __future__ import annotations
@@ -13,6 +13,7 @@ from p2pmed.consensus.group.formats import (
     LogReply,
     LogRequest,
     ProvenBlock,
+    SliceRequest,
     SnapshotOffer,
     StatePart,
     StatePartRequest,
@@ -20,6 +21,7 @@ from p2pmed.consensus.group.formats import (
 from p2pmed.consensus.group.log import CommandLog
 from p2pmed.consensus.group.output import ReadyBuffer
 from p2pmed.consensus.group.rosters import RosterChain
+from p2pmed.consensus.group.slices import SliceServer
 from p2pmed.consensus.group.snapshots import HeldSnapshot, SnapshotStore
 from p2pmed.consensus.transfer import SnapshotHolds
 from p2pmed.engine import Instant
@@ -39,8 +41,20 @@ class LogServer:
     ) -> None:
         self._log, self._rosters, self._snapshots, self._out = log, rosters, snapshots, out
         self.holds = SnapshotHolds[int, HeldSnapshot](HOLD_MS, VALIDATORS_MAX)
+        self._slices = SliceServer(out)
 
-    def serve_log(self, sender: int, request: LogRequest) -> None:
+    def tick(self, now: Instant) -> None:
+        """Drop what peers no longer read."""
+        self.holds.expire(now)
+        self._slices.held.expire(now)
+
+    def serve_slice(self, sender: int, request: SliceRequest, now: Instant) -> None:
+        """Send a slice of a long reply, and keep the snapshot that it may be of."""
+        if (held := self.holds.get(sender)) is not None:
+            self.holds.prolong(sender, held, now)
+        self._slices.serve(sender, request, now)
+
+    def serve_log(self, sender: int, request: LogRequest, now: Instant) -> None:
         """Send a lagging peer the membership changes and log blocks that it has missed.
 
         If log compaction has dropped those blocks, the reply says so.
@@ -57,12 +71,12 @@ class LogServer:
             permitted = takewhile(lambda each: each.block.header.epoch <= last, blocks)
             page = block_page(permitted, REPLY_BYTES, ProvenBlock.size, ProvenBlock.is_certified)
             reply = LogReply(proofs, page)
-        self._out.post([sender], reply)
+        self._slices.reply(sender, reply, now)
 
     def serve_snapshot(self, sender: int, now: Instant) -> None:
         """Offer the stored snapshot, and keep it while the peer reads it."""
         stable = self._snapshots.stable
-        if stable is None or sender not in self._rosters.members:
+        if stable is None or sender not in self._rosters.everyone:
             self._out.post([sender], SnapshotOffer(None))
             return
         self.holds.prolong(sender, stable, now)
@@ -71,7 +85,8 @@ class LogServer:
             run.append(proven)
             if proven.is_certified():
                 break
-        self._out.post([sender], SnapshotOffer(stable.signed, tuple(run), stable.part_hashes()))
+        offer = SnapshotOffer(stable.signed, tuple(run), stable.part_hashes())
+        self._slices.reply(sender, offer, now)
 
     def serve_part(self, sender: int, request: StatePartRequest, now: Instant) -> None:
         """Send a peer the requested chunk of a snapshot.
@@ -79,9 +94,9 @@ class LogServer:
         It comes from the snapshot that the peer is downloading, or else from the stored one.
         """
         content = b""
-        if sender in self._rosters.members:
+        if sender in self._rosters.everyone:
             for held in filter(None, (self.holds.get(sender), self._snapshots.stable)):
                 if content := held.part(request.number, request.name):
                     self.holds.prolong(sender, held, now)
                     break
-        self._out.post([sender], StatePart(request.name, content))
+        self._slices.reply(sender, StatePart(request.name, content), now)

@@ -49,7 +49,7 @@ from p2pmed.node.admin.mesh_status import mesh_status
 from p2pmed.node.admin.rival_successors import rival_successors
 from p2pmed.node.admin.status_types import MeshStatus
 from p2pmed.node.core.anchors.rounds import Anchoring
-from p2pmed.node.core.events import FollowLedger, MoveToLedger
+from p2pmed.node.core.events import FollowLedger, Leave, MoveToLedger
 from p2pmed.node.core.membership.bootstrap import Bootstrap
 from p2pmed.node.core.membership.migration import Migration
 from p2pmed.node.core.ordering.rule_outlines import RuleOutlines
@@ -71,6 +71,8 @@ __all__ = ["LISTEN_S", "MeshEngine", "Meshes", "recover"]
 
 
 TOLD_EVERY_S: Final = 1.0
+HAND_OVER_S: Final = 2.0
+"""The engine gives up after one second, and an election may follow."""
 UNSIGNED: Final = "have accepted; the others do it with `p2pmed mesh offers`"
 
 
@@ -400,6 +402,27 @@ class Meshes:
     async def leave(self) -> Receipt:
         """Stop being a validator."""
         return await self._node.submit(MeshLeave(epoch=self._home().epoch.number))
+
+    async def hand_over(self, to: bytes | None = None) -> bool:
+        """Let the validator ``to``, or any other, lead; return whether another one leads now.
+
+        Only a Raft leader has a lead to give, and closing a node does the same. It returns within
+        about two seconds. Raises ``NotFound`` if ``to`` is no validator.
+        """
+        inner, home = self._node.inner, self._home()
+        if to is not None and home.epoch.index_of(to) is None:
+            raise NotFound("this device is no validator", field="to")
+
+        def has_passed() -> bool:
+            seat = int(home.engine.status()["leader"]) if home.engine else -1
+            return (
+                seat >= 0 and seat != home.seat and to in (None, home.epoch.validators[seat].node)
+            )
+
+        if home.leads:
+            inner.shell.put(Leave(to=to or b""))
+            await inner.changes.until(has_passed, HAND_OVER_S)
+        return has_passed()
 
     @act(ADMINISTRATOR, example="b1e2", words=words.moved, refusal=words.moved)
     async def add(self, devices: Devices, *, liars: Faulty = None) -> Moved:

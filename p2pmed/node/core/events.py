@@ -228,6 +228,8 @@ class Leave(Value):
 
     stays: bool = False
     """It is not stopping, but cannot do a leader's work."""
+    to: bytes = b""
+    """The validator that shall lead; empty for the one whose log is longest."""
 
 
 class AskRules(Value):

@@ -3,16 +3,21 @@
 A seed draws its engine, size, network and faults. Under BFT one member may be Byzantine: it runs
 as twins with one secret that reach different peers, loses its disk, asks for a group of its own,
 lures members to its forged snapshots, and damages, replays and withholds messages.
+
+From seed 1,000 on there are also learners, of which some never start, and a thin line; and at the
+end the quorum may be lost for good.
 """
 
 from contextlib import suppress
 
-from member_world import World, hashed
+from member_world import World, hashed, promise
 
 from p2pmed import P2pmedError
+from p2pmed.consensus import Member
 
 STORM_MS = 10_000
 STEPS = 75
+LATER_SEEDS = 1_000
 
 
 class Story(World):
@@ -20,7 +25,7 @@ class Story(World):
 
     def __init__(self, seed):
         self.dying, self.sides, self.forgeries, self.heard = {}, {}, {}, []
-        self.lost, self.twins = None, []
+        self.lost, self.twins, self.is_later = None, [], seed >= LATER_SEEDS
         engine, has_liar = [("raft", False), ("bft", True), ("raft", False), ("bft", False)][
             seed % 4
         ]
@@ -42,23 +47,43 @@ class Story(World):
         steps = [self.write] * 8 + [self.look] * 4 + [self.crash, self.revive, self.revive]
         rare = [self.split, self.heal, self.reshape, self.lose, self.yield_lead, self.misbehave]
         steps += [self.reshape, *(each for each in rare * 2 if self.rng.random() < 0.7)]
+        steps += [self.teach, self.teach, self.promote, self.throttle, self.watch] * self.is_later
         self.run(2_000 if self.engine == "raft" else 0)
         for _ in range(STEPS):
             self.rng.choice(steps)()
             self.run(self.rng.choice([0, 2, 20, 2 * STORM_MS // STEPS, 3 * STORM_MS // STEPS]))
             self.lure()
+        is_lost = self.is_later and not self.twins and self.rng.random() < 0.4
+        if is_lost and (survivors := [each for each in self.running if each.applied]):
+            self.begin_anew(self.rng.choice(survivors))
         self.calm()
         return self
+
+    def begin_anew(self, survivor):
+        """The survivor takes a learner in, and promotes it."""
+        self.loss, self.dying, self.sides, survivor.kbit = 0, {}, {}, 0
+        self.recover(survivor)
+        newcomer = self.join(self.next_address)
+        self.change([survivor], self.members, learners={newcomer.address: newcomer.key})
+        self.settle(120_000, lambda: survivor.member.learners)
+        self.change([survivor], wanted := self.members | survivor.member.learners)
+        self.settle(120_000, lambda: self.members == wanted)
 
     def calm(self):
         """All that waits is done, and then the group works without its removed members."""
         self.loss, self.dying, self.sides = 0, {}, {}
         while self.revive():
             pass
-        self.settle(120_000)
+        self.settle(120_000 + 1_200_000 * any(each.kbit for each in self.processes))
+        for each in self.processes:
+            each.kbit = 0
+        if self.is_later:
+            self.run(15_000)  # changes that waited for learners, or for a quorum, are asked now
         for each in self.current:
             self.propose(each)  # behind its requests for changes, which are then decided too
         self.settle(120_000)
+        if self.is_later:
+            self.settle(120_000, self.have_learners_everything)
         for each in self.processes:
             if each.key not in self.members.values():
                 self.stop(each)
@@ -116,6 +141,39 @@ class Story(World):
             askers = [each for each in self.current if self.may_ask(each)]
             self.change(self.rng.sample(askers, min(len(askers), draw([1, 2, 3, 3]))), members)
 
+    def askers(self):
+        return [each for each in self.current if self.may_ask(each)]
+
+    def teach(self):
+        """Replace the learners by one that starts, and one that never does."""
+        started, never = self.join(self.next_address), self.create(self.next_address + 1)
+        self.next_address, never.disk = self.next_address + 2, None
+        learners = {each.address: each.key for each in (started, never)}
+        self.change(self.askers(), dict(self.members), learners=learners)
+
+    def promote(self):
+        """Ask for a learner as a member, whether or not it runs."""
+        askers = self.askers()
+        learners = list(askers[0].member.learners.items()) if askers else []
+        if learners and len(self.members) < 5:
+            address, key = self.rng.choice(learners)
+            # Only who knows the learner can know that it is not ready.
+            askers = [each for each in askers if each.member.learners.get(address) == key]
+            if (members := self.members | {address: key}) not in self.past:
+                self.change(askers, members)
+
+    def watch(self):
+        """No member claims more of an honest peer than that has."""
+        for process in self.running:
+            for address, progress in process.member.progress.items():
+                promise(self.twins or (progress.index or 0) <= len(self.history), "progress")
+                has_run = any(each.starts for each in self.processes if each.address == address)
+                promise(has_run or not progress.is_active, "progress", address)
+
+    def have_learners_everything(self):
+        learners = self.current[0].member.learners.values()
+        return all(e.applied == len(self.history) for e in self.running if e.key in learners)
+
     # --- faults ------------------------------------------------------------------------------
 
     def crash(self):
@@ -138,6 +196,10 @@ class Story(World):
         if self.may_lose and self.current:
             self.may_lose, self.lost = False, self.rng.choice(self.current)
             self.lost.member = self.lost.disk = None
+
+    def throttle(self):
+        if not any(each.kbit for each in self.processes):
+            self.rng.choice(self.processes).kbit = self.rng.choice([64, 256])
 
     def split(self):
         self.sides = {each: self.rng.random() < 0.3 for each in self.processes}
@@ -210,3 +272,36 @@ class Story(World):
 def play(seed):
     """Run one seed. Raises ``BrokenPromise``."""
     return Story(seed).play()
+
+
+class Update(Story):
+    """A group of an earlier release, whose members are updated, and go back, as they restart."""
+
+    def __init__(self, seed, earlier):
+        self.earlier, self.is_calm = earlier, False
+        super().__init__(seed)
+
+    def start(self, process, **options):
+        is_old = self.rng.random() < (0.3 if process.starts else 0.8) and not self.is_calm
+        process.make = self.earlier if is_old and process not in self.twins else Member
+        return super().start(process, **options)
+
+    def misbehave(self):
+        for twin in self.twins:
+            self.start(twin)  # as this version, whose errors the story knows
+        super().misbehave()
+
+    def calm(self):
+        """The mixed group settles; then each member is updated, while the others go on."""
+        super().calm()
+        self.is_calm = True
+        for each in self.current:
+            self.start(each, keeps_state=True)
+            self.commit(self.rng.choice(self.current))
+        self.settle(until=self.is_updated)
+
+    def is_updated(self):
+        known = (each.member.progress.values() for each in self.current)
+        return all(
+            peer.version == 2 for peers in known for peer in peers if peer.is_active
+        ) or bool(self.twins)

@@ -12,6 +12,7 @@ judge keeps the one history, and checks every ``Ready`` of an honest member agai
 import heapq
 import itertools
 import random
+from functools import cache
 from hashlib import blake2b
 
 from p2pmed.consensus import Member, public_key
@@ -30,6 +31,11 @@ def hashed(data):
     return blake2b(data, digest_size=32).digest()
 
 
+@cache
+def _random_bytes(count):
+    return random.Random(0).randbytes(count)
+
+
 class Process:
     """One machine: its secret and disk outlive its member."""
 
@@ -42,6 +48,10 @@ class Process:
         self.snapshots = 0
         """How many it was given."""
         self.wakes_at = None
+        self.make = Member
+        """Another release's class may stand here."""
+        self.kbit, self.line = 0, []
+        """The speed of a thin line to it, and when each message that waits there will have left."""
 
 
 class World:
@@ -92,7 +102,7 @@ class World:
             process.applied, process.hash = 0, bytes(32)
         process.starts += 1
         process.proposed, process.reads, process.wakes_at = [], {}, None
-        process.member = Member(
+        process.member = process.make(
             self.engine,
             self.founders,
             process.secret,
@@ -123,24 +133,42 @@ class World:
         process.reads[token] = len(self.history)
         self.call(process, "read", token)
 
-    def change(self, askers, members):
+    def change(self, askers, members, **learners):
         if any(each.is_honest for each in askers):
             self.wanted.append(members)
         for each in askers:
-            self.call(each, "change", members)
+            self.call(each, "change", members, **learners)
+
+    def recover(self, survivor):
+        """All others are lost. What only they had is gone; the rest must be in the new group."""
+        for each in self.processes:
+            if each is not survivor:
+                each.member = each.disk = None
+        recovery, kept = survivor.member.recover(), survivor.applied
+        promise(recovery.index >= kept, "recovery", recovery.index, kept)
+        del self.history[recovery.index :], self.hashes[recovery.index + 1 :]
+        self.founders, survivor.disk = recovery.keys, recovery.stored
+        self.members, self.past = {survivor.address: survivor.key}, ({0: recovery.keys[0]},)
+        self.wanted = [self.members, *self.past]
+        self.start(survivor, keeps_state=self.rng.random() < 0.5)
+        promise(survivor.applied == recovery.index, "recovery", survivor.applied)
 
     def state_at(self, index, running_hash=None):
         running_hash = running_hash or self.hashes[index]
-        return b"state" + index.to_bytes(8, "big") + running_hash + bytes(self.padding)
+        return b"state" + index.to_bytes(8, "big") + running_hash + self.filling()
+
+    def filling(self):
+        """No two parts of a state are equal, or a member would fetch only one of them."""
+        return _random_bytes(self.padding)
 
     def compact(self, *processes):
         for each in processes:
             each.member.compact(each.applied, self.state_at(each.applied, each.hash))
             self.call(each, "tick")
 
-    def call(self, process, method, *given):
+    def call(self, process, method, *given, **named):
         """Step a member, and carry out its ``Ready``."""
-        ready = getattr(process.member, method)(*given, self.now)
+        ready = getattr(process.member, method)(*given, self.now, **named)
         dies_at = self.dies_at(process)
         if dies_at == "store":
             return self.stop(process)
@@ -216,8 +244,19 @@ class World:
             if receiver.address == address and not self.is_cut(sender, receiver, message):
                 chance = self.rng.random()
                 for _ in range((chance >= self.loss) + (chance > 1 - self.repeats)):
-                    arrives = self.now + self.rng.randint(*self.delay)
-                    self.at(arrives, self.deliver, sender.address, receiver, message)
+                    if (leaves := self.leaves_at(receiver, message)) is not None:
+                        arrives = leaves + self.rng.randint(*self.delay)
+                        self.at(arrives, self.deliver, sender.address, receiver, message)
+
+    def leaves_at(self, receiver, message):
+        """All senders share a thin line, and its queue drops what is beyond 256 messages."""
+        if not receiver.kbit:
+            return self.now
+        line = receiver.line = [each for each in receiver.line if each > self.now]
+        if len(line) >= 256:
+            return None
+        line.append((line[-1] if line else self.now) + (len(message) + 40) * 8 / receiver.kbit)
+        return int(line[-1])
 
     def deliver(self, sender, receiver, message):
         if receiver.member:

@@ -1,4 +1,4 @@
-"""The code on the module's two pages runs, and their example survives bad input."""
+"""The code on the module's pages runs, and their example survives bad input."""
 
 import re
 import runpy
@@ -17,9 +17,9 @@ def fragments(name):
     return map(textwrap.dedent, found)
 
 
-def test_a_lone_member_commits_reads_compacts_and_asks_for_its_successor():
+def test_a_lone_member_commits_reads_compacts_asks_for_its_successor_and_recovers():
     make, carry_out = fragments("consensus.md")
-    compact, join, change = fragments("consensus-members.md")
+    compact, join, teach, promote = fragments("consensus-members.md")
     applied, answers, sent = [], [], []
     names = {
         "secrets": [bytes(32)],
@@ -38,8 +38,12 @@ def test_a_lone_member_commits_reads_compacts_and_asks_for_its_successor():
     assert answers == [[b"admit"]]
 
     exec(compact.replace("10_000", "2"), names | {"ready": member.propose(b"move", 0)})
-    exec(change, names)
-    assert (member.compacted, list(member.members), sent[-1][0]) == (2, [3], 3)
+    exec(teach + promote, names)
+    assert (member.compacted, list(member.learners), sent[-1][0]) == (2, [3], 3)
+    assert list(member.members) == [0], "the newcomer has not caught up"
+
+    exec("".join(fragments("consensus-recovery.md")), names := names | {"secret": bytes(32)})
+    assert names["member"].tick(0).index == 2
 
 
 async def test_the_example_skips_unreadable_commands_and_stops_when_its_disk_fails(tmp_path):

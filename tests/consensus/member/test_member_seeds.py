@@ -3,7 +3,7 @@
 import os
 
 import pytest
-from member_story import play
+from member_story import LATER_SEEDS, play
 from member_world import BrokenPromise
 
 from p2pmed.consensus import member, reads
@@ -12,8 +12,10 @@ from p2pmed.consensus.group import (
     download,
     driver,
     execution,
+    log,
     proposals,
     rosters,
+    slices,
     snapshots,
 )
 from p2pmed.consensus.interface import ReadAt
@@ -21,13 +23,13 @@ from p2pmed.errors import P2pmedError
 from p2pmed.values import replace
 
 
-@pytest.mark.parametrize("seed", range(8))
+@pytest.mark.parametrize("seed", [*range(8), *range(LATER_SEEDS, LATER_SEEDS + 4)])
 def test_a_seed_keeps_every_promise(seed):
     assert play(seed).history
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("first", range(0, int(os.environ.get("P2PMED_MEMBER_SEEDS", "1000")), 50))
+@pytest.mark.parametrize("first", range(0, int(os.environ.get("P2PMED_MEMBER_SEEDS", "2000")), 50))
 def test_many_seeds_keep_every_promise(first):
     for seed in range(first, first + 50):
         try:
@@ -56,6 +58,10 @@ def one_motion_is_enough(real, self, *given):
 def cursors_are_not_in_snapshots(real, self, signed, state):
     head = replace(signed.head, base=replace(signed.head.base, cursors={}))
     real(self, replace(signed, head=head), state)
+
+
+def only_members_are_known(real, self, address):
+    return None if address in dict(self.latest.learners) else real(self, address)
 
 
 PLANTED = {
@@ -100,6 +106,19 @@ PLANTED = {
             lambda real, self, **named: real(self, **named | {"stored": {}}),
         ),
         1,
+    ),
+    "a learner is promoted before it has started": (
+        (member.Member, "_is_safe", lambda self, wanted: True),
+        1000,
+    ),
+    "a learner is not served": (
+        changed(rosters.RosterChain, "last_epoch_of", only_members_are_known),
+        1000,
+    ),
+    "a lost slice is not asked for again": ((slices.SliceFetcher, "tick", lambda *_: None), 1000),
+    "a recovery forgets the log after the snapshot": (
+        (log.CommandLog, "commands_after", lambda self, index: []),
+        1000,
     ),
     "a seal gets no tail": ((building, "TAIL_MAX", 0), 1),
 }

@@ -215,8 +215,8 @@ def test_a_snapshot_that_is_old_when_it_arrives_is_followed_by_the_rest(engine):
     world.commit(world.current[0])
     world.records = True
     world.start(away, keeps_state=True)
-    assert world.run(5_000, lambda: any(len(each[2]) > 100_000 for each in world.sent))
-    world.is_cut = lambda sender, receiver, message: len(message) > 100_000
+    assert world.run(5_000, lambda: any(len(each[2]) > 5_000 for each in world.sent))
+    world.is_cut = lambda sender, receiver, message: len(message) > 5_000
     world.commit(next(each for each in world.current if each is not away), 8)
     assert away.snapshots == 0
     isolate(world)
@@ -237,10 +237,10 @@ def test_a_download_goes_on_with_another_member_when_its_giver_stops(engine):
     for each in world.current:
         world.start(each)
     world.records = True
-    world.is_cut = lambda sender, receiver, message: len(message) > 100_000
+    world.is_cut = lambda sender, receiver, message: len(message) > 5_000
     world.start(away, keeps_state=True)
-    assert world.run(5_000, lambda: any(len(each[2]) > 100_000 for each in world.sent))
-    world.stop(world[next(each[0] for each in world.sent if len(each[2]) > 100_000)])
+    assert world.run(5_000, lambda: any(len(each[2]) > 5_000 for each in world.sent))
+    world.stop(world[next(each[0] for each in world.sent if len(each[2]) > 5_000)])
     isolate(world)
     world.settle(20_000)
     assert away.snapshots == 1
@@ -266,6 +266,7 @@ def test_a_restart_gives_only_what_was_not_applied(engine):
     world.settle()
     for each in world.current:
         each.member.compact(5, world.state_at(5))  # in the middle of a block
+        world.call(each, "tick")
     world.settle(until=lambda: world[0].member.compacted == 5)
     for applied, snapshots in ((10, 0), (7, 0), (5, 0), (4, 1), (0, 2)):
         world[0].applied, world[0].hash = applied, world.hashes[applied]

@@ -502,8 +502,10 @@ class Ledgers(Component):
     def ask_home(self, turn: Turn, command: events.ReadBarrier | events.Leave) -> None:
         """What the home's engine is asked. Raises ``LocalProtocolError``."""
         if isinstance(command, events.Leave):
-            if self.home is not None:
-                (self.home.give_way if command.stays else self.home.leave)(turn)
+            if self.home is not None and command.stays:
+                self.home.give_way(turn)
+            elif self.home is not None:
+                self.home.leave(turn, command.to)
         elif self.home is None:
             raise LocalProtocolError("this node lives in no ledger yet", hint="found a mesh first")
         else:

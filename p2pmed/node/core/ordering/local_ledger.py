@@ -328,9 +328,9 @@ class LocalLedger:
             )
         self.runner.read(turn, request)
 
-    def leave(self, turn: Turn) -> None:
-        """The node stops soon: if it leads, somebody else shall."""
-        self.run(turn, Leave())
+    def leave(self, turn: Turn, to: bytes = b"") -> None:
+        """If this node leads, let the validator ``to`` lead, or any other."""
+        self.run(turn, Leave(self.epoch.index_of(to) if to else None))
 
     @property
     def leads(self) -> bool:

@@ -1,0 +1,160 @@
+"""Learners, progress, thin lines, versions of messages, and a quorum that is lost for good."""
+
+import pytest
+from member_world import World
+
+from p2pmed import ConfigError
+from p2pmed.consensus.group import formats
+
+
+@pytest.fixture(params=["raft", "bft"])
+def engine(request):
+    return request.param
+
+
+def group(engine, size=None, **options):
+    world = World(engine, size or 3 + (engine == "bft"), **options)
+    world.commit(world[0])
+    world.settle()
+    return world
+
+
+def teach(world, *processes):
+    learners = {each.address: each.key for each in processes}
+    world.change(world.current, world.members, learners=learners)
+    world.settle(until=lambda: all(each.member.learners == learners for each in world.current))
+
+
+def test_a_learner_that_never_starts_stops_nothing_though_it_is_promoted(engine):
+    world = group(engine, 1)
+    teach(world, late := world.create(1))
+    world.change([world[0]], both := world.members | {1: late.key})
+    world.run(20_000)
+    world.commit(world[0], 3)
+    progress = world[0].member.progress
+    assert (progress[0].index, progress[1].index, progress[1].version) == (4, None, None)
+    assert progress[1].is_learner
+    assert not progress[1].is_active
+    world.start(late)
+    world.settle(until=lambda: world.members == both)
+    assert (late.applied, late.member.learners) == (4, {})
+
+
+def test_a_learner_gets_snapshots_and_commands_until_it_is_removed(engine):
+    world = group(engine, every=4, padding=200_000)
+    world.commit(world[0], 12)
+    for each in world.current:
+        world.start(each)
+    teach(world, learner := world.join(7))
+    world.commit(world[1], 3)
+    assert world.run(5_000, lambda: learner.member.compacted == 16)
+    assert (learner.snapshots, learner.member.is_voting) == (1, False)
+    world.run(1_000)
+    seen = world[1].member.progress[7]
+    assert (seen.index, seen.version, seen.is_caught_up) == (16, 2, True)
+    teach(world)
+    world.commit(world[0])
+    world.run(3_000)
+    assert (learner.applied, 7 in world[1].member.progress) == (16, False)
+
+
+def test_a_peer_that_is_heard_and_gets_nothing_is_not_caught_up(engine):
+    world = group(engine)
+    teach(world, learner := world.join(7))
+    world.run(2_000)
+    world.is_cut = lambda sender, receiver, message: receiver is learner
+    world.commit(world[0])
+    world.run(3_000)
+    world.change(world.current, world.members | {7: learner.key})
+    world.run(3_000)
+    seen = world[0].member.progress[7]
+    assert (seen.is_active, seen.is_caught_up, seen.is_learner, seen.index) == (
+        True,
+        False,
+        True,
+        1,
+    )
+
+
+def test_a_learner_has_an_address_and_a_key_of_its_own():
+    world = group("raft")
+    for learners in ({0: bytes(32)}, {5: world[1].key}, {2**32: bytes(32)}, {5: b"short"}):
+        with pytest.raises(ConfigError):
+            world[0].member.change(world.members, world.now, learners=learners)
+
+
+@pytest.mark.parametrize("loss", [0, 0.05])
+@pytest.mark.parametrize("every", [0, 6], ids=["blocks", "snapshot"])
+def test_600_kb_cross_64_kbit_in_little_more_than_their_time(engine, every, loss):
+    """They need 75 s. The group goes on meanwhile, and replaces its snapshot."""
+    world = group(engine, delay=(30, 30), every=every, padding=600_000)
+    world.stop(away := next(each for each in world.current if each is not world.leader))
+    for _ in range(20):
+        world.propose(world.current[0], 0 if every else 30_000)
+        world.run(300)
+    for each in world.current:
+        world.start(each)
+    world.run(4_000)
+    away.kbit, world.loss, began = 64, loss, world.now
+    world.start(away, keeps_state=True)
+    world.run(20_000)
+    world.commit(next(each for each in world.current if each is not away), 6)
+    assert world.run(300_000, lambda: away.applied >= 18)
+    assert world.now - began < (190_000 if loss else 130_000)
+
+
+def test_a_peer_gets_version_1_until_it_shows_more_and_again_when_it_goes_back(engine):
+    world = group(engine)
+    world.run(1_000)
+    world.records = True
+    world.run(1_000)
+    assert {message[0] for _, _, message in world.sent} <= {0x84, 0x85}
+    head = b"M" + world.sent[0][2][1:9]
+    world.stop(world[2])
+    for _ in range(6):
+        world.call(
+            world[0], "receive", 2, head + formats.encode(formats.Heartbeat(0, 1, False, ()))
+        )
+        world.sent.clear()
+        world.run(500)
+    assert {message[:1] for *pair, message in world.sent if pair == [0, 2]} <= {b"E", b"M"}
+    assert [each.version for each in world[0].member.progress.values()][:3] == [2, 2, 1]
+    world.call(world[0], "receive", 2, b"\x87" + head[1:] + b"of version 3")
+    assert world[0].member.strangers == [2]
+
+
+def test_a_roster_without_learners_has_the_bytes_of_0_6_0():
+    roster = formats.GroupRoster.of(1, ((5, bytes(32)),), ())
+    assert formats.encode(roster) == b"\x92\x01\x91\x92\x05\xc4\x20" + bytes(32)
+
+
+@pytest.mark.parametrize("every", [0, 1, 3])
+def test_a_survivor_goes_on_and_the_old_group_is_a_stranger(engine, every):
+    world = group(engine, every=every)
+    world.commit(world[0], 6)
+    world.settle()
+    old = world.founders, world[0], dict(world[0].disk)
+    world.recover(survivor := world[2])
+    world.commit(survivor)
+    teach(world, newcomer := world.join(1))
+    world.change([survivor], both := world.members | {1: newcomer.key})
+    world.settle(until=lambda: world.members == both)
+    assert (newcomer.applied, newcomer.snapshots) == (8, bool(every))
+    returned = old[1].make(engine, old[0], old[1].secret, stored=old[2], now=world.now)
+    for _, message in returned.tick(world.now).send:
+        world.call(survivor, "receive", 0, message)
+    assert 0 in survivor.member.strangers
+
+
+def test_a_command_that_the_lost_leader_has_answered_survives_on_its_follower():
+    """The follower has it in its log, and never heard that it was decided."""
+    world = group("raft")
+    leader = world.leader
+    survivor = next(each for each in world.current if each is not leader)
+    world.is_cut = lambda sender, to, message: sender is leader and b"command" not in message
+    world.commit(leader)
+    world.run(20)
+    world.start(survivor)
+    assert (leader.applied, survivor.applied) == (2, 1)
+    world.recover(survivor)
+    assert survivor.applied == 2
