@@ -244,6 +244,46 @@ async def test_a_rural_clinic(village: Village) -> None:
     assert "it answers" in await village.said("mu", "-m", "p2pmed", "doctor", "--home", "mu")
 
 
+README = (ROOT / "examples" / "README.md").read_text(encoding="utf-8")
+SHELL = "import os, sys; os.execvp('sh', ['sh', '-c', sys.argv[1]])"
+
+
+def test_the_readme_names_every_example() -> None:
+    programs = (path.relative_to(FOLDER.parent) for path in FOLDER.parent.rglob("*.py"))
+    named = (f"{e.parent.name}/" if e.parent.name in ("web", "function") else e for e in programs)
+    assert [each for each in named if Path(each).as_posix() not in README] == []
+
+
+@slow
+async def test_the_readmes_village(village: Village) -> None:
+    """Its own commands, each on its machine. One that prints something is asked until it does."""
+    (village.folder / "examples").symlink_to(ROOT / "examples")
+    (export,) = re.findall(r"(?m)^\$ (export .*)$", README)
+    begin = f'export PYTHONUNBUFFERED=1 PATH="{Path(sys.executable).parent}:$PATH"\n{export}\nexec '
+    hosts, programs = dict(zip(("east", "west", "county"), HOSTS, strict=False)), {}
+
+    async def printed(machine: str, command: str) -> str:
+        process = await village.start(hosts[machine], "-c", SHELL, begin + command)
+        if command.startswith("python "):
+            programs[machine] = process
+            return "" if machine == "county" else await line(process)
+        text = (await process.communicate())[0].decode()
+        assert expected or process.returncode == 0, (command, text)
+        return text
+
+    steps = re.findall(r"(?m)^ +(\w+)\$ (.*)\n(?: +([^$`\n]+)$)?", README)
+    assert len(steps) == 12
+    for machine, command, expected in steps:
+        async with asyncio.timeout(WAIT_S):
+            while expected not in await printed(machine, command):
+                await asyncio.sleep(1)
+    assert await line(programs["east"]) == "shared a patient with west"
+    assert await line(programs["county"]) == "Blood pressure: upper 138 mmHg; lower 84 mmHg"
+    peers = await village.said("mu", "-m", "p2pmed", "peers", "--home", "east", "--json")
+    peers += await village.said("tam", "-m", "p2pmed", "peers", "--home", "west", "--json")
+    assert "mDNS" in peers
+
+
 COMMANDS = {
     page.stem: commands
     for page in sorted((ROOT / "docs" / "library").glob("*.md"))
@@ -258,7 +298,6 @@ PRINTED = {"near.py tam": "PeerUp mu", "village.py east": "anchored"}
 async def test_the_commands_of_a_page(village: Village, page: str) -> None:
     """As they are printed, with each program on a host of its own."""
     (village.folder / "examples").symlink_to(ROOT / "examples")
-    shell = "import os, sys; os.execvp('sh', ['sh', '-c', sys.argv[1]])"
     exports = f'export PYTHONUNBUFFERED=1 PATH="{Path(sys.executable).parent}:$PATH"\n'
     exports += "unset P2PMED_PASSPHRASE\n"
     hosts = iter(HOSTS)
@@ -268,7 +307,7 @@ async def test_the_commands_of_a_page(village: Village, page: str) -> None:
             continue
         stays = command.startswith("python ")
         host = next(hosts) if stays else HOSTS[0]
-        process = await village.start(host, "-c", shell, f"{exports}exec {command}")
+        process = await village.start(host, "-c", SHELL, f"{exports}exec {command}")
         if stays:
             await lines_until(process, *(PRINTED[each] for each in PRINTED if each in command))
         else:

@@ -12,14 +12,15 @@ from __future__ import annotations
 
 import asyncio
 from collections import Counter, deque
-from collections.abc import AsyncGenerator, Mapping
+from collections.abc import AsyncGenerator, Mapping, Sequence
 from typing import TYPE_CHECKING, Final, TypeAlias
 
 from p2pmed.engine import Instant
 from p2pmed.identity.credentials import sort_roles
-from p2pmed.mesh.membership import member
+from p2pmed.mesh.membership import Member, member
 from p2pmed.mesh.renewals import valid_until
 from p2pmed.node.core.events import Alarm
+from p2pmed.node.joining.settling import invited_place
 from p2pmed.values import Mutable, Value
 
 if TYPE_CHECKING:
@@ -43,6 +44,8 @@ class Neighbour(Value, kw_only=True):
     """The roles in its credential, such as ``clinic``."""
     box_key: bytes = b""
     """Its encryption key (32 bytes), by which it is given access to a patient's record."""
+    is_colleague: bool = False
+    """Whether it has this device's roles, and was invited to the same place, such as a village."""
     address: str = ""
     """``host:port`` if this node dialled it, its host if it dialled us."""
     found_by: str = ""
@@ -139,6 +142,7 @@ class Neighbours:
                     name=known.name if known else "",
                     roles=tuple(known.roles) if known else (),
                     box_key=known.box_key if known else b"",
+                    is_colleague=self._is_colleague(chain, known),
                     address=link.address,
                     found_by=node.inner.shell.finder.found_by(view.peer),
                     up_ms=link.up_ms,
@@ -155,6 +159,13 @@ class Neighbours:
                 )
             )
         return found
+
+    def _is_colleague(self, chain: Sequence[bytes], known: Member | None) -> bool:
+        core = self._node.inner.core
+        own = core.trust.opener(core.identity.chain, self._node.key)
+        if known is None or own is None or set(known.roles) != set(own.roles):
+            return False
+        return invited_place(chain, known) == invited_place(core.identity.chain, own)
 
     async def first(self, *, role: str = "") -> Neighbour:
         """Wait until a peer is connected and its log is here; returns the longest connected.

@@ -31,7 +31,7 @@ from p2pmed.ledger.epochs import next_epoch_of
 from p2pmed.ledger.genesis import Founding
 from p2pmed.mesh.county import closed_into, open_ledger
 from p2pmed.mesh.machine import registry_under
-from p2pmed.mesh.membership import INVITATION, member
+from p2pmed.mesh.membership import INVITATION, Member, member
 from p2pmed.mesh.merging import MeshAdmit, MeshClose, awaited
 from p2pmed.mesh.seat_changes import MeshChange, MeshJoin
 from p2pmed.mesh.seats import STANDING, nodes_of, refused_seat
@@ -134,10 +134,15 @@ async def found_if_due(node: Operator, village: Village | None, *, is_alone: boo
 
 def mesh_place(core: Core, chain: Sequence[bytes]) -> tuple[str, bool]:
     """The place of the mesh of the device with this chain, and whether that is a county's."""
-    known, above = core.trust.opener(tuple(chain), core.trust.open_chain(chain)), issuers_in(chain)
+    known = core.trust.opener(tuple(chain), core.trust.open_chain(chain))
     assert known is not None  # the chain was checked
-    place = above[-1].place if above and above[-1].name == INVITATION else known.place
-    return place, not COUNTY_ROLES.isdisjoint(known.roles)
+    return invited_place(chain, known), not COUNTY_ROLES.isdisjoint(known.roles)
+
+
+def invited_place(chain: Sequence[bytes], known: Member) -> str:
+    """The place of the invitation that enrolled a device; else the device's own."""
+    above = issuers_in(chain)
+    return above[-1].place if above and above[-1].name == INVITATION else known.place
 
 
 def is_refused(node: Machine) -> bool:
