@@ -108,6 +108,11 @@ class Hooks(Protocol):
     async def returned_facts(self, patient: bytes) -> list[Any]:
         """Reports: the cases that this facility wrote of a patient under a referral's key."""
 
+    async def with_first_diagnosis(self, patient: bytes, condition: bytes) -> bytes:
+        """A referred patient's Condition, with the day on which another facility diagnosed the same
+        illness as its origin, if that is on the chart.
+        """
+
     async def undeducted(self, first: int, last: int) -> tuple[list[tuple[int, str]], bool]:
         """Day and medicine of each record of those days that was given here without lowering the
         stock, and whether all records were read. A restricted one has no name.

@@ -38,6 +38,10 @@ class Origin(Discreet, kw_only=True):
     """Of an implant: the record of its operation."""
     referral: bytes = b""
     """The referral that it answers."""
+    first_diagnosed: str = ""
+    """Of a referred patient's diagnosis: the day on which another facility made it, in ISO form."""
+    first_certainty: str = ""
+    """How sure that facility was: a ``Certainty``."""
 
 
 NO_ORIGIN: Final = Origin()
@@ -52,6 +56,8 @@ def origin_in(members: Mapping[str, Any]) -> Origin:
         order=_record(stored.get("order", "")),
         operation=_named(members.get("derivedFrom")),
         referral=_record(stored.get("referral", "")) or _named(members.get("basedOn")),
+        first_diagnosed=stored.get("first-diagnosed", ""),
+        first_certainty=stored.get("first-certainty", ""),
     )
 
 
@@ -71,6 +77,7 @@ def with_origin(raw: bytes, origin: Origin) -> bytes:
     """The FHIR resource ``raw`` with ``origin`` in place of the extension that it has, if any."""
     said = {"event": origin.event, "follows": origin.follows}
     said |= {"order": origin.order.hex(), "referral": origin.referral.hex()}
+    said |= {"first-diagnosed": origin.first_diagnosed, "first-certainty": origin.first_certainty}
     # Not ``valueString``: that is searched for secrets, and hex digits can spell an illness's code.
     parts = [{"url": name, "valueId": text} for name, text in said.items() if text]
     if not parts and ORIGIN.encode() not in raw:

@@ -50,7 +50,7 @@ from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.reading import status_of
 from p2pmed.medical.patient.chart import Source
 from p2pmed.medical.patient.chart.medicines import MEDICINE
-from p2pmed.medical.record.origins import origin_in
+from p2pmed.medical.record.origins import Origin, origin_in
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.records import own_versions
 from p2pmed.medical.record.retracting import retraction
@@ -91,9 +91,15 @@ def _follower(gone: Sequence[Source], reason: str) -> Callable[[bytes], dict[str
             return {}
         if is_handed_out(before[1]):  # its stock returns with its retraction
             return {"about": before[0]}
-        return {"instead": before[0], "reason": reason}
+        return {"instead": before[0], "reason": reason, "origin": _first_diagnosis(before[1])}
 
     return follows
+
+
+def _first_diagnosis(members: Mapping[str, Any]) -> Origin:
+    """What a referred patient's diagnosis continues; once the referral ends, nobody can look."""
+    was = origin_in(members)
+    return Origin(first_diagnosed=was.first_diagnosed, first_certainty=was.first_certainty)
 
 
 def _subject(members: Mapping[str, Any]) -> Hashable:

@@ -27,6 +27,7 @@ from p2pmed.medical.patient.closing.answers import StillRead
 from p2pmed.medical.record.access.ended import has_ended
 from p2pmed.medical.record.access.patient_keys import at_hand
 from p2pmed.medical.record.access.writing import Together
+from p2pmed.medical.record.origins import NO_ORIGIN, with_origin
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.sentences import say
 from p2pmed.values import replace
@@ -46,7 +47,7 @@ class VisitRecords(Together):
         patient: bytes,
         follows: Callable[[bytes], dict[str, Any]] = lambda _: {},
     ) -> None:
-        """``follows`` gives the further arguments of ``add`` for a resource that is offered."""
+        """``follows`` gives an offered resource's ``origin``, and further arguments of ``add``."""
         super().__init__(node, patient)
         self._follows = follows
         self.replaced: set[bytes] = set()
@@ -60,6 +61,8 @@ class VisitRecords(Together):
         """As ``add``; ``None`` if it is withheld."""
         raw = self._with_origin(self._labelled(raw))
         earlier = self._follows(raw)
+        if (origin := earlier.pop("origin", NO_ORIGIN)) != NO_ORIGIN:
+            raw = with_origin(raw, origin)
         try:
             number = self.add(raw, **earlier)
         except Denied:

@@ -28,8 +28,21 @@ FUNCTION: Final = Function(
     attribute="reports",
     places=(*CLINICS, Role.COUNTY),
     context="records",
-    needs=("closing", "codes", "erasure", "medicines", "phones", "prescriptions", "vaccines"),
-    hooks=("returned.returned_facts", "p2pmed.medical.oversight.reports.undeducted:undeducted"),
+    needs=(
+        "charts",
+        "closing",
+        "codes",
+        "erasure",
+        "medicines",
+        "phones",
+        "prescriptions",
+        "vaccines",
+    ),
+    hooks=(
+        "returned.returned_facts",
+        "p2pmed.medical.oversight.reports.referred:with_first_diagnosis",
+        "p2pmed.medical.oversight.reports.undeducted:undeducted",
+    ),
     kinds=("p2pmed.medical.oversight.reports.rules",),
     views=("p2pmed.medical.oversight.reports.facts:FACTS",),
     pages=(

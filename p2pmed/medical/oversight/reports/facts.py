@@ -43,12 +43,12 @@ from p2pmed.medical.patient.chart.problems import is_cure
 from p2pmed.medical.patient.chart.sources import days_of, moment_of
 from p2pmed.medical.patient.importing.own_system import is_from_own_system
 from p2pmed.medical.record.keyring import Category
-from p2pmed.medical.record.origins import event_in, origin_in
+from p2pmed.medical.record.origins import NO_ORIGIN, event_in, origin_in
 from p2pmed.medical.stored_english import value_in
 from p2pmed.medical.supply.medicines import LIST, Resolver, allergens_in, medicine_name
 from p2pmed.medical.supply.medicines.fhir import given_in, is_deducted
 from p2pmed.sentences import term_of
-from p2pmed.values import Discreet
+from p2pmed.values import Discreet, replace
 
 CLOSED: Final = (
     *(Category.REPRODUCTIVE, Category.MENTAL_HEALTH, Category.HIV_STI, Category.SUBSTANCE_USE),
@@ -56,6 +56,8 @@ CLOSED: Final = (
 _GIVEN: Final = ("MedicationDispense", "MedicationAdministration")
 _MEDICINES: Final = (*_GIVEN, "MedicationStatement")
 _TYPES: Final = frozenset({*TOLD_IN, *_MEDICINES, "AllergyIntolerance", "Immunization"})
+_BEFORE_ALL, _AFTER_ALL = -1, 2**62
+"""Moments that only order the facts of one day."""
 _REQUEST: Final = "ServiceRequest"
 _OF_EPISODES: Final = ("clinicalStatus", "recordedDate", "onsetDateTime", "abatementDateTime")
 _MARKS: Final = {"positive": "positive", "negative": "negative", "none": "negative"}
@@ -182,7 +184,25 @@ def facts_in(record: OpenedRecord, catalogue: Catalogue | None = None) -> Iterat
         "is_closed": record.category in CLOSED or is_restricted,
     }
     for each in said:
-        yield Fact(**(shared | each))
+        yield from _with_first_diagnosis(Fact(**(shared | each)), members)
+
+
+def _with_first_diagnosis(fact: Fact, members: Mapping[str, Any]) -> Iterator[Fact]:
+    """Yield a fact, so that a diagnosis sorts after the other facility's one that it continues.
+
+    Both may have the same day, and no hour. The receiver gets a fact for the sender's diagnosis,
+    which no view of its own has.
+    """
+    origin = origin_in(members) if fact.what == "illness" else NO_ORIGIN
+    if not (day := ordinal(origin.first_diagnosed)):
+        yield fact
+    elif fact.here:
+        yield fact
+        dates = msgspec.json.encode({"recordedDate": origin.first_diagnosed})
+        other = replace(fact, here=False, is_fatal=False, mark=origin.first_certainty)
+        yield replace(other, day=day, at=_BEFORE_ALL, visit="", dates=dates)
+    else:
+        yield replace(fact, at=_AFTER_ALL)
 
 
 def _clues(

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Awaitable, Callable, Mapping, Sequence
+from functools import cache
 from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.medical.fhir.categories import FINDINGS
@@ -79,6 +80,7 @@ async def decide_each(
     """
     async for who in node.desk.paced(dict.fromkeys(who for who, _ in written), 16):
         await node.consent.turning.before_writing(who)
+    written = await _with_origins(node, written)
     undecided = [(who, each) for who, each in written if not isinstance(each, DecidedResource)]
     patients = dict.fromkeys(who for who, each in undecided if not _is_exempt(each))
     words = dict[bytes, RestrictedWords]()
@@ -110,6 +112,24 @@ async def decide_each(
     worded = {who for who, own in words.items() if own.words}
     size = sum(len(e.raw) for who, e in written if e.type in FINDINGS or who in worded)
     return await node.desk.by_size(size, judge)
+
+
+async def _with_origins(
+    node: Records, written: Sequence[tuple[bytes, Resource]]
+) -> list[tuple[bytes, Resource]]:
+    """Let each new diagnosis of a referred patient name the one that it continues, if any.
+
+    That is done here, since every way of writing a resource passes ``decide``.
+    """
+    found, is_referred = list[tuple[bytes, Resource]](), cache(node.opener.lent_records.way_back)
+    for who, each in written:
+        is_new = each.type == "Condition" and not isinstance(each, DecidedResource)
+        if is_new and is_referred(who):
+            raw = await node.hooks.with_first_diagnosis(who, each.raw)
+            found.append((who, replace(each, raw=raw)))
+        else:
+            found.append((who, each))
+    return found
 
 
 async def decide_entry(
