@@ -57,6 +57,8 @@ class SentResult(Discreet, kw_only=True):
 
     code: str
     sub_id: str
+    text_ids: tuple[str, ...]
+    """Of a text: the sub-ids of its lines. Empty for any other value."""
     time: str
     """OBX-14, as a FHIR dateTime."""
     members: Members
@@ -103,9 +105,9 @@ class _ResultSegments(Mutable, kw_only=True):
         return [*first.values()]
 
     @property
-    def sub_ids(self) -> str:
-        """The result's sub-id in words, or the first and last of a text that has several."""
-        return "–".join(dict.fromkeys((self.obx[0].words(4), self.obx[-1].words(4))))
+    def label(self) -> str:
+        """The result's sub-id in words; none where they only number the lines of a text."""
+        return self.obx[0].words(4) if len(self.parts) < 2 else ""
 
 
 class _OrderSegments(Mutable, kw_only=True):
@@ -299,6 +301,7 @@ class OrderReader:
             yield SentResult(
                 code=_code_of(obx),
                 sub_id=obx.get(4),
+                text_ids=tuple(e.get(4) for e in each.parts if obx.get(2) in TEXTS),
                 time=self._sender.time(obx.get(14)),
                 members=members,
                 only_finishes=obx.get(11) == "U" and not obx.words(5),
@@ -307,7 +310,7 @@ class OrderReader:
     def _observation(
         self, result: _ResultSegments, ordered: Members, status: str, shared: Members, organism: str
     ) -> Members:
-        obx, sub_id = result.obx[0], result.sub_ids
+        obx, sub_id = result.obx[0], result.label
         code = concept(obx.repeats(3)[0], self._sender.loinc) or ordered or {"text": "Result"}
         codings = code.get("coding", ())
         is_bare = codings and not any("system" in e or "display" in e for e in codings)

@@ -53,6 +53,8 @@ class ReportEntry(Discreet, kw_only=True):
     """The codes by which a later message may refer to it."""
     sub_id: str | None = ""
     """The observation's sub-id (OBX-4); ``None`` if it is not known."""
+    text_ids: tuple[str, ...] = ()
+    """Of a text: the sub-ids of its lines."""
     time: str = ""
     """The time of the observation (OBX-14)."""
     former: tuple[str, ...] = ()

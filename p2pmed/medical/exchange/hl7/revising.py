@@ -7,6 +7,7 @@ The newest message is the report: the lines that it does not repeat stay, marked
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Sequence
 from datetime import date
 from typing import Final
@@ -226,6 +227,7 @@ class _Lines:
 
         New results follow in the sender's order.
         """
+        self._renumber_texts()
         self._merge()
         known = self._report.lines
         if is_late:  # the newest message is here already, and lacked whatever this one adds
@@ -236,6 +238,15 @@ class _Lines:
         else:
             marks = [at in self._left_out for at in range(len(self._lines))]
         return [line.as_earlier(mark) for line, mark in zip(self._lines, marks, strict=True)]
+
+    def _renumber_texts(self) -> None:
+        """Let a code's only text match its only earlier text, whatever their sub-ids."""
+        codes = Counter(each.code for each in self._order.results)
+        for text in (e for e in self._order.results if e.text_ids and codes[e.code] == 1):
+            found = [at for at in self._free.get(text.code, ()) if not self._lines[at].is_ended]
+            # One that begins in the middle of the earlier text corrects only that part of it.
+            if len(found) == 1 and text.sub_id not in self._lines[found[0]].text_ids[1:]:
+                self._lines[found[0]] = replace(self._lines[found[0]], sub_id=text.sub_id)
 
     def _merge(self) -> None:
         left = [each for each in self._order.results if not self._repeat(each)]
@@ -329,7 +340,9 @@ class _Lines:
         if time := result.time or ("" if is_retimed else line.time):
             new["effectiveDateTime"] = time
         former = (*line.former, id_of(_value(old))) if _value(old) != _value(new) else line.former
-        line = replace(line, sub_id=result.sub_id, time=time, former=former)
+        line = replace(
+            line, sub_id=result.sub_id, text_ids=result.text_ids, time=time, former=former
+        )
         self._lines[at] = line.revised(new, stamp)
 
     def _add(self, result: SentResult, doubted: Sequence[int]) -> None:
@@ -347,7 +360,7 @@ class _Lines:
             name = id_of(name, _value(members), str(len(self._ids)))
         self._ids.add(name)
         line = ReportEntry(id=name, codes=(result.code,), sub_id=result.sub_id, time=result.time)
-        line = line.revised(members, stamp)
+        line = replace(line, text_ids=result.text_ids).revised(members, stamp)
         is_stray = result.members["status"] == "corrected" and bool(self._report.lines)
         self._lines.append(line.noted(MAY_REPLACE, stamp) if doubted or is_stray else line)
 

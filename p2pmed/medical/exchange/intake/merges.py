@@ -30,7 +30,7 @@ class Merge(Discreet, kw_only=True):
     patient: bytes
     """The registration that goes on."""
     numbers: tuple[str, ...] = ()
-    """The former numbers (MRG-1)."""
+    """The former numbers: those of MRG-1, and those that were merged into them before."""
     others: tuple[bytes, ...] = ()
     """The other registrations of the same person."""
 
@@ -68,8 +68,14 @@ class Merges:
             offered = [answer, *former]
         # Either button says that they are one. Only a referred patient's entries reach a village.
         patient = next(filter(self._way_back, (answer, *offered)), offered[0])
-        others = tuple(dict.fromkeys(each for each in offered if each != patient))
-        return Merge(patient=patient, numbers=tuple(_former_numbers(part)), others=others)
+        # Earlier merges have left their numbers with these registrations.
+        kept = [number for each in offered for number in tied_numbers(self._node, each)]
+        offered += filter(self._takes_records, await self._own.numbered(kept))
+        return Merge(
+            patient=patient,
+            numbers=tuple(dict.fromkeys((*_former_numbers(part), *kept))),
+            others=tuple(dict.fromkeys(each for each in offered if each != patient)),
+        )
 
     async def carry_out(self, merge: Merge) -> None:
         """Give the patient her former numbers, and what was filed under them."""

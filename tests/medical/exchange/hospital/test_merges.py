@@ -1,6 +1,6 @@
 """A merge of two numbers is asked about once, and the answer carries it out."""
 
-from itertools import count
+from itertools import count, pairwise
 
 import pytest
 
@@ -72,3 +72,20 @@ async def test_a_deleted_merge_moves_nothing(case, send):
     [question] = await send(OWN, "MRG|TMP7", kind="ADT^A40")
     await case.node.intake.answer(question.id, discard=True)
     assert "Kalium" not in str(await case.inbox())
+
+
+@pytest.mark.parametrize("button", [0, 1])
+async def test_a_chain_of_merges_brings_all_its_numbers(case, send, button):
+    await case.refer()
+    await case.node.intake.set_source("lab")
+    await case.node.intake.tie(case.patient, numbers=("H77",))
+    chain = [f"TMP{n}||Nameless^{name}||19{n}50101|M" for n, name in enumerate("XYZ", 7)]
+    for number, who in enumerate(chain):
+        await send(who, *result(f"Before{number}", 1))
+    for former, now in pairwise((*chain, OWN)):
+        [question] = await send(now, f"MRG|{former[:4]}", kind="ADT^A40")
+        await case.node.intake.answer(question.id, patient=question.candidates[button].patient)
+    for number, who in enumerate(chain):
+        assert not await send(who, *result(f"After{number}", 1))
+    arrived = str(await case.inbox())
+    assert all(f"{when}{n}" in arrived for when in ("Before", "After") for n in range(3))

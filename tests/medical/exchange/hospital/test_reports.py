@@ -185,6 +185,11 @@ def test_a_text_is_one_value_whatever_its_sub_ids():
         True,
         True,
     )
+    sent = Sent()
+    for status, ids in (("P", ("", "")), ("F", ("1.1", "1.2")), ("C", "234"), ("C", "7")):
+        sent(obr(), *(obx(f"{status}{e}", status, f2="TX", f3="T^Text", f4=e) for e in ids))
+        [line] = sent.of("Observation")
+        assert (line["valueString"].split()[0], "Unclear" in str(line)) == (status + ids[0], False)
     grown = Sent()(obr(), *text("F", "Aa", "Bb"), obx(4, f4="2.1", f8="R"))
     assert grown.lines()[-1] == "4 (Resistant); #2.1, Bb"
 
