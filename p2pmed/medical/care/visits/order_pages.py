@@ -23,7 +23,7 @@ from p2pmed.medical.care.visits.medicine_fields import Typed, must_be_complete, 
 from p2pmed.medical.care.visits.orders import all_wishes
 from p2pmed.medical.care.visits.pages import overrides, show_new_visit
 from p2pmed.medical.care.visits.resources import About
-from p2pmed.medical.care.visits.sheet import visit_of_today
+from p2pmed.medical.care.visits.sheet import visit_of_day
 from p2pmed.medical.care.visits.visit_form_pages import FormCheck, medicine_variables, shown_amounts
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.fhir.json import parse, spelled
@@ -173,7 +173,7 @@ async def _hand_out(
     """Give all or none, as a part of today's visit if there is one. Raises ``Against``."""
     node, person = site.node, await site.person(request, strip=True)
     written = Together(node, person.patient)
-    record = visit_of_today(node, person.opened) if _has_visits(site) else b""
+    record = visit_of_day(node, person.opened) if _has_visits(site) else b""
     name = person.opened.said.members[record]["id"] if record else ""
     async with overrides(site, typed) as said:
         del said["seen"]

@@ -18,7 +18,7 @@ from p2pmed.medical.care.visits.answers import Recorded, StoredVisit
 from p2pmed.medical.care.visits.field_pages import NEW, one_of, typed_form, visit_in
 from p2pmed.medical.care.visits.form_pages import OpenForms
 from p2pmed.medical.care.visits.medicine_fields import Typed, must_be_complete, orders_in, texts_of
-from p2pmed.medical.care.visits.sheet import visit_of_today
+from p2pmed.medical.care.visits.sheet import visit_of_day
 from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.care.visits.value import ClinicVisit, MedicationOrder
 from p2pmed.medical.care.visits.visit_form_pages import (
@@ -76,7 +76,7 @@ async def show_new_visit(
     more |= {"after": _last_saved(site, person), "is_second": day == str(today(site.node))}
     # A draft goes on as what it was begun, since the form has no other place for it.
     is_later = "follows" in draft if draft else more.get("adds_order")
-    more["follows"] = visit_of_today(site.node, person.opened).hex() if is_later else ""
+    more["follows"] = visit_of_day(site.node, person.opened).hex() if is_later else None
     return await show_visit_form(site, request, person, draft, **more)
 
 
@@ -92,7 +92,7 @@ async def _recorded(site: Site, request: web.Request) -> web.StreamResponse:
     async def again(**more: Any) -> web.StreamResponse:
         person, checked = await site.person(request), await check_form(site, patient, typed)
         more |= {"after": _last_saved(site, person), "checked": checked, "status": 400}
-        more["follows"] = one_of(typed, "follows")
+        more["follows"] = next(iter(typed.get("follows", ())), None)
         return await show_visit_form(site, request, person, typed, **more)
 
     last = site.shared(Saved).visit(patient) and _last_saved(site, await site.person(request))
@@ -101,11 +101,12 @@ async def _recorded(site: Site, request: web.Request) -> web.StreamResponse:
     try:
         must_be_complete(typed)
         visit = await entered_visit(site, patient, typed)
+        follows = await _followed(site, request, typed)
         async with overrides(site, typed) as said:
             is_released = "proposed" not in typed  # its sender answers at /visit/give
             if not is_released and await _would_be_empty(site, patient, visit, said):
                 return await again(opens_treatment=True)
-            saved = await visits.save(patient, visit, follows=_followed(site, typed), **said)
+            saved = await visits.save(patient, visit, follows=follows, **said)
     except (ConfigError, Denied, InvalidTransaction) as error:
         if texts_of(typed, "sign"):  # the patient is seen first meanwhile
             with suppress(P2pmedError):  # the page gives the reason, and keeps the ticks
@@ -115,12 +116,15 @@ async def _recorded(site: Site, request: web.Request) -> web.StreamResponse:
     raise web.HTTPSeeOther(onward(site, handle, typed, visit, saved))
 
 
-def _followed(site: Site, typed: Typed) -> bytes | None:
-    """The visit that a form follows, unless it says that it is a consultation or of another day."""
-    follows, day = one_of(typed, "follows"), one_of(typed, "at")[:10]
-    if not follows or "consultation" in typed or day not in ("", str(today(site.node))):
+async def _followed(site: Site, request: web.Request, typed: Typed) -> bytes | None:
+    """The visit that a form of *Give medicine* follows: the one that it showed, or that of the
+    earlier day that it names.
+    """
+    if "follows" not in typed or "consultation" in typed:
         return None
-    return site.node.desk.record(follows)
+    if day := one_of(typed, "at")[:10]:
+        return visit_of_day(site.node, (await site.person(request)).opened, day) or None
+    return site.node.desk.record(follows) if (follows := one_of(typed, "follows")) else None
 
 
 async def _would_be_empty(

@@ -94,9 +94,9 @@ def own_visits(node: Records, opened: Opened) -> list[TimelineItem]:
     return sorted(newest.values(), key=lambda each: saved_versions(opened, each)[-1].recorded_ms)
 
 
-def visit_of_today(node: Records, opened: Opened) -> bytes:
-    """The Encounter that this facility saved last for today; empty if there is none."""
-    visits, members, day = own_visits(node, opened), opened.said.members, str(today(node))
+def visit_of_day(node: Records, opened: Opened, day: str = "") -> bytes:
+    """The Encounter that this facility saved last for a day, or today; empty if there is none."""
+    visits, members, day = own_visits(node, opened), opened.said.members, day or str(today(node))
     return next((e.id for e in reversed(visits) if occurred_day(members[e.id]) == day), b"")
 
 

@@ -101,6 +101,8 @@ async def _sheet(page: FormPage, request: web.Request) -> web.StreamResponse:
         planned=str(planned or ""),
         stopped=_stopped(site, person, visit, to_stop),
         ended=ended,
+        refills=_refills(person, visit, ended),
+        given_at=_times(person, visit),
         time_of_day=clock,
         checks=[await each.order(node).check(person.patient, person.opened) for each in to_sign],
         replacing=to_stop,
@@ -137,6 +139,21 @@ def _stopped(
     found = no_longer_taken(person.chart.medicines, visit.stopped, may_print)
     replaced = (each.wish.instead for each in to_stop if each.wish.instead != each.medicine)
     return dict.fromkeys(replaced, Stop.STOPPED) | found
+
+
+def _refills(person: Person, visit: VisitSheet, ended: Container[bytes]) -> set[bytes]:
+    """The supplies that repeat a course above them: two directions would double its dose."""
+    order = origins_of(person.opened).order
+    courses = {each.record for each in visit.given if each.line.days > 1}
+    return {each for each in courses if order.get(each) in courses and order[each] not in ended}
+
+
+def _times(person: Person, visit: VisitSheet) -> dict[bytes, str]:
+    """By medicine, when it was given, if the sheet has several events."""
+    event_of = origins_of(person.opened).event
+    times = {each.record: clock(each.at_ms) for each in visit.events if each.at_ms}
+    given = visit.given if visit.events[1:] else ()
+    return {each.record: times.get(event_of[each.record], "") for each in given}
 
 
 def _own_papers(

@@ -164,7 +164,7 @@ async def show_visit_form(
         "is_visit": True,
         "after": "",
         "is_second": True,
-        "follows": "",
+        "follows": None,
         "given_today": _given_today(site, person),
         "saved": None,
         "stored": stored,

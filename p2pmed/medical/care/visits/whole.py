@@ -256,7 +256,7 @@ class WholeVisits:
         return Whole(
             visit=visit,
             parts=tuple(parts),
-            stays=tuple(stays),
+            stays=_near(opened, visit, stays, dispensed),
             prescriptions=tuple(prescriptions),
             dispensed=tuple(dispensed),
             other_versions=tuple(twins),
@@ -278,9 +278,18 @@ class WholeVisits:
         )
         return [
             *found,
+            *self._to_count(opened, whole, reason),
             *_later_treatments(opened, name),
             *on_other_devices(self._node, opened, whole),
         ]
+
+    def _to_count(self, opened: Opened, whole: Whole, reason: str) -> list[str]:
+        """Name what the visit's withdrawal returns, or has returned, to a lot counted since."""
+        name, members = _visit_named(opened, whole.visit.id), opened.said.members
+        ended = (e for e in opened.items if e.withdrawal and e.withdrawal.reason == reason)
+        parts = (e for e in ended if _visit_named(opened, e.id) == name)
+        given = [members[each.id] for each in (parts if whole.visit.retracted else whole.parts)]
+        return [] if reason == MOVED else self._node.medicines.loose.counted_since(given)
 
     def _is_note_of(self, item: TimelineItem, prescriptions: Container[bytes]) -> bool:
         """Whether it is the stop of a medicine that one of ``prescriptions`` replaced."""
@@ -380,6 +389,19 @@ class WholeVisits:
             withheld=self._node.visits.withheld(patient=whole.visit.patient).entries,
             to_do=(*self.left_to_do(opened, whole, reason), *money),
         )
+
+
+def _near(
+    opened: Opened,
+    visit: TimelineItem,
+    stays: Sequence[TimelineItem],
+    dispensed: Sequence[TimelineItem],
+) -> tuple[TimelineItem, ...]:
+    """Of ``stays``, what may be of an event. The day's other entries are no later treatment's."""
+    if not origin_in(opened.said.members[visit.id]).follows:
+        return tuple(stays)
+    name = _visit_named(opened, visit.id)
+    return tuple(e for e in stays if e in dispensed or _visit_named(opened, e.id) == name)
 
 
 def _later_treatments(opened: Opened, visit: str) -> Iterator[str]:

@@ -384,6 +384,12 @@ def _supply_order(item: Item) -> tuple[str, str, int, str]:
     return item.day, handed, supply_days(members) or 0, dose_text(members)
 
 
+def _is_refill(supply: tuple[str, str], last: tuple[str, str], days: int, left: int) -> bool:
+    """By dose and name. A second dose of one day, such as an injection, is no day more."""
+    is_same = supply[0] == last[0] and bool(supply[0] or supply[1] == last[1])
+    return is_same and max(days, left) > 1
+
+
 def _with_supplied_days(items: Sequence[Item]) -> list[Item]:
     """Add the days that each supply covers, and the day on which its product is used up.
 
@@ -397,9 +403,9 @@ def _with_supplied_days(items: Sequence[Item]) -> list[Item]:
         if days is None or given is None or not _was_handed_out(item.resource):
             continue
         end, last_dose, last_name = ends.get(item.product.code, (given, dose, item.name))
-        is_refill = dose == last_dose and (dose or item.name == last_name)
+        is_refill = _is_refill((dose, item.name), (last_dose, last_name), days, (end - given).days)
         with contextlib.suppress(OverflowError):
-            last = supply_end(given.toordinal(), days, end.toordinal(), is_refill=bool(is_refill))
+            last = supply_end(given.toordinal(), days, end.toordinal(), is_refill=is_refill)
             until = date.min + timedelta(last - 1)
             covered[at], is_told = (until - timedelta(days), until), dose and last_dose
             ends[item.product.code] = until if is_told else max(until, end), dose, item.name

@@ -12,15 +12,16 @@ from __future__ import annotations
 
 import asyncio
 from collections import Counter
-from collections.abc import AsyncIterator, Collection, Iterable, Iterator, Sequence
+from collections.abc import AsyncIterator, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import asynccontextmanager
-from typing import TYPE_CHECKING, Final, TypeAlias
+from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from p2pmed.functions.local import put_rows
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.supply.behind import is_behind
 from p2pmed.medical.supply.medicines import upkeep
 from p2pmed.medical.supply.medicines.checks import Finding
+from p2pmed.medical.supply.medicines.fhir import booking_of
 from p2pmed.medical.supply.medicines.recalled_lots import may_be_recalled_as
 from p2pmed.medical.supply.medicines.tables import Level
 from p2pmed.medical.supply.stockbook import (
@@ -44,7 +45,7 @@ from p2pmed.medical.supply.stockbook.patients import (
     told_patient,
 )
 from p2pmed.medical.supply.stockbook.quantities import is_counted_in
-from p2pmed.medical.supply.stockbook.rules import MOVED
+from p2pmed.medical.supply.stockbook.rules import COUNTS, MOVED, goods_key
 from p2pmed.medical.supply.stockbook.undeducted import SUPPLIED
 from p2pmed.medical.supply.stockbook.views import entries_of_lot, lots_after
 from p2pmed.medical.supply.stockbook.waiting import (
@@ -273,6 +274,23 @@ class LooseGoods:
             for move in (e for e in booked.moves if e.evidence in named and not booked.undone):
                 found[move.source, move.item, move.lot] += move.quantity
         return found
+
+    def counted_since(self, given: Iterable[Mapping[str, Any]]) -> list[str]:
+        """Warn of each item that was counted after one of these dispensings, which are taken back.
+
+        If the medicine never left the shelf, the count has it already, and its return is too much.
+        """
+        state, numbers = self._node.state(), filter(None, map(booking_of, given))
+        entries = (MOVED.get(state, e) for some in self._entries(numbers).values() for e in some)
+        moves = ((row.hlc, move) for row in entries if row for move in row.moves)
+        counts = (
+            (at, e.item, COUNTS.get(state, goods_key(e.source, e.item, e.lot))) for at, e in moves
+        )
+        items = (item_of(state, code) for at, code, count in counts if count and count.hlc > at)
+        return [
+            say("Its last count may have had it already. Count it again: {0}", name)
+            for name in dict.fromkeys(each.name for each in items if each)
+        ]
 
     @asynccontextmanager
     async def returning(self, numbers: Iterable[bytes]) -> AsyncIterator[Rows]:

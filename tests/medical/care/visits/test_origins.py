@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import json
 import random
+import re
+from datetime import date, timedelta
 
 import pytest
 from toy_scheme import Village
@@ -21,6 +23,7 @@ from tests.medical.care.visits.test_sheet import AMLODIPINE, DAILY, METFORMIN, w
 from tests.medical.care.visits.test_sheet import desk as desk
 
 PAIN, ZINC = "Paracetamol 500 mg tablet", "Zinc 20 mg tablet"
+ONCE = {"medicine": "Ampicillin 500 mg injection", "dose": "1", "frequency": "once", "route": "im"}
 
 
 def giving(medicine, *, times=1, dose=1, **more):
@@ -125,8 +128,8 @@ async def test_a_sheet_directs_nothing_that_was_changed_or_stopped_since(desk):
     form = await desk.open("/give") | {"change": [AMLODIPINE], "stop": [ZINC]}
     await desk.save(form | rows(DAILY | {"medicine": AMLODIPINE, "dose": "2"}))
     sheet = desk.papers()[0]
-    assert f"{AMLODIPINE} 28 tablets Changed since" in sheet
-    assert f"{ZINC} 28 tablets No longer take" in sheet
+    assert re.search(rf"{AMLODIPINE} 28 tablets \S+ Changed since", sheet)
+    assert re.search(rf"{ZINC} 28 tablets \S+ No longer take", sheet)
     assert (sheet.count("once a day"), sheet.count(f"No longer take: {ZINC} Next")) == (1, 1)
     assert "Correct it: Later treatment" in words(desk.page)
 
@@ -234,3 +237,49 @@ async def test_an_operation_is_on_one_bill_and_is_paid_once(opened, meet, is_ins
     assert [(e.paid, e.left) for e in bill.lines if e.kind == "device"] == [(5_000, 0)]
     with pytest.raises(NotFound):
         await node.cashier.bill_of(patient, surgery)
+
+
+async def test_a_withdrawn_visit_does_not_say_that_its_next_date_stays(desk):
+    node, later = desk.node, today(desk.node) + timedelta(28)
+    for _ in range(2):
+        visit = await saved(node, desk.patient, ClinicVisit(note="Well", next_visit=later))
+        later += timedelta(7)
+    undone = await node.visits.withdraw(visit, reason="typing-error")
+    opened = await node.charts.open(desk.patient)
+    after = node.visits.whole(opened, next(each for each in opened.items if each.id == visit))
+    assert (undone.stays, after.stays) == ((), ())
+
+
+@pytest.mark.parametrize("has_visit_today", [False, True])
+async def test_last_night_s_injection_joins_that_day_s_visit(desk, has_visit_today):
+    node, day = desk.node, today(desk.node) - timedelta(1)
+    first = await saved(node, desk.patient, ClinicVisit(complaints=("Cough",), at=day))
+    if has_visit_today:
+        await saved(node, desk.patient, ClinicVisit(complaints=("Fever",)))
+    await desk.save(await desk.open("/give") | {"at": [f"{day}T20:00"]} | rows(ONCE))
+    lines = (await node.cashier.bill_of(desk.patient, first)).lines
+    assert [each.kind for each in lines] == ["medicine", "fee"]
+
+
+async def test_same_prints_a_course_once_and_an_injection_twice(desk):
+    await desk.save(await desk.open("/visit") | rows(DAILY | {"medicine": ZINC}, ONCE))
+    await desk.save(await desk.open("/give") | {"give": [ZINC, ONCE["medicine"]]})
+    sheet = desk.papers()[0]
+    assert [*map(sheet.count, ("once a day", "More of the same", "once only"))] == [1, 1, 2]
+    items = (await desk.node.charts.read(desk.patient)).medicines.items
+    left = {e.name: (date.fromisoformat(e.until) - today(desk.node)).days for e in items}
+    assert left == {ZINC: 56, ONCE["medicine"]: 1}
+
+
+@pytest.mark.parametrize("is_counted", [False, True])
+async def test_a_return_to_a_lot_that_was_counted_since_asks_for_a_count(desk, is_counted):
+    node = desk.node
+    await node.stock.receive(ZINC, "100", lot="A")
+    await node.stock.count(ZINC, "100")
+    visit = await saved(node, desk.patient, giving(ZINC))
+    await (node.stock.count(ZINC, "100") if is_counted else node.medicines.book())
+    undone = await node.visits.withdraw(visit, reason="never-happened")
+    opened = await node.charts.open(desk.patient)
+    after = node.visits.whole(opened, next(each for each in opened.items if each.id == visit))
+    assert [*undone.to_do] == node.visits.left_to_do(opened, after, "never-happened")
+    assert [f"Count it again: {ZINC}" in each for each in undone.to_do] == [True] * is_counted

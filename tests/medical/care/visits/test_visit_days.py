@@ -326,7 +326,7 @@ FAULTS = {
     "a return is not counted": ("shelf", waiting.Return, "encoded", lambda _: bytes(4)),
     "a correction keeps the old order": ("shelf", amending.VisitCorrection, "_key", lambda *_: 0),
     "orders of a day are not added": ("400", known, "_ordered_today", lambda _: ()),
-    "a later treatment has a fee": ("bill", pages, "_followed", lambda *_: None),
+    "a later treatment has a fee": ("bill", pages, "visit_of_day", lambda *_: b""),
 }
 """Each with the comparison that must find it."""
 
