@@ -32,7 +32,7 @@ from p2pmed.bench.worker import PASSPHRASE
 from p2pmed.identity import sealing
 from p2pmed.medical.record.blind_index import SPREAD, Field
 from p2pmed.medical.record.patients import patient_row
-from p2pmed.medical.supply.medicines.wishes import Wish
+from p2pmed.medical.supply.medicines.order_values import MedicationOrder
 from p2pmed.node.home.config import Config
 from p2pmed.node.node import Node, open_node
 from p2pmed.values import replace
@@ -149,8 +149,8 @@ async def _asked(
 async def _chart_and_gate(node: Node, patient: bytes, least: float) -> list[Result]:
     """The chart with the check before giving, against the timeline that people read."""
     await node.medicines.adopt()
-    wish = Wish(medicine="Amoxicillin 250 mg", dose="2", times=3, days=5)
-    check = partial(node.medicines.judge, patient, [wish])
+    order = MedicationOrder(medicine="Amoxicillin 250 mg", dose=2, times=3, days=5)
+    check = partial(node.medicines.judge, patient, [order])
     read = [partial(node.timelines.by_date, patient)] * 10
     timeline = await _timed(node, f"timeline of {LONG_LIFE} records, in words", read, limit=least)
     gate = await _timed(node, f"chart and gate, {LONG_LIFE} records", [check] * 10, limit=least)

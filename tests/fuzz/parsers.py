@@ -92,6 +92,8 @@ from p2pmed.medical.supply.drugs.boxes import box_name
 from p2pmed.medical.supply.drugs.codes import expiry_day, pack_readings
 from p2pmed.medical.supply.drugs.questions import packs_apart
 from p2pmed.medical.supply.medicines.planning import incomplete, planned
+from p2pmed.medical.supply.medicines.reading import read_part
+from p2pmed.medical.supply.medicines.released import part_of
 from p2pmed.medical.supply.medicines.wishes import Wish, read_line
 from p2pmed.medical.supply.products.stability import read_bands
 from p2pmed.medical.supply.products.table_file import read_products
@@ -158,7 +160,7 @@ def _ordered(words: str) -> object:
     """The same words as the dose, the evening dose and the frequency of three products."""
     names = "Zinc 20 mg tablet", "Insulin 100 IU/ml injection", "Tea"
     wishes = (Wish(medicine=e, dose=words, evening=words, frequency=words, days=5) for e in names)
-    read = (planned(wish, lambda name, unit: None) for wish in wishes)
+    read = (planned(read_part(part_of(wish), lambda name, unit: None)) for wish in wishes)
     return [(e.amounts, e.order.directions(), incomplete(e, is_known=True)) for e in read]
 
 

@@ -1,7 +1,16 @@
-"""A visit's FHIR resources, made of lines as a nurse types them."""
+"""A visit's diagnoses, tests and orders, read from texts as a nurse types them."""
 
+from p2pmed.medical import MedicationOrder, Wish
 from p2pmed.medical.care.visits import resources
 from p2pmed.medical.catalogue import typed_diagnosis, typed_result
+from p2pmed.medical.supply.medicines import planning, reading
+from p2pmed.medical.supply.medicines.forms import MedicineProduct
+from p2pmed.medical.supply.medicines.gate import Judged
+from p2pmed.medical.supply.medicines.ordered import Ordered
+from p2pmed.medical.supply.medicines.orders import MedicineOrder
+from p2pmed.medical.supply.medicines.parts import Part
+from p2pmed.medical.supply.medicines.reading import RowOf, read_part
+from p2pmed.medical.supply.medicines.released import part_of
 
 
 def condition_of(about: resources.About, line: str) -> bytes:
@@ -10,3 +19,17 @@ def condition_of(about: resources.About, line: str) -> bytes:
 
 def observation_of(about: resources.About, line: str) -> bytes:
     return resources.lab_test(about, typed_result(about.catalogue, line))
+
+
+def read(given: Wish | MedicationOrder, row_of: RowOf) -> Ordered:
+    return read_part(part_of(given) if isinstance(given, Wish) else Part(given), row_of)
+
+
+def planned(given: Wish | MedicationOrder, row_of: RowOf) -> Judged:
+    """An order as the gate has it before any check."""
+    return planning.planned(read(given, row_of))
+
+
+def order_of(given: Wish | MedicationOrder, product: MedicineProduct) -> MedicineOrder:
+    """What an order's fields mean for a product."""
+    return reading._order(part_of(given).order if isinstance(given, Wish) else given, product)

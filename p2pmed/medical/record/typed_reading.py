@@ -22,6 +22,7 @@ from p2pmed.medical.record.typed_fields import (
     ATC,
     CVX,
     DIED,
+    DOSE_UNITS,
     ICD_10,
     LOINC,
     SNOMED_CT,
@@ -148,10 +149,11 @@ def _quantity(measured: Any) -> Quantity | None:
     text = _text("value")(measured)
     if (number := decimal_of(Number(text)) if text else None) is None:
         return None
+    is_counted = _text("system")(measured) == DOSE_UNITS  # it keeps its word, such as "tablets"
     return stored(
         Quantity,
         value=int(number) if text.lstrip("-").isdigit() else number,
-        unit=_text("code unit currency")(measured),
+        unit=_text("unit" if is_counted else "code unit currency")(measured),
         comparator=_text("comparator")(measured),
     )
 

@@ -65,7 +65,7 @@ from p2pmed.medical.record.access.by_hand import by_hand
 from p2pmed.medical.record.access.dates import check_dates
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.record.typed_fields import reference
-from p2pmed.medical.supply.medicines.wishes import Wish
+from p2pmed.medical.supply.medicines.order_values import MedicationOrder
 from p2pmed.sentences import error_text, joined, placed, say
 from p2pmed.system.local_time import local
 from p2pmed.system.paths import basename
@@ -327,8 +327,8 @@ class Forms:
         """Medicines that a form says were given go through the gate as what has happened."""
         medicines, at = self._node.medicines, response["authored"]
         warned = await medicines.review(together, patient, list(together.resources), at=at)
-        wishes = [Wish(medicine=each) for each in _ticked(response) if each in GIVEN_MEDICINES]
-        giving = await medicines.hand_out(together, patient, wishes, at=at, happened=True)
+        orders = [MedicationOrder(medicine=e) for e in _ticked(response) if e in GIVEN_MEDICINES]
+        giving = await medicines.hand_out(together, patient, orders, at=at, happened=True)
         return (*warned, *giving.despite)
 
     async def _vaccinated(self, patient: bytes, response: Mapping[str, Any]) -> tuple[str, ...]:

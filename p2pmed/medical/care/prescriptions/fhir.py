@@ -15,22 +15,33 @@ from p2pmed.medical.care.prescriptions.finding import Found
 from p2pmed.medical.care.prescriptions.privacy import secret_in
 from p2pmed.medical.care.prescriptions.rows import GivenRow, State
 from p2pmed.medical.care.prescriptions.substitutes import count_in, substitute
-from p2pmed.medical.care.prescriptions.writing import directions_in, order_in
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.display.parts import listed, objects
 from p2pmed.medical.fhir.instants import instant_of
 from p2pmed.medical.fhir.labels import meta_of
 from p2pmed.medical.record.typed_fields import fhir_json, filled, reference
 from p2pmed.medical.stored_english import read
-from p2pmed.medical.supply.medicines.dosage import amount_json, course_json, dosages_json
-from p2pmed.medical.supply.medicines.fhir import pack_words
+from p2pmed.medical.supply.medicines import old_records
+from p2pmed.medical.supply.medicines.checked_product import CheckedProduct, product_in
+from p2pmed.medical.supply.medicines.dosage import (
+    amount_json,
+    course_json,
+    dosages_json,
+    order_from,
+)
+from p2pmed.medical.supply.medicines.fhir import order_extensions, pack_words
+from p2pmed.medical.supply.medicines.orders import MedicineOrder
 from p2pmed.medical.supply.medicines.repeats import marks_json
+from p2pmed.medical.supply.medicines.rules import Medicine
 from p2pmed.sentences import say
+from p2pmed.values import Discreet, replace
 
 REQUEST: Final = "MedicationRequest"
 DISPENSE: Final = "MedicationDispense"
 MARKS_NOTE: Final = "Basic"
 SYSTEM: Final = "urn:p2pmed:prescription"
+DOSAGE: Final = "urn:p2pmed:dosage"
+"""The extension of a note that holds one Dosage."""
 _LASTING: Final = {
     "coding": [
         {
@@ -47,9 +58,37 @@ ENDED: Final = {
 """All others are active: that one is too old follows from its period."""
 
 
+class NotedOrder(Discreet):
+    """A prescription's order and product, as the note beside it has them."""
+
+    order: MedicineOrder
+    checked: CheckedProduct
+
+
+def noted_in(members: Mapping[str, Any], days: int) -> NotedOrder | None:
+    """Read the order of a prescription for so many ``days`` from its note, if that has one."""
+    if (checked := product_in(members)) is None:
+        return None
+    ours = (each for each in objects(members.get("extension")) if each.get("url") == DOSAGE)
+    said = {**members, "dosageInstruction": [each.get("valueDosage") for each in ours]}
+    order = order_from(said, checked.product)
+    return NotedOrder(order if order.steps else replace(order, days=days), checked)
+
+
+def prescribed_order(
+    said: Prescribed, noted: NotedOrder | None, row: Medicine | None = None
+) -> MedicineOrder:
+    """A prescription's order: from its note, or else from the words of its label."""
+    if noted:
+        return noted.order
+    dose = said.dose, said.times, said.every
+    return old_records.read_label(said.medicine, said.unit, dose, said.directions, row)
+
+
 def request_json(
     found: Found,
     patient: bytes,
+    noted: NotedOrder | None = None,
     *,
     day: int,
     wall: int,
@@ -65,7 +104,7 @@ def request_json(
     return fhir_json(
         resourceType=REQUEST,
         meta=meta_of(secret or secret_in(said)),
-        extension=marks_json(marks) or None,
+        extension=[*_extensions(noted), *marks_json(marks)],
         identifier=[_identifier(found.id)],
         status=status,
         intent="order",
@@ -73,8 +112,8 @@ def request_json(
         subject=reference(patient),
         authoredOn=instant_of(wall),
         requester=filled(display=said.prescriber or said.clinic),
-        courseOfTherapyType=_LASTING if order_in(said).lasting else None,
-        dosageInstruction=_dosages(said),
+        courseOfTherapyType=_LASTING if prescribed_order(said, noted).lasting else None,
+        dosageInstruction=_dosages(said, noted),
         dispenseRequest=filled(
             validityPeriod={"start": day_text(terms.written), "end": day_text(terms.until)},
             numberOfRepeatsAllowed=terms.supplies - 1 or None,
@@ -86,12 +125,17 @@ def request_json(
     )
 
 
-def marks_note_json(patient: bytes, marks: Sequence[str]) -> bytes:
-    """Build the FHIR note that records which safety warnings a prescriber overrode."""
+def note_json(
+    patient: bytes, noted: NotedOrder | None, marks: Sequence[str], secret: Category | None
+) -> bytes:
+    """Build the note with what a label cannot hold: the order, and the warnings answered."""
+    dosages = (dosages_json(noted.order, worded=False) or ()) if noted else ()
+    ordered = ({"url": DOSAGE, "valueDosage": each} for each in dosages)
     return fhir_json(
         resourceType=MARKS_NOTE,
-        extension=marks_json(marks),
-        code={"text": "The warnings of a prescription were answered"},
+        meta=meta_of(secret),
+        extension=[*_extensions(noted), *ordered, *marks_json(marks)],
+        code={"text": "The order of a prescription"},
         subject=reference(patient),
     )
 
@@ -101,6 +145,7 @@ def dispense_json(
     patient: bytes,
     row: GivenRow,
     handed: Handed,
+    noted: NotedOrder | None = None,
     *,
     wall: int,
     secret: Category | None = None,
@@ -110,18 +155,14 @@ def dispense_json(
     assert said is not None
     count, unit = count_in(handed) or (row.quantity, said.unit)
     packs = handed.packs[:-1] if count_in(handed) else handed.packs
-    try:
-        dosages = _dosages(substitute(said, handed.medicine).prescribed)
-    except ConfigError:  # an earlier release gave it without working the dose out
-        told = listed("; ", (each["text"] for each in _dosages(said)))
-        dosages = [{"text": say("Prescribed was {0}: {1}", said.medicine, told)}]
+    own = None if handed.medicine else noted  # a substitute has its own strength and dose
     text = handed.medicine or said.medicine
     text = pack_words(text, *(read(each, "packed") for each in packs)) if packs else text
     other = {"wasSubstituted": True, "reason": [{"text": handed.reason}]}
     return fhir_json(
         resourceType=DISPENSE,
         meta=meta_of(secret or secret_in(said)),
-        extension=course_json(order_in(said)),
+        extension=_extensions(own) or course_json(prescribed_order(said, noted)),
         status="entered-in-error" if row.undone else "completed",
         medicationCodeableConcept={"text": text},
         subject=reference(patient),
@@ -131,7 +172,7 @@ def dispense_json(
         daysSupply=_days(terms.days * row.quantity // terms.quantity) if terms.days else None,
         whenHandedOver=instant_of(wall),
         note=[{"text": handed.reason}] if handed.reason and not handed.medicine else None,
-        dosageInstruction=dosages,
+        dosageInstruction=_given_dosages(said, handed.medicine, own),
         substitution=other if handed.medicine else None,
     )
 
@@ -145,15 +186,35 @@ def _identifier(prescription: bytes) -> dict[str, str]:
     return {"system": SYSTEM, "value": prescription.hex()}
 
 
-def _dosages(said: Prescribed) -> list[dict[str, Any]]:
-    """The order's, with the prescriber's own words behind them."""
-    order = order_in(said)
-    dosages = dosages_json(order) if order.dose else None
-    if not dosages:
-        return [{"text": said.directions}]
-    words = directions_in(said)[1].replace("\u00a0", " ")
+def _extensions(noted: NotedOrder | None) -> list[dict[str, Any]]:
+    return order_extensions(noted.checked, noted.order) if noted else []
+
+
+def _given_dosages(said: Prescribed, other: str, noted: NotedOrder | None) -> list[dict[str, Any]]:
+    try:
+        return _dosages(substitute(said, other).prescribed, noted)
+    except ConfigError:  # an earlier release gave it without working the dose out
+        told = listed("; ", (each["text"] for each in _dosages(said, None)))
+        return [{"text": say("Prescribed was {0}: {1}", said.medicine, told)}]
+
+
+def _dosages(said: Prescribed, noted: NotedOrder | None) -> list[dict[str, Any]]:
+    """The order's. Of a label alone, the prescriber's own words follow in the last one's text."""
+    order = prescribed_order(said, noted)
+    dosages = dosages_json(order) if order.dose or noted else None
+    if noted or not dosages:
+        return dosages or [{"text": said.directions}]
+    words = label_words(said, order)[1].replace("\u00a0", " ")
     dosages[-1]["text"] = listed(", ", (dosages[-1]["text"], words))
     return dosages
+
+
+def label_words(said: Prescribed, order: MedicineOrder) -> tuple[str, str]:
+    """What a label's directions say of its order, as a sentence to translate; and the rest."""
+    known = listed(", ", order.remarks()) if said.dose else order.directions()
+    if known and f"{said.directions}, ".startswith(f"{known}, "):
+        return known, said.directions[len(known) + len(", ") :]
+    return "", said.directions
 
 
 def _days(days: int) -> dict[str, Any]:

@@ -19,7 +19,9 @@ from p2pmed.medical.care.prescriptions.fhir import (
     DISPENSE,
     MARKS_NOTE,
     REQUEST,
+    NotedOrder,
     dispense_json,
+    noted_in,
     request_json,
 )
 from p2pmed.medical.care.prescriptions.finding import Found, is_ours, opened, void_tag
@@ -32,7 +34,7 @@ from p2pmed.medical.fhir.labels import NARROWEST
 from p2pmed.medical.record.access.case_texts import is_of_this_place
 from p2pmed.medical.record.access.ended import revoking
 from p2pmed.medical.record.access.medicine_names import closed_keys, medicine_keys, named
-from p2pmed.medical.record.access.noting import own_key_of_note, read_note
+from p2pmed.medical.record.access.noting import notes_aside, own_key_of_note, read_note
 from p2pmed.medical.record.access.refiled import is_shut, opening_key
 from p2pmed.medical.record.category_keys import CategoryKey
 from p2pmed.medical.record.keyring import Category
@@ -222,18 +224,35 @@ def _note(
         return None
     secret = None if found.key == key else _sealed_as(node, patient, found)
     kind, day = REQUEST, node.desk.days.this_day()
+    noted = noted_order(node, patient, found.id, found.terms.days)
     if entry.kind == PRESCRIBED:
-        notes = filter(None, (read_note(node, patient, each) for each in beside))
-        marks = [mark for each in notes for mark in marks_in(parse(each.resource, "record"))]
-        resource = request_json(found, patient, day=day, wall=wall, secret=secret, marks=marks)
+        marks = _marks(node, patient, found.id, beside)
+        resource = request_json(
+            found, patient, noted, day=day, wall=wall, secret=secret, marks=marks
+        )
         resource = with_origin(resource, origin_of(node, patient, entry.id))
     else:
         kind, row = DISPENSE, dict(found.facts.written).get(entry.id)
         handed = handed_of(node.desk, entry.id, found.key)
         if row is None or handed is None:
             return None
-        resource = dispense_json(found, patient, row, handed, wall=wall, secret=secret)
+        resource = dispense_json(found, patient, row, handed, noted, wall=wall, secret=secret)
     return Result(id=entry.id, author=entry.author, resource=resource, kind=kind, occurred_ms=wall)
+
+
+def noted_order(node: Records, patient: bytes, prescription: bytes, days: int) -> NotedOrder | None:
+    """The order in the note beside a prescription; ``None`` if only its label is known here."""
+    notes = (parse(each.resource, "record") for each in notes_aside(node, patient, prescription))
+    return next(filter(None, (noted_in(each, days) for each in notes)), None)
+
+
+def _marks(
+    node: Records, patient: bytes, prescription: bytes, beside: Sequence[Entry]
+) -> list[str]:
+    """Earlier releases wrote them ``beside`` the prescription, under its own name."""
+    earlier = filter(None, (read_note(node, patient, each) for each in beside))
+    notes = (*earlier, *notes_aside(node, patient, prescription))
+    return [mark for each in notes for mark in marks_in(parse(each.resource, "record"))]
 
 
 def _is_undone(node: Records, patient: bytes, entry: Entry, note: Result, key: bytes) -> bool:

@@ -14,12 +14,9 @@ from p2pmed.medical.countries import country_of
 from p2pmed.medical.fhir.display.parts import listed
 from p2pmed.medical.fhir.secrecy import hints_at
 from p2pmed.medical.stored_english import value_in
-from p2pmed.medical.supply.medicines.dosage import with_directions
-from p2pmed.medical.supply.medicines.forms import INFUSION, Route
+from p2pmed.medical.supply.medicines.forms import INFUSION, MedicineProduct, Route
 from p2pmed.medical.supply.medicines.orders import MedicineOrder
 from p2pmed.medical.supply.medicines.quantities import Unit
-from p2pmed.medical.supply.medicines.reading import order_of, product_of
-from p2pmed.medical.supply.medicines.wishes import Wish
 from p2pmed.sentences import say
 from p2pmed.values import Discreet
 
@@ -79,7 +76,7 @@ class Paper(Discreet, kw_only=True):
 
 def line_of(node: Records, medicine: str, order: MedicineOrder, amount: str) -> PaperLine:
     """A medicine that was handed out; an additive stands under its infusion, and needs no more."""
-    said = listed(", ", (listed("; ", order.schedule()), order.instruction))
+    said = listed(", ", (listed("; ", order.schedule()), *order.unread, order.instruction))
     said = said if order.added_to else order.directions()
     return PaperLine(
         medicine=medicine,
@@ -101,10 +98,15 @@ def _route(node: Records, medicine: str, order: MedicineOrder) -> str | None:
     if route is Route.ORAL and not order.route:
         substances = node.medicines.ingredients(medicine)
         is_sure = substances and NOT_ALWAYS_SWALLOWED.isdisjoint(substances)
-        if not is_sure or order.product.unit is Unit.PIECE:
+        if not is_sure or _may_be_other_form(order.product):
             row = node.medicines.row_of(medicine)
             route = route if row and row.name in SWALLOWED_MIXTURES else None
     return route.words() if route else None
+
+
+def _may_be_other_form(product: MedicineProduct) -> bool:
+    """Millilitres alone say no form: it may be an injection."""
+    return product.unit is Unit.PIECE or (product.unit is Unit.ML and not product.routes)
 
 
 def papers_of(
@@ -145,12 +147,12 @@ async def open_papers(node: Records, patient: bytes, wanted: Callable[[Line], bo
     groups: dict[tuple[str, str, bool, tuple[object, ...]], list[PaperLine]] = {}
     for line in node.prescriptions.unfinished(patient=patient).prescriptions:
         if line.medicine != CLOSED.medicine and line.state not in OVER and wanted(line):
-            issued = await node.prescriptions.print_out(line.prescription.hex())
+            issued, order = await node.prescriptions.paper_for(patient, line.prescription)
             rx, is_closed = issued.shown, node.closing.is_closed(line.prescription, patient)
             is_secret = is_closed and bool(hints_at(rx.medicine))
             rest = rx.clinic, rx.until, rx.pharmacy, rx.controlled, is_closed
             groups.setdefault((rx.written, rx.prescriber, is_secret, rest), []).append(
-                _prescribed(node, issued)
+                _prescribed(node, issued, order)
             )
     return [
         paper
@@ -159,11 +161,9 @@ async def open_papers(node: Records, patient: bytes, wanted: Callable[[Line], bo
     ]
 
 
-def _prescribed(node: Records, issued: OnPaper) -> PaperLine:
+def _prescribed(node: Records, issued: OnPaper, order: MedicineOrder) -> PaperLine:
     rx = issued.shown
     assert rx.unit is not None  # it opened
-    product = product_of(node.medicines.row_of(rx.medicine, rx.unit), rx.medicine, unit=rx.unit)
-    order = order_of(with_directions(Wish(medicine=rx.medicine), rx.directions), product)
     reasons = (value_in(str(each), "warned", "reason") for each in rx.accepted)
     return PaperLine(
         medicine=rx.medicine,

@@ -1,8 +1,8 @@
 """Run a prescription's safety checks, reusing earlier overrides for an unchanged renewal.
 
 Marks tell which findings were answered (``medicines/repeats.py``). A pharmacy reads the
-prescription, and its format is fixed, so they are kept in a note under its name. The record shows
-them as part of the prescription, and never the note itself.
+prescription, and its format is fixed, so they are kept in a note beside it, with the order. The
+record shows both as part of the prescription, and never the note itself.
 """
 
 from __future__ import annotations
@@ -14,7 +14,6 @@ from p2pmed.functions.desk import Receipt
 from p2pmed.functions.purposes import reads_to
 from p2pmed.identity.persons import Countersignature
 from p2pmed.medical.care.prescriptions.contents import Prescribed
-from p2pmed.medical.care.prescriptions.fhir import marks_note_json
 from p2pmed.medical.care.prescriptions.finding import Found
 from p2pmed.medical.care.prescriptions.in_records import prescriptions_of
 from p2pmed.medical.care.prescriptions.questions import SECONDED_BEFORE
@@ -25,7 +24,6 @@ from p2pmed.medical.record.access.noting import note_drafts
 from p2pmed.medical.supply.medicines.checks import Finding
 from p2pmed.medical.supply.medicines.gate import CONSIDERED, Judged
 from p2pmed.medical.supply.medicines.knowing import known_about, open_for_checks
-from p2pmed.medical.supply.medicines.orders import MedicineOrder
 from p2pmed.medical.supply.medicines.planning import for_checks, slips
 from p2pmed.medical.supply.medicines.quantities import spelled
 from p2pmed.medical.supply.medicines.repeats import answered_before, marks_of, with_answers
@@ -58,14 +56,10 @@ async def check_prescription(
     node: Records,
     patient: bytes,
     wanted: Wanted,
-    steps: MedicineOrder | None = None,
     opened: Opened | None = None,
 ) -> PrescriptionCheck:
-    """Run the medication safety checks on a prescription.
-
-    ``steps`` is the structured order, if the prescription has it only as text.
-    """
-    entered, opened = steps or wanted.order, await open_for_checks(node, patient, opened)
+    """Run the medication safety checks on a prescription."""
+    entered, opened = wanted.order, await open_for_checks(node, patient, opened)
     order = for_checks(entered, wanted.medicine, is_new=not wanted.renews, is_direct=False)
     screen = node.medicines.screen
     fresh = await screen(patient, order, extra=wanted.stops, found=slips(entered), opened=opened)
@@ -75,7 +69,7 @@ async def check_prescription(
     last = last_prescription(node, patient, wanted.medicine) if wanted.renews else None
     if wanted.renews and (last is None or _is_unchanged(last, wanted)):
         marks = marks_of(await node.charts.build(opened), [wanted.medicine])
-        fresh = replace(fresh, wish=replace(fresh.wish, answered=marks))
+        fresh = replace(fresh, ordered=replace(fresh.ordered, answered=marks))
     known = await known_about(node, patient, today(node), wanted.stops, opened)
     marked = await with_answers(node, patient, fresh, known, [], opened)
     answered = [e for e in fresh.whole.found if e not in marked.whole.found]
@@ -91,11 +85,11 @@ def last_prescription(node: Records, patient: bytes, medicine: str) -> Found | N
     return max(reversed(same), key=lambda each: each.terms.written, default=None)
 
 
-async def keep_marks(node: Records, patient: bytes, issued: Receipt, marks: Sequence[str]) -> None:
-    """Record which safety warnings a prescriber overrode, so that a renewal skips them."""
-    if marks and issued.verdict.applied:
-        note = read_resource(marks_note_json(patient, marks))
-        if drafts := await note_drafts(node, patient, issued.id, [note]):
+async def keep_note(node: Records, patient: bytes, issued: Receipt, note: bytes) -> None:
+    """Write the note with a prescription's order and its answered warnings."""
+    if issued.verdict.applied:
+        drafts = await note_drafts(node, patient, issued.id, [read_resource(note)], aside=True)
+        if drafts:
             await node.submit_drafts(drafts)
 
 
@@ -106,7 +100,7 @@ def _is_unchanged(last: Found, wanted: Wanted) -> bool:
     before = old.unit, old.dose, old.times, old.every, old.directions
     now = order.product.unit, spelled(dose) if dose else "", order.times, order.every
     is_same_supply = last.terms.supply == terms_of(wanted, last.terms.written).supply
-    return is_same_supply and before == (*now, directions_of(wanted))
+    return is_same_supply and before == (*now, directions_of(order))
 
 
 def _shared(finding: Finding, judged: Judged) -> Finding:

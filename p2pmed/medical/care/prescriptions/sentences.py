@@ -2,12 +2,18 @@
 
 from __future__ import annotations
 
+import re
+from typing import Final
+
 from p2pmed.functions.finding import day_text
 from p2pmed.medical.care.prescriptions.bodies import PrescriptionRefusal as No
 from p2pmed.medical.care.prescriptions.contents import Prescribed
 from p2pmed.medical.care.prescriptions.finding import Found
-from p2pmed.medical.supply.medicines.quantities import exact, how_often
+from p2pmed.medical.supply.medicines.quantities import how_often
 from p2pmed.sentences import error_text, say, say_amount, say_as, say_check
+
+_AT_MOST_ONE: Final = re.compile(r"[1¼½¾]|0\.\d+|1/\d+|2/3")
+"""A label's dose that takes its unit in the singular."""
 
 
 def counted(prescribed: Prescribed | None, count: int) -> str:
@@ -21,7 +27,7 @@ def how_taken(prescribed: Prescribed, gap: str = "\u00a0") -> str:
     """The dose in words; empty where the directions say it."""
     if not prescribed.dose:
         return ""
-    word = prescribed.unit.word(exact(prescribed.dose, "dose"))
+    word = prescribed.unit.word(1 if _AT_MOST_ONE.fullmatch(prescribed.dose) else 2)
     return how_often(say_amount(prescribed.dose, word, gap), prescribed.times, prescribed.every)
 
 

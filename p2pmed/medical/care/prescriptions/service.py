@@ -60,6 +60,7 @@ from p2pmed.medical.care.prescriptions.contents import (
     seal_prescribed,
     tell_key,
 )
+from p2pmed.medical.care.prescriptions.fhir import NotedOrder, note_json, prescribed_order
 from p2pmed.medical.care.prescriptions.finding import (
     Found,
     as_of,
@@ -75,6 +76,7 @@ from p2pmed.medical.care.prescriptions.in_records import (
     TOLD,
     audit,
     audit_lines,
+    noted_order,
     patient_of,
     prescriptions_of,
     revoked,
@@ -91,7 +93,7 @@ from p2pmed.medical.care.prescriptions.questions import (
     refuse_alone,
     unanswered,
 )
-from p2pmed.medical.care.prescriptions.renewals import check_prescription, keep_marks
+from p2pmed.medical.care.prescriptions.renewals import check_prescription, keep_note
 from p2pmed.medical.care.prescriptions.rows import Terms
 from p2pmed.medical.care.prescriptions.sentences import counted, how_taken, why_not
 from p2pmed.medical.care.prescriptions.sheet import PREFIX, Sheet, fitted, number_of, print_sheet
@@ -103,8 +105,8 @@ from p2pmed.medical.care.prescriptions.writing import (
     Wanted,
     directions_of,
     dose_of,
-    order_for,
-    order_in,
+    must_be_read,
+    never,
     terms_of,
 )
 from p2pmed.medical.clinic_time import today
@@ -127,13 +129,16 @@ from p2pmed.medical.supply.medicines.asked import (
     IsCourse,
     Lasting,
     Second,
+    asked_for,
     with_options,
 )
 from p2pmed.medical.supply.medicines.booking import NUMBER_BYTES, lowers_stock
+from p2pmed.medical.supply.medicines.checked_product import CheckedProduct
 from p2pmed.medical.supply.medicines.checks import ASK, Finding
 from p2pmed.medical.supply.medicines.checks.findings import OTHER_STOCK_UNIT
 from p2pmed.medical.supply.medicines.forms import Dose, DoseUnit
 from p2pmed.medical.supply.medicines.gate import Against, Judged, quoted
+from p2pmed.medical.supply.medicines.order_values import MedicationOrder
 from p2pmed.medical.supply.medicines.orders import Frequency, MedicineOrder
 from p2pmed.medical.supply.medicines.planning import for_checks
 from p2pmed.medical.supply.medicines.quantities import (
@@ -143,12 +148,16 @@ from p2pmed.medical.supply.medicines.quantities import (
     unit_for,
     unit_in,
 )
-from p2pmed.medical.supply.medicines.reading import product_of
+from p2pmed.medical.supply.medicines.reading import (
+    counted_in,
+    must_agree,
+    product_of,
+    timing_conflict,
+)
 from p2pmed.medical.supply.medicines.rules import Medicine
 from p2pmed.medical.supply.medicines.several import must_be_one
 from p2pmed.medical.supply.medicines.table_file import SHEET, example, read_table, undefined
 from p2pmed.medical.supply.medicines.tables import substances
-from p2pmed.medical.supply.medicines.wishes import Wish
 from p2pmed.medical.supply.stockbook import supplied_row
 from p2pmed.mesh.county import continued_in, deciding_ledger
 from p2pmed.mesh.membership import member
@@ -564,43 +573,65 @@ class Prescriptions:
         """
         _must_be_own(card, patient)
         must_be_one(medicine)
-        wish = Wish(medicine=" ".join(medicine.split()), dose=dose, times=times, every=every)
-        wish = with_options(wish, frequency, evening, route, lasting=lasting, course=course)
+        if not every:
+            raise never()
+        entered = asked_for(" ".join(medicine.split()), dose, times, days, quantity)
+        entered = with_options(entered, frequency, evening, route, lasting=lasting, course=course)
+        order, checked = self._read(replace(entered, every=every), unit, directions.strip())
         wanted = Wanted(
-            order=self.order_of(replace(wish, days=days, quantity=quantity), unit),
-            medicine=wish.medicine,
+            order=order,
+            checked=checked,
+            medicine=entered.medicine,
             repeats=repeats,
             controlled=controlled,
             pharmacy=pharmacy or "",
-            directions=directions.strip(),
             fixed=fixed,
             phone=phone.strip(),
             valid_days=valid_days,
             renews=renews,
             stops=tuple(stops),
         )
+        return await self.prescribe(patient, wanted, because, second, card)
+
+    async def prescribe(
+        self,
+        patient: bytes,
+        wanted: Wanted,
+        because: str,
+        second: Sequence[Signer],
+        card: Card | None = None,
+    ) -> Issued:
+        """Internal: check and issue an order that was read already."""
         terms = terms_of(wanted, self._desk.days.this_day())
         with with_card(self._node, card), self._node.reader.nameless():
             prescribed, judged = await self._checked(patient, wanted, because, second)
-            issued = await self._issue(patient, terms, prescribed)
-            await keep_marks(self._node, patient, issued.receipt, judged.marks)
+            issued, secret = await self._issue(patient, terms, prescribed)
+            noted = NotedOrder(wanted.order, wanted.checked) if wanted.checked else None
+            if noted or judged.marks:
+                note = note_json(patient, noted, judged.marks, secret)
+                await keep_note(self._node, patient, issued.receipt, note)
             return replace(issued, unchecked=_fitting(judged.whole.unchecked))
 
-    def order_of(self, wish: Wish, unit: Unit | None = None) -> MedicineOrder:
-        """Internal: the order of a prescription that is counted in ``unit``, or as its name says.
+    def _read(
+        self, entered: MedicationOrder, unit: Unit | None, directions: str
+    ) -> tuple[MedicineOrder, CheckedProduct | None]:
+        """The order of a prescription that is counted in ``unit``, or as its name says.
 
         Raises ``ConfigError`` if neither its name nor the list says in what it is counted.
         """
-        if wish.frequency == Frequency.AS_NEEDED and wish.times == 1:  # the default is no ceiling
-            wish = replace(wish, times=0)
-        row = self._node.medicines.row_of(wish.medicine, unit or unit_in(wish.medicine))
-        try:
-            unit = unit_for(wish.medicine, wish.dose.strip(), unit)
-        except Invalid:
-            if unit or row is None:
-                raise
-            unit = row.unit
-        return order_for(wish, unit, row)
+        if entered.frequency == Frequency.AS_NEEDED and entered.times == 1:
+            entered = replace(entered, times=0)  # the default is no ceiling
+        must_agree(timing_conflict(entered))
+        row = self._node.medicines.row_of(entered.medicine, unit or unit_in(entered.medicine))
+        order = replace(
+            counted_in(entered, _unit_of(entered, unit, row), row), instruction=directions
+        )
+        must_be_read(order)
+        if order.dose:
+            substances = row.ingredients if row else ()
+            return order, CheckedProduct(product=order.product, substances=substances)
+        is_needed = order.frequency is Frequency.AS_NEEDED  # else its words say how often
+        return order if is_needed else replace(order, frequency=None), None
 
     async def _checked(
         self,
@@ -656,7 +687,7 @@ class Prescriptions:
             dose=spelled(dose) if (dose := dose_of(wanted.order)) else "",
             times=wanted.order.times,
             every=wanted.order.every,
-            directions=directions_of(wanted),
+            directions=directions_of(wanted.order),
             fixed=wanted.fixed,
             prescriber=self._desk.staff().get(self._node.sessions.actor, ""),
             clinic=self._name,
@@ -667,7 +698,10 @@ class Prescriptions:
             agreed=(),
         )
 
-    async def _issue(self, patient: bytes, terms: Terms, prescribed: Prescribed) -> Issued:
+    async def _issue(
+        self, patient: bytes, terms: Terms, prescribed: Prescribed
+    ) -> tuple[Issued, Category | None]:
+        """Also returns the restricted category under whose key it is sealed."""
         decided = await decide_entry(
             self._node,
             patient,
@@ -703,7 +737,7 @@ class Prescriptions:
             sealed=seal_prescribed(decided, usual=medicines, place=place, entropy=desk.entropy),
         )
         receipt = await self._write(name, body)
-        return Issued(
+        issued = Issued(
             receipt=receipt,
             number=number_of(receipt.id),
             medicine=prescribed.medicine,
@@ -717,6 +751,7 @@ class Prescriptions:
             left_open=decided.key is None and hints_at(prescribed.medicine) is not None,
             code=self._code(msgspec.structs.replace(sheet, prescription=receipt.id)),
         )
+        return issued, decided.category if decided.key else None
 
     def _code(self, sheet: Sheet) -> str:
         return print_sheet(fitted(sheet), seed=self._node.keys.signing_seed, signer=self._desk.key)
@@ -732,13 +767,24 @@ class Prescriptions:
         await audit(self._node, [found])
         return self._on_paper(found)
 
+    async def paper_for(self, patient: bytes, prescription: bytes) -> tuple[OnPaper, MedicineOrder]:
+        """Internal: the paper of a patient's prescription that opens here, and its order."""
+        await find_shown(self._desk, prescription.hex())
+        found = self._to_show(prescription.hex())
+        await audit(self._node, [found])
+        said, noted = found.prescribed, noted_order(self._node, patient, found.id, found.terms.days)
+        paper = self._on_paper(found, noted)
+        assert said is not None  # or there were no paper
+        row = self._node.medicines.row_of(said.medicine, said.unit)
+        return paper, prescribed_order(said, noted, row)
+
     def sheet(self, prescription: str) -> OnPaper:
         """As ``print_out``; the audit entry is written on the loop's next turn."""
         found = self._to_show(prescription)
         self._audit_soon([found], [found.id] if found.prescribed else [])
         return self._on_paper(found)
 
-    def _on_paper(self, found: Found) -> OnPaper:
+    def _on_paper(self, found: Found, noted: NotedOrder | None = None) -> OnPaper:
         if found.key is None or found.prescribed is None:
             raise Denied("what is prescribed is closed to this place", hint="ask the prescriber")
         sheet = Sheet(
@@ -750,7 +796,7 @@ class Prescriptions:
             terms=found.terms,
             prescribed=found.prescribed,
         )
-        read_there = shown(self._desk, found, at=found.terms.pharmacy)
+        read_there = shown(self._desk, found, noted, at=found.terms.pharmacy)
         return OnPaper(number=number_of(found.id), code=self._code(sheet), shown=read_there)
 
     @act(
@@ -920,7 +966,9 @@ class Prescriptions:
         if patient is None:
             gap = (f"allergies recorded since it was prescribed. {ASK}",)
             return [], gap if is_ours(self._desk, found) else ()
-        entered = order_in(said, self._node.medicines.row_of(said.medicine, said.unit))
+        noted = noted_order(self._node, patient, found.id, found.terms.days)
+        row = self._node.medicines.row_of(said.medicine, said.unit)
+        entered = prescribed_order(said, noted, row)
         order = for_checks(entered, said.medicine, is_new=False, is_direct=False)
         return unanswered(said, await self._node.medicines.screen(patient, order)), ()
 
@@ -970,6 +1018,15 @@ class Prescriptions:
 def _must_be_own(card: Card | None, patient: bytes) -> None:
     if card is not None and card.patient != patient:
         raise Invalid("that card is another patient's")
+
+
+def _unit_of(entered: MedicationOrder, chosen: Unit | None, row: Medicine | None) -> Unit:
+    try:
+        return unit_for(entered.medicine, str(entered.dose or "").strip(), chosen)
+    except Invalid:
+        if chosen or row is None:
+            raise
+        return row.unit
 
 
 def _in_stock_units(row: Medicine, unit: Unit, count: int) -> int:

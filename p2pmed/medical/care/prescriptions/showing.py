@@ -13,6 +13,7 @@ from p2pmed.functions.finding import day_text, own_place
 from p2pmed.medical.care.prescriptions.answers import Given, Line, Shown, Waiting
 from p2pmed.medical.care.prescriptions.bodies import PrescriptionGive, PrescriptionRefusal
 from p2pmed.medical.care.prescriptions.contents import Handed, Prescribed, open_handed, told_key
+from p2pmed.medical.care.prescriptions.fhir import NotedOrder, label_words, prescribed_order
 from p2pmed.medical.care.prescriptions.finding import Found, as_of, opened
 from p2pmed.medical.care.prescriptions.prescribers import prescriber_faults
 from p2pmed.medical.care.prescriptions.questions import given_this_week, is_abroad, refusal, week_of
@@ -20,7 +21,6 @@ from p2pmed.medical.care.prescriptions.rows import PRESCRIPTIONS, GivenRow, Stat
 from p2pmed.medical.care.prescriptions.sentences import counted, how_taken, why_not
 from p2pmed.medical.care.prescriptions.sheet import number_of
 from p2pmed.medical.care.prescriptions.substitutes import count_in
-from p2pmed.medical.care.prescriptions.writing import directions_in
 from p2pmed.medical.fhir.display.parts import listed
 from p2pmed.medical.record.sealed import Place
 from p2pmed.medical.stored_english import read
@@ -52,7 +52,7 @@ CLOSED: Final = Prescribed(
 """What is shown to whoever may not read it."""
 
 
-def shown(desk: Desk, found: Found, *, at: str = "") -> Shown:
+def shown(desk: Desk, found: Found, noted: NotedOrder | None = None, *, at: str = "") -> Shown:
     """A prescription for whoever fills it, here or ``at`` another place."""
     day, facts, terms = desk.days.this_day(), found.facts, found.terms
     said, standing, holder = found.prescribed or CLOSED, facts.standing(day), facts.holder(day)
@@ -76,7 +76,7 @@ def shown(desk: Desk, found: Found, *, at: str = "") -> Shown:
         medicine=said.medicine,
         unit=said.unit if found.prescribed else None,
         dose=how_taken(said),
-        directions=listed(", ", directions_in(said)),
+        directions=listed(", ", label_words(said, prescribed_order(said, noted))),
         fixed=said.fixed,
         controlled=terms.controlled,
         quantity=terms.quantity,

@@ -6,18 +6,14 @@ from fractions import Fraction
 from math import ceil
 from typing import Final
 
-from p2pmed.errors import Invalid
-from p2pmed.medical.care.prescriptions.contents import Prescribed
+from p2pmed.errors import ConfigError, Invalid
 from p2pmed.medical.care.prescriptions.rows import Terms
 from p2pmed.medical.fhir.display.parts import listed
-from p2pmed.medical.supply.medicines.dosage import with_directions
+from p2pmed.medical.supply.medicines.checked_product import CheckedProduct
 from p2pmed.medical.supply.medicines.forms import MICROGRAMS
 from p2pmed.medical.supply.medicines.orders import Frequency, MedicineOrder
-from p2pmed.medical.supply.medicines.quantities import Unit, exact, spelled
-from p2pmed.medical.supply.medicines.reading import order_of, product_of
-from p2pmed.medical.supply.medicines.rules import Medicine
-from p2pmed.medical.supply.medicines.wishes import Wish
-from p2pmed.values import Value, replace
+from p2pmed.medical.supply.medicines.quantities import exact, spelled
+from p2pmed.values import Value
 
 VALID_DAYS: Final = 90
 VALID_CONTROLLED_DAYS: Final = 28
@@ -31,37 +27,24 @@ class Wanted(Value, kw_only=True):
     """What was typed."""
 
     order: MedicineOrder
+    """Its ``instruction`` has the prescriber's own words."""
     medicine: str
     repeats: int
     controlled: bool
     pharmacy: str
-    directions: str
     fixed: bool
     phone: str
     valid_days: int = 0
+    checked: CheckedProduct | None = None
+    """Its product; ``None`` if its dose stands in its words, so that the label alone says it."""
     renews: bool = False
     stops: tuple[bytes, ...] = ()
 
 
-def order_for(wish: Wish, unit: Unit, row: Medicine | None = None) -> MedicineOrder:
-    """The order of a prescription that is counted in ``unit``, which a bare dose then has too."""
-    product = product_of(row, wish.medicine, unit=unit)
-    order = order_of(replace(wish, unit="" if product.is_container else unit.value), product)
-    is_one_day = order.frequency is Frequency.ONCE and not wish.frequency  # it keeps its dose field
-    return replace(order, frequency=Frequency.DAILY) if is_one_day else order
-
-
-def order_in(said: Prescribed, row: Medicine | None = None) -> MedicineOrder:
-    """The order that a prescription holds: in its dose, or else in its directions."""
-    wish = Wish(medicine=said.medicine)
-    if said.dose:
-        wish = replace(wish, dose=f"{said.dose} {said.unit}", times=said.times, every=said.every)
-    return order_for(with_directions(wish, said.directions), said.unit, row)
-
-
 def dose_of(order: MedicineOrder) -> Fraction | None:
     """Units at one time; ``None`` for an order that a prescription's dose and times cannot say."""
-    if not order.dose or order.evening or order.frequency in (Frequency.AS_NEEDED, Frequency.ONCE):
+    is_irregular = order.frequency in (Frequency.AS_NEEDED, Frequency.ONCE)
+    if not order.dose or order.evening or order.steps or is_irregular:
         return None
     product, units = order.product, order.product.units(order.dose)
     is_own = order.dose.unit.value == product.unit.value
@@ -69,29 +52,15 @@ def dose_of(order: MedicineOrder) -> Fraction | None:
     return units if is_own or (is_whole and not product.is_container) else None
 
 
-def directions_of(wanted: Wanted) -> str:
+def directions_of(order: MedicineOrder) -> str:
     """With all of the order that the dose does not say, in words that every pharmacy can show."""
-    order = wanted.order
-    said = order.remarks() if dose_of(order) or not order.dose else (order.directions(),)
-    is_needed = order.frequency is Frequency.AS_NEEDED and not order.dose
-    words = listed(", ", (*(order.schedule() if is_needed else ()), *said, wanted.directions))
-    return str(words)
+    return str(listed(", ", order.remarks()) if dose_of(order) else order.directions())
 
 
-def directions_in(said: Prescribed) -> tuple[str, str]:
-    """What its directions say of the order, as a sentence to translate; and the other words."""
-    order = order_in(said)
-    known = listed(", ", order.remarks()) if said.dose or not order.dose else order.directions()
-    if known and f"{said.directions}, ".startswith(f"{known}, "):
-        return known, said.directions[len(known) + len(", ") :]
-    return "", said.directions
-
-
-def must_be_clear(wanted: Wanted) -> None:
-    """Raises ``ConfigError`` unless a patient can take the dose, or the directions say it."""
-    order, product = wanted.order, wanted.order.product
-    if not order.every or not (order.times or order.frequency is Frequency.AS_NEEDED):
-        raise Invalid.of("times", "how often is it taken?", hint="0 times is never")
+def must_be_read(order: MedicineOrder) -> None:
+    """Raises ``ConfigError`` unless a command's dose is a number, or its directions say it."""
+    if not (order.times or order.frequency is Frequency.AS_NEEDED):
+        raise never()
     if order.unread_dose.casefold().endswith("/kg"):
         hint = "work it out with the weight, and write how many the patient takes"
         raise Invalid.of("dose", "for each kilogram is not yet a dose", hint=hint)
@@ -99,10 +68,26 @@ def must_be_clear(wanted: Wanted) -> None:
         if not exact(order.unread_dose or order.unread[0], "dose"):
             raise Invalid.of("dose", "nothing is no dose")
         raise Invalid.of("dose", "it names no unit", hint="write 5 ml or 8 IU")
-    if not (order.dose or wanted.directions):
-        hint = "give the dose, or say it in words (--directions)"
-        raise Invalid.of("dose", "how is it taken?", hint=hint)
-    for dose in order.checked:
+    if not (order.dose or order.instruction):
+        raise _how()
+
+
+def never() -> ConfigError:
+    """The error for a prescription that is taken 0 times."""
+    return Invalid.of("times", "how often is it taken?", hint="0 times is never")
+
+
+def _how() -> ConfigError:
+    hint = "give the dose, or say it in words (--directions)"
+    return Invalid.of("dose", "how is it taken?", hint=hint)
+
+
+def must_be_clear(order: MedicineOrder) -> None:
+    """Raises ``ConfigError`` unless a patient can take each dose, or words say how."""
+    product = order.product
+    if not (order.schedule() or order.instruction):
+        raise _how()
+    for dose in (dose for each in order.phases for dose in each.checked):
         units = product.units(dose)
         if units is None and dose.unit in MICROGRAMS and not order.amount:
             hint = "write how many the patient takes, or the strength in the medicine's name"
@@ -116,7 +101,7 @@ def must_be_clear(wanted: Wanted) -> None:
 
 def terms_of(wanted: Wanted, today: int) -> Terms:
     """How much, for how long, and until when. Raises ``ConfigError`` that says what is missing."""
-    must_be_clear(wanted)
+    must_be_clear(wanted.order)
     order, dose = wanted.order, dose_of(wanted.order)
     days, quantity = order.days, order.amount
     if dose is not None and days:

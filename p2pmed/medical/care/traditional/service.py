@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Iterator, Sequence
+from decimal import Decimal
 from difflib import get_close_matches
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
@@ -33,7 +34,6 @@ from p2pmed.medical.care.traditional.rules import (
 )
 from p2pmed.medical.care.traditional.typed import (
     Diagnosis,
-    amount_of,
     changed,
     line_of,
     read_diagnosis,
@@ -43,8 +43,10 @@ from p2pmed.medical.care.visits import About
 from p2pmed.medical.record.access.by_hand import by_hand
 from p2pmed.medical.supply.medicines.alike import herb_key
 from p2pmed.medical.supply.medicines.asked import Because, Happened, Second
+from p2pmed.medical.supply.medicines.forms import DoseUnit
 from p2pmed.medical.supply.medicines.gate import Against, Judged, quoted
-from p2pmed.medical.supply.medicines.wishes import Wish
+from p2pmed.medical.supply.medicines.ingredients import portion_words
+from p2pmed.medical.supply.medicines.order_values import MedicationOrder
 from p2pmed.medical.supply.stockbook import own_place
 from p2pmed.sentences import joined, say
 
@@ -130,8 +132,8 @@ class Traditional:
         name, parts = self._composed(formula, ingredients, without, days)
         if not parts:
             raise _which_ingredients()
-        wishes = await self._wishes(patient, name, parts, days)
-        judged = await self._node.visits.preview(patient, wishes, words=diagnoses, weight=weight)
+        orders = await self._orders(patient, name, parts, days)
+        judged = await self._node.visits.preview(patient, orders, words=diagnoses, weight=weight)
         return _told(name, judged)
 
     @act(
@@ -168,7 +170,7 @@ class Traditional:
         name, parts = self._composed(formula, ingredients, without, days)
         found = [read_diagnosis(each, system) for each in dict.fromkeys(diagnoses) if each.strip()]
         unchecked = await self._unchecked(found)
-        wishes = await self._wishes(patient, name, parts, days)
+        orders = await self._orders(patient, name, parts, days)
         if not parts:  # needles or massage: no formula carries the directions
             told = (note.strip(), how.strip(), f"days: {days}" if days else "")
             note = "; ".join(filter(None, told))
@@ -179,13 +181,13 @@ class Traditional:
                 yield resources.formula(about, name, parts, days, how.strip())
 
         async with self._giving:  # the same treatment twice at once
-            judged = await visits.preview(patient, wishes, words=diagnoses, weight=weight)
+            judged = await visits.preview(patient, orders, words=diagnoses, weight=weight)
             if not (happened or (at is not None and calendar.begun(at) < calendar.this_day())):
                 _must_pass(judged, because, seconded=bool(second))
             saved = await visits.record(
                 patient,
                 note=note,
-                wishes=wishes,
+                wishes=orders,
                 more=more,
                 because=because,
                 second=second,
@@ -235,12 +237,21 @@ class Traditional:
                     hint="write its name as the book does; keep another formula in the book first",
                 )
 
-    async def _wishes(
+    async def _orders(
         self, patient: bytes, name: str, parts: Sequence[Ingredient], days: int
-    ) -> list[Wish]:
+    ) -> list[MedicationOrder]:
         """Make an order of each ingredient, without a formula name that would restrict it."""
         shown = UNNAMED if (await self._node.restricted.words(patient)).secret_of(name) else name
-        return [Wish(medicine=e.name, dose=amount_of(e), days=days, formula=shown) for e in parts]
+        return [
+            MedicationOrder(
+                medicine=each.name,
+                dose=Decimal(each.thousandths) / 1_000,
+                unit=DoseUnit.PIECE if each.is_counted else DoseUnit.GRAM,
+                days=days,
+                formula=shown,
+            )
+            for each in parts
+        ]
 
     async def _unchecked(self, diagnoses: Sequence[Diagnosis]) -> tuple[str, ...]:
         """Codes whose list is not loaded. Raises ``ConfigError`` for one that its list lacks."""
@@ -272,7 +283,7 @@ def _told(name: str, judged: Sequence[Judged]) -> FormulaCheck:
     parts = (
         IngredientCheck(
             name=each.text,
-            amount=each.wish.dose,
+            amount=portion_words(each.ordered.portion) if each.ordered.portion else "",
             known=bool(each.whole.checked),
             against=each.against,
             grave=each.grave,

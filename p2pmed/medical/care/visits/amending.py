@@ -29,7 +29,6 @@ from p2pmed.medical.care.visits.drafting import (
 from p2pmed.medical.care.visits.findings import read_diagnosis, read_test
 from p2pmed.medical.care.visits.handing import Handed, Overrides, Wanted, hand_out, pack_line
 from p2pmed.medical.care.visits.numbers import Reading
-from p2pmed.medical.care.visits.orders import all_wishes, wishes_of
 from p2pmed.medical.care.visits.standing import Standing, standing_of
 from p2pmed.medical.care.visits.stored import OTHER, VisitParts, diagnosis_of, test_of
 from p2pmed.medical.care.visits.stored_orders import StoredOrder
@@ -56,11 +55,13 @@ from p2pmed.medical.record.records import own_versions
 from p2pmed.medical.record.retracting import retraction
 from p2pmed.medical.supply.drugs import read_code
 from p2pmed.medical.supply.medicines.fhir import booking_of, dispense_json, is_handed_out
+from p2pmed.medical.supply.medicines.infusions import with_infusions
 from p2pmed.medical.supply.medicines.objections import was_given
+from p2pmed.medical.supply.medicines.order_values import PrescriptionTerms
 from p2pmed.medical.supply.medicines.planning import planned
+from p2pmed.medical.supply.medicines.reading import read_orders
 from p2pmed.medical.supply.medicines.stored import order_in
 from p2pmed.medical.supply.medicines.undoing import returning
-from p2pmed.medical.supply.medicines.wishes import PrescriptionTerms, Wish
 from p2pmed.sentences import joined, say
 from p2pmed.values import asdict, replace
 
@@ -131,7 +132,7 @@ class VisitCorrection:
     async def of(cls, node: Records, stored: VisitParts, visit: ClinicVisit, *, sure: bool) -> Self:
         """Compute the changes needed to turn a saved clinic visit into its edited version."""
         self = cls(node, stored, visit, await _standing(node, stored, visit.at))
-        now, old = self._now, replace(stored.answer.visit, next_visit=None)
+        now, old = self._now, replace(stored.answer.visit, next_visit=None, orders=())
         opened = _without(stored, self._untouched | {each.prescription for each in self._kept})
         readings = self._confirmed(readings_in(node, now, visit, sure=sure))
         self._draft = await draft_of(node, now, self._changes(), readings, opened)
@@ -169,10 +170,10 @@ class VisitCorrection:
             (self._pack(each.pack), str(pack_line(each)))
             if each.pack
             else (
-                dispense_json(planned(each, node.medicines.row_of), about.patient, codes, at=""),
-                (each.lot, each.elsewhere, each.terms or PrescriptionTerms(), each.unread),
+                dispense_json(planned(each), about.patient, codes, at=""),
+                (each.lot, each.elsewhere, each.terms or PrescriptionTerms()),
             )
-            for each in wishes_of(order)
+            for each in with_infusions(read_orders([order], node.medicines.row_of)[0])
         ]
 
     def _pack(self, code: str) -> tuple[str, str]:
@@ -278,9 +279,7 @@ class VisitCorrection:
     async def check(self) -> VisitCheck:
         """Run the safety checks of the correction, without writing anything."""
         draft = self._draft
-        new = iter(
-            await saving.verdicts_of(self._node, draft, draft.visit.orders, self._returned())
-        )
+        new = iter(await saving.verdicts_of(self._node, draft, self._returned()))
         orders = (
             replace(next(new), order=order)
             if stored is None
@@ -396,28 +395,32 @@ class VisitCorrection:
         return measured, to_do
 
     async def _prescribe(self, written: VisitRecords, because: str) -> list[str]:
-        about, wishes = self._now.about, [*chain(*all_wishes(self._draft.visit.orders))]
-        if not (any(e.elsewhere for e in wishes) or any(e.to_sign for e in self._gone)):
+        about, products = self._now.about, self._draft.products
+        if not (any(e.elsewhere for e in products) or any(e.to_sign for e in self._gone)):
             return []
         kept = [each.to_sign for each in self._kept if each.to_sign]
         kept += (
             e for e in unsigned.kept(self._node, about.patient)[1] if e.encounter == about.visit
         )
-        return await saving.prescribe(self._node, written, self._draft, wishes, because, kept)
+        return await saving.prescribe(self._node, written, self._draft, because, kept)
 
     async def _hand_out(
         self, written: VisitRecords, answers: Overrides
     ) -> tuple[Handed, set[bytes]]:
         """Add the new and changed orders; also the records of packs that only get other words."""
         node, draft = self._node, self._draft
-        wishes = [*chain(*all_wishes(draft.visit.orders))]
+        products = draft.products
         given = (part for each in self._gone for part in each.given)
         packs = {(e.gtin, e.serial): part for part in given if (e := node.drugs.pack_in(part[1]))}
-        same = {e.pack: packs[at] for e in wishes if e.pack and (at := self._pack(e.pack)) in packs}
+        same = {
+            e.pack: packs[at] for e in products if e.pack and (at := self._pack(e.pack)) in packs
+        }
         if draft.now.day < node.desk.days.this_day():
             answers = replace(answers, happened=True)
         reworded = {code: members for code, (_, members) in same.items()}
-        wanted = Wanted(wishes, answers, draft.opened, self._returned(), reworded, self._follows())
+        wanted = Wanted(
+            products, answers, draft.opened, self._returned(), reworded, self._follows()
+        )
         facts = [each for each in draft.facts if each not in written.resources]
         handed = await hand_out(node, written, draft.now.about, wanted, facts)
         if handed.refused:
@@ -430,17 +433,19 @@ class VisitCorrection:
 
     async def _against_kept(self) -> list[str]:
         """What the corrected facts newly say against the orders that stay, as a weight may."""
-        kept = chain(*all_wishes(each.order for each in self._kept if not each.to_sign))
+        kept = (each.order for each in self._kept if not each.to_sign)
         herbs = (order_in(e).product for _, e in self._stored.parts[OTHER] if is_handed_out(e))
-        given = (*kept, *(Wish(medicine=each) for each in herbs))
-        if not (wishes := [replace(each, elsewhere=True) for each in given]):
+        given = (*kept, *(MedicationOrder(medicine=each) for each in herbs))
+        # As if prescribed: they have left the stock already.
+        orders = (replace(each, at_pharmacy=True) for each in given)
+        if not (products := [*chain(*read_orders(orders, self._node.medicines.row_of))]):
             return []
         opened = _without(self._stored, {e for e, _ in (*self._stored.parts[OTHER], *self._stops)})
         patient, day = self._now.about.patient, EPOCH + timedelta(self._now.day)
         found = list[list[str]]()
         for draft in self._both:
             judged = await self._node.medicines.judge(
-                patient, wishes, extra=draft.facts, day=day, opened=opened
+                patient, products, extra=draft.facts, day=day, opened=opened
             )
             found.append([was_given(e.text, text) for e in judged for text in e.against])
         return [say("Check it again: {0}", each) for each in found[0] if each not in found[1]]

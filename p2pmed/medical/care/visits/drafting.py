@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from datetime import MAXYEAR, MINYEAR, date, datetime
+from itertools import chain
 from typing import TYPE_CHECKING, Final, TypeAlias
 
 from p2pmed.aio.turns import give_way
@@ -49,6 +50,7 @@ from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.fhir.display.parts import stripped
 from p2pmed.medical.patient.chart import Pregnancy
 from p2pmed.medical.patient.chart.service import Opened
+from p2pmed.medical.supply.medicines.ordered import Ordered
 from p2pmed.sentences import say
 from p2pmed.values import Discreet, replace
 
@@ -68,6 +70,8 @@ class VisitDraft(Discreet, kw_only=True):
     said: Findings
     signs: Texts
     """The danger signs that were entered, and those that its tests and reasons are."""
+    ordered: tuple[tuple[Ordered, ...], ...]
+    """For each of its orders, the medicine and its additives."""
     readings: tuple[Reading, ...]
     danger: Danger
     numbers: tuple[tuple[Texts, bytes], ...]
@@ -86,6 +90,11 @@ class VisitDraft(Discreet, kw_only=True):
         """The unsaved visit's FHIR resources that the medication safety checks must consider."""
         numbers = (raw for _, raw in self.numbers)
         return [*numbers, *self.entries, *self.findings]
+
+    @property
+    def products(self) -> list[Ordered]:
+        """Its medicines and additives, one by one."""
+        return [*chain(*self.ordered)]
 
     @property
     def told(self) -> tuple[str | Diagnosis | Result, ...]:
@@ -173,6 +182,7 @@ async def draft_of(
         now=now,
         said=said,
         signs=signs,
+        ordered=tuple(map(tuple, node.medicines.read(visit.orders))),
         readings=tuple(readings),
         danger=danger,
         numbers=tuple(fhir.numbers(now.about, readings)),

@@ -19,19 +19,16 @@ from p2pmed.medical.patient.chart.service import Opened
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.record.origins import Origin
 from p2pmed.medical.supply.medicines.booking import Taken
-from p2pmed.medical.supply.medicines.dosage import ADDED_IN_WORDS
-from p2pmed.medical.supply.medicines.fhir import reworded
+from p2pmed.medical.supply.medicines.fhir import reordered, reworded
 from p2pmed.medical.supply.medicines.gate import Giving, Judged
 from p2pmed.medical.supply.medicines.infusions import (
     WAITS,
     WAITS_FOR_ADDITIVE,
     infusions_in,
-    with_infusions,
     with_whole_infusions,
 )
-from p2pmed.medical.supply.medicines.reading import order_of, product_of
-from p2pmed.medical.supply.medicines.wishes import Wish
-from p2pmed.sentences import error_text, say, say_amount, say_as
+from p2pmed.medical.supply.medicines.ordered import Ordered
+from p2pmed.sentences import error_text, say, say_as
 from p2pmed.values import Discreet, replace
 
 if TYPE_CHECKING:
@@ -55,7 +52,7 @@ class Overrides(Discreet):
 class Wanted(Discreet):
     """The medicines to dispense at a visit, with the user's overrides of safety warnings."""
 
-    wishes: Sequence[Wish]
+    products: Sequence[Ordered]
     overrides: Overrides
     opened: Opened | None = None
     """In a correction, the record without what is withdrawn."""
@@ -66,9 +63,9 @@ class Wanted(Discreet):
     follows: Mapping[str, bytes] = {}
     """By a medicine's name, the record of the order that it repeats or replaces."""
 
-    def origin_of(self, wish: Wish) -> Origin:
+    def origin_of(self, ordered: Ordered) -> Origin:
         """What a medicine follows from, beside its visit."""
-        return Origin(order=self.follows.get(wish.instead or wish.medicine, b""))
+        return Origin(order=self.follows.get(ordered.instead or ordered.medicine, b""))
 
 
 class Handed(Discreet, kw_only=True):
@@ -77,7 +74,7 @@ class Handed(Discreet, kw_only=True):
     giving: Giving
     given: tuple[str, ...]
     """As they were named."""
-    held: tuple[Wish, ...]
+    held: tuple[Ordered, ...]
     """Loose medicines that wait for an answer."""
     refused: tuple[str, ...]
     """Packs that the ledger refused, and the rest of their infusions, with the reason."""
@@ -96,14 +93,14 @@ def stops_of(node: Records, about: About, chart: Chart, names: Container[str]) -
 
 
 async def earlier_orders(
-    node: Records, about: About, wishes: Sequence[Wish], opened: Opened | None = None
+    node: Records, about: About, products: Sequence[Ordered], opened: Opened | None = None
 ) -> tuple[dict[str, tuple[bytes, ...]], dict[str, bytes]]:
-    """Look up by name the chart's medicines that ``wishes`` replace or repeat.
+    """Look up by name the chart's medicines that ``products`` replace or repeat.
 
     Returns the resources that end each replaced one, and the record of each one's last order.
     """
-    replaced = {each.instead for each in wishes if each.instead}
-    if not (names := replaced | {each.medicine for each in wishes if each.is_repeat}):
+    replaced = {each.instead for each in products if each.instead}
+    if not (names := replaced | {each.medicine for each in products if each.is_repeat}):
         return {}, {}
     with reads_to("select"):
         chart = await node.charts.build(opened or await node.charts.open(about.patient))
@@ -119,15 +116,14 @@ async def hand_out(
 
     A medicine that is replaced stops only if the new one is given.
     """
-    here = (e for e in wanted.wishes if not e.elsewhere and (e.medicine.strip() or e.pack))
-    wishes = with_infusions([*here])  # an additive that is held keeps its days
-    wanted = replace(wanted, wishes=wishes)
-    ends, follows = await earlier_orders(node, about, wishes, wanted.opened)
+    products = [e for e in wanted.products if not e.elsewhere and (e.text or e.pack)]
+    wanted = replace(wanted, products=products)
+    ends, follows = await earlier_orders(node, about, products, wanted.opened)
     wanted = replace(wanted, follows={**follows, **wanted.follows})
-    refused = _refused_infusions(node, about, wishes)
-    wanted = replace(wanted, wishes=[each for each in wishes if each not in refused])
+    refused = _refused_infusions(node, about, products)
+    wanted = replace(wanted, products=[each for each in products if each not in refused])
     ending, stopped = await _foreseen(node, about, wanted, (*written.resources, *extra), ends)
-    going = [each for each in wanted.wishes if not _is_among(each, stopped)]
+    going = [each for each in wanted.products if not _is_among(each, stopped)]
     giving = await node.medicines.hand_out(
         written,
         about.patient,
@@ -143,13 +139,13 @@ async def hand_out(
         origin_of=wanted.origin_of,
     )
     given, stopped = list(giving.given), [*giving.stopped, *stopped]
-    for wish in (each for each in going if each.pack):
-        findings = (*written.resources, *extra, *ending, *ends.get(wish.instead, ()))
+    for ordered in (each for each in going if each.pack):
+        findings = (*written.resources, *extra, *ending, *ends.get(ordered.instead, ()))
         try:
-            _must_have_its_bag(wish, refused)
-            judged, is_given = await _pack(node, written, about, wish, wanted, findings)
+            _must_have_its_bag(ordered, refused)
+            judged, is_given = await _pack(node, written, about, ordered, wanted, findings)
         except P2pmedError as error:
-            refused[wish] = error
+            refused[ordered] = error
             continue
         (given if is_given else stopped).extend(filter(None, [judged]))
     done = [e for e in going if e not in refused and not _is_among(e, stopped)]
@@ -159,7 +155,7 @@ async def hand_out(
     return Handed(
         giving=Giving(given=tuple(given), stopped=tuple(stopped)),
         given=tuple(pack_line(e) if e.pack else e.medicine for e in done if e.medicine),
-        held=tuple(each for each in wishes if not each.pack and _is_among(each, stopped)),
+        held=tuple(each for each in products if not each.pack and _is_among(each, stopped)),
         refused=tuple(
             error_text(say("{0}: {1}", pack_line(each) or each.pack, why))
             for each, why in refused.items()
@@ -168,11 +164,11 @@ async def hand_out(
 
 
 def _refused_infusions(
-    node: Records, about: About, wishes: Sequence[Wish]
-) -> dict[Wish, P2pmedError]:
+    node: Records, about: About, products: Sequence[Ordered]
+) -> dict[Ordered, P2pmedError]:
     """The parts of each infusion of which a pack cannot be handed out, each with the reason."""
-    refused = dict[Wish, P2pmedError]()
-    for order in ([wishes[at] for at in each] for each in infusions_in(wishes) if each[1:]):
+    refused = dict[Ordered, P2pmedError]()
+    for order in ([products[at] for at in each] for each in infusions_in(products) if each[1:]):
         faults = {e: why for e in order if e.pack and (why := _fault(node, about, e.pack))}
         for each in order if faults else ():
             refused[each] = faults.get(each) or Conflict(
@@ -192,7 +188,7 @@ def _fault(node: Records, about: About, code: str) -> P2pmedError | None:
     return None
 
 
-def _must_have_its_bag(pack: Wish, refused: Iterable[Wish]) -> None:
+def _must_have_its_bag(pack: Ordered, refused: Iterable[Ordered]) -> None:
     if any(
         (e.medicine, e.infusion) == (pack.added_to, pack.infusion) for e in refused if pack.added_to
     ):
@@ -212,23 +208,23 @@ async def _foreseen(
     If a replacement is held, the old medicine goes on, and all others are checked beside it.
     """
     answers = wanted.overrides
-    mixed = {each.infusion for each in wanted.wishes if each.pack and each.infusion}
-    wishes = [each for each in wanted.wishes if not each.pack or each.infusion]
-    going = [each for each in wishes if each.instead]
+    mixed = {each.infusion for each in wanted.products if each.pack and each.infusion}
+    products = [each for each in wanted.products if not each.pack or each.infusion]
+    going = [each for each in products if each.instead]
     while True:
         ending = [raw for each in going for raw in ends[each.instead]]
         if answers.happened or (answers.seen is None and not (going or mixed)):
             return ending, []
         told = await node.medicines.judge(
             about.patient,
-            wishes,
+            products,
             extra=(*findings, *ending),
             opened=wanted.opened,
             returned=wanted.returned,
         )
         failing = [each for each in told if not answers.pass_for(each)]
         early = [e for e in told if not _was_shown(e, answers)]
-        early += [e for e in failing if e.wish.infusion in mixed and e not in early]
+        early += [e for e in failing if e.ordered.infusion in mixed and e not in early]
         early, held = with_whole_infusions(early, told), with_whole_infusions(failing, told)
         passing = [each for each in going if not _is_among(each, (*early, *held))]
         if passing == going:
@@ -246,26 +242,26 @@ async def _pack(
     node: Records,
     written: Together,
     about: About,
-    wish: Wish,
+    ordered: Ordered,
     wanted: Wanted,
     extra: Sequence[bytes],
 ) -> tuple[Judged | None, bool]:
     """What the gate said, and whether the patient has the pack. Raises if the ledger refuses it."""
-    code, patient, drug, answers = wish.pack, about.patient, pack_line(wish), wanted.overrides
+    code, patient, drug, answers = ordered.pack, about.patient, pack_line(ordered), wanted.overrides
     checked, stored = node.drugs.verify(code, patient=patient), wanted.reworded.get(code)
     if checked.handed is not None and checked.handed.yours and stored is None:
         return None, True  # the form was sent twice
     name = drug or node.drugs.name_of(code) or code
-    order = wish if drug else name
-    judged = await node.medicines.screen(patient, order, extra=extra, opened=wanted.opened)
-    judged = replace(judged, text=name, asked=wish)
+    order = ordered if drug else None
+    judged = await node.medicines.screen(patient, order or name, extra=extra, opened=wanted.opened)
+    judged = replace(judged, text=name, ordered=ordered)
     if not answers.pass_for(judged):
         return judged, False
     if stored is not None:
         because = one_line(answers.because) if judged.against else ""
-        written.offer(spelled(reworded(stored, name, because=because)))
+        written.offer(spelled(reworded(reordered(stored, order), name, because=because)))
         return judged, True
-    with written.following(wanted.origin_of(wish)):
+    with written.following(wanted.origin_of(ordered)):
         await node.drugs.hand_out(
             written,
             patient,
@@ -275,27 +271,23 @@ async def _pack(
             second=answers.second,
             happened=answers.happened,
             encounter=about.encounter,
+            ordered=order,
         )
     return judged, True
 
 
-def _is_among(wish: Wish, judged: Sequence[Judged]) -> bool:
-    return any(each.asked == wish for each in judged)
+def _is_among(ordered: Ordered, judged: Sequence[Judged]) -> bool:
+    return any(each.ordered == ordered for each in judged)
 
 
-def pack_line(wish: Wish) -> str:
+def pack_line(ordered: Ordered) -> str:
     """Format a scanned pack's medicine and dosage as text for the patient's record."""
-    if not wish.medicine.strip():
+    if not ordered.text:
         return ""
-    line = say_as("medicine", wish.medicine)
-    if ADDED_IN_WORDS.search(wish.medicine):  # it was read back with its bag
-        wish = replace(wish, added_to="")
-    is_timed = wish.frequency or wish.evening or wish.steps or wish.start
-    if is_timed or wish.route or wish.unit or wish.added_to or wish.directions:
-        directions = order_of(wish, product_of(None, wish.medicine, wish.dose)).directions()
-        line = say("{0}, {1}", line, directions) if directions else line
-    elif wish.dose and wish.times:
-        number, gap, unit = wish.dose.partition(" ")
-        dose = say_amount(number, unit, gap) if unit else wish.dose
-        line = say("{0}, {1} {2} times a day", line, dose, wish.times)
-    return say("{0} for {1} days", line, wish.days) if wish.days and not wish.steps else line
+    line, order = say_as("medicine", ordered.medicine), ordered.order
+    # An earlier release's record is read back with its bag in its name.
+    is_said = "dosage" in ordered.in_line or (order.added_to and order.added_to in ordered.text)
+    if not is_said and (directions := order.directions()):
+        line = say("{0}, {1}", line, directions)
+    days = ordered.entered.days
+    return say("{0} for {1} days", line, days) if days and not order.steps else line

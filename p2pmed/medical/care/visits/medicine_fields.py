@@ -7,26 +7,26 @@ holds the proposed amount, which ``proposed`` repeats: if the two agree, nobody 
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from datetime import date
 from itertools import product, zip_longest
 from typing import Final, TypeAlias
 
-from p2pmed.errors import Invalid
+from p2pmed.errors import ConfigError, Invalid
 from p2pmed.functions.typed_numbers import whole_number
-from p2pmed.medical.care.visits.orders import orders_from, wishes_of
 from p2pmed.medical.care.visits.repeating import infusion_of, repeats
 from p2pmed.medical.care.visits.value import MedicationOrder
 from p2pmed.medical.patient.chart import Chart
 from p2pmed.medical.supply.medicines import quantities
-from p2pmed.medical.supply.medicines.entry import ADDITIVE, FIELDS, wish_of
+from p2pmed.medical.supply.medicines.entry import ADDITIVE, FIELDS, order_of_row
 from p2pmed.medical.supply.medicines.forms import INJECTION, DoseUnit, Route
-from p2pmed.medical.supply.medicines.gate import Judged
-from p2pmed.medical.supply.medicines.infusions import infusions_in, with_infusions
-from p2pmed.medical.supply.medicines.orders import Frequency
-from p2pmed.medical.supply.medicines.planning import planned
-from p2pmed.medical.supply.medicines.reading import RowOf
+from p2pmed.medical.supply.medicines.infusions import with_infusions
+from p2pmed.medical.supply.medicines.order_values import DoseStep, PrescriptionTerms
+from p2pmed.medical.supply.medicines.ordered import Ordered
+from p2pmed.medical.supply.medicines.orders import Frequency, MedicineOrder
+from p2pmed.medical.supply.medicines.parts import Part, infusions_of, joined
+from p2pmed.medical.supply.medicines.reading import RowOf, read_order, read_orders
 from p2pmed.medical.supply.medicines.several import apart, must_be_one
-from p2pmed.medical.supply.medicines.wishes import LaterDose, PrescriptionTerms, Wish
 from p2pmed.sentences import say
 from p2pmed.values import Discreet, replace
 
@@ -90,79 +90,85 @@ def as_fields(rows: Sequence[Row]) -> dict[str, list[str]]:
     return {name: [row.get(name, "") for row in rows] for name in ROW}
 
 
-def _entered(typed: Typed, chart: Chart | None) -> list[tuple[int, Wish]]:
-    """A wish for each product, with the number of its row. An incomplete step is left out.
+def _entered(typed: Typed, chart: Chart | None) -> list[tuple[int, MedicationOrder]]:
+    """An order for each product, with the number of its row. An incomplete step is left out.
 
     An additive of the ``chart`` that is changed stays in its infusion, or in what replaces that.
     """
-    found, above, rows = list[tuple[int, Wish]](), "", rows_in(typed)
+    found, above, rows = list[tuple[int, MedicationOrder]](), "", rows_in(typed)
     for at, row in enumerate(rows):
         if row["route"] == STEP:
-            found[-1:] = [(number, _with_step(wish, row)) for number, wish in found[-1:]]
+            found[-1:] = [(number, _with_step(order, row)) for number, order in found[-1:]]
         elif row["medicine"] or row["scanned"]:
             bag = infusion_of(chart, row["instead"]) if chart else ""
             bag = next((e["medicine"] for e in rows if bag and e["instead"] == bag), bag) or above
             *others, _ = several = apart(row["medicine"])
-            wishes = [Wish(medicine=e) for e in several] if others else [_wish(row, bag, typed)]
-            found += [(at, each) for each in wishes]
+            orders = (
+                [MedicationOrder(medicine=e) for e in several]
+                if others
+                else [_order(row, bag, typed)]
+            )
+            found += [(at, each) for each in orders]
             above = above if row["route"] == ADDITIVE else row["medicine"][:200]
-    paired = _paired([wish for _, wish in found], texts_of(typed, "change"))
-    return [(at, wish) for (at, _), wish in zip(found, paired, strict=True)]
+    paired = _paired([order for _, order in found], texts_of(typed, "change"))
+    return [(at, order) for (at, _), order in zip(found, paired, strict=True)]
 
 
-def _wish(row: Row, bag: str, typed: Typed) -> Wish:
-    wish = wish_of(row, bag)
+def _order(row: Row, bag: str, typed: Typed) -> MedicationOrder:
+    order = order_of_row(row, bag)
     return replace(
-        wish,
-        terms=_terms(row, typed) if wish.elsewhere else None,
+        order,
+        terms=_terms(row, typed) if order.at_pharmacy else None,
         directions=row["directions"][:200],
         start=_day(row["start"]),
-        instead=row["instead"],
+        replaces=row["instead"],
         pack=row["scanned"],
     )
 
 
-def _day(text: str) -> str:
+def _day(text: str) -> date | None:
     try:
-        return text and date.fromisoformat(text).isoformat()
+        return date.fromisoformat(text) if text else None
     except ValueError:
         raise Invalid(say("{0}: not a date", text[:20]), code="not-a-date") from None
 
 
-def _with_step(wish: Wish, row: Row) -> Wish:
-    step, days = wish_of(row), wish.days or int(wish.frequency == Frequency.ONCE)
-    if step.unread or step.frequency or not (step.dose and step.days and wish.dose and days):
-        return wish
-    dose = step.dose if step.unit in ("", wish.unit) else f"{step.dose} {step.unit}"
-    later = LaterDose(dose, step.days, step.times)
-    return replace(wish, days=days + step.days, steps=(*wish.steps, later))
+def _with_step(order: MedicationOrder, row: Row) -> MedicationOrder:
+    step = order_of_row(row)
+    if step.unread or step.frequency:
+        return order
+    with suppress(ConfigError):  # a dose or the days are missing, or it has an evening dose
+        dose = step.dose if step.unit in ("", order.unit) else f"{step.dose} {step.unit}"
+        later = DoseStep(dose=dose, days=step.days, times=step.times)
+        return replace(order, steps=(*order.steps, later))
+    return order
 
 
-def _paired(wishes: Sequence[Wish], changed: Sequence[str]) -> list[Wish]:
+def _paired(orders: Sequence[MedicationOrder], changed: Sequence[str]) -> list[MedicationOrder]:
     """Without the page's script no row names the medicine that it replaces. Then that is the row
     of the same medicine, or else the next that replaces nothing.
     """
-    found = [*wishes]
+    found = [*orders]
     for is_any, name, at in product((False, True), changed, range(len(found))):
-        is_open = not found[at].instead and all(each.instead != name for each in found)
+        is_open = not found[at].replaces and all(each.replaces != name for each in found)
         if is_open and (is_any or found[at].medicine == name):
-            found[at] = replace(found[at], instead=name)
+            found[at] = replace(found[at], replaces=name)
     return found
 
 
 def must_be_complete(typed: Typed) -> None:
     """Raise ``ConfigError`` if a form's medicine rows are incomplete or its choices conflict."""
-    rows, wishes = [*filter(_is_begun, rows_in(typed))], [e for _, e in _entered(typed, None)]
+    rows, orders = [*filter(_is_begun, rows_in(typed))], [e for _, e in _entered(typed, None)]
     for row in rows:
         if not (row["medicine"] or row["scanned"] or row["route"] == STEP):
             raise Invalid(say("a dose was typed without its medicine"))
         must_be_one(row["medicine"])
-    if sum(row["route"] == STEP for row in rows) != sum(len(each.steps) for each in wishes):
+    if sum(row["route"] == STEP for row in rows) != sum(len(each.steps) for each in orders):
         raise Invalid(say("each step needs its dose and its days"))
     ticks = [name for tick in ("give", "change", "stop") for name in texts_of(typed, tick)]
     if twice := next((name for name in ticks if ticks.count(name) > 1), ""):
         raise Invalid(say("{0}: choose one of Same, Change and Stop", twice))
-    replaced = {each.instead for each in wishes}
+    replaced = {each.replaces for each in orders}
     if missing := next((name for name in texts_of(typed, "change") if name not in replaced), ""):
         raise Invalid(say("{0}: enter what is taken instead, or choose Stop", missing))
 
@@ -175,18 +181,27 @@ def orders_in(
     The medicines that are ticked *Same* (repeat) need the ``chart``.
     One of the ``shown`` orders whose rows were left as they were comes back as it is.
     """
-    new = [wish for _, wish in _entered(typed, chart)]
-    same = repeats(chart, texts_of(typed, "give"), texts_of(typed, "stop"), new) if chart else []
-    wishes, again = [*same, *new], [(e, orders_in(fields_of([e], row_of), row_of)) for e in shown]
-    kept = [next((old for old, now in again if now == (e,)), None) for e in orders_from(wishes)]
-    groups = zip(infusions_in(wishes), kept, strict=True)
-    fresh = sorted(at for group, old in groups if not old for at in group)
-    if len(packs := texts_of(typed, "pack")) == len(fresh):
-        for at, code in zip(fresh, packs, strict=True):
-            wishes[at] = replace(wishes[at], pack=code)
-        packs = ()
-    found = (old or each for old, each in zip(kept, orders_from(wishes), strict=True))
+    new = [order for _, order in _entered(typed, chart)]
+    ticks = texts_of(typed, "give"), texts_of(typed, "stop")
+    parts = [*(repeats(chart, *ticks, new, row_of) if chart else ()), *map(Part, new)]
+    again = [(each, orders_in(fields_of([each], row_of), row_of)) for each in shown]
+    kept = [next((old for old, now in again if now == (e,)), None) for e in joined(parts)]
+    packs = _with_packs(parts, kept, texts_of(typed, "pack"))
+    found = (old or each for old, each in zip(kept, joined(parts), strict=True))
     return (*found, *(MedicationOrder(medicine="", pack=code) for code in packs))
+
+
+def _with_packs(
+    parts: list[Part], kept: Sequence[MedicationOrder | None], packs: Sequence[str]
+) -> Sequence[str]:
+    """Give each new product its pack, if there are as many; returns the packs that are left."""
+    groups = zip(infusions_of(parts), kept, strict=True)
+    fresh = sorted(at for group, old in groups if not old for at in group)
+    if len(packs) != len(fresh):
+        return packs
+    for at, code in zip(fresh, packs, strict=True):
+        parts[at] = Part(replace(parts[at].order, pack=code), parts[at].infusion)
+    return ()
 
 
 def _terms(row: Row, typed: Typed) -> PrescriptionTerms | None:
@@ -213,66 +228,67 @@ def fields_of(orders: Sequence[MedicationOrder], row_of: RowOf) -> dict[str, lis
 
 def rows_of(order: MedicationOrder, row_of: RowOf) -> Iterator[Row]:
     """Yield an order's form rows: the main row, then one per dose step and per additive."""
-    bag, *mixed = wishes_of(order)
-    first, terms = replace(bag, steps=(), days=order.days), order.terms or PrescriptionTerms()
-    yield _row(first, row_of) | {
-        "start": bag.start,
+    bag, *mixed = read_orders([order], row_of)[0]
+    terms = order.terms or PrescriptionTerms()
+    yield _row(bag, bag.order.phases[0]) | {
+        "start": str(order.start or ""),
         "elsewhere": "yes" * order.at_pharmacy,
         "repeats": str(terms.repeats or ""),
         "controlled": "yes" * terms.controlled,
         "fixed": "yes" * terms.fixed,
     }
-    for step in bag.steps:
-        row = _row(replace(first, dose=step.dose), row_of)
-        counts = {"times": str(step.times or ""), "days": str(step.days), "route": STEP}
+    for step, given in zip(bag.order.steps, order.steps, strict=True):
+        row = _row(bag, step)
+        counts = {"times": str(given.times or ""), "days": str(given.days), "route": STEP}
         yield {name: row[name] for name in ("medicine", "dose", "unit")} | counts
-    for each in mixed:
-        row, timing = _row(each, row_of) | {"route": ADDITIVE}, ("frequency", "times", "days")
-        is_with_bag = all(getattr(each, name) == getattr(bag, name) for name in timing)
-        yield row | dict.fromkeys(timing * is_with_bag, "")
+    yield from (_row(each, each.order) | {"route": ADDITIVE} for each in mixed)
 
 
-def _row(wish: Wish, row_of: RowOf) -> Row:
-    one = planned(wish, row_of)
-    order, is_pair = one.order, one.order.evening is not None
-    frequency = Frequency.MORNING_AND_EVENING if is_pair else order.frequency
-    is_whole_line = bool(one.unread_line)
-    row = {
-        "medicine": wish.medicine if is_whole_line or not wish.medicine else one.wish.medicine,
+def _row(ordered: Ordered, order: MedicineOrder) -> Row:
+    """The row of a product, with the doses of one of its steps."""
+    is_whole_line = bool(ordered.unread_line)  # its own words say more than the fields could
+    dosing = _doses(order) | _timing(order)
+    return (dict.fromkeys(dosing, "") if is_whole_line else dosing) | {
+        "medicine": ordered.text if is_whole_line else ordered.product,
+        "quantity": str(order.quantity or "") if order.supplies else "0",
+        "route": order.route.value if order.route and order.is_route_picked else "",
+        "lasting": {True: "yes", False: "no", None: ""}[order.lasting],
+        "directions": order.instruction,
+        "lot": ordered.entered.lot,
+        "instead": ordered.instead,
+        "scanned": ordered.pack,
+    }
+
+
+def _doses(order: MedicineOrder) -> Row:
+    return {
         "dose": quantities.spelled(order.dose.number) if order.dose else order.unread_dose,
         "unit": order.dose.unit.value if order.dose else "",
         "evening": quantities.spelled(order.evening.number) if order.evening else "",
-        "frequency": "" if frequency in (None, Frequency.DAILY) else str(frequency),
-        "times": "" if is_pair or frequency is Frequency.ONCE else str(order.times or ""),
-        "days": "" if frequency is Frequency.ONCE else str(order.days or ""),
-        "quantity": str(order.quantity or "") if order.supplies else "0",
     }
-    if is_whole_line:  # its own words say more than the fields could
-        row |= dict.fromkeys(("dose", "unit", "evening", "frequency", "times", "days"), "")
-    elif wish.medicine and not one.is_typed:
-        row["medicine"] = one.text
-    return row | {
-        "route": order.route.value if order.route and order.is_route_picked else "",
-        "lasting": {True: "yes", False: "no", None: ""}[order.lasting],
-        "directions": wish.directions,
-        "lot": wish.lot,
-        "instead": wish.instead,
-        "scanned": wish.pack,
+
+
+def _timing(order: MedicineOrder) -> Row:
+    frequency, is_once = order.frequency, order.frequency is Frequency.ONCE
+    has_times = frequency and not (order.evening or is_once)
+    return {
+        "frequency": "" if frequency in (None, Frequency.DAILY) else str(frequency),
+        "times": str(order.times or "") if has_times else "",
+        "days": "" if is_once else str(order.days or ""),
     }
 
 
 def proposals_in(typed: Typed, row_of: RowOf) -> list[Proposal]:
     """The proposed amount for each row of medicines in a form."""
     found, entered = [Proposal()] * len(rows_in(typed)), _entered(typed, None)
-    wishes = with_infusions([wish for _, wish in entered])
-    for (at, _), wish in zip(entered, wishes, strict=True):
-        one = planned(replace(wish, quantity=0), row_of)
-        amount = one.order.quantity or one.order.proposed
-        found[at] = Proposal(amount, one.text, one.unit.word(2), _takes_additives(one))
+    products = with_infusions([read_order(replace(e, amount=None), row_of) for _, e in entered])
+    for (at, _), one in zip(entered, products, strict=True):
+        amount, unit = one.order.quantity or one.order.proposed, one.order.product.unit
+        found[at] = Proposal(amount, one.text, unit.word(2), _takes_additives(one))
     return found
 
 
-def _takes_additives(one: Judged) -> bool:
+def _takes_additives(one: Ordered) -> bool:
     """An infusion, what goes into a vein, and an unlisted product that may be either."""
     order, product = one.order, one.order.product
     is_liquid = order.dose is not None and order.dose.unit is DoseUnit.ML and not product.routes

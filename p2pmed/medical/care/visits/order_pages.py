@@ -20,7 +20,6 @@ from p2pmed.medical.care.visits.field_pages import one_of, typed_form
 from p2pmed.medical.care.visits.form_answers import answers_of
 from p2pmed.medical.care.visits.form_pages import OpenForms
 from p2pmed.medical.care.visits.medicine_fields import Typed, must_be_complete, orders_in
-from p2pmed.medical.care.visits.orders import all_wishes
 from p2pmed.medical.care.visits.pages import overrides, show_new_visit
 from p2pmed.medical.care.visits.resources import About
 from p2pmed.medical.care.visits.sheet import visit_of_day
@@ -31,7 +30,7 @@ from p2pmed.medical.patient.chart import State
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.supply.medicines.gate import Judged
 from p2pmed.medical.supply.medicines.knowing import open_for_checks
-from p2pmed.medical.supply.medicines.wishes import Wish
+from p2pmed.medical.supply.medicines.ordered import Ordered
 from p2pmed.medical.supply.stockbook import End, find_end, own_place
 from p2pmed.web.pages.site import Site
 from p2pmed.wire.hashing import digest
@@ -94,8 +93,8 @@ async def check_orders(site: Site, request: web.Request, typed: Typed) -> FormCh
     """Run the safety checks on medication orders that were entered outside a visit."""
     node, patient = site.node, site.handles.patient(request.match_info["handle"])
     try:
-        orders = all_wishes(orders_in(typed, node.medicines.row_of))
-        given = [wish for each in orders for wish in each if not wish.elsewhere]
+        orders = node.medicines.read(orders_in(typed, node.medicines.row_of))
+        given = [one for each in orders for one in each if not one.elsewhere]
         said: Any = {"source": _source(site, typed), "extra": await _answers(site, patient, typed)}
         judged = iter(await node.medicines.judge(patient, given, **said) if given else ())
         found = [
@@ -153,7 +152,7 @@ async def _given(site: Site, request: web.Request) -> web.StreamResponse:
     act = one_of(typed, "act")
     try:
         must_be_complete(typed)
-        orders = all_wishes(orders_in(typed, site.node.medicines.row_of))
+        orders = site.node.medicines.read(orders_in(typed, site.node.medicines.row_of))
         if not orders:
             raise Invalid.of("medicine", "which one?")
         await record_answers(site, site.handles.patient(request.match_info["handle"]), typed)
@@ -168,7 +167,7 @@ async def _given(site: Site, request: web.Request) -> web.StreamResponse:
 
 
 async def _hand_out(
-    site: Site, request: web.Request, wishes: Sequence[Wish], typed: Typed
+    site: Site, request: web.Request, products: Sequence[Ordered], typed: Typed
 ) -> tuple[Judged, ...]:
     """Give all or none, as a part of today's visit if there is one. Raises ``Against``."""
     node, person = site.node, await site.person(request, strip=True)
@@ -180,7 +179,7 @@ async def _hand_out(
         giving = await node.medicines.hand_out(
             written,
             person.patient,
-            wishes,
+            products,
             at=local_time(node.desk.now_ms()),
             encounter={"reference": f"Encounter/{name}"} if name else None,
             source=_source(site, typed),
@@ -203,7 +202,7 @@ async def prescribe_orders(site: Site, request: web.Request, typed: Typed) -> No
     orders = orders_in(typed, node.medicines.row_of)
     if not orders or not all(each.at_pharmacy for each in orders):
         raise Invalid.of("medicine", "which one?")
-    to_sign = [VisitOrder(node, wish) for each in all_wishes(orders) for wish in each]
+    to_sign = [VisitOrder(node, one) for each in node.medicines.read(orders) for one in each]
     async with overrides(site, {**typed, "seen": ("",)}) as said:
         because, second = said["because"], said["second"]
         for one in (one for each in found.orders for one in each):

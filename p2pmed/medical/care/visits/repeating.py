@@ -5,34 +5,38 @@ The form's *Same* checkbox asks for these.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Container, Mapping, Sequence
-from typing import Any
+from typing import Any, TypeAlias
 
 from p2pmed.errors import Invalid
 from p2pmed.medical.care.prescriptions import is_own_request
-from p2pmed.medical.fhir.display.parts import objects, worded
 from p2pmed.medical.fhir.display.values import dosage_text
 from p2pmed.medical.fhir.reading import status_of
 from p2pmed.medical.patient.chart import Chart, Item, orders_of
-from p2pmed.medical.patient.chart.medicines import dosages_of, ordered_days
-from p2pmed.medical.patient.chart.treatments import says_lasting
+from p2pmed.medical.patient.chart.medicines import dosages_of
 from p2pmed.medical.supply.medicines.dosage import (
-    days_json,
-    further_directions,
-    going_on,
+    figure,
+    inner,
     is_understood,
-    wish_in,
 )
 from p2pmed.medical.supply.medicines.fhir import booking_of, is_deducted, is_handed_out
 from p2pmed.medical.supply.medicines.infusions import stored_infusions
-from p2pmed.medical.supply.medicines.orders import Frequency
-from p2pmed.medical.supply.medicines.reading import product_of
+from p2pmed.medical.supply.medicines.order_values import MedicationOrder
+from p2pmed.medical.supply.medicines.ordered import Ordered
+from p2pmed.medical.supply.medicines.orders import Frequency, MedicineOrder
+from p2pmed.medical.supply.medicines.parts import Part
+from p2pmed.medical.supply.medicines.quantities import Unit
+from p2pmed.medical.supply.medicines.reading import RowOf, read_order
 from p2pmed.medical.supply.medicines.repeats import marks_of
-from p2pmed.medical.supply.medicines.stored import order_in
-from p2pmed.medical.supply.medicines.wishes import Wish
-from p2pmed.sentences import Sentence, say
+from p2pmed.medical.supply.medicines.stored import entered_in, is_worded, order_in, with_days
+from p2pmed.sentences import say
 from p2pmed.values import replace
+
+Members: TypeAlias = Mapping[str, Any]
+
+
+def _unlisted(name: str, unit: Unit | None) -> None:
+    return None
 
 
 def _last(chart: Chart, name: str) -> Item | None:
@@ -43,7 +47,7 @@ def _last(chart: Chart, name: str) -> Item | None:
 def infusion_of(chart: Chart, name: str) -> str:
     """The infusion into which a medicine of the chart was last mixed; empty if into none."""
     last = _last(chart, name)
-    return wish_in(last.resource, name).added_to if last else ""
+    return order_in(last.resource, name).order.added_to if last else ""
 
 
 def additives_in(chart: Chart, name: str) -> list[str]:
@@ -51,50 +55,62 @@ def additives_in(chart: Chart, name: str) -> list[str]:
     bag = _last(chart, name)
     names = dict.fromkeys(each.name for each in (*chart.medicines.items, *chart.medicines.past))
     since = (e for each in names if bag and (e := _last(chart, each)) and e.day >= bag.day)
-    return [e.name for e in since if not e.ended and wish_in(e.resource, e.name).added_to == name]
+    return [e.name for e in since if not e.ended and infusion_of(chart, e.name) == name]
 
 
 def repeats(
-    chart: Chart, ticked: Sequence[str], stopped: Container[str] = (), new: Sequence[Wish] = ()
-) -> list[Wish]:
+    chart: Chart,
+    ticked: Sequence[str],
+    stopped: Container[str] = (),
+    new: Sequence[MedicationOrder] = (),
+    row_of: RowOf = _unlisted,
+) -> list[Part]:
     """Build repeat orders for the chart's medicines that the user ticked as *Same*.
 
     An infusion is repeated whole, whichever of its parts is ticked.
     An additive that is ``stopped`` or replaced by one of ``new`` is left out. Raises
     ``ConfigError`` for an additive whose bag is stopped.
     """
-    replaced = {each.instead: each.medicine for each in new}
-    answered = marks_of(chart, ticked)
-    found: dict[tuple[str, int], Wish] = {}
+    replaced = {each.replaces: each.medicine for each in new}
+    answered, found = marks_of(chart, ticked), dict[tuple[str, int], Part]()
     for name in ticked:
         bag = infusion_of(chart, name) or name
         if bag in stopped and bag != name:
             raise Invalid(say("{0} runs in {1}, which is stopped", name, bag))
-        additives = additives_in(chart, bag)
-        parts = [bag, *additives] if name in (bag, *additives) else [bag, name]
-        wishes = _several_bags(chart, bag) if name in (bag, *additives) else []
-        wishes = wishes or [repeated(chart, e) for e in parts if e == name or _last(chart, e)]
-        for wish in wishes:
-            part = wish.medicine
-            if part == name or (part in parts and not (part in stopped or part in replaced)):
-                into = wish.added_to and replaced.get(wish.added_to, wish.added_to)
-                again = replace(wish, added_to=into, is_repeat=True, answered=answered)
-                found[part, wish.infusion] = again
+        for part, (order, number) in _with_infusion(chart, name, bag, row_of):
+            if part == name or not (part in stopped or part in replaced):
+                into = order.added_to and replaced.get(order.added_to, order.added_to)
+                again = replace(order, added_to=into, is_repeat=True, answered=answered)
+                found[part, number] = Part(again, number)
     return [*found.values()]
 
 
-def _several_bags(chart: Chart, name: str) -> list[Wish]:
+def _with_infusion(chart: Chart, name: str, bag: str, row_of: RowOf) -> list[tuple[str, Part]]:
+    """The repeats of a medicine and of the rest of its infusion, by their names on the chart."""
+    parts = [bag, *additives_in(chart, bag)]
+    if name not in parts:
+        parts = [bag, name]
+    elif several := _several_bags(chart, bag, row_of):
+        return [(each.order.medicine, each) for each in several if each.order.medicine in parts]
+    known = (each for each in parts if each == name or _last(chart, each))
+    return [(each, Part(repeated(chart, each, row_of))) for each in known]
+
+
+def _several_bags(chart: Chart, name: str, row_of: RowOf) -> list[Part]:
     """The infusions of one name, if their last visit gave several: no additive changes its bag."""
     last = _last(chart, name)
     visit = last.resource.get("context") if last else None
     given = [
         e for _, e in chart.records if visit and e.get("context") == visit and is_handed_out(e)
     ]
-    orders = [[wish_in(given[at]) for at in each] for each in stored_infusions(given)]
-    orders = [each for each in orders if each[0].medicine == name]
-    if len(orders) < 2 or not any(each[1:] for each in orders):
-        return []
-    return [replace(e, infusion=number) for number, some in enumerate(orders, 1) for e in some]
+    groups = ([given[at] for at in each] for each in stored_infusions(given))
+    orders = [each for each in groups if order_in(each[0]).name == name]
+    return _numbered(orders, row_of) if orders[1:] and max(map(len, orders)) > 1 else []
+
+
+def _numbered(infusions: Sequence[Sequence[Members]], row_of: RowOf) -> list[Part]:
+    numbered = enumerate(infusions, 1)
+    return [Part(_again(each, "", row_of), number) for number, some in numbered for each in some]
 
 
 def _source(chart: Chart, name: str) -> Item | None:
@@ -111,70 +127,85 @@ def _is_dosed_order(item: Item) -> bool:
     return item.is_order and is_open and bool(dosages_of(item.resource))
 
 
-def words_only(chart: Chart, name: str) -> str:
-    """Another program's dosage of a medicine, if no order of ours says the same; else empty."""
+def words_only(chart: Chart, name: str, row_of: RowOf = _unlisted) -> str:
+    """A medicine's dosage in words, if no order can repeat it; else empty.
+
+    So it is with another program's that was read only in part, and after the list has changed the
+    product's strength or unit.
+    """
     last = _source(chart, name)
-    if last is None or not dosages_of(last.resource) or _is_ours(last.resource):
+    if last is None or not dosages_of(last.resource):
         return ""
-    members = _with_days(last.resource)
-    if is_understood(members, order_in(members, name).order):
-        return ""
-    return dosage_text(dosages_of(members)) or "?"
+    members = with_days(last.resource)
+    stored = order_in(members, name, row_of)
+    if stored.is_coded:
+        is_same = _is_same_product(stored.order, read_order(entered_in(members, name), row_of))
+    else:
+        is_same = _is_ours(members) or is_understood(members, stored.order)
+    return "" if is_same else dosage_text(dosages_of(members)) or "?"
 
 
-def _is_ours(members: Mapping[str, Any]) -> bool:
+def _is_same_product(given: MedicineOrder, now: Ordered) -> bool:
+    """Whether the same dose is as much of the substance today, as far as both are known."""
+    before, after = (each.product for each in (given, now.order))
+    if given.dose is None or now.order.dose is None:
+        return given.dose is None
+    pairs = (
+        (given.at_once(), now.order.at_once()),
+        (given.at_once(iu=True), now.order.at_once(iu=True)),
+        (before.parts, after.parts),
+    )
+    return all(old == new for old, new in pairs if old and new)
+
+
+def _is_ours(members: Members) -> bool:
     """Whether p2pmed wrote it: as a prescription, out of the stock, or in its own sentences."""
-    texts = (worded(each, "text") for each in dosages_of(members))
-    is_worded = any(isinstance(each, Sentence) for each in texts)
-    return is_worded or is_own_request(members) or is_deducted(members)
+    return is_worded(members) or is_own_request(members) or is_deducted(members)
 
 
-def _with_days(members: Mapping[str, Any]) -> Mapping[str, Any]:
-    days = ordered_days(members)
-    return {**members, "daysSupply": days_json(days)} if days else members
-
-
-def repeated(chart: Chart, name: str) -> Wish:
+def repeated(chart: Chart, name: str, row_of: RowOf = _unlisted) -> MedicationOrder:
     """The order that repeats a chart's medicine as it was last handed out or prescribed.
 
     Raises ``ConfigError`` if its dosage stays words.
     """
-    if words_only(chart, name):
+    if words_only(chart, name, row_of):
         raise Invalid(say("{0}: its dosage cannot be copied. Choose Change, and enter it.", name))
     source = _source(chart, name)
-    last = source.resource if source else {}
-    if not dosages_of(last):  # a typed line says its dose itself
-        wish = Wish(medicine=name, lasting=says_lasting(last))
-    elif source and source.is_order:
-        return _prescribed_again(last, name)
-    else:
-        wish = replace(going_on(wish_in(last, name)), start="")
-        wish = wish if _is_ours(last) else replace(wish, directions=_sender_words(last, wish))
-    is_counted = booking_of(last) and _needs_amount(wish)
-    return replace(wish, quantity=_count_in(last.get("quantity"))) if is_counted else wish
+    if source is None:
+        return MedicationOrder(medicine=name)
+    order = _again(source.resource, name, row_of)
+    if not (source.is_order and dosages_of(source.resource)):
+        return order
+    if not is_own_request(source.resource):  # without its days, no pharmacy could fill it
+        return replace(order, at_pharmacy=bool(order.days))
+    return replace(order, at_pharmacy=True, amount=_prescribed(source.resource, order, row_of))
 
 
-def _sender_words(members: Mapping[str, Any], wish: Wish) -> str:
-    """Another program's text goes along, since it may say more than its codes."""
-    return ", ".join(dict.fromkeys(filter(None, (further_directions(members), wish.directions))))
+def _again(members: Members, name: str, row_of: RowOf) -> MedicationOrder:
+    """A record's order from today on. A lasting one that had steps goes on at its last dose."""
+    order = replace(entered_in(members, name, row_of), start=None)
+    if order.lasting and order.steps:
+        times = [each.times for each in (order, *order.steps) if each.times]
+        days = order.days + sum(each.days for each in order.steps)
+        last = {"dose": order.steps[-1].dose, "times": times[-1] if times else 0}
+        order = replace(order, **last, days=days, steps=())
+    is_counted = booking_of(members) or order_in(members, name, row_of).is_coded
+    return replace(
+        order, amount=(order.amount or None) if is_counted and _needs_amount(order) else None
+    )
 
 
-def _prescribed_again(request: Mapping[str, Any], name: str) -> Wish:
-    wish = replace(wish_in(_with_days(request), name), directions=further_directions(request))
-    if not is_own_request(request):  # without its days, no pharmacy could fill it
-        return replace(wish, elsewhere=bool(wish.days))
-    supplies = (each.get("quantity") for each in objects([request.get("dispenseRequest")]))
-    amount, wish = next(iter(objects([*supplies])), {}), replace(wish, elsewhere=True)
-    count = _count_in(amount)
-    is_same_unit = amount.get("unit") == product_of(None, name, wish.dose).unit.word(count)
-    return replace(wish, quantity=count) if is_same_unit and _needs_amount(wish) else wish
+def _prescribed(request: Members, order: MedicationOrder, row_of: RowOf) -> int | None:
+    """The prescribed amount, where no dose says it and it is counted as it was."""
+    amount = inner(inner(request, "dispenseRequest"), "quantity")
+    count, unit = int(figure(amount.get("value"))), read_order(order, row_of).order.product.unit
+    return (
+        count if count and amount.get("unit") == unit.word(count) and _needs_amount(order) else None
+    )
 
 
-def _count_in(quantity: Any) -> int:
-    """The whole number of a FHIR Quantity; 0 if it has none."""
-    count = next((str(each.get("value")) for each in objects([quantity])), "")
-    return int(count) if re.fullmatch(r"[0-9]{1,6}", count) else 0
-
-
-def _needs_amount(wish: Wish) -> bool:
-    return wish.frequency == Frequency.AS_NEEDED or not (wish.dose and wish.days)
+def _needs_amount(order: MedicationOrder) -> bool:
+    is_timed = order.days or order.frequency == Frequency.ONCE
+    return (
+        order.frequency == Frequency.AS_NEEDED or isinstance(order.dose, str | None) or not is_timed
+    )

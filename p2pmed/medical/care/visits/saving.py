@@ -44,7 +44,6 @@ from p2pmed.medical.care.visits.later import restriction_of
 from p2pmed.medical.care.visits.numbers import (
     Reading,
 )
-from p2pmed.medical.care.visits.orders import all_wishes
 from p2pmed.medical.care.visits.privacy import closed_and_open
 from p2pmed.medical.care.visits.standing import Standing
 from p2pmed.medical.care.visits.typed_words import (
@@ -52,7 +51,7 @@ from p2pmed.medical.care.visits.typed_words import (
 )
 from p2pmed.medical.care.visits.urgency import mark
 from p2pmed.medical.care.visits.usual import usual
-from p2pmed.medical.care.visits.value import ClinicVisit, MedicationOrder
+from p2pmed.medical.care.visits.value import ClinicVisit
 from p2pmed.medical.care.visits.withheld import VisitRecords
 from p2pmed.medical.catalogue.choices import Meaning, as_written, meaning_in
 from p2pmed.medical.catalogue.suitability import Who
@@ -63,7 +62,7 @@ from p2pmed.medical.supply.medicines.booking import Taken
 from p2pmed.medical.supply.medicines.dosage import STEPS_MAX
 from p2pmed.medical.supply.medicines.entry import NOTHING_TO_PRESCRIBE
 from p2pmed.medical.supply.medicines.gate import Judged
-from p2pmed.medical.supply.medicines.wishes import Wish
+from p2pmed.medical.supply.medicines.released import wish_of
 from p2pmed.sentences import say
 from p2pmed.values import replace
 
@@ -121,14 +120,14 @@ async def save(
         written.offer(raw)
     if draft.appointment:
         written.add(appointment_of(draft))
-    wishes = [*chain(*all_wishes(visit.orders))]
+    products = draft.products
     is_told = draft.said.reasons or draft.danger.level or visit.danger_handled
-    if not (written or written.withheld or is_told or wishes):
+    if not (written or written.withheld or is_told or products):
         raise Invalid("nothing was recorded", hint="one thing at least: a number, a word")
-    if any(each.elsewhere for each in wishes):
-        to_do += await prescribe(node, written, draft, wishes, overrides.because)
+    if any(each.elsewhere for each in products):
+        to_do += await prescribe(node, written, draft, overrides.because)
     mark(written, now, draft.danger, visit.danger_handled)
-    handed = await hand_out(node, written, now.about, Wanted(wishes, overrides), draft.findings)
+    handed = await hand_out(node, written, now.about, Wanted(products, overrides), draft.findings)
     add_encounter(written, draft, FINISHED)
     answer = await answer_of(node, draft, written, await written.write(), measured, handed)
     return replace(answer, to_do=(*to_do, *answer.to_do))
@@ -167,13 +166,12 @@ async def prescribe(
     node: Records,
     written: Together,
     draft: VisitDraft,
-    wishes: Sequence[Wish],
     because: str,
     kept: Sequence[unsigned.Unsigned] = (),
 ) -> list[str]:
     """Save a visit's draft prescriptions, and return those awaiting a prescriber's signature."""
     about = draft.now.about
-    ordered = [each for each in dict.fromkeys(wishes) if each.elsewhere]
+    ordered = [each for each in dict.fromkeys(draft.products) if each.elsewhere]
     ends, follows = await earlier_orders(node, about, ordered, draft.opened)
     new = [
         replace(
@@ -201,29 +199,28 @@ def add_encounter(written: Together, draft: VisitDraft, reason: str) -> None:
 async def verdicts_of(
     node: Records,
     draft: VisitDraft,
-    orders: Sequence[MedicationOrder],
     returned: Taken | None = None,
 ) -> list[OrderVerdict]:
     """Run the medication safety checks on an unsaved visit's orders, without writing anything."""
-    about, groups = draft.now.about, all_wishes(orders)
-    if not (wishes := [each for each in chain(*groups) if each.medicine.strip()]):
+    about, orders = draft.now.about, draft.visit.orders
+    if not (products := [each for each in draft.products if each.text]):
         return [OrderVerdict(order=each) for each in orders]
-    ends = (await earlier_orders(node, about, wishes, draft.opened))[0]
+    ends = (await earlier_orders(node, about, products, draft.opened))[0]
     extra = [*draft.facts, *(await stops_in(node, draft))[0], *chain(*ends.values())]
     day = EPOCH + timedelta(draft.now.day)
     judged = await node.medicines.judge(
-        about.patient, wishes, extra=extra, day=day, opened=draft.opened, returned=returned
+        about.patient, products, extra=extra, day=day, opened=draft.opened, returned=returned
     )
-    found = {each.asked: each for each in judged}
-    for wish in (each for each in wishes if each.elsewhere):
+    found = {each.ordered: each for each in judged}
+    for one in (each for each in products if each.elsewhere):
         with suppress(ConfigError):  # it is still being typed
-            order = VisitOrder(node, wish, renews=wish.is_repeat, stops=extra)
-            whole, signing = found[wish].whole, await order.check(about.patient, draft.opened)
+            order = VisitOrder(node, one, renews=one.is_repeat, stops=extra)
+            whole, signing = found[one].whole, await order.check(about.patient, draft.opened)
             more = (e for e in signing.whole.found if e.text not in {f.text for f in whole.found})
-            found[wish] = replace(found[wish], whole=whole.plus(more, ()))
+            found[one] = replace(found[one], whole=whole.plus(more, ()))
     return [
         OrderVerdict(order=order, parts=tuple(found[each] for each in parts if each in found))
-        for order, parts in zip(orders, groups, strict=True)
+        for order, parts in zip(orders, draft.ordered, strict=True)
     ]
 
 
@@ -245,8 +242,8 @@ async def answer_of(
     follow = (draft.visit.note.strip(), *medicines) if written.restricted else ()
     texts = draft.told, draft.signs, medicines, [*map(as_written, said.closed)]
     secret, left_open = closed_and_open(*texts, now.about.catalogue, now.about.restricted)
-    held = {each.asked for each in giving.stopped}
-    orders = zip(draft.visit.orders, all_wishes(draft.visit.orders), strict=True)
+    held = {each.ordered for each in giving.stopped}
+    orders = zip(draft.visit.orders, draft.ordered, strict=True)
     return Recorded(
         receipt=receipts[-1],
         measured=as_measured(saved, measured, receipts, day_text(now.day)),
@@ -255,8 +252,8 @@ async def answer_of(
         planned=day_text(next_day) if next_day is not None else "",
         given=handed.given,
         stopped={each.text: each.against for each in giving.stopped},
-        held=handed.held,
-        held_orders=tuple(order for order, wishes in orders if not held.isdisjoint(wishes)),
+        held=tuple(map(wish_of, handed.held)),
+        held_orders=tuple(order for order, products in orders if not held.isdisjoint(products)),
         encounter=now.about.visit,
         unchecked=giving.unchecked,
         short=_short(now, giving.given, next_day),
@@ -296,7 +293,7 @@ def _is_course(now: Standing, given: Judged) -> bool:
 def _before_the_stock(node: Records, now: Standing, given: Sequence[Judged]) -> tuple[str, ...]:
     """A sentence for each medicine of an earlier day whose lots were all received later."""
     loose = node.medicines.loose
-    missed = [e for e in given if e.row and e.order.amount and not (e.lots or e.wish.pack)]
+    missed = [e for e in given if e.row and e.order.amount and not (e.lots or e.ordered.pack)]
     if not missed or now.day >= node.desk.days.this_day():
         return ()
     lying = loose.lying(loose.store)

@@ -70,7 +70,6 @@ from p2pmed.medical.care.visits.growth import GrowthTables, read_table
 from p2pmed.medical.care.visits.handing import Overrides
 from p2pmed.medical.care.visits.known import danger_signs, known_of
 from p2pmed.medical.care.visits.later import visit_followed
-from p2pmed.medical.care.visits.orders import orders_from
 from p2pmed.medical.care.visits.resources import About
 from p2pmed.medical.care.visits.saving import as_measured, must_fit, verdicts_of
 from p2pmed.medical.care.visits.standing import (
@@ -86,7 +85,13 @@ from p2pmed.medical.care.visits.typed_words import (
 )
 from p2pmed.medical.care.visits.urgency import danger_of, mark, pregnancy_of, unmark, unsaid
 from p2pmed.medical.care.visits.usual import usual
-from p2pmed.medical.care.visits.value import ClinicVisit, LabTest, Measurements, VisitDiagnosis
+from p2pmed.medical.care.visits.value import (
+    ClinicVisit,
+    LabTest,
+    Measurements,
+    MedicationOrder,
+    VisitDiagnosis,
+)
 from p2pmed.medical.care.visits.whole import WholeVisits
 from p2pmed.medical.care.visits.withheld import VisitRecords, WithheldEntries
 from p2pmed.medical.catalogue import Certainty, result_in, typed_result
@@ -111,6 +116,7 @@ from p2pmed.medical.record.origins import Origin
 from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.medical.supply.medicines.asked import Because, Happened, Second
 from p2pmed.medical.supply.medicines.gate import Judged
+from p2pmed.medical.supply.medicines.released import orders_from
 from p2pmed.medical.supply.medicines.wishes import Wish
 from p2pmed.sentences import say
 from p2pmed.system.local_time import utc_at
@@ -552,7 +558,7 @@ class Visits:
             return await (await self._correction(corrects, visit, sure=sure)).check()
         now = await standing_of(node, patient, moment_of(node, visit.at))
         draft = await draft_of(node, now, visit, readings_in(node, now, visit, sure=sure))
-        orders = tuple(await verdicts_of(node, draft, visit.orders))
+        orders = tuple(await verdicts_of(node, draft))
         return VisitCheck(orders=orders, questions=draft.questions, danger=draft.danger)
 
     @act(
@@ -587,7 +593,7 @@ class Visits:
         because: Because = "",
         second: Second = (),
         happened: Happened = False,
-        wishes: Annotated[Sequence[Wish], Says(hidden=True)] = (),
+        wishes: Annotated[Sequence[Wish | MedicationOrder], Says(hidden=True)] = (),
         seen: Seen = None,
         more: More = None,
         at: When = None,
@@ -599,13 +605,12 @@ class Visits:
         typed = {name: str(text) for name, text in numbers.items() if text}
         if isinstance(next_visit, After) and at:
             next_visit += (date.fromisoformat(local_time(at)[:10]) - today(self._node)).days
-        given = [*(Wish(medicine=text) for text in gives), *(e for e in wishes if not e.elsewhere)]
         visit = ClinicVisit(
             complaints=reasons,
             measurements=Measurements.typed(typed),
             diagnoses=tuple(VisitDiagnosis(e, certainty=c) for c, some in stated for e in some),
             tests=(*map(LabTest, tests), *(LabTest(each, restricted=True) for each in closed)),
-            orders=orders_from(given, packs),
+            orders=orders_from(gives, wishes, packs),
             takes=takes,
             danger_signs=signs,
             danger_handled=done,
@@ -621,7 +626,7 @@ class Visits:
     async def preview(
         self,
         patient: bytes,
-        wishes: Sequence[Wish],
+        wishes: Sequence[MedicationOrder | Wish],
         *,
         words: Texts = (),
         tests: Texts = (),

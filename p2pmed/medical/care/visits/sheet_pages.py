@@ -137,7 +137,7 @@ def _stopped(
         return is_public(site.node, record) or any(e.record == record for e in visit.given)
 
     found = no_longer_taken(person.chart.medicines, visit.stopped, may_print)
-    replaced = (each.wish.instead for each in to_stop if each.wish.instead != each.medicine)
+    replaced = (e.entered.replaces for e in to_stop if e.entered.replaces != e.medicine)
     return dict.fromkeys(replaced, Stop.STOPPED) | found
 
 

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
+from decimal import Decimal
 from itertools import chain
 from typing import TYPE_CHECKING, Final
 
@@ -23,7 +24,10 @@ from p2pmed.medical.care.prescriptions import Line, State, VisitOrder
 from p2pmed.medical.care.visits.resources import About
 from p2pmed.medical.care.visits.signed import signed_row
 from p2pmed.medical.record.origins import Origin
-from p2pmed.medical.supply.medicines.wishes import Wish
+from p2pmed.medical.supply.medicines.order_values import MedicationOrder
+from p2pmed.medical.supply.medicines.ordered import Ordered
+from p2pmed.medical.supply.medicines.reading import read_order
+from p2pmed.medical.supply.medicines.released import order_in_json
 from p2pmed.sentences import say
 from p2pmed.values import Discreet, replace
 
@@ -33,12 +37,14 @@ if TYPE_CHECKING:
     from p2pmed.medical.record.access.writing import Together
 
 FORM: Final = b"unsigned"
+_ENCODER: Final = msgspec.json.Encoder(decimal_format="number", enc_hook=str)
+_DECODER: Final = msgspec.json.Decoder(float_hook=Decimal)
 
 
 class Unsigned(Discreet, kw_only=True):
     """One order."""
 
-    wish: Wish
+    entered: MedicationOrder
     medicine: str
     """As its prescription will be called."""
     renews: bool
@@ -56,7 +62,8 @@ class Unsigned(Discreet, kw_only=True):
     def order(self, node: Records) -> VisitOrder:
         """To check or to sign."""
         origin = Origin(event=self.encounter, order=self.follows)
-        return VisitOrder(node, self.wish, renews=self.renews, stops=self.stops, origin=origin)
+        ordered = read_order(self.entered, node.medicines.row_of)
+        return VisitOrder(node, ordered, renews=self.renews, stops=self.stops, origin=origin)
 
 
 def _prescribed(node: Records, patient: bytes, medicine: str) -> list[Line]:
@@ -69,7 +76,7 @@ def _prescribed(node: Records, patient: bytes, medicine: str) -> list[Line]:
 def _stored(node: Records, patient: bytes) -> Iterator[tuple[Unsigned, list[Line]]]:
     """Each of a patient's orders, with the prescriptions of its medicine that came after it."""
     for row in node.visits.unfinished.fields(patient, FORM).get("order", ()):
-        order = msgspec.json.decode(row, type=Unsigned)
+        order = _decoded(row)
         lines = _prescribed(node, patient, order.medicine)
         yield order, [each for each in lines if each.prescription not in order.before]
 
@@ -116,17 +123,17 @@ async def patients_waiting(node: Records) -> list[bytes]:
 
 
 def order_of(
-    node: Records, about: About, wish: Wish, stops: Sequence[bytes] = (), because: str = ""
+    node: Records, about: About, ordered: Ordered, stops: Sequence[bytes] = (), because: str = ""
 ) -> Unsigned:
     """Build the draft of a prescription that a visit orders and a prescriber must sign.
 
     Raises ``ConfigError`` if the order cannot become a prescription.
     """
-    name = VisitOrder(node, wish).medicine
+    name = VisitOrder(node, ordered).medicine
     return Unsigned(
-        wish=wish,
+        entered=ordered.entered,
         medicine=name,
-        renews=wish.is_repeat,
+        renews=ordered.is_repeat,
         encounter=about.visit,
         before=tuple(each.prescription for each in _prescribed(node, about.patient, name)),
         stops=tuple(stops),
@@ -158,8 +165,9 @@ def move(
     Returns what is to sign there. They stop nothing, and their warnings are unanswered.
     """
     about = About(patient=to, visit=new_visit, at="")
-    wishes = (each.wish for each in kept(node, patient)[0] if each.encounter == visit)
-    new = [order_of(node, about, replace(e, instead="", is_repeat=False)) for e in wishes]
+    moved = (each.entered for each in kept(node, patient)[0] if each.encounter == visit)
+    orders = (replace(each, replaces="", is_repeat=False) for each in moved)
+    new = [order_of(node, about, read_order(each, node.medicines.row_of)) for each in orders]
     written.local += rows(node, about, new) if new else ()
     return reminders(new)
 
@@ -179,4 +187,13 @@ async def keep(node: Records, patient: bytes, *, without: Sequence[Unsigned] = (
 
 
 def _fields(orders: Sequence[Unsigned]) -> dict[str, list[str]]:
-    return {"order": [msgspec.json.encode(each).decode() for each in orders]}
+    return {"order": [_ENCODER.encode(each).decode() for each in orders]}
+
+
+def _decoded(row: str) -> Unsigned:
+    said = _DECODER.decode(row)
+    entered = said.pop("entered", None) or order_in_json(said.pop("wish"))  # as 0.6.0 kept it
+    said["entered"] = MedicationOrder.from_argument("entered", entered)
+    for name in ("before", "stops"):
+        said[name] = msgspec.convert(said.get(name, ()), tuple[bytes, ...])
+    return Unsigned(**said | {"follows": msgspec.convert(said.get("follows", ""), bytes)})

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Container, Sequence
 from contextlib import suppress
 from functools import cache
+from itertools import chain
 from typing import Any, Final
 
 from aiohttp import web
@@ -33,7 +34,6 @@ from p2pmed.medical.care.visits.medicine_fields import (
     texts_of,
 )
 from p2pmed.medical.care.visits.numbers import Question
-from p2pmed.medical.care.visits.orders import orders_from
 from p2pmed.medical.care.visits.repeating import additives_in, infusion_of, repeats, words_only
 from p2pmed.medical.care.visits.sheet import line_of_given, visit_sheet
 from p2pmed.medical.care.visits.typed_words import TEXTS_MAX
@@ -49,8 +49,10 @@ from p2pmed.medical.pages.storeroom import staff_of
 from p2pmed.medical.pages.today import clock, picked_day
 from p2pmed.medical.patient.chart import Chart, State, could_bear, moment_of, origins_of
 from p2pmed.medical.supply.medicines.gate import Judged
+from p2pmed.medical.supply.medicines.order_values import MedicationOrder
+from p2pmed.medical.supply.medicines.parts import joined
+from p2pmed.medical.supply.medicines.reading import RowOf
 from p2pmed.medical.supply.medicines.regimens import proposals, suitable
-from p2pmed.medical.supply.medicines.wishes import Wish
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.node.node import Node
 from p2pmed.sentences import say
@@ -264,25 +266,28 @@ async def _taken(
         bag = infusion_of(chart, name)
         name = bag if bag and name in additives_in(chart, bag) else name
         if name not in found and name not in ordered:
-            sent, wishes = _again(chart, name)
-            changed = [replace(wishes[0], instead=name), *wishes[1:]]
+            sent, orders = _again(chart, name, medicines.row_of)
+            changed = [replace(orders[0], replaces=name), *orders[1:]]
+            again = chain(*medicines.read(orders))
             found[name] = TakenMedicine(
                 name=name,
-                parts=tuple(await medicines.judge(person.patient, wishes, opened=person.opened)),
+                parts=tuple(await medicines.judge(person.patient, again, opened=person.opened)),
                 words=sent,
                 is_taken=name in taken,
                 ran_out=name in taken and bool(taken[name].ran_out),
                 lasts=before.lasts.get(name, ""),
                 reasons=reasons(visit_of.get(last.get(name, b""), b"")),
-                rows=tuple(e for o in orders_from(changed) for e in rows_of(o, medicines.row_of)),
+                rows=tuple(e for o in changed for e in rows_of(o, medicines.row_of)),
             )
     return [*found.values()]
 
 
-def _again(chart: Chart, name: str) -> tuple[str, list[Wish]]:
+def _again(chart: Chart, name: str, row_of: RowOf) -> tuple[str, Sequence[MedicationOrder]]:
     """The dosage that stays words, with an empty order; or else the repeat."""
-    sent = words_only(chart, name)
-    return sent, [Wish(medicine=name)] if sent else repeats(chart, [name])
+    for part in (name, *additives_in(chart, name)):
+        if sent := words_only(chart, part, row_of):
+            return sent, [MedicationOrder(medicine=name)]
+    return "", joined(repeats(chart, [name], row_of=row_of))
 
 
 def _likely(site: Site, person: Person, language: str) -> list[str]:

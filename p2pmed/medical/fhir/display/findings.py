@@ -11,6 +11,7 @@ import re
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, Final
 
+from p2pmed.medical.fhir.display.checked import in_name
 from p2pmed.medical.fhir.display.codes import codes_in, codings_of, concept_text, concept_words
 from p2pmed.medical.fhir.display.parts import listed, objects, plain, worded
 from p2pmed.medical.fhir.display.sections import is_certificate
@@ -193,12 +194,13 @@ def _impression(members: Members) -> Iterator[str]:
 
 
 def _drug(members: Members) -> Iterator[str]:
-    yield dosage_text(members.get("dosageInstruction") or members.get("dosage"))
-    yield "" if is_empty(members) else quantity_text(members.get("quantity"))
+    said, dosage = in_name(members), members.get("dosageInstruction") or members.get("dosage")
+    yield "" if "dosage" in said else dosage_text(dosage)
+    yield "" if is_empty(members) or "quantity" in said else quantity_text(members.get("quantity"))
     yield until(members.get("effectivePeriod"))
     yield from _reasons(members)
-    said = members.get("resourceType") == "MedicationStatement"
-    yield data_text(members.get("note")) if said else ""  # such as that half of it is taken
+    is_stated = members.get("resourceType") == "MedicationStatement"
+    yield data_text(members.get("note")) if is_stated else ""  # such as that half of it is taken
 
 
 def _vaccine(members: Members) -> Iterator[str]:

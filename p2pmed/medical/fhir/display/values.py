@@ -151,7 +151,9 @@ def dosage_text(dosage: Any) -> str:
 
 def _dates(dosage: Mapping[str, Any], told: str) -> Iterator[str]:
     """From when and until when it is taken, unless ``told`` says so: a text seldom does."""
-    for timing in objects([dosage.get("timing")]):
+    # Our own sentence has the first day, and its record the days.
+    is_own = isinstance(worded(dosage, "text"), Sentence)
+    for timing in () if is_own else objects([dosage.get("timing")]):
         for repeat in objects([timing.get("repeat")]):
             if "boundsPeriod" in repeat and (dates := _bounds(repeat)) not in told:
                 yield dates

@@ -55,6 +55,7 @@ DISPENSED = "drug.dispense"
 HANDED = (DISPENSED, "drug.part")
 KIND = "MedicationDispense"
 GTIN_SYSTEM = "https://www.gs1.org/gtin"
+_NO_ORDER: Final[Mapping[str, Any]] = {}
 
 
 class Part(Value, kw_only=True):
@@ -88,12 +89,14 @@ def written(
     happened: bool = False,
     taken: Container[bytes] = (),
     encounter: Mapping[str, Any] | None = None,
+    order: Mapping[str, Any] = _NO_ORDER,
 ) -> Handing:
     """The transaction that hands a pack to ``patient``, under a name that is not ``taken``.
 
     Raises ``InvalidTransaction``, which names the field, and ``ConfigError`` where somebody has to
     look at the pack first; ``compared``: ``code.lot`` was read off it by a person. ``happened``:
-    the patient had it before that, so it is kept whatever speaks against it.
+    the patient had it before that, so it is kept whatever speaks against it. ``order`` has further
+    elements of its record.
     """
     gtin, serial = code.gtin, code.serial
     plain = Dispense(gtin=gtin, serial=serial, prescription=prescription)
@@ -113,7 +116,7 @@ def written(
     key = next(iter(medicine_keys(node, patient)), None)
     name = free_name(node, key, patient, names_of_packs, taken) if key else entropy.token(16)
     now = node.desk.clock.wall_ms()
-    resource = _resource(node, patient, plain, now, drug, part, encounter)
+    resource = _resource(node, patient, plain, now, drug, part, encounter, order)
     note = (
         seal_note(
             resource,
@@ -292,6 +295,7 @@ def _resource(
     drug: str = "",
     part: Part | None = None,
     encounter: Mapping[str, Any] | None = None,
+    dosing: Mapping[str, Any] = _NO_ORDER,
 ) -> bytes:
     """A FHIR MedicationDispense: what was handed over, with the lot that a recall names."""
     row = UNITS.get(node.state(), unit_key(body.gtin, body.serial))
@@ -315,6 +319,7 @@ def _resource(
         context=encounter,
         authorizingPrescription=[{"identifier": order}] if body.prescription else None,
         whenHandedOver=instant_of(wall),
+        **dosing,
     )
 
 

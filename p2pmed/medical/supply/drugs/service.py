@@ -98,8 +98,9 @@ from p2pmed.medical.supply.drugs.tracing import (
 from p2pmed.medical.supply.drugs.transfers import Transfer
 from p2pmed.medical.supply.drugs.undoing import PackUndoing
 from p2pmed.medical.supply.medicines.asked import Because, Happened, Second
-from p2pmed.medical.supply.medicines.fhir import pack_words
+from p2pmed.medical.supply.medicines.fhir import pack_members, pack_words
 from p2pmed.medical.supply.medicines.gate import Judged
+from p2pmed.medical.supply.medicines.ordered import Ordered
 from p2pmed.medical.supply.medicines.rules import pack_name
 from p2pmed.medical.supply.products import Product, product_of
 from p2pmed.medical.supply.stockbook import Orders
@@ -135,6 +136,12 @@ class _Asked(Discreet):
     compared: bool = False
     encounter: Mapping[str, Any] | None = None
     needs_second: bool = False
+    ordered: Ordered | None = None
+    """The order of which ``drug`` was made, if a visit gives the pack."""
+
+    def subject(self, named: str) -> Ordered | str:
+        """What the gate checks of a pack that is called ``named``."""
+        return self.ordered or named or "?"
 
 
 class Drugs:
@@ -538,6 +545,7 @@ class Drugs:
         second: Second,
         happened: bool,
         encounter: Mapping[str, Any] | None = None,
+        ordered: Ordered | None = None,
     ) -> None:
         """Add a whole pack to the ``records`` of a visit; the caller writes them.
 
@@ -546,7 +554,7 @@ class Drugs:
         """
         await self._desk.held_back.make_room()
         code = read_code(self._desk, scan, needed=("serial",))
-        asked = _Asked(drug, because, second, happened, encounter=encounter)
+        asked = _Asked(drug, because, second, happened, encounter=encounter, ordered=ordered)
         handing, _, _, warning = await self._prepared(records, patient, code, asked)
         if not dispensed.hold_back(self._node, records, handing):
             receipt = await self._desk.submit(handing.body, patient=handing.subject)
@@ -575,6 +583,7 @@ class Drugs:
             part=asked.part,
             happened=asked.happened,
             encounter=asked.encounter,
+            order=pack_members(asked.ordered),
             taken={each.envelope.subject for each in self._desk.held_back.among(records.local)},
         )
         if not is_medicine:
@@ -615,7 +624,7 @@ class Drugs:
         answered = asked.because or ("the patient has it" if asked.happened else "")
         if asked.prescription and not self._node.patients.is_known(patient):
             return None, answered
-        judged = await self._node.medicines.screen(patient, named or "?")
+        judged = await self._node.medicines.screen(patient, asked.subject(named))
         second = asked.second
         seconded = bool(second) or not asked.needs_second
         if not (asked.happened or judged.passes(asked.because, seconded=seconded)):

@@ -9,8 +9,8 @@ from p2pmed.errors import Invalid
 from p2pmed.functions.function import Says
 from p2pmed.identity.persons import Signer
 from p2pmed.medical.supply.medicines.forms import Route
+from p2pmed.medical.supply.medicines.order_values import MedicationOrder
 from p2pmed.medical.supply.medicines.orders import Frequency
-from p2pmed.medical.supply.medicines.wishes import Wish
 from p2pmed.values import replace
 
 Because: TypeAlias = Annotated[
@@ -34,8 +34,22 @@ InVisit: TypeAlias = Annotated[
 ]
 
 
+def asked_for(
+    medicine: str, dose: str, times: int, days: int, quantity: int, lot: str = ""
+) -> MedicationOrder:
+    """The order of a command's arguments, in which 0 and an empty text say nothing."""
+    return MedicationOrder(
+        medicine=medicine,
+        dose=dose or None,
+        times=times,
+        days=days,
+        amount=quantity or None,
+        lot=lot,
+    )
+
+
 def with_options(
-    wish: Wish,
+    order: MedicationOrder,
     frequency: Frequency | None,
     evening: str,
     route: Route | None,
@@ -43,14 +57,14 @@ def with_options(
     lasting: bool,
     course: bool,
     added_to: str = "",
-) -> Wish:
-    """A wish with these arguments. Raises ``ConfigError`` if it is both lasting and a course."""
+) -> MedicationOrder:
+    """An order with these arguments. Raises ``ConfigError`` if it is both lasting and a course."""
     if lasting and course:
         raise Invalid.of("course", "a treatment is lasting or a course, and not both")
     return replace(
-        wish,
+        order,
         frequency=frequency or "",
-        evening=evening,
+        evening_dose=evening or None,
         route=route or "",
         lasting=lasting if lasting or course else None,
         added_to=added_to,

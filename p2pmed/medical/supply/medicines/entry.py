@@ -1,4 +1,4 @@
-"""The fields of an order on a page, as a wish. Pure.
+"""The fields of an order on a page, as a ``MedicationOrder``. Pure.
 
 Rule: it never raises, so that a field that is incomplete hides no finding of the gate.
 """
@@ -7,11 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from contextlib import suppress
-from typing import Final
+from typing import Any, Final
 
 from p2pmed.errors import ConfigError
 from p2pmed.functions.typed_numbers import whole_number
-from p2pmed.medical.supply.medicines.wishes import Wish
+from p2pmed.medical.supply.medicines.order_values import MedicationOrder
 from p2pmed.sentences import say
 
 FIELDS: Final = (
@@ -24,33 +24,38 @@ NOTHING_TO_PRESCRIBE: Final = say("With the amount 0 there is nothing to prescri
 _MOST: Final = {"times": 24, "days": 366, "quantity": 1_000_000}
 
 
-def wish_of(typed: Mapping[str, str], infusion: str = "") -> Wish:
-    """The wish of one row of fields; ``infusion`` is the medicine that an additive goes into."""
+def order_of_row(typed: Mapping[str, str], infusion: str = "") -> MedicationOrder:
+    """The order of one row of fields; ``infusion`` is the medicine that an additive goes into."""
     said = {name: typed.get(name, "").strip()[:200] for name in (*FIELDS, "lot")}
+    is_additive = said["route"] == ADDITIVE and bool(infusion)
+    return MedicationOrder(
+        medicine=said["medicine"],
+        dose=said["dose"] or None,
+        unit=said["unit"] if said["dose"] else "",
+        evening_dose=said["evening"] or None,
+        route="" if is_additive else said["route"],
+        added_to=infusion if is_additive else "",
+        lasting={"yes": True, "no": False}.get(said["lasting"]),
+        lot=said["lot"],
+        at_pharmacy=bool(said["elsewhere"]),
+        **_numbers(said),
+    )
+
+
+def _numbers(said: Mapping[str, str]) -> dict[str, Any]:
     counts = {name: _count(said[name], most) for name, most in _MOST.items()}
     unread = [said[name] for name, count in counts.items() if count is None and name != "times"]
     frequency = said["frequency"]
     if counts["times"] is None:  # such as "bd", which the reader may know
         unread += [said["times"]] * bool(frequency)
         frequency = frequency or said["times"]
-    is_additive = said["route"] == ADDITIVE and bool(infusion)
-    return Wish(
-        medicine=said["medicine"],
-        dose=said["dose"],
-        unit=said["unit"] if said["dose"] else "",
-        evening=said["evening"],
-        frequency=frequency,
-        times=counts["times"] or 0,
-        days=counts["days"] or 0,
-        quantity=counts["quantity"] or 0,
-        route="" if is_additive else said["route"],
-        added_to=infusion if is_additive else "",
-        lasting={"yes": True, "no": False}.get(said["lasting"]),
-        lot=said["lot"],
-        unread=tuple(unread),
-        elsewhere=bool(said["elsewhere"]),
-        supplies=not said["quantity"] or counts["quantity"] != 0,
-    )
+    return {
+        "frequency": frequency,
+        "times": counts["times"] or 0,
+        "days": counts["days"] or 0,
+        "amount": counts["quantity"] if said["quantity"] else None,
+        "unread": tuple(unread),
+    }
 
 
 def _count(text: str, most: int) -> int | None:

@@ -5,22 +5,30 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, Final
 
+from p2pmed.medical.fhir.display.checked import PRODUCT
 from p2pmed.medical.fhir.display.codes import codes_in, concept_text, concept_words
 from p2pmed.medical.fhir.display.findings import WARNED
 from p2pmed.medical.fhir.display.parts import listed, objects, one_line, plain, with_parts
 from p2pmed.medical.fhir.display.standing import is_empty
+from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.labels import meta_of
 from p2pmed.medical.fhir.reading import status_of
 from p2pmed.medical.fhir.secrecy import secret_of
+from p2pmed.medical.patient.chart.treatments import COURSE
 from p2pmed.medical.record.access import recall_contacts
-from p2pmed.medical.record.typed_fields import fhir_json, reference
+from p2pmed.medical.record.typed_fields import fhir_json, filled, reference
 from p2pmed.medical.stored_english import read
+from p2pmed.medical.supply.medicines.checked_product import CheckedProduct, checked_of, product_json
 from p2pmed.medical.supply.medicines.dosage import amount_json, course_json, days_json, dosages_json
+from p2pmed.medical.supply.medicines.ingredients import portion_words
 from p2pmed.medical.supply.medicines.names import Resolver
 from p2pmed.medical.supply.medicines.objections import sentences, was_given
+from p2pmed.medical.supply.medicines.ordered import Ordered
+from p2pmed.medical.supply.medicines.orders import MedicineOrder
 from p2pmed.medical.supply.medicines.repeats import marks_json
 from p2pmed.medical.supply.medicines.stored import PACK_SYSTEM
 from p2pmed.sentences import Sentence, say, say_as, term_of, terms_of
+from p2pmed.values import replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.supply.medicines.gate import Judged
@@ -34,6 +42,7 @@ INFUSION: Final = "urn:p2pmed:infusion"
 NAMED: Final = "official"
 """The use of a lot's number that somebody has read off the pack."""
 GIVEN: Final = ("MedicationDispense", "MedicationAdministration", "Immunization")
+_OF_A_PACKS_ORDER: Final = ("extension", "daysSupply", "dosageInstruction")
 
 
 def dispense_json(
@@ -53,23 +62,24 @@ def dispense_json(
     product = codes.product(row.name, row.ingredients) if row else codes.product(judged.text)
     codings += product.concept(judged.text).get("coding", ())
     numbers = [{"system": BOOKING, "value": booking.hex()}] if booking else []
-    named = {"use": NAMED} if judged.wish.lot else {}
+    named = {"use": NAMED} if judged.ordered.lot else {}
     numbers += [{**named, "system": LOT, "value": lot} for lot, _ in judged.lots if lot]
     numbers += [{"system": INFUSION, "value": infusion.hex()}] if infusion else []
     counted = amount_json(judged.order.exact_amount, judged.unit)
-    is_in_line = judged.is_typed and not (judged.asked and judged.asked.quantity)
-    is_counted = (amounts.quantity and not is_in_line) or not judged.order.supplies
+    # Of a line that was not understood, only a count that it names is certain.
+    is_counted = judged.order.quantity if judged.ordered.is_in_words else amounts.quantity
+    checked = checked_of(replace(judged.ordered, row=row))
     said = judged.text, because if judged.against else "", *filter(None, [judged.order.instruction])
     return fhir_json(
         resourceType="MedicationDispense",
         meta=meta_of(secret_of("; ".join(said))),
-        extension=[*(course_json(judged.order) or ()), *marks_json(judged.marks)] or None,
+        extension=[*order_extensions(checked, judged.order), *marks_json(judged.marks)],
         identifier=numbers or None,
         status="completed",
         medicationCodeableConcept={**({"coding": codings} if codings else {}), "text": judged.text},
         subject=reference(patient),
         context=encounter,
-        quantity=counted if is_counted else None,
+        quantity=counted if is_counted or not judged.order.supplies else None,
         daysSupply=days_json(amounts.days) if amounts.days else None,
         whenHandedOver=at,
         note=[{"text": answered(judged, because)}] if judged.against else None,
@@ -78,13 +88,30 @@ def dispense_json(
 
 
 def _dosage(judged: Judged) -> list[dict[str, Any]] | None:
-    """Nothing for a typed line that says the dose in its own words."""
-    wish, asked = judged.wish, judged.asked or judged.wish
-    if formula := wish.formula and say_as("formula", wish.formula):
-        return [{"text": say("{0} a day, in {1}", wish.dose, formula)}]
-    is_in_line = judged.is_typed and not (asked.dose or asked.frequency or asked.route)
-    is_plain = not (asked.directions or asked.start or asked.added_to)
-    return None if is_in_line and is_plain else dosages_json(judged.order)
+    ordered = judged.ordered
+    if ordered.portion:
+        much, formula = portion_words(ordered.portion), say_as("formula", ordered.formula)
+        return [{"text": say("{0} a day, in {1}", much, formula)}]
+    return dosages_json(judged.order, worded="dosage" not in ordered.in_line)
+
+
+def order_extensions(checked: CheckedProduct, order: MedicineOrder) -> list[dict[str, Any]]:
+    """The extensions of a record that say whether its treatment lasts, and its product."""
+    return [*(course_json(order) or ()), product_json(checked)]
+
+
+def pack_members(ordered: Ordered | None) -> dict[str, Any]:
+    """The elements of a pack's record that say its order. Its name says the same in words."""
+    if ordered is None:
+        return {}
+    order, checked = ordered.order, checked_of(ordered)
+    said = checked.in_name if ordered.is_line else frozenset({"dosage"})
+    checked = replace(checked, name=ordered.product, in_name=said, count=order.quantity)
+    return filled(
+        extension=order_extensions(checked, order),
+        daysSupply=days_json(order.days) if order.days else None,
+        dosageInstruction=dosages_json(order, worded=False),
+    )
 
 
 def answered(judged: Judged, because: str) -> str:
@@ -150,6 +177,17 @@ def unanswered(dispense: Mapping[str, Any]) -> dict[str, Any]:
     if not (term_of(said, "reason") and term_of(said, "pack")):
         return rest
     return reworded(rest, term_of(said, "drug"))
+
+
+def reordered(dispense: Mapping[str, Any], ordered: Ordered | None) -> dict[str, Any]:
+    """Copy a pack's MedicationDispense with the elements of another order."""
+    new = pack_members(ordered)
+    others = (
+        e for e in objects(dispense.get("extension")) if e.get("url") not in (COURSE, PRODUCT)
+    )
+    kept = {k: v for k, v in dispense.items() if k not in _OF_A_PACKS_ORDER}
+    new["extension"] = [*new.get("extension", ()), *others]
+    return kept | parse(fhir_json(**new), "record")
 
 
 def reworded(dispense: Mapping[str, Any], drug: str, *, because: str = "") -> dict[str, Any]:

@@ -203,6 +203,13 @@ _FORMS: Final = (
 """Of several that fit, the first holds."""
 _BY_MOUTH: Final = Form("", Route.ORAL, other_routes=(Route.SUBLINGUAL, Route.VAGINAL), comes_in="")
 _UNKNOWN: Final = Form("", None, comes_in="")
+_NAMES: Final = (
+    *("insulin", "infusion", "enema", "suppository", "injection", "nebuliser", "plaster"),
+    *("inhaler", "spray", "eye-drops", "ear-drops", "drops", "eye-ointment", "oral-gel", "cream"),
+    *("pill", "oral", "unknown"),
+)
+FORM_NAMED: Final = dict(zip(_NAMES, (*_FORMS, _BY_MOUTH, _UNKNOWN), strict=True))
+"""By the name under which records store it."""
 _HERB_PIECES: Final = ((("姜",), "slice"), (("枣", "梅", "栀子"), "fruit"))
 """Endings of the herbs that formulas count, and what one piece of them is; model-made."""
 _IU: Final = re.compile(rf"(?<![\d.,/])({NUMBER}) ?(?:iu|ui|units|单位)( ?/ ?ml)?", re.IGNORECASE)

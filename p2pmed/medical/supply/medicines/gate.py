@@ -19,9 +19,9 @@ from p2pmed.medical.supply.medicines.forms import MedicineProduct
 from p2pmed.medical.supply.medicines.objections import sentences, was_given
 from p2pmed.medical.supply.medicines.orders import MedicineOrder
 from p2pmed.medical.supply.medicines.quantities import Unit
+from p2pmed.medical.supply.medicines.released import ReleasedFields
 from p2pmed.medical.supply.medicines.rules import Medicine
 from p2pmed.medical.supply.medicines.tables import Level
-from p2pmed.medical.supply.medicines.wishes import Wish
 from p2pmed.sentences import Sentence, error_text, joined, say_check, say_stop
 from p2pmed.values import Discreet
 
@@ -56,21 +56,16 @@ class Amounts(Discreet, kw_only=True):
     days: int
 
 
-class Judged(Discreet, kw_only=True):
+class Judged(ReleasedFields, kw_only=True):
     """One medicine for one patient, after the check and before anything is written."""
 
-    wish: Wish
     text: str
     """What the record will call it."""
     whole: Checked
     shared: Checked
     """The same for other readers."""
-    asked: Wish | None = None
-    """The wish as it came, before its line was read."""
-    is_typed: bool = False
-    """Whether ``text`` is a typed line with its own figures, and no mere name."""
     unread_line: str = ""
-    """The directions of such a line, if they were not understood whole."""
+    """The directions of a typed line, if they were not understood whole."""
     row: Medicine | None = None
     order: MedicineOrder = MedicineOrder(product=MedicineProduct(unit=Unit.PIECE))
     lots: tuple[tuple[str, int], ...] = ()
@@ -79,6 +74,11 @@ class Judged(Discreet, kw_only=True):
     """The patient's size, as ``regimens.band_of`` names it."""
     marks: tuple[str, ...] = ()
     """The marks of the findings that a repeat need not raise once it is given (``repeats.py``)."""
+
+    @property
+    def is_typed(self) -> bool:
+        """Whether ``text`` is a typed line with its own figures, and no mere name."""
+        return self.ordered.is_line
 
     @property
     def unit(self) -> Unit:

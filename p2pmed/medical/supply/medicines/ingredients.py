@@ -7,51 +7,43 @@ the stock of a tablet that is named after it.
 from __future__ import annotations
 
 from collections.abc import Iterable
-from math import ceil
+from decimal import Decimal
 
 from p2pmed.medical.supply.medicines.alike import herb_key
 from p2pmed.medical.supply.medicines.checks import Order
 from p2pmed.medical.supply.medicines.checks.findings import Entered
-from p2pmed.medical.supply.medicines.forms import MedicineProduct
+from p2pmed.medical.supply.medicines.forms import Dose, DoseUnit
 from p2pmed.medical.supply.medicines.gate import Judged
 from p2pmed.medical.supply.medicines.names import names_of
-from p2pmed.medical.supply.medicines.orders import MedicineOrder
-from p2pmed.medical.supply.medicines.planning import NOTHING
-from p2pmed.medical.supply.medicines.quantities import Unit, exact
+from p2pmed.medical.supply.medicines.ordered import Ordered
+from p2pmed.medical.supply.medicines.planning import planned
+from p2pmed.medical.supply.medicines.quantities import Unit, decimal
 from p2pmed.medical.supply.medicines.rules import Medicine
-from p2pmed.medical.supply.medicines.wishes import Wish
+from p2pmed.sentences import say_amount
+from p2pmed.values import replace
 
 
-def planned_ingredient(wish: Wish, rows: Iterable[Medicine]) -> tuple[Judged, Order]:
-    """Of a wish whose dose is ``9 g`` or ``4 pieces``; nothing is checked yet."""
-    number, _, word = wish.dose.rpartition(" ")
-    unit, much = Unit.GRAM if word == "g" else Unit.PIECE, exact(number, "dose")
-    name = herb_key(wish.medicine)
+def planned_ingredient(
+    ordered: Ordered, portion: Dose, rows: Iterable[Medicine]
+) -> tuple[Judged, Order]:
+    """Of an order for a ``portion`` a day; nothing is checked yet."""
+    unit, name = ordered.order.product.unit, herb_key(ordered.text)
     found = [e for e in rows if e.unit is unit and name in map(herb_key, (e.code, *names_of(e)))]
     row = found[0] if len(found) == 1 else None
-    daily = much * 1_000_000 if unit is Unit.GRAM else None
-    judged = Judged(
-        wish=wish,
-        text=wish.medicine,
-        row=row,
-        asked=wish,
-        order=MedicineOrder(
-            product=MedicineProduct(unit=unit),
-            days=wish.days,
-            lasting=False,
-            quantity=ceil(much * wish.days),
-            weighed=much * wish.days,
-        ),
-        whole=NOTHING,
-        shared=NOTHING,
-    )
-    return judged, Order(
-        medicine=wish.medicine,
+    daily = portion.number * 1_000_000 if unit is Unit.GRAM else None
+    return replace(planned(ordered), row=row), Order(
+        medicine=ordered.text,
         daily=daily,
-        entered=(Entered(wish.dose[:40], in_mg=daily is not None),),
+        entered=(Entered(portion_words(portion), in_mg=daily is not None),),
         ingredients=(row.name,) if row else (),
         substances=row.ingredients if row else (),
         is_new=False,
         is_direct=True,
         is_ingredient=True,
     )
+
+
+def portion_words(portion: Dose) -> str:
+    """An ingredient's amount for one day, such as ``4.5 g`` or ``4 pieces``."""
+    word = "g" if portion.unit is DoseUnit.GRAM else portion.unit.word(portion.number)
+    return say_amount(f"{Decimal(decimal(portion.number)):f}", word, " ")

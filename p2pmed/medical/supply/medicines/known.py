@@ -42,11 +42,10 @@ from p2pmed.medical.patient.chart.sources import first_day
 from p2pmed.medical.patient.chart.treatments import start_of
 from p2pmed.medical.record.origins import origin_in
 from p2pmed.medical.supply.medicines.names import Resolver
-from p2pmed.medical.supply.medicines.orders import Frequency, Intake
+from p2pmed.medical.supply.medicines.orders import Frequency, Intake, Schedule
 from p2pmed.medical.supply.medicines.rulebook.rule import AFTER_DAYS_MAX
 from p2pmed.medical.supply.medicines.stored import StoredMedicine, order_in
 from p2pmed.medical.supply.medicines.tables import Substance
-from p2pmed.medical.supply.medicines.wishes import Wish
 from p2pmed.values import Discreet, field, replace
 
 __all__ = ["CHILD_MONTHS", "UNNAMED", "Allergy", "Known", "Measured", "Taken", "known_of"]
@@ -87,7 +86,7 @@ class Taken(Discreet, kw_only=True):
     """Each dose that was given for today only."""
     ordered_today: tuple[Intake, ...] = ()
     """A day's amount of each order of today that goes on; they are all taken."""
-    rest: Wish | None = None
+    rest: Schedule | None = None
     """How often, and for how many days from today on, it is still given; ``None`` if unknown."""
 
 
@@ -336,13 +335,7 @@ def _taken(item: Item, today: date) -> Taken:
     is_single = order.is_single or bool(order.dose and not (order.frequency or order.days))
     is_today = item.day == str(today) and (kind == ADMINISTERED or (item.is_supply and is_single))
     goes_on = not is_today and (left > 0 or kind in (ORDERED, STATED))
-    rest = Wish(
-        medicine=item.name,
-        frequency=order.frequency or "",
-        times=order.times,
-        every=order.every,
-        days=1 if is_today else left,
-    )
+    rest = Schedule(order.frequency, order.times, order.every, 1 if is_today else left)
     return Taken(
         words=tuple(filter(None, (concept_words(concept) or item.name, *codes_in(concept)))),
         substances=item.product.substances or codes_of(concept, SUBSTANCE),

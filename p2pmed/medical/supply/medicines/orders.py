@@ -1,6 +1,6 @@
 """The medicine order that visits, hand-outs, prescriptions and FHIR records share. Pure.
 
-Its fields follow FHIR's ``Dosage`` and OpenMRS's drug order. ``wishes.py`` reads what people enter
+Its fields follow FHIR's ``Dosage`` and OpenMRS's drug order. ``reading.py`` reads what people enter
 into one. A figure whose inputs are missing is ``None`` or 0, and is never guessed.
 """
 
@@ -49,6 +49,20 @@ EARLIER_LIMIT: Final = say("{0}, at most {1} a day")
 ONE_COURSE: Final = say("one course only")
 
 
+def interval_of(every: int) -> Frequency | None:
+    """The frequency that says so many days from one dose to the next, if there is one."""
+    return next((each for each, days in INTERVALS.items() if days == every), None)
+
+
+class Schedule(Discreet):
+    """How often, and for how many days, an infusion runs."""
+
+    frequency: Frequency | None
+    times: int
+    every: int
+    days: int
+
+
 class MedicineOrder(Discreet, kw_only=True):
     """One product, and how a patient takes it."""
 
@@ -60,7 +74,9 @@ class MedicineOrder(Discreet, kw_only=True):
     """One that somebody has entered, or the only one that the form has."""
     frequency: Frequency | None = None
     times: int = 0
-    """Doses on a day on which it is taken; of one that is taken as needed, the most."""
+    """Doses on a day on which it is taken; of one that is taken as needed, the most.
+
+    Without a ``frequency`` nobody knows on which days: they are checked, and not counted."""
     every: int = 1
     """Days from one such day to the next."""
     days: int = 0
@@ -77,10 +93,12 @@ class MedicineOrder(Discreet, kw_only=True):
     """The infusion into which it is mixed."""
     unread_dose: str = ""
     """The words of a dose that was not understood."""
+    is_unsure: bool = False
+    """Those words have a number, but no unit, or other words beside them may change it."""
     doubted: Dose | None = None
     """What these words may mean. It is checked, and neither counted nor recorded."""
     unread: tuple[str, ...] = ()
-    """Other entries that were not understood."""
+    """Other entries that were not understood. They are printed, and their fields are empty."""
     start: str = ""
     """The ISO date of the first dose, if that is not the day on which it is given."""
     steps: tuple[MedicineOrder, ...] = ()
@@ -173,7 +191,7 @@ class MedicineOrder(Discreet, kw_only=True):
 
     @property
     def _used_a_day(self) -> Fraction | None:
-        if self.dose is None or not (first := self.product.uses(self.dose)):
+        if self.dose is None or not self.frequency or not (first := self.product.uses(self.dose)):
             return None
         if not self.evening:
             return first * self.times or None
@@ -219,33 +237,42 @@ class MedicineOrder(Discreet, kw_only=True):
         if self.steps:
             first, *later = (_for_its_days(each) for each in self.phases)
             return listed(", ", (self._from, first)), *(say("then {0}", each) for each in later)
-        much = self.dose.words() if self.dose else self.unread_dose
+        much = self.dose_words
         if self.evening:
             return say("{0} in the morning", much), say("{0} in the evening", self.evening.words())
         if self.frequency is Frequency.AS_NEEDED:
-            needed = say("{0} as needed", much) if much else say("as needed")
-            if self.times == 1:
-                return (say("{0}, at most once a day", needed),)
-            most = say("{0}, at most {1} times a day", needed, self.times)
-            return (most if self.times else needed,)
+            return (self._as_needed(much),)
         if self.frequency is Frequency.ONCE:
             return (say("{0}, once only", much) if much else say("once only"),)
-        if self.times:
+        if self.times and self.frequency:
             return (how_often(much, self.times, self.every),)
         return (say("{0} at one time", much),) if much else ()
+
+    @property
+    def dose_words(self) -> str:
+        """The dose as it is printed. Without its mark, "1 3 times a day" could read as thirteen."""
+        return self.dose.words() if self.dose else self.unread_dose + " (?)" * self.is_unsure
+
+    def _as_needed(self, much: str) -> str:
+        needed = say("{0} as needed", much) if much else say("as needed")
+        if self.times and self.every > 1:
+            return listed(", ", (needed, how_often("", self.times, self.every)))
+        if self.times == 1:
+            return say("{0}, at most once a day", needed)
+        return say("{0}, at most {1} times a day", needed, self.times) if self.times else needed
 
     def remarks(self) -> tuple[str, ...]:
         """List a medication order's directions other than its dose and frequency.
 
-        They are the route unless the form implies it, the infusion, whether it is lasting, its
-        start, and the prescriber's line.
+        They are the unread words, the route unless the form implies it, the infusion, whether it
+        is lasting, its start, and the prescriber's line.
         """
         route = self.route.words() if self.route and self.is_route_picked else ""
         mixed = say("added to {0}", say_as("medicine", self.added_to)) if self.added_to else ""
         is_course = self.lasting is False and not self.is_single
         ends = UNTIL_STOPPED if self.lasting else ONE_COURSE if is_course else ""
         start = "" if self.steps else self._from  # there it stands before the first dose
-        return tuple(filter(None, (route, mixed, ends, start, self.instruction)))
+        return tuple(filter(None, (*self.unread, route, mixed, ends, start, self.instruction)))
 
     @property
     def _from(self) -> str:

@@ -1,4 +1,4 @@
-"""From a wish to its order, and to the figures and questions that the gate takes from it. Pure."""
+"""The figures and questions that the gate takes from an order. Pure."""
 
 from __future__ import annotations
 
@@ -6,7 +6,6 @@ from collections.abc import Callable, Iterator
 from fractions import Fraction
 from typing import Final
 
-from p2pmed.medical.supply.drugs import typed_code
 from p2pmed.medical.supply.medicines.checks import Checked, Finding, Order
 from p2pmed.medical.supply.medicines.checks.findings import Entered
 from p2pmed.medical.supply.medicines.checks.portions import is_puffed, portions_of
@@ -21,15 +20,11 @@ from p2pmed.medical.supply.medicines.forms import (
 )
 from p2pmed.medical.supply.medicines.gate import Judged
 from p2pmed.medical.supply.medicines.known import Taken
+from p2pmed.medical.supply.medicines.ordered import Ordered
 from p2pmed.medical.supply.medicines.orders import IN_ALL, Frequency, Intake, MedicineOrder
 from p2pmed.medical.supply.medicines.quantities import SWALLOWED, Unit
-from p2pmed.medical.supply.medicines.reading import RowOf, read_wish
 from p2pmed.medical.supply.medicines.rules import Medicine
 from p2pmed.medical.supply.medicines.tables import Level
-from p2pmed.medical.supply.medicines.wishes import (
-    UNSAID,
-    Wish,
-)
 from p2pmed.sentences import say
 from p2pmed.values import replace
 
@@ -52,17 +47,14 @@ _OF_EVERY_STEP: Final = (
 )
 
 
-def planned(wish: Wish, row_of: RowOf) -> Judged:
-    """Which medicine a wish means, and its order; nothing is checked yet."""
-    read = read_wish(wish, row_of)
+def planned(ordered: Ordered) -> Judged:
+    """An order of which nothing is checked yet."""
     return Judged(
-        wish=replace(read.wish, lot=typed_code(read.wish.lot)),
-        asked=wish,
-        text=read.text,
-        is_typed=read.is_typed,
-        unread_line=read.unread_line,
-        row=read.row,
-        order=read.order,
+        ordered=ordered,
+        text=ordered.text,
+        unread_line=ordered.unread_line,
+        row=ordered.row,
+        order=ordered.order,
         whole=NOTHING,
         shared=NOTHING,
     )
@@ -123,7 +115,7 @@ def check_steps(order: Order, check: Callable[[Order], Checked]) -> Checked:
 
 def _entered(order: MedicineOrder) -> tuple[Entered, ...]:
     """Words without a number count too, unless ``incomplete`` asks about them."""
-    product, words = order.product, order.unread_dose.removesuffix(UNSAID)[:40]
+    product, words = order.product, order.unread_dose[:40]
     if not order.checked:
         return (Entered(words[:40]),) if words and not _is_measured(product) else ()
     return tuple(
@@ -172,16 +164,16 @@ def incomplete(
     """
     order, product, gaps = one.order, one.order.product, list[str]()
     asks, doubts = [_not_understood(each) for each in order.unread], list[str]()
-    words = order.unread_dose.removesuffix(UNSAID)
+    words = order.unread_dose
     is_local = order.likely_route in (Route.SKIN, Route.EYE)
-    if words != order.unread_dose and not one.is_typed:
+    if order.is_unsure and not one.is_typed:
         gaps.append(NO_UNIT)
         doubts += [say("Insulin needs a unit. Write it, such as 8 IU.")] * (product.form is INSULIN)
-    elif words != order.unread_dose:
+    elif order.is_unsure:
         gaps.append(say("dose: “{0}” was not understood", one.text[:120]))
     elif words and is_known and _is_measured(product) and not is_local:
         asks.append(say("The dose was not understood. Write a number, such as 2, 1/2 or 500 mg."))
-    if words and words == order.unread_dose and not (is_local and order.doubted is None):
+    if words and not order.is_unsure and not (is_local and order.doubted is None):
         gaps.append(say("dose: “{0}” was not understood", words[:120]))
     if one.unread_line:
         gaps.append(say("dose: “{0}” was not understood", one.text[:120]))

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import re
 import unicodedata
+from decimal import Decimal
 from enum import StrEnum
 from fractions import Fraction
 from typing import Final
@@ -191,6 +192,19 @@ def exact(text: str, field: str) -> Fraction:
             say("{0}: not a number", field), hint="write 2, 2.5 or 1/2", code="not-a-number"
         )
     return number
+
+
+def decimal(number: int | Fraction) -> int | Decimal:
+    """A number as JSON holds it, exact to six decimals."""
+    value = round(Decimal(number.numerator) / number.denominator, 6)
+    return int(value) if value == int(value) else Decimal(f"{value.normalize():f}")
+
+
+def fraction(number: int | Decimal) -> Fraction:
+    """The inverse of ``decimal``: 0.333333 is a third."""
+    value = Fraction(round(Decimal(number), 6))
+    near = value.limit_denominator(100)
+    return near if decimal(near) == decimal(value) else value
 
 
 def spelled(number: int | Fraction) -> str:

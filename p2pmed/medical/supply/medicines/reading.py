@@ -1,19 +1,22 @@
-"""The one reader between what people enter and a medicine order. Pure.
+"""The one reader between a ``MedicationOrder`` and the values that all else handles. Pure.
 
-Rule: it never raises. What it cannot read stays in the order as words, and the gate names it. A
-number in such words is still checked, so that no spelling passes where the bare number would not.
+Rule: numbers and enum values are copied, and only other text meets a pattern. What is not
+understood stays in the order as words, and its field stays empty. A number in such words is still
+checked, so that no spelling passes where the bare number would not.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from fractions import Fraction
+from math import ceil
 from typing import Final, TypeAlias
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import ConfigError, InvalidArgument
 from p2pmed.medical.fhir.display.parts import one_line
+from p2pmed.medical.supply.drugs import typed_code
 from p2pmed.medical.supply.medicines import starter
 from p2pmed.medical.supply.medicines.forms import (
     INJECTION,
@@ -25,29 +28,42 @@ from p2pmed.medical.supply.medicines.forms import (
     Route,
     product_named,
 )
+from p2pmed.medical.supply.medicines.order_values import (
+    Amount,
+    DoseStep,
+    MedicationOrder,
+    exact_number,
+)
+from p2pmed.medical.supply.medicines.ordered import Ordered
 from p2pmed.medical.supply.medicines.orders import INTERVALS, Frequency, MedicineOrder
+from p2pmed.medical.supply.medicines.parts import Part, parts_of_one
 from p2pmed.medical.supply.medicines.quantities import (
     FORMS,
     SWALLOWED,
     Unit,
     exact,
+    fraction,
     in_symbols,
     is_formless,
+    says_form,
+    spelled,
     unit_for,
     unit_in,
 )
 from p2pmed.medical.supply.medicines.rules import Medicine
 from p2pmed.medical.supply.medicines.wishes import (
+    DIRECTIONS,
     UNSAID,
-    LaterDose,
     Wish,
     counts_in,
     has_lone_count,
     read_line,
+    read_schedule,
     times_in,
     unread_of,
 )
-from p2pmed.values import Discreet, replace
+from p2pmed.sentences import say
+from p2pmed.values import replace
 
 _PIECE: Final = r"pieces?|个|枚"
 _SOLID: Final = rf"{FORMS[Unit.TABLET]}|{FORMS[Unit.CAPSULE]}|pills?|{_PIECE}"
@@ -83,8 +99,10 @@ _FREQUENCY_WORDS: Final = {
     **dict.fromkeys(("stat", "st", "立即"), Frequency.ONCE),
     **dict.fromkeys(("qod", "隔日"), Frequency.EVERY_OTHER_DAY),
     **dict.fromkeys(("qw", "每周"), Frequency.WEEKLY),
+    **dict.fromkeys(("every day", "a day", "每日", "每天"), Frequency.DAILY),
     **{each.value: each for each in Frequency},
 }
+_BY_WEIGHT: Final = re.compile("kg|公斤|千克", re.IGNORECASE)
 _PAIR: Final = 2
 
 
@@ -92,43 +110,160 @@ RowOf: TypeAlias = Callable[[str, Unit | None], Medicine | None]
 """Finds the row of the list that a name means, if it can in that unit."""
 
 
-class ReadWish(Discreet, kw_only=True):
-    """A parsed medicine request, with its formulary entry and the resulting order."""
+def read_orders(orders: Iterable[MedicationOrder], row_of: RowOf) -> list[list[Ordered]]:
+    """Read a visit's orders: for each, its medicine and then its additives."""
+    found, earlier = list[list[Ordered]](), list[Ordered]()
+    for number, order in enumerate(orders, 1):
+        parts = [read_part(each, row_of) for each in parts_of_one(order, number)]
+        found.append([])
+        for each in parts:
+            # A pack or a prescription that is named twice is still one.
+            is_loose = not (each.pack or each.elsewhere)
+            found[-1].append(replace(each, copy=earlier.count(each) * is_loose))
+            earlier.append(each)
+    return found
 
-    wish: Wish
-    text: str
-    is_typed: bool
-    unread_line: str
-    row: Medicine | None
-    order: MedicineOrder
+
+def read_order(order: MedicationOrder, row_of: RowOf) -> Ordered:
+    """Read an order that has no additives."""
+    return read_part(Part(order), row_of)
 
 
-def read_wish(wish: Wish, row_of: RowOf) -> ReadWish:
-    """Parse a medicine request, including any dosage typed after the medicine's name."""
-    typed = " ".join(wish.medicine.split())
-    row, read = row_of(typed, unit_in(typed)), wish
-    if is_line := row is None:
-        read = read_line(replace(wish, medicine=typed))
-        row = row_of(read.medicine, unit_in(typed))
-    product = product_of(row, typed, read.dose or read.unit)
-    if is_line and row is not None and not wish.quantity and not counts_in(typed, row.unit):
-        read = replace(read, quantity=0)
-    is_typed = is_line and read != replace(wish, medicine=typed)
-    unread = unread_of(typed) if is_typed or not (row or wish.dose) else ""
-    if unread and read.dose and not (wish.dose or read.dose.endswith(UNSAID)):
-        read = replace(read, dose=read.dose + UNSAID)  # the other words may change what it means
+def read_name(text: str, row_of: RowOf) -> Ordered:
+    """Read a medicine's code or name, or a line with its dose."""
+    return read_order(MedicationOrder(medicine=text), row_of)
+
+
+def read_part(part: Part, row_of: RowOf) -> Ordered:
+    """Read one product. A whole name of the list is never a line."""
+    entered, typed = part.order, " ".join(part.order.medicine.split())
+    read = Ordered(
+        entered=entered,
+        text=typed,
+        product=typed,
+        lot=typed_code(entered.lot),
+        answered=entered.answered,
+        infusion=part.infusion,
+    )
+    if entered.formula:
+        return _ingredient(read)
+    if (row := row_of(typed, unit_in(typed))) is None:
+        return _line(read, row_of)
+    # "Amoxicillin 125" is short for its row, as a code is.
+    is_code = typed[-1:].isdecimal() or typed.casefold() == row.code.casefold()
+    read = replace(read, row=row, text=row.name if is_code else typed)
+    return _with_order(replace(read, product=read.text), entered, product_of(row, typed))
+
+
+def counted_in(entered: MedicationOrder, unit: Unit, row: Medicine | None) -> MedicineOrder:
+    """The order of a prescription that is counted in ``unit``, which a bare dose then has too."""
+    product = product_of(row, entered.medicine, unit=unit)
+    order = _order(replace(entered, unit="" if product.is_container else unit.value), product)
+    is_one_day = order.frequency is Frequency.ONCE and not entered.frequency
+    return replace(order, frequency=Frequency.DAILY) if is_one_day else order  # it keeps its dose
+
+
+def must_agree(conflict: tuple[str, ...]) -> None:
+    """Raises ``InvalidArgument`` for the names of two fields that contradict each other."""
+    if conflict:
+        field, other = conflict
+        raise InvalidArgument.of(field, say("that does not go with the order's {0}", other))
+
+
+def _ingredient(read: Ordered) -> Ordered:
+    """So many grams or pieces a day. Raises ``ConfigError`` for an amount that is no number."""
+    given, word = read.entered.dose, str(read.entered.unit)
+    if isinstance(given, str | None):
+        number, _, word = (given or "").rpartition(" ")
+        much = exact(number, "dose")
+    else:
+        much = Fraction(given)
+    unit, days = Unit.GRAM if word in ("g", Unit.GRAM) else Unit.PIECE, read.entered.days
+    order = MedicineOrder(
+        product=MedicineProduct(unit=unit),
+        days=days,
+        lasting=False,
+        quantity=ceil(much * days),
+        weighed=much * days,
+    )
+    return replace(read, text=read.medicine, order=order, portion=Dose(much, DoseUnit(unit.value)))
+
+
+def _line(read: Ordered, row_of: RowOf) -> Ordered:
+    """A name that the list lacks may be a line: its figures fill the fields that are empty."""
+    entered, typed = read.entered, read.text
+    has_dose, amount = "1" * bool(entered.dose), entered.amount or 0
+    own = Wish(
+        medicine=typed, dose=has_dose, times=entered.times, days=entered.days, quantity=amount
+    )
+    line = read_line(own)
+    row = row_of(line.medicine, unit_in(typed))
+    if row is not None and not counts_in(typed, row.unit):
+        line = replace(line, quantity=amount)
+    is_line = line != own
+    unread = unread_of(typed) if is_line or not (row or has_dose) else ""
     if unread and row is None and not has_lone_count(typed):
-        read = replace(read, quantity=wish.quantity)
-    is_open = row is None and is_formless(typed) and product.unit is Unit.PIECE
-    is_short = not is_line and typed[-1:].isdecimal()
-    is_code = row and (is_short or typed.casefold() == row.code.casefold())
-    return ReadWish(
-        wish=read,
-        text=row.name if row and is_code else typed,
-        is_typed=is_typed,
-        unread_line=unread,
-        row=row,
-        order=order_of(read, product, is_open=is_open),
+        line = replace(line, quantity=amount)
+    said = _with_line(entered, line, is_unsure=bool(unread))
+    name = line.medicine if is_line else typed
+    read = replace(read, product=name, row=row, is_line=is_line, unread_line=unread)
+    return _with_order(replace(read, in_line=_in_line(read)), said, _product(row, typed, said))
+
+
+def _with_line(entered: MedicationOrder, line: Wish, *, is_unsure: bool) -> MedicationOrder:
+    dose = line.dose
+    if is_unsure and dose and not dose.endswith(UNSAID):
+        dose += UNSAID  # the line's other words may change what it means
+    return replace(
+        entered,
+        dose=entered.dose or dose or None,
+        times=line.times,
+        days=line.days,
+        amount=0 if entered.amount == 0 else line.quantity or None,
+    )
+
+
+def _in_line(read: Ordered) -> frozenset[str]:
+    given = read.entered
+    dosing = (given.dose, given.evening_dose, given.times, given.frequency, given.every > 1)
+    more = (given.route, given.directions, given.start, given.added_to, given.unread)
+    own = {
+        "dosage": any((*dosing, *more)),
+        "days": given.days,
+        "quantity": given.amount is not None,
+    }
+    return frozenset(name for name, is_own in own.items() if read.is_line and not is_own)
+
+
+def _product(row: Medicine | None, name: str, said: MedicationOrder) -> MedicineProduct:
+    is_in_words = isinstance(said.dose, str) and not said.dose.strip()[-1:].isnumeric()
+    return product_of(row, name, str(said.dose if is_in_words else said.unit))
+
+
+def _with_order(read: Ordered, said: MedicationOrder, product: MedicineProduct) -> Ordered:
+    said = said if read.is_line else _with_directions(said, product)
+    is_open = read.row is None and is_formless(read.text) and product.unit is Unit.PIECE
+    is_known = read.row is not None or says_form(read.text)
+    conflict = timing_conflict(said) or (_unit_conflict(said, product) if is_known else ())
+    return replace(read, order=_order(said, product, is_open=is_open), conflict=conflict)
+
+
+def _with_directions(said: MedicationOrder, product: MedicineProduct) -> MedicationOrder:
+    """An order whose directions alone begin with its dose, as we print one, has that dose."""
+    if said.dose or said.evening_dose or said.times or said.frequency:
+        return said
+    match = DIRECTIONS.match(text := one_line(said.directions).replace("\u00a0", " "))
+    if match is None or _dose(match["dose"], None, product)[0] is None:
+        return said
+    read = read_schedule(Wish(medicine=""), match)
+    return replace(
+        said,
+        dose=read.dose,
+        evening_dose=read.evening or None,
+        times=read.times,
+        every=read.every,
+        frequency=read.frequency,
+        directions=text[match.end() :],
     )
 
 
@@ -150,84 +285,187 @@ def product_of(
     return product_named(name, Unit.PIECE) if is_insulin else product
 
 
-def order_of(wish: Wish, product: MedicineProduct, *, is_open: bool = False) -> MedicineOrder:
-    """The order that a wish's fields mean.
-
-    ``is_open``: nothing says of what a bare number is so many, as for insulin.
-    """
-    unread, words = list(wish.unread), wish.dose.strip()
-    picked = next((each for each in DoseUnit if each.lower() == wish.unit.lower()), None)
-    route = next((each for each in Route if each == wish.route), None)
-    frequency, times = _frequency(wish)
-    unread += [wish.unit] * bool(wish.unit and not picked)
-    unread += [wish.route] * bool(wish.route and not route)
-    unread += [wish.frequency] * bool(wish.frequency and not frequency and not times)
-    if (is_open or product.form is INSULIN) and not picked and words[-1:].isnumeric():
-        words += UNSAID
-    dose, doubted = _dose(words, picked, product)
-    late = wish.evening.strip()
-    late += UNSAID * (words.endswith(UNSAID) and late[-1:].isnumeric())
-    evening, at_night = _dose(late, dose.unit if dose else picked, product)
-    if wish.evening.strip() and not evening:
-        unread += [wish.evening] * (not late.endswith(UNSAID))
-        doubted = max(filter(None, (doubted, at_night)), key=lambda e: e.number, default=None)
-    if frequency is Frequency.MORNING_AND_EVENING:
-        evening, times = evening or (None if wish.evening.strip() else dose), _PAIR
-    if frequency is Frequency.DAILY and (times, wish.days, wish.every) == (1, 1, 1):
-        frequency = Frequency.ONCE
-    every = INTERVALS.get(frequency or Frequency.DAILY, wish.every)
-    is_once = frequency is Frequency.ONCE
-    if is_once and (times > 1 or wish.days > 1):  # the fields contradict each other
-        unread.append(Frequency.ONCE.value)
-        frequency, is_once = Frequency.DAILY, False
+def _order(
+    said: MedicationOrder, product: MedicineProduct, *, is_open: bool = False
+) -> MedicineOrder:
+    """``is_open``: nothing says of what a bare number is so many, as for insulin."""
+    route = next((each for each in Route if each == said.route.strip().lower()), None)
     order = MedicineOrder(
         product=product,
-        dose=_in_units(dose, product),
-        evening=_in_units(evening, product),
-        route=route or (Route.IV if wish.added_to else product.only_route),
-        frequency=frequency,
-        times=times,
-        every=every,
-        days=1 if is_once else wish.days or (every if frequency in INTERVALS else 0),
-        lasting=wish.lasting,
-        quantity=wish.quantity,
-        supplies=wish.supplies,
-        added_to=wish.added_to,
-        unread_dose="" if dose else words,
-        doubted=doubted,
-        unread=tuple(unread),
-        start=wish.start,
-        instruction=one_line(wish.directions),
+        route=route or (Route.IV if said.added_to else product.only_route),
+        lasting=said.lasting,
+        quantity=said.amount or 0,
+        supplies=said.amount != 0,
+        added_to=said.added_to,
+        unread=(*said.unread, *[str(said.route)] * bool(said.route and not route)),
+        start=str(said.start or ""),
+        instruction=one_line(said.directions),
     )
-    return _with_steps(order, wish.steps, dose.unit if dose else picked) if wish.steps else order
+    needs_unit = is_open or product.form is INSULIN
+    return _as_taken(_with_doses(_with_timing(order, said), said, needs_unit=needs_unit))
 
 
-def _with_steps(
-    order: MedicineOrder, later: Sequence[LaterDose], unit: DoseUnit | None
-) -> MedicineOrder:
-    """Add the later doses; a bare number has the first dose's ``unit``."""
+def _as_taken(order: MedicineOrder) -> MedicineOrder:
+    dose, evening = (_in_units(each, order.product) for each in (order.dose, order.evening))
+    return replace(order, dose=dose, evening=evening, steps=tuple(map(_as_taken, order.steps)))
+
+
+def _frequency(said: MedicationOrder) -> tuple[Frequency | None, int]:
+    """What the order's word for it means, and the doses a day that the word itself says."""
+    words = " ".join(said.frequency.casefold().replace("_", " ").split())
+    named = _FREQUENCY_WORDS.get(words) or _FREQUENCY_WORDS.get(words.replace(" ", "-"))
+    if named or not words:
+        return named, 0
+    return (Frequency.DAILY, times) if (times := times_in(words)) else (None, 0)
+
+
+def timing_conflict(said: MedicationOrder) -> tuple[str, ...]:
+    """The frequency and the field that contradicts it, if there is one."""
+    frequency, times = _frequency(said)
+    every, is_once = said.every or 1, frequency is Frequency.ONCE
+    is_pair = _is_pair(said, frequency)
+    usual = {Frequency.ONCE: 1, Frequency.AS_NEEDED: every if said.times else 1, **INTERVALS}
+    wrong = {
+        "evening_dose": is_pair and (frequency in usual or max(times, said.times) > _PAIR),
+        "times": said.times not in (0, times or said.times) or (is_once and said.times > 1),
+        "every": every not in (1, 1 if is_pair else usual.get(frequency or Frequency.DAILY, every)),
+        "days": is_once and said.days > 1,
+    }
+    return next((("frequency", name) for name, is_wrong in wrong.items() if is_wrong), ())
+
+
+def _is_pair(said: MedicationOrder, frequency: Frequency | None) -> bool:
+    return _is_given(said.evening_dose) or frequency is Frequency.MORNING_AND_EVENING
+
+
+def _unit_conflict(said: MedicationOrder, product: MedicineProduct) -> tuple[str, ...]:
+    """Tablets are not measured in millilitres, nor a liquid counted in tablets."""
+    named = _named_unit(said.unit)
+    if named in (None, DoseUnit.IU) or dose_unit(said.unit, product) or not _is_bare(said.dose):
+        return ()
+    is_solid = named in (DoseUnit.TABLET, DoseUnit.CAPSULE, DoseUnit.PILL)
+    return ("unit", "medicine") if is_solid or product.unit in SWALLOWED else ()
+
+
+def _with_timing(order: MedicineOrder, said: MedicationOrder) -> MedicineOrder:
+    """A frequency that is not understood, or is contradicted, stays words."""
+    frequency, times = _frequency(said)
+    times, is_once = said.times or times, frequency is Frequency.ONCE
+    days = (said.days or int(is_once)) + sum(each.days for each in said.steps)
+    if (said.frequency.strip() and not frequency) or timing_conflict(said):
+        words = f"{f'{times}× ' * (times > 1)}{said.frequency}".strip() or f"1/{said.every} d"
+        return replace(order, times=times, days=days, unread=(*order.unread, words))
+    if _is_pair(said, frequency):
+        return replace(order, frequency=Frequency.MORNING_AND_EVENING, times=_PAIR, days=days)
+    return _timed(replace(order, times=times, every=said.every or 1, days=days), frequency)
+
+
+def _timed(order: MedicineOrder, frequency: Frequency | None) -> MedicineOrder:
+    """A single or a weekly dose needs no number of doses."""
+    if frequency is Frequency.AS_NEEDED:
+        return replace(order, frequency=frequency)
+    if frequency in INTERVALS:
+        every = INTERVALS[frequency]
+        days = order.days or every
+        return replace(order, frequency=frequency, times=order.times or 1, every=every, days=days)
+    if not (times := order.times or int(frequency is Frequency.ONCE)):
+        return replace(order, frequency=frequency)
+    is_once = (times, order.days, order.every) == (1, 1, 1)
+    return replace(order, frequency=Frequency.ONCE if is_once else Frequency.DAILY, times=times)
+
+
+def _with_doses(order: MedicineOrder, said: MedicationOrder, *, needs_unit: bool) -> MedicineOrder:
+    """Add the first dose, the evening's and the later ones. A bare number has the first's unit."""
+    word = said.unit.strip()
+    first = _dosed(order, said.dose, word, needs_unit=needs_unit)
+    if word and not (_is_bare(said.dose) or _named_unit(word) or dose_unit(word, order.product)):
+        first = replace(first, unread=(*first.unread, word))
+    word = first.dose.unit.value if first.dose else word
+    if _is_given(said.evening_dose):
+        return _with_evening(first, _dosed(order, said.evening_dose, word, needs_unit=needs_unit))
+    if order.frequency is Frequency.MORNING_AND_EVENING:
+        return replace(first, evening=first.dose)
+    return _with_steps(first, said.steps, word)
+
+
+def _with_evening(order: MedicineOrder, late: MedicineOrder) -> MedicineOrder:
+    """Unless both doses and their days were understood, the evening's stays words."""
+    if late.dose and order.frequency:
+        return replace(order, evening=late.dose)
+    doubts = filter(None, (order.doubted, late.doubted))
+    return replace(
+        order,
+        frequency=None,
+        times=max(order.times, _PAIR),
+        doubted=max(doubts, key=lambda each: each.number, default=None),
+        unread=(*order.unread, say("{0} in the evening", late.dose_words)),
+    )
+
+
+def _with_steps(order: MedicineOrder, later: Sequence[DoseStep], word: str) -> MedicineOrder:
     steps, unread, times = list[MedicineOrder](), list(order.unread), order.times
     for each in later:
-        dose, doubted = _dose(each.dose, unit, order.product)
-        unread += [each.dose] * (dose is None)
         times = each.times or times
         step = replace(order, times=times, days=each.days, quantity=0, start="", instruction="")
-        words = "" if dose else each.dose
-        dose = _in_units(dose, order.product)
-        steps.append(replace(step, dose=dose, doubted=doubted, unread_dose=words, unread=()))
+        steps.append(_dosed(replace(step, unread=()), each.dose, word))
+        unread += (e for e in [steps[-1].unread_dose] if e and e not in unread)
     return replace(order, steps=tuple(steps), unread=tuple(unread))
 
 
-def _frequency(wish: Wish) -> tuple[Frequency | None, int]:
-    """With the doses of a day; a single or a weekly one needs no number."""
-    words = " ".join(wish.frequency.casefold().split())
-    frequency = _FREQUENCY_WORDS.get(words)
-    times = wish.times or (0 if frequency else times_in(words))
-    if wish.evening.strip():
-        return Frequency.MORNING_AND_EVENING, _PAIR
-    if frequency in (None, Frequency.DAILY):
-        return Frequency.DAILY if times else frequency, times
-    return frequency, times if frequency is Frequency.AS_NEEDED else times or 1
+def _dosed(
+    order: MedicineOrder, given: Amount, word: str, *, needs_unit: bool = False
+) -> MedicineOrder:
+    """With one dose, in the unit that ``word`` names. A number in a known unit is only copied."""
+    unit, lacks_unit = dose_unit(word, order.product), needs_unit and not word
+    if not isinstance(given, str | None):
+        number = fraction(exact_number("dose", given))
+        return _copied(order, number, word, is_unsure=lacks_unit or not number)
+    words = (given or "").strip()
+    if _is_bare(words):
+        words += UNSAID if lacks_unit else f" {word}" * (not unit)
+    return _as_read(order, *_dose(words.strip(), unit, order.product), words.strip())
+
+
+def _copied(order: MedicineOrder, number: Fraction, word: str, *, is_unsure: bool) -> MedicineOrder:
+    """A number whose unit is not understood stays words, and is checked in the usual unit."""
+    product, usual = order.product, order.product.dose_units[0]
+    if not is_unsure and (dose := _in_unit(number, in_symbols(f"1{word}")[1:] or usual, product)):
+        return _as_read(order, dose, None, "")
+    doubted = Dose(number, usual) if number and not _BY_WEIGHT.search(word) else None
+    return _as_read(order, None, doubted, f"{spelled(number)} {word}".strip() + UNSAID * is_unsure)
+
+
+def _in_unit(number: Fraction, word: str, product: MedicineProduct) -> Dose | None:
+    if re.fullmatch(_LITRES, word := word.strip(" .。").casefold()):
+        number, word = number * 1_000, DoseUnit.ML.value
+    return Dose(number, unit) if (unit := dose_unit(word, product)) else None
+
+
+def _as_read(
+    order: MedicineOrder, dose: Dose | None, doubted: Dose | None, words: str
+) -> MedicineOrder:
+    return replace(
+        order,
+        dose=dose,
+        doubted=doubted,
+        unread_dose="" if dose else words.removesuffix(UNSAID),
+        is_unsure=not dose and words.endswith(UNSAID),
+    )
+
+
+def _is_given(dose: Amount) -> bool:
+    return bool(dose.strip() if isinstance(dose, str) else dose)
+
+
+def _is_bare(dose: Amount) -> bool:
+    """Whether a dose is a number, in figures or in words, that has no unit of its own."""
+    if not isinstance(dose, str):
+        return dose is not None
+    return dose.strip()[-1:].isnumeric() or dose.strip().casefold() in _NUMBER_WORDS
+
+
+def _named_unit(word: str) -> DoseUnit | None:
+    return next((each for each in DoseUnit if each.lower() == word.strip().lower()), None)
 
 
 def _dose(
@@ -239,20 +477,14 @@ def _dose(
     usual, figure = picked or product.dose_units[0], _FIGURE.match(text)
     if figure and (number := _number(figure[1])):
         rest = text[figure.end() :].strip(" .。")
-        if re.fullmatch(_LITRES, rest):
-            number, rest = number * 1_000, DoseUnit.ML.value
-        if unit := dose_unit(rest or usual.value, product):
-            return Dose(number * (10_000 if figure[2] else 1), unit), None
+        if dose := _in_unit(number * (10_000 if figure[2] else 1), rest or usual, product):
+            return dose, None
     figures = [e[1] for e in _FIGURE.finditer(text)] + re.findall(r"\d+(?:\.\d+)?", text)
     number = max(filter(None, map(_number, dict.fromkeys(figures))), default=None)
-    if not number or re.search("kg|公斤|千克", text):
+    if not number or _BY_WEIGHT.search(text):
         return None, None
     named = (dose_unit(word, product) for word in dict.fromkeys(re.findall(r"[^\W\d]+", text)))
-    return None, Dose(number, next(filter(None, named), None) or _known(usual, product))
-
-
-def _known(unit: DoseUnit, product: MedicineProduct) -> DoseUnit:
-    return dose_unit(unit.value, product) or product.dose_units[0]
+    return None, Dose(number, next(filter(None, named), None) or usual)
 
 
 def _number(text: str) -> Fraction | None:

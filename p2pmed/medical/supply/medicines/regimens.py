@@ -19,14 +19,14 @@ from p2pmed.medical.supply.medicines.checks.conditions import ADULT_GRAMS, ADULT
 from p2pmed.medical.supply.medicines.checks.doses import WEIGH_FIRST, check_dose
 from p2pmed.medical.supply.medicines.checks.findings import Order, for_route
 from p2pmed.medical.supply.medicines.checks.patient import Rules, check_kidneys
-from p2pmed.medical.supply.medicines.entry import wish_of
+from p2pmed.medical.supply.medicines.entry import order_of_row
 from p2pmed.medical.supply.medicines.forms import Dose, DoseUnit, MedicineProduct
 from p2pmed.medical.supply.medicines.gate import Judged, is_delicate
 from p2pmed.medical.supply.medicines.known import Known, known_of
 from p2pmed.medical.supply.medicines.orders import Frequency, MedicineOrder
-from p2pmed.medical.supply.medicines.planning import for_checks, planned
+from p2pmed.medical.supply.medicines.planning import for_checks
 from p2pmed.medical.supply.medicines.quantities import Unit, spelled
-from p2pmed.medical.supply.medicines.reading import product_of
+from p2pmed.medical.supply.medicines.reading import product_of, read_order
 from p2pmed.medical.supply.medicines.rulebook.book import RuleBook
 from p2pmed.medical.supply.medicines.rulebook.rule import Rule, RuleKind
 from p2pmed.medical.supply.medicines.rules import Medicine
@@ -79,8 +79,8 @@ def counted(disk: Disk, given: Judged) -> list[tuple[bytes, bytes | None]]:
     """
     order = given.order
     is_plain = not (order.evening or order.steps or order.added_to or order.unread)
-    is_plain = is_plain and not given.wish.formula
-    is_new = not given.wish.is_repeat and is_plain and order.times and order.days
+    is_plain = is_plain and not given.ordered.formula
+    is_new = not given.ordered.is_repeat and is_plain and order.times and order.days
     if not (is_new and given.row and given.band and order.dose) or given.marks or given.against:
         return []
     if is_delicate(given.text, {"resourceType": "MedicationDispense"}):
@@ -118,7 +118,7 @@ def suits(regimen: Regimen, row: Medicine, known: Known, book: RuleBook) -> bool
 
     A missing weight does not fail it: that is asked for later.
     """
-    one = planned(wish_of({**asdict(regimen), "medicine": row.name}), lambda *_: row)
+    one = read_order(order_of_row({**asdict(regimen), "medicine": row.name}), lambda *_: row)
     order = for_checks(one.order, row.name, row, is_new=False, is_direct=True)
     own, known = [book[e] for e in row.ingredients if e in book], replace(known, weigh_again=False)
     dose = check_dose(order, own, known, {}, book)

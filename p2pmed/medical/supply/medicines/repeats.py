@@ -71,7 +71,7 @@ async def with_answers(
             known[0] != known[1] or await has_restricted(node, patient, opened)
         )
         marks.append(both[is_secret])
-        found.append(answered_before(each) if {*both} & {*one.wish.answered} else each)
+        found.append(answered_before(each) if {*both} & {*one.ordered.answered} else each)
     return replace(one, whole=replace(one.whole, found=tuple(found)), marks=tuple(marks))
 
 

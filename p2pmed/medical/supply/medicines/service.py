@@ -7,10 +7,11 @@ findings go to the day's list.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container, Iterable, Mapping, Sequence
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from datetime import date, timedelta
 from functools import partial
+from itertools import chain
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
@@ -75,6 +76,7 @@ from p2pmed.medical.supply.medicines.asked import (
     IsCourse,
     Lasting,
     Second,
+    asked_for,
     with_options,
 )
 from p2pmed.medical.supply.medicines.booking import NUMBER_BYTES, LooseGoods, Lots, lowers_stock
@@ -86,7 +88,6 @@ from p2pmed.medical.supply.medicines.checks import (
     check,
 )
 from p2pmed.medical.supply.medicines.checks.findings import CAME_LATER, NO_LOT, OTHER_STOCK_UNIT
-from p2pmed.medical.supply.medicines.dosage import wishes_in
 from p2pmed.medical.supply.medicines.gate import (
     Giving,
     Judged,
@@ -104,6 +105,10 @@ from p2pmed.medical.supply.medicines.knowing import known_about
 from p2pmed.medical.supply.medicines.known import Known, Taken
 from p2pmed.medical.supply.medicines.names import Resolver, named_in
 from p2pmed.medical.supply.medicines.objections import was_given
+from p2pmed.medical.supply.medicines.order_values import MedicationOrder
+from p2pmed.medical.supply.medicines.ordered import Ordered, only_named
+from p2pmed.medical.supply.medicines.orders import Schedule
+from p2pmed.medical.supply.medicines.parts import parts_of_one
 from p2pmed.medical.supply.medicines.planning import (
     check_steps,
     doubting,
@@ -115,8 +120,15 @@ from p2pmed.medical.supply.medicines.planning import (
 from p2pmed.medical.supply.medicines.quantities import (
     Unit,
 )
-from p2pmed.medical.supply.medicines.reading import product_of
+from p2pmed.medical.supply.medicines.reading import (
+    must_agree,
+    product_of,
+    read_name,
+    read_orders,
+    read_part,
+)
 from p2pmed.medical.supply.medicines.recalls import recall_lot
+from p2pmed.medical.supply.medicines.released import part_of
 from p2pmed.medical.supply.medicines.repeats import with_answers
 from p2pmed.medical.supply.medicines.rulebook.book import RuleBook
 from p2pmed.medical.supply.medicines.rulebook.in_force import (
@@ -134,6 +146,7 @@ from p2pmed.medical.supply.medicines.rules import (
 )
 from p2pmed.medical.supply.medicines.several import must_be_one
 from p2pmed.medical.supply.medicines.starter import StarterPart
+from p2pmed.medical.supply.medicines.stored import doses_in
 from p2pmed.medical.supply.medicines.tables import Level
 from p2pmed.medical.supply.medicines.wishes import Wish
 from p2pmed.medical.supply.stockbook import (
@@ -260,7 +273,7 @@ class Medicines:
 
     def code_of(self, text: str) -> str:
         """The code of the listed medicine that a code, a name or a typed line means; else empty."""
-        row = planned(Wish(medicine=text[:200]), self.row_of).row if text else None
+        row = read_name(text[:200], self.row_of).row if text else None
         return row.code if row else ""
 
     def orders(self) -> list[OrderLine]:
@@ -403,17 +416,15 @@ class Medicines:
         Runs the medicine safety checks, such as for allergies, dose and interactions.
         ``times`` is doses per day; ``quantity`` is the total to hand out, such as 20 tablets.
         """
-        wish = Wish(
-            medicine=medicine, dose=dose, times=times, days=days, quantity=quantity, lot=lot
-        )
-        wish = with_options(
-            wish, frequency, evening, route, lasting=lasting, course=course, added_to=added_to
+        order = asked_for(medicine, dose, times, days, quantity, lot)
+        order = with_options(
+            order, frequency, evening, route, lasting=lasting, course=course, added_to=added_to
         )
         if not medicine.strip():
             raise Invalid.of("medicine", "which one?", hint="see `p2pmed medicines list`")
         # As the chart: nothing is written beside it.
         opened = await self._node.charts.open(patient)
-        return check_of((await self.judge(patient, [wish], opened=opened))[0], opened.as_of)
+        return check_of((await self.judge(patient, [order], opened=opened))[0], opened.as_of)
 
     @act(
         COUNTER,
@@ -454,18 +465,16 @@ class Medicines:
         """
         if card is not None and card.patient != patient:
             raise Invalid("that card is another patient's")
-        wish = Wish(
-            medicine=medicine, dose=dose, times=times, days=days, quantity=quantity, lot=lot
-        )
-        wish = with_options(
-            wish, frequency, evening, route, lasting=lasting, course=course, added_to=added_to
+        order = asked_for(medicine, dose, times, days, quantity, lot)
+        order = with_options(
+            order, frequency, evening, route, lasting=lasting, course=course, added_to=added_to
         )
         more: Any = {"encounter": {"reference": f"Encounter/{encounter}"}} if encounter else {}
         with with_card(self._node, card):
             if encounter:
                 await self._must_have_visit(patient, encounter)
             receipt, judged = await self.give_one(
-                patient, wish, at=at, because=because, second=second, happened=happened, **more
+                patient, order, at=at, because=because, second=second, happened=happened, **more
             )
         check = check_of(judged, visiting.as_of(self._node, patient))
         return MedicineGiven(receipt=receipt, check=check)
@@ -480,7 +489,7 @@ class Medicines:
     async def give_one(
         self,
         patient: bytes,
-        wish: Wish,
+        wish: MedicationOrder | Wish,
         *,
         at: int | None = None,
         because: str = "",
@@ -508,7 +517,7 @@ class Medicines:
         self,
         written: Together,
         patient: bytes,
-        wishes: Iterable[Wish],
+        wishes: Iterable[Ordered | MedicationOrder | Wish],
         *,
         at: str,
         encounter: Mapping[str, Any] | None = None,
@@ -519,7 +528,7 @@ class Medicines:
         source: End | None = None,
         opened: Opened | None = None,
         returned: Shelved | None = None,
-        origin_of: Callable[[Wish], Origin] = lambda _: NO_ORIGIN,
+        origin_of: Callable[[Ordered], Origin] = lambda _: NO_ORIGIN,
     ) -> Giving:
         """Add each medicine that passes the safety checks, and its stock movement, to the batch
         ``written``; the caller submits it.
@@ -536,8 +545,8 @@ class Medicines:
             return Giving(given=(), stopped=())
         held = [e for e in judged if not (happened or e.passes(because, seconded=bool(second)))]
         given, stopped, codes = list[Judged](), with_whole_infusions(held, judged), self.resolver()
-        bags = {n: self._node.desk.entropy.token(4) for e in judged if (n := e.wish.infusion)}
-        for each in (e for e in judged if all(e.asked != one.asked for one in stopped)):
+        bags = {n: self._node.desk.entropy.token(4) for e in judged if (n := e.ordered.infusion)}
+        for each in (e for e in judged if all(e.ordered != one.ordered for one in stopped)):
             passes = each.passes(because, seconded=bool(second))
             why = because + self.seconded(second, each) if passes and each.grave else because
             number = self._node.desk.entropy.token(NUMBER_BYTES) if lowers_stock(each.lots) else b""
@@ -549,10 +558,10 @@ class Medicines:
                 at=at,
                 encounter=encounter,
                 booking=number,
-                infusion=bags.get(each.wish.infusion, b""),
+                infusion=bags.get(each.ordered.infusion, b""),
                 because=why,
             )
-            with written.following(origin_of(each.wish)):
+            with written.following(origin_of(each.ordered)):
                 written.offer(raw)
             if each.row is not None and number:
                 when = {"source": source, "day": (day - EPOCH).days, "patient": patient}
@@ -569,7 +578,7 @@ class Medicines:
     async def judge(
         self,
         patient: bytes,
-        wishes: Iterable[Wish],
+        wishes: Iterable[Ordered | MedicationOrder | Wish],
         *,
         extra: Sequence[bytes] = (),
         day: date | None = None,
@@ -582,26 +591,27 @@ class Medicines:
         ``extra`` are FHIR resources that are written with them, such as today's weight;
         ``opened`` is the record, if the caller has it; ``returned`` comes back to the stock.
         """
-        wishes = [each for each in wishes if each.medicine.strip()]
-        if not wishes:
+        products = [each for each in self._products(wishes) if each.text]
+        if not products:
             return ()
         day = day or today(self._node)
         known, found = await known_about(self._node, patient, day, extra, opened), list[Judged]()
-        for wish, read in zip(wishes, with_infusions(wishes), strict=True):
-            one, order = self._planned(running_with(read, self._running(known[0], wish.added_to)))
-            order = replace(order, is_last=wish is wishes[-1], is_repeat=wish.is_repeat)
-            is_loose = not (wish.elsewhere or wish.pack)
+        for ordered, read in zip(products, with_infusions(products), strict=True):
+            rest = self._running(known[0], ordered.added_to)
+            one, order = self._planned(running_with(read, rest))
+            order = replace(order, is_last=ordered is products[-1], is_repeat=ordered.is_repeat)
+            is_loose = not (ordered.elsewhere or ordered.pack)
             lots, bad, gaps = (
                 self.lots_for(one, day, source, returned) if is_loose else ((), [], ())
             )
             asks, unread = self._incomplete(one)
             more = [*bad, *asks, *self._of_clock(day)]
-            beside, of_bag = self._with_infusion(known, wish.added_to, wishes)
+            beside, of_bag = self._with_infusion(known, ordered.added_to, products)
             whole, shared = self._checked(order, beside, more, (*unread, *gaps, *of_bag))
             whole, shared = doubting(whole, one), doubting(shared, one)
             weight = None if known[0].weigh_again else known[0].weight
             band = regimens.band_of(known[0].age, weight.value if weight else None)
-            one = replace(one, asked=wish, whole=whole, shared=shared, lots=lots, band=band)
+            one = replace(one, ordered=ordered, whole=whole, shared=shared, lots=lots, band=band)
             found.append(await with_answers(self._node, patient, one, known, more, opened))
             taken = taken_beside(one, order)
             whole_known, open_known = (replace(e, taken=(*e.taken, taken)) for e in known)
@@ -609,22 +619,48 @@ class Medicines:
             known = whole_known, open_known if is_open else known[1]
         return tuple(found)
 
+    def read(self, orders: Iterable[MedicationOrder]) -> list[list[Ordered]]:
+        """Read orders by this place's list: for each, its medicine and then its additives.
+
+        Raises ``InvalidArgument`` for fields that contradict each other; a page asks about them.
+        """
+        groups = read_orders(orders, self.row_of)
+        products = iter(with_infusions([*self._agreeing(chain(*groups))]))
+        return [[next(products) for _ in each] for each in groups]
+
+    def _agreeing(self, products: Iterable[Ordered]) -> Iterator[Ordered]:
+        for each in products:
+            must_agree(() if is_on_page() else each.conflict)
+            yield each
+
+    def _products(self, given: Iterable[Ordered | MedicationOrder | Wish]) -> Iterator[Ordered]:
+        """What was read already stays as it is."""
+        for number, each in enumerate(given, 1):
+            if isinstance(each, Ordered):
+                yield each
+                continue
+            parts = [part_of(each)] if isinstance(each, Wish) else parts_of_one(each, number)
+            yield from self._agreeing(read_part(part, self.row_of) for part in parts)
+
+    def _named(self, text: str) -> tuple[Judged, Order]:
+        return self._planned(read_name(text, self.row_of))
+
     def _incomplete(self, one: Judged) -> tuple[list[Finding], list[str]]:
         is_known = bool(one.row or self.ingredients(one.text))
         return incomplete(one, is_known=is_known, is_on_page=is_on_page())
 
-    def _running(self, known: Known, name: str) -> Wish | None:
+    def _running(self, known: Known, name: str) -> Schedule | None:
         """What is left of the order of an infusion that is on the chart."""
-        names = self._planned(Wish(medicine=name))[1].words if name else ()
+        names = self._named(name)[1].words if name else ()
         return next((each.rest for each in known.taken if each.words[0] in names), None)
 
     def _with_infusion(
-        self, known: tuple[Known, Known], name: str, wishes: Sequence[Wish]
+        self, known: tuple[Known, Known], name: str, products: Sequence[Ordered]
     ) -> tuple[tuple[Known, Known], tuple[str, ...]]:
         """An additive is compared with the infusion that it names, also if that has no order."""
-        if not name or any(each.medicine == name for each in wishes):
+        if not name or any(each.medicine == name for each in products):
             return known, ()
-        bag = self._planned(Wish(medicine=name))[1]
+        bag = self._named(name)[1]
         if any(each.words[0] in bag.words for each in known[0].taken):
             return known, ()
         taken = Taken(words=bag.words, substances=bag.substances, days=None, is_beside=True)
@@ -635,7 +671,7 @@ class Medicines:
     async def screen(
         self,
         patient: bytes,
-        order: Order | Wish | str,
+        order: Order | Ordered | Wish | str,
         *,
         day: date | None = None,
         extra: Sequence[bytes] = (),
@@ -651,7 +687,8 @@ class Medicines:
         entered, gaps = None, list[str]()
         if not isinstance(order, Order):
             is_name = isinstance(order, str)  # of a pack or a record: nobody can enter it again
-            one, order = self._planned(Wish(medicine=order) if isinstance(order, str) else order)
+            given = MedicationOrder(medicine=order) if isinstance(order, str) else order
+            one, order = self._planned(next(self._products([given])))
             entered = one if one.is_typed and not is_name else replace(one, unread_line="")
             if not (one.is_typed and is_name):
                 asks, unread = self._incomplete(entered)
@@ -663,8 +700,8 @@ class Medicines:
         whole, shared = self._checked(order, known, [*found, *self._of_clock(day)], gaps)
         if entered:
             whole, shared = doubting(whole, entered), doubting(shared, entered)
-        wish = Wish(medicine=order.medicine)
-        return Judged(wish=wish, text=order.medicine, whole=whole, shared=shared, row=row)
+        named = only_named(order.medicine)
+        return Judged(ordered=named, text=order.medicine, whole=whole, shared=shared, row=row)
 
     async def survey(self, patient: bytes, orders: Iterable[Order], *, day: date) -> list[Checked]:
         """Run the safety checks on several alternative medicines, each by itself."""
@@ -672,11 +709,11 @@ class Medicines:
         known = (await known_about(self._node, patient, day, ()))[0] if orders else Known()
         return [check(order, known, tables) for order in orders]
 
-    def _planned(self, wish: Wish) -> tuple[Judged, Order]:
-        """Which medicine a wish means, and how much; nothing is checked yet."""
-        if wish.formula:
-            return planned_ingredient(wish, self.rows().values())
-        one = planned(wish, self.row_of)
+    def _planned(self, ordered: Ordered) -> tuple[Judged, Order]:
+        """An order, and what the checks take from it; nothing is checked yet."""
+        if ordered.portion:
+            return planned_ingredient(ordered, ordered.portion, self.rows().values())
+        one = planned(ordered)
         return one, for_checks(one.order, one.text, one.row, is_new=False, is_direct=True)
 
     def lots_for(
@@ -689,14 +726,14 @@ class Medicines:
         if not one.order.supplies:
             return (), [], ()
         if one.row is None or not (
-            one.wish.lot or one.row.code in self.loose.lying(source, returned)
+            one.ordered.lot or one.row.code in self.loose.lying(source, returned)
         ):
             return (), [], (self._why_no_lot(one, source),)
         lots, found = self.loose.pick(
             one.row.code,
             amounts.quantity,
             unit=one.row.unit,
-            lot=one.wish.lot,
+            lot=one.ordered.lot,
             source=source,
             day=(day - EPOCH).days,
             days=amounts.days,
@@ -707,11 +744,11 @@ class Medicines:
 
     def _why_no_lot(self, one: Judged, source: End) -> str:
         """A name without its strength means no row, though lots of that substance may lie here."""
-        if one.row is None and one.wish.formula:
-            name, held = herb_key(one.wish.medicine), self.loose.lying(source)
+        if one.row is None and one.ordered.formula:
+            name, held = herb_key(one.ordered.medicine), self.loose.lying(source)
             if any(e.code in held and herb_key(e.name) == name for e in self.rows().values()):
                 return OTHER_UNIT
-        if one.row is None and listing.strength_in(None, one.wish.medicine) is None:
+        if one.row is None and listing.strength_in(None, one.ordered.medicine) is None:
             codes = {each.code for each in named_in(one.text, starter.substances())}
             lying = self.loose.lying(source)
             rows = self.rows().values() if codes and lying else ()
@@ -792,14 +829,14 @@ class Medicines:
                     told += new
         return tuple(told)
 
-    def _orders_in(self, members: Mapping[str, Any]) -> list[tuple[str, Order | Wish | str]]:
+    def _orders_in(self, members: Mapping[str, Any]) -> list[tuple[str, Order | Ordered | str]]:
         """What a resource says was given: its name, with each dose or else by that name alone."""
         if (given := fhir.given_in(members)) is None:
             return []
         name, is_vaccine = given
         if is_vaccine:
             return [(name, self._node.hooks.vaccine_order(name))]
-        return [(name, each) for each in wishes_in(members, name)] or [(name, name)]
+        return [(name, each) for each in doses_in(members, name, self.row_of)] or [(name, name)]
 
     async def review_stored(
         self, patient: bytes, resources: Iterable[Resource], records: Container[bytes]

@@ -1,42 +1,43 @@
 """Reads the product, order and amount from a stored FHIR medication resource. Pure.
 
-The visit's sheet, the claim and the safety checks all ask here. What the record says counts before
-what its name suggests, and an amount that it does not say is unknown.
+The visit's sheet, the claim and the safety checks all ask here. A record that says its product is
+read by its codes and numbers; any other goes to ``old_records.py``. An amount that a record does
+not say is unknown.
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping
+from decimal import Decimal
 from fractions import Fraction
 from typing import Any, Final
 
-from p2pmed.medical.catalogue.medicines import codes_of
 from p2pmed.medical.fhir.display.codes import concept_text, concept_words
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.values import dosage_text, quantity_text
 from p2pmed.medical.fhir.json import decimal_of
 from p2pmed.medical.fhir.repeats import remembered
-from p2pmed.medical.patient.chart.medicines import MEDICINE
-from p2pmed.medical.patient.chart.treatments import start_of
-from p2pmed.medical.record.access.recall_contacts import MEDICINE as LIST
+from p2pmed.medical.patient.chart.medicines import MEDICINE, ordered_days
+from p2pmed.medical.patient.chart.sources import first_day
 from p2pmed.medical.stored_english import value_in
-from p2pmed.medical.supply.medicines import starter
-from p2pmed.medical.supply.medicines.dosage import wish_in
-from p2pmed.medical.supply.medicines.orders import Intake, MedicineOrder
-from p2pmed.medical.supply.medicines.quantities import Unit
-from p2pmed.medical.supply.medicines.reading import RowOf, read_wish
-from p2pmed.medical.supply.medicines.rules import Medicine
-from p2pmed.medical.supply.medicines.wishes import Wish, read_line
+from p2pmed.medical.supply.medicines import old_records
+from p2pmed.medical.supply.medicines.checked_product import checked_of, product_in
+from p2pmed.medical.supply.medicines.dosage import days_json, order_from
+from p2pmed.medical.supply.medicines.forms import Dose, Route
+from p2pmed.medical.supply.medicines.order_values import DoseStep, MedicationOrder
+from p2pmed.medical.supply.medicines.ordered import Ordered
+from p2pmed.medical.supply.medicines.orders import INTERVALS, Frequency, Intake, MedicineOrder
+from p2pmed.medical.supply.medicines.quantities import Unit, decimal
+from p2pmed.medical.supply.medicines.reading import RowOf
 from p2pmed.sentences import term_of
 from p2pmed.values import Discreet, replace
 
 PACK_SYSTEM: Final = "urn:p2pmed:pack"
 """Of a pack that a visit gave: its GTIN, a slash, and its serial."""
-NAME_CHARS_MAX: Final = 200
 COUNT_MAX: Final = 10**9
 _OF_AN_ORDER: Final = (
     *(MEDICINE, "dosage", "dosageInstruction", "daysSupply", "quantity"),
-    *("extension", "courseOfTherapyType"),
+    *("extension", "courseOfTherapyType", "dispenseRequest"),
 )
 """The FHIR elements that are read here. They are equal in each refill."""
 _UNITS: Final = {unit.word(count): unit for unit in Unit for count in (1, 2)} | {"g": Unit.GRAM}
@@ -49,8 +50,12 @@ class StoredMedicine(Discreet, kw_only=True):
     """The name as it was written, without the numbers of its pack."""
     product: str
     """The name without the figures of a typed line."""
-    is_in_words: bool
-    """The name holds directions that were not understood whole."""
+    in_name: frozenset[str]
+    """What its name says too: ``dosage``, ``days``, ``quantity``, or unread ``words``."""
+    is_line: bool
+    """Its name is a line that somebody typed with its figures."""
+    is_coded: bool
+    """The record says its product; else its words were read."""
     order: MedicineOrder
     substances: tuple[str, ...]
     """The substances in its row of the list."""
@@ -64,6 +69,11 @@ class StoredMedicine(Discreet, kw_only=True):
     """The quantity in words, with its unit; empty if the record does not say."""
     gtin: str
     """The GTIN of a pack that was scanned in a visit."""
+
+    @property
+    def is_in_words(self) -> bool:
+        """Whether the name holds directions that were not understood whole."""
+        return "words" in self.in_name
 
     @property
     def intake(self) -> Intake:
@@ -89,31 +99,111 @@ def _order_in(
 ) -> StoredMedicine:
     concept = members.get(MEDICINE)
     name = name or value_in(concept_words(concept), "given", "drug") or concept_text(concept)
-    rows, short = starter.medicines_by_code(), " ".join(name[:NAME_CHARS_MAX].split())
-    coded = next(filter(None, map(rows.get, codes_of(concept, LIST))), None)
-
-    def listed(text: str, unit: Unit | None) -> Medicine | None:
-        if coded is None:
-            return row_of(text, unit) if row_of else None
-        is_line = text == short and read_line(Wish(medicine=text)).medicine != text
-        return None if is_line and text != coded.name else coded
-
-    read = read_wish(replace(wish_in(members, short), start=start_of(members)), listed)
-    is_read = read.is_typed and not (read.unread_line or read.order.doubted)
-    typed = read.order.amount if is_read and not gtin else read.order.quantity
-    quantity, amount = _amount(members.get("quantity"), typed, read.order.product.unit)
+    if coded := product_in(members):
+        checked, order, typed = coded, order_from(members, coded.product), coded.count
+    else:
+        read = old_records.read_record(members, name, row_of)
+        checked, order = checked_of(read), read.order
+        is_read = read.is_line and not read.is_in_words
+        typed = order.amount if is_read and not gtin else order.quantity
+    quantity, amount = _amount(members.get("quantity"), typed, order.product.unit)
     return StoredMedicine(
         name=name,
-        product=read.wish.medicine if read.is_typed else name,
-        is_in_words=read.is_typed and not is_read,
-        order=read.order,
-        substances=read.row.ingredients if read.row else (),
-        directions="" if read.order.dose else dosage_text(members.get("dosageInstruction")),
+        product=checked.name or name,
+        in_name=checked.in_name,
+        is_line=checked.is_line,
+        is_coded=coded is not None,
+        order=order,
+        substances=checked.substances,
+        directions="" if order.dose else dosage_text(members.get("dosageInstruction")),
         quantity=quantity,
         weighed=_weighed(members),
         amount=amount,
         gtin=gtin,
     )
+
+
+def doses_in(members: Mapping[str, Any], name: str, row_of: RowOf) -> list[Ordered]:
+    """Each dose that another program's resource says was given, to be checked."""
+    return old_records.read_doses(members, name, row_of)
+
+
+def is_worded(members: Mapping[str, Any]) -> bool:
+    """Whether p2pmed has written a record's dosage."""
+    return product_in(members) is not None or old_records.is_worded(members)
+
+
+def with_days(members: Mapping[str, Any]) -> Mapping[str, Any]:
+    """A prescription's record as that of one supply."""
+    days = ordered_days(members)
+    return {**members, "daysSupply": days_json(days)} if days else members
+
+
+def entered_in(
+    members: Mapping[str, Any], name: str = "", row_of: RowOf | None = None
+) -> MedicationOrder:
+    """The order that makes a record again, and says no more: a proposed amount is left open."""
+    members = with_days(members)
+    stored = order_in(members, name, row_of)
+    order = stored.order if stored.is_coded else old_records.as_written(members, stored.order)
+    count = None if "quantity" in stored.in_name else stored.quantity
+    if stored.is_line and "dosage" in stored.in_name:  # a typed line says its dose itself
+        days = 0 if "days" in stored.in_name else order.days
+        return MedicationOrder(
+            medicine=_named(stored), days=days, amount=count, lasting=order.lasting
+        )
+    amount = None if count == (order.proposed or None) else count
+    return replace(as_entered(_named(stored), order), amount=amount)
+
+
+def _named(stored: StoredMedicine) -> str:
+    """A pack's name goes on with its dose; a line is kept whole."""
+    return str(stored.name if stored.is_line else stored.product)
+
+
+def as_entered(medicine: str, order: MedicineOrder) -> MedicationOrder:
+    """The fields of which the reader makes ``order`` again, without its amount."""
+    first, *steps = order.phases
+    implied = Route.IV if order.added_to else order.product.only_route
+    later = (
+        DoseStep(dose=_dose(e, order.dose), days=e.days, times=e.times * (e.times != before.times))
+        for before, e in zip(order.phases, steps, strict=False)
+    )
+    return MedicationOrder(
+        medicine=medicine,
+        dose=_dose(order, order.dose),
+        unit=order.dose.unit if order.dose else "",
+        evening_dose=_number(order.evening, order.dose) if order.evening else None,
+        route=order.route if order.route and order.route is not implied else "",
+        lasting=order.lasting,
+        start=first_day(order.start) if len(order.start) == len("2027-03-31") else None,
+        added_to=order.added_to,
+        directions=order.instruction,
+        unread=order.unread,
+        steps=tuple(later),
+        **_timing(first),
+    )
+
+
+def _timing(order: MedicineOrder) -> dict[str, Any]:
+    if order.frequency is Frequency.ONCE:
+        return {"frequency": order.frequency}
+    if order.evening:
+        return {"days": order.days}
+    if order.frequency in INTERVALS:
+        return {"frequency": order.frequency, "times": order.times, "days": order.days}
+    needed = order.frequency if order.frequency is Frequency.AS_NEEDED else ""
+    times = order.times if order.frequency else 0
+    return {"frequency": needed, "times": times, "every": order.every, "days": order.days}
+
+
+def _dose(order: MedicineOrder, first: Dose | None) -> int | Decimal | str | None:
+    return _number(order.dose, first) if order.dose else order.unread_dose or None
+
+
+def _number(dose: Dose, first: Dose | None) -> int | Decimal | str:
+    """A dose as a number in the unit of the ``first``; in another unit, as words."""
+    return decimal(dose.number) if first and dose.unit is first.unit else str(dose.words())
 
 
 def _weighed(members: Mapping[str, Any]) -> Fraction | None:

@@ -1,4 +1,4 @@
-"""What somebody enters of a medicine, and the figures of a line that was typed whole.
+"""The figures of a line that was typed whole, and ``Wish``, which holds them as texts.
 
 Rule: pure. ``reading.py`` makes an order of it. A line's dose counts only if every figure of the
 line is understood; otherwise it is marked as doubtful, and the gate says so.
@@ -12,7 +12,8 @@ from itertools import takewhile
 from typing import Final
 
 from p2pmed.errors import ConfigError
-from p2pmed.functions.checked_values import CheckedValue
+from p2pmed.medical.supply.medicines.order_values import PrescriptionTerms as PrescriptionTerms
+from p2pmed.medical.supply.medicines.orders import Frequency, interval_of
 from p2pmed.medical.supply.medicines.quantities import (
     FORMS,
     MASSES,
@@ -63,24 +64,21 @@ _OF_PRODUCT: Final = re.compile(
     "|".join((rf"{_NUMBER} ?ml\b", r"\([^\d()]*\)", NO_TABLET.pattern, *FORMS.values())),
     re.IGNORECASE,
 )
+_SCHEDULE: Final = (
+    r"(?:(?P<once>, once only)| at one time"
+    r"| in the morning; (?P<evening>[^,;]+) in the evening"
+    r"|(?P<needed> as needed)(?:, at most (?P<most>once|\d\d?)(?: times)? a day)?"
+    r"| (?P<times>once|twice|\d\d?)(?: times)? (?:a day|on one day (?:(?P<week>a week)"
+    r"|in (?P<every>[1-9]\d{0,2})): NOT every day))(?:, |$)"
+)
+DIRECTIONS: Final = re.compile(rf"(?P<dose>[\d¼½¾][^,;]*?){_SCHEDULE}")
+"""The inverse of ``MedicineOrder.schedule``."""
+ANY_DOSE: Final = re.compile(rf"(?P<dose>[^,;]+?){_SCHEDULE}")
+"""The same where the dose may be any words, such as ``thin layer``."""
 UNSAID: Final = " (?)"
 """Behind a dose that is in doubt. Without it, "1 3 times a day" would also read as thirteen."""
 _AT_ONCE_MAX: Final = {True: 20, False: 4}
 """Before a comma, more millilitres or pieces are what is handed out, and no dose."""
-
-
-class PrescriptionTerms(CheckedValue, kw_only=True):
-    """A prescription's dispensing terms, such as repeats, substitution and the named pharmacy."""
-
-    repeats: int = 0
-    """How many supplies may follow the first."""
-    controlled: bool = False
-    """Whether it is a controlled medicine."""
-    fixed: bool = False
-    """The pharmacy may not hand out another maker's product."""
-    pharmacy: str = ""
-    """The only place that may fill it."""
-    phone: str = ""
 
 
 class LaterDose(Discreet):
@@ -148,8 +146,6 @@ class Wish(Discreet, kw_only=True):
     """In a visit, the scanned code of its pack."""
     infusion: int = 0
     """In a visit, a number that a bag shares with its additives."""
-    copy: int = 0
-    """In a visit, how many equal orders come before it: each is checked and given by itself."""
 
 
 def read_line(wish: Wish) -> Wish:
@@ -158,9 +154,7 @@ def read_line(wish: Wish) -> Wish:
     days = _DAYS.findall(rest)
     rest = _DAYS.sub("", rest)
     if often := _OFTEN.search(rest):
-        number, unit, gap, said, short, hours = often.groups()
-        word = (said or short or "").lower()
-        times = 24 // int(hours) if hours else _TIMES.get(word) or int(word)
+        (number, unit, gap), times = often.group(1, 2, 3), _times(often)
         is_dose = number and ("," not in gap or _is_small(number, unit or ""))
         dose = _dose(number, unit) if is_dose else ""
         rest = _without(rest, often, often.end(3) if number and not is_dose else often.start())
@@ -179,6 +173,21 @@ def read_line(wish: Wish) -> Wish:
         times=wish.times or times,
         days=wish.days or (int(days[0]) if len(days) == 1 else 0),
         quantity=wish.quantity or (int(counts[0]) if len(counts) == 1 else 0),
+    )
+
+
+def read_schedule(wish: Wish, said: re.Match[str]) -> Wish:
+    """A wish with the dose and frequency of a match of ``DIRECTIONS``."""
+    times = said["times"] or said["most"] or "0"
+    every = 7 if said["week"] else int(said["every"] or 1)
+    needed = Frequency.AS_NEEDED if said["needed"] else interval_of(every) or ""
+    return replace(
+        wish,
+        dose=said["dose"],
+        evening=said["evening"] or "",
+        times={"once": 1, "twice": 2}.get(times) or int(times),
+        every=every,
+        frequency=Frequency.ONCE if said["once"] else needed,
     )
 
 
@@ -213,7 +222,9 @@ def unread_in(name: str) -> bool:
 
 
 def times_in(words: str) -> int:
-    """The doses a day in ``bd``, ``q8h`` or ``3次``; 0 for other words."""
+    """The doses a day in ``bd``, ``q8h``, ``twice a day`` or ``3次``; 0 for other words."""
+    if (often := _OFTEN.fullmatch(words)) and not often[1]:
+        return _times(often)
     if hours := re.fullmatch(r"q(4|6|8|12|24)h", words):
         return 24 // int(hours[1])
     count = re.fullmatch(r"(?:[每一][日天])?([1-6]) ?(?:次|x|times)", words)
@@ -256,6 +267,12 @@ def counts_in(line: str, unit: Unit) -> bool:
         return re.search(r"\d ?pieces?\b", line, re.IGNORECASE) is not None
     in_ml = re.search(r"(?<![/\d.])(?<!/ )[\d.]+ ?ml\b", line, re.IGNORECASE) is not None
     return in_ml is (unit is Unit.ML) or not re.search(rf"{_PIECES}|, \d+ ?ml\b", line)
+
+
+def _times(often: re.Match[str]) -> int:
+    said, short, hours = often.group(4, 5, 6)
+    word = (said or short or "").lower()
+    return 24 // int(hours) if hours else _TIMES.get(word) or int(word)
 
 
 def _without(text: str, found: re.Match[str], start: int) -> str:

@@ -25,7 +25,7 @@ from p2pmed.medical.record.records import RECORDS
 from p2pmed.medical.supply.behind import BEHIND, is_behind
 from p2pmed.medical.supply.medicines.asked import Because, Second
 from p2pmed.medical.supply.medicines.listing import as_item
-from p2pmed.medical.supply.medicines.wishes import Wish
+from p2pmed.medical.supply.medicines.order_values import MedicationOrder
 from p2pmed.medical.supply.stockbook import words
 from p2pmed.medical.supply.stockbook.answers import Book, CountedShelf, Moved, Named, Stocks
 from p2pmed.medical.supply.stockbook.finding import (
@@ -273,11 +273,11 @@ class Stockbook:
         is_past = day not in (None, desk.days.this_day())
         if not asked.quantity:
             raise Invalid.of("quantity", "nothing has moved", hint="to say what is there, count it")
-        wish = Wish(medicine=goods.code, quantity=asked.quantity, lot=lot)
+        order = MedicationOrder(medicine=goods.code, amount=asked.quantity, lot=lot)
         try:
             receipt, judged = await medicines.give_one(
                 patient,
-                wish,
+                order,
                 at=desk.days.clock_ms(day, NOON) if day is not None and is_past else None,
                 because=because,
                 second=second,

@@ -33,11 +33,11 @@ from p2pmed.medical import (
 )
 from p2pmed.medical.care.prescriptions import open_papers
 from p2pmed.medical.care.visits import unsigned, words
-from p2pmed.medical.care.visits.orders import orders_from
 from p2pmed.medical.care.visits.repeating import repeated, repeats
 from p2pmed.medical.care.visits.sheet import visit_sheet
 from p2pmed.medical.insurance.scheme import words as scheme_words
 from p2pmed.medical.supply.medicines.gate import Against
+from p2pmed.medical.supply.medicines.parts import joined
 from p2pmed.values import replace
 
 SALINE, CEFTRIAXONE = "Sodium-chloride 0.9% 500 ml infusion", "Ceftriaxone 1 g injection"
@@ -203,9 +203,7 @@ async def test_steps_are_one_line_one_amount_and_each_is_checked(mu):
         await unsigned.kept(mu, patient)[0][0].order(mu).issue(patient, "", (), extended=False)
 
 
-@pytest.mark.parametrize(
-    ("lasting", "dose", "steps"), [(True, "½ tablet", 0), (False, "4 tablets", 2)]
-)
+@pytest.mark.parametrize(("lasting", "dose", "steps"), [(True, 0.5, 0), (False, 4, 2)])
 async def test_a_lasting_treatment_is_repeated_at_its_last_step(mu, lasting, dose, steps):
     await save(mu, patient := await person(mu), orders=(replace(TAPER, lasting=lasting),))
     again = repeated(await mu.charts.read(patient), TAPER.medicine)
@@ -220,7 +218,7 @@ async def test_an_infusion_has_one_verdict_and_one_undo(mu):
     other = replace(DRIP, additives=(replace(ADDED, medicine="Ampicillin 500 mg injection"),))
     record = await save(mu, patient, orders=(DRIP, other))
     assert stock(mu, SALINE) == 14
-    same = orders_from(repeats(await mu.charts.read(patient), [SALINE]))
+    same = joined(repeats(await mu.charts.read(patient), [SALINE]))
     assert sorted([e.medicine[:4] for e in one.additives] for one in same) == [["Ampi"], ["Ceft"]]
     await mu.medicines.undo(
         next(e for e in await mu.timelines.of(patient) if b"Ceftri" in e.resource).id

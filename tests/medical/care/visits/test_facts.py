@@ -28,9 +28,9 @@ from p2pmed.medical.supply.medicines.fhir import dispense_json
 from p2pmed.medical.supply.medicines.forms import MedicineProduct
 from p2pmed.medical.supply.medicines.gate import Judged
 from p2pmed.medical.supply.medicines.names import Resolver
+from p2pmed.medical.supply.medicines.ordered import only_named
 from p2pmed.medical.supply.medicines.orders import MedicineOrder
 from p2pmed.medical.supply.medicines.quantities import Unit
-from p2pmed.medical.supply.medicines.wishes import Wish
 
 DAY = "2026-12-24"
 ABOUT = fhir.About(patient=bytes(16), visit="ab" * 16, at=f"{DAY}T08:50:00+08:00")
@@ -47,7 +47,7 @@ def handed(about, text, days=0):
     """A typed medicine as a visit writes it."""
     clear = Checked(found=(), checked=(), unchecked=())
     judged = Judged(
-        wish=Wish(medicine=text),
+        ordered=only_named(text),
         text=text,
         whole=clear,
         shared=clear,

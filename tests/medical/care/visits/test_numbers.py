@@ -5,12 +5,12 @@ from __future__ import annotations
 from decimal import Decimal
 
 import pytest
+from typed_lines import order_of
 
 from p2pmed.medical.care.visits.numbers import Before, read_numbers
 from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.supply.medicines.forms import MedicineProduct
 from p2pmed.medical.supply.medicines.quantities import Unit
-from p2pmed.medical.supply.medicines.reading import order_of
 from p2pmed.medical.supply.medicines.wishes import Wish, read_line
 
 ADULT, BABY, TODDLER = 600, 0, 20

@@ -1,11 +1,12 @@
 """A product that is in no list is dosed, counted and printed by what its name says."""
 
 import pytest
+from typed_lines import planned
 
 from p2pmed.medical.care.visits.medicine_fields import proposals_in
 from p2pmed.medical.supply.medicines.forms import Route
 from p2pmed.medical.supply.medicines.listing import meant, row_for
-from p2pmed.medical.supply.medicines.planning import planned, slips
+from p2pmed.medical.supply.medicines.planning import slips
 from p2pmed.medical.supply.medicines.wishes import Wish
 from tests.medical.care.visits.test_filled_form import rows, standing
 from tests.medical.care.visits.test_sheet import desk as desk

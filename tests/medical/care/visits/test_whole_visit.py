@@ -190,7 +190,7 @@ async def test_a_medicine_waits_for_its_answer_and_no_danger_sign_waits_for_it(c
     _, _, page = await clinic.post(f"{path}/visit/give", give="Zinc 20 mg")
     assert "Not given" not in page
     again = repeated(await node.charts.read(patient), "Zinc 20 mg")
-    assert (again.dose, again.times, again.days) == ("1 tablet", 1, 10)
+    assert (again.dose, again.unit, again.times, again.days) == (1, "tablet", 1, 10)
     await clinic.post(await _entry(clinic, path, "Diarrhoea"), act="error", reason="written-twice")
     assert (await node.charts.read(patient)).medicines.items == ()
 

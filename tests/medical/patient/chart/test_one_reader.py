@@ -25,7 +25,9 @@ RAW = {
     },
 }
 """By fact, the types, members and readers by which code would work it out for itself."""
-READER = {f"supply/medicines/{each}" for each in ("dosage", "reading", "stored", "wishes")}
+READER = {
+    f"supply/medicines/{each}" for each in ("dosage", "old_records", "reading", "stored", "wishes")
+}
 """These are the one reader of a stored medicine."""
 CHART = "patient/chart/"
 """This folder is the one reader of everything else."""
@@ -74,7 +76,6 @@ ALLOWED = {
     "care/referrals/pages": ("problems results", "sends the records that the chart names"),
     "care/referrals/service": ("medicines", "asks a prescriber's role for a returned order"),
     "care/terminology/service": ("values", "reads a ValueSet's contained code systems"),
-    "care/visits/repeating": ("medicines", "fills a repeat from an item of the chart"),
     "care/visits/service": ("results", "corrects a number; judges those being saved"),
     "care/visits/stored": ("allergies results", "reads one visit back, to correct it"),
     "care/visits/whole": ("allergies medicines", "moves and withdraws a visit's parts"),
@@ -82,7 +83,6 @@ ALLOWED = {
     "pages/mending": ("medicines results", "corrects one entry"),
     "supply/drugs/dispensed": ("medicines", "writes the entry of a pack"),
     "supply/medicines/fhir": ("medicines", "writes what was given"),
-    "supply/medicines/infusions": ("medicines", "joins an additive to its infusion"),
     "supply/medicines/service": ("medicines", "takes back what was given"),
     # They list what happened, and not what is true today.
     "care/inbox/changes": ("results", "which entries are news"),

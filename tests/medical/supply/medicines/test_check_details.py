@@ -6,10 +6,11 @@ from fractions import Fraction
 from types import SimpleNamespace
 
 import pytest
+import typed_lines
 
 from p2pmed.errors import Invalid
 from p2pmed.medical.countries import countries
-from p2pmed.medical.supply.medicines import dosage, gate, planning, starter
+from p2pmed.medical.supply.medicines import dosage, gate, old_records, orders, planning, starter
 from p2pmed.medical.supply.medicines.checks import Checked, Finding, Order, check, doses
 from p2pmed.medical.supply.medicines.checks.findings import Entered, rounded, unread
 from p2pmed.medical.supply.medicines.checks.portions import portions_of
@@ -50,7 +51,7 @@ def result(name, rules, patient=None, **order):
 
 
 def planned(medicine, dose="", **fields):
-    return planning.planned(Wish(medicine=medicine, dose=dose, **fields), lambda *_: None)
+    return typed_lines.planned(Wish(medicine=medicine, dose=dose, **fields), lambda *_: None)
 
 
 # --- checks -----------------------------------------------------------------------------------
@@ -155,11 +156,16 @@ def test_a_herb_is_a_row_of_the_list_only_by_its_whole_name_and_unit():
     herb = Medicine(code="gancao", name="Gan Cao", unit=Unit.GRAM)
     tablet = Medicine(code="gancao-tablet", name="Gan Cao", unit=Unit.TABLET)
     other = Medicine(code="baishao", name="Bai Shao", unit=Unit.GRAM)
-    wish = Wish(medicine="gan cao", dose="4.5 g", days=3)
-    one, order = planned_ingredient(wish, [herb, tablet, other])
+
+    def ingredient(dose, rows):
+        wish = Wish(medicine="gan cao", dose=dose, days=3, formula="Tea")
+        read = typed_lines.read(wish, lambda *_: None)
+        return planned_ingredient(read, read.portion, rows)
+
+    one, order = ingredient("4.5 g", [herb, tablet, other])
     assert (one.row, one.order.quantity, order.daily) == (herb, 14, 4_500_000)
     assert planning.intake_of(one, order) == {IN_ALL: 4_500_000}
-    one, order = planned_ingredient(replace(wish, dose="4 pieces"), [herb])
+    one, order = ingredient("4 pieces", [herb])
     assert (one.row, order.daily) == (None, None)
 
 
@@ -171,7 +177,7 @@ def test_the_same_herb_in_another_preparation_comes_on_top():
 
 def test_once_only_for_several_days_is_a_contradiction():
     one = planned("Zinc 20 mg tablet", "1", frequency=Frequency.ONCE, times=1, days=5)
-    assert (one.order.unread, one.order.frequency) == (("once",), Frequency.DAILY)
+    assert (one.order.unread, one.order.frequency) == (("once",), None)
 
 
 def test_milligrams_become_tablets_only_if_those_can_be_measured():
@@ -186,7 +192,7 @@ def test_words_in_place_of_a_dose_stay_unchecked_and_count_as_entered():
     assert planning.incomplete(one, is_known=False)[1] == []  # a cream's ordinary dose
     order = planning.for_checks(one.order, one.text, is_new=True, is_direct=False)
     assert order.entered == (Entered("thinly"),)
-    bare = replace(one, order=replace(one.order, unread_dose="5" + planning.UNSAID))
+    bare = replace(one, order=replace(one.order, unread_dose="5", is_unsure=True))
     assert planning.incomplete(bare, is_known=False)[1] == [planning.NO_UNIT]
     line = replace(planned("Zorbalin tablet", "1"), unread_line="2 and so on")
     assert planning.incomplete(line, is_known=False)[1] == [
@@ -250,13 +256,15 @@ def step(value):
 
 def test_a_stored_dosage_is_read_by_its_figures_or_else_by_its_words():
     def doses_in(*steps):
-        return [each.dose for each in dosage.wishes_in({"dosageInstruction": [*steps]}, "Zinc")]
+        return [
+            each.dose for each in old_records.wishes_in({"dosageInstruction": [*steps]}, "Zinc")
+        ]
 
     assert doses_in(step(40), step(20)) == ["40 mg", "20 mg"]
     assert doses_in(step(0), step(10**10), step("many")) == []
     words = {"text": "2 tablets twice a day, one course, with food"}
     assert doses_in(words) == ["2 tablets"]
-    assert dosage.further_directions({"dosageInstruction": [words]}).endswith("with food")
+    assert old_records.further_directions({"dosageInstruction": [words]}).endswith("with food")
 
 
 @pytest.mark.parametrize(
@@ -268,13 +276,13 @@ def test_a_stored_dosage_is_read_by_its_figures_or_else_by_its_words():
     ],
 )
 def test_a_dosages_timing_is_read_as_times_and_days(given, wanted):
-    wish = dosage.wish_in({"dosageInstruction": [step(20) | given]}, "Zinc")
+    wish = old_records.wish_in({"dosageInstruction": [step(20) | given]}, "Zinc")
     assert (wish.frequency, wish.times, wish.every) == wanted
 
 
 def test_directions_say_whether_a_treatment_lasts():
-    texts = (dosage.ONE_COURSE, dosage.UNTIL_STOPPED, "with food")
-    lasting = [dosage.with_directions(Wish(medicine="Zinc"), each).lasting for each in texts]
+    texts = (orders.ONE_COURSE, orders.UNTIL_STOPPED, "with food")
+    lasting = [old_records.with_directions(Wish(medicine="Zinc"), each).lasting for each in texts]
     assert lasting == [False, True, None]
 
 

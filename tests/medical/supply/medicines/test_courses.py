@@ -3,14 +3,15 @@
 from fractions import Fraction
 
 import pytest
+from typed_lines import planned
 
 from p2pmed.medical import catalogue
 from p2pmed.medical.patient.chart import Age
 from p2pmed.medical.supply.medicines import starter
 from p2pmed.medical.supply.medicines.checks import check
-from p2pmed.medical.supply.medicines.entry import wish_of
+from p2pmed.medical.supply.medicines.entry import order_of_row
 from p2pmed.medical.supply.medicines.known import Taken
-from p2pmed.medical.supply.medicines.planning import for_checks, planned
+from p2pmed.medical.supply.medicines.planning import for_checks
 from p2pmed.medical.supply.medicines.regimens import band_of, by_rule, suits
 from p2pmed.medical.supply.medicines.tables import Level
 from p2pmed.medical.supply.medicines.wishes import Wish
@@ -202,9 +203,9 @@ def test_each_regimen_of_a_rule_passes_the_checks_for_its_patient(kg, months):
     for row in ROWS.values():
         if usual := by_rule(row, BOOK, known.age, Fraction(kg * 1_000)):
             fields = {name: getattr(usual, name) for name in usual.__struct_fields__}
-            assert not checked(row, wish_of(fields | {"medicine": row.name}), known, BOOK).found, (
-                row.code
-            )
+            assert not checked(
+                row, order_of_row(fields | {"medicine": row.name}), known, BOOK
+            ).found, row.code
             assert usual.days or usual.frequency == "once", row.code
             count += 1
     assert count > 90 if kg == 70 else 0 < count < 15

@@ -8,6 +8,7 @@ from fractions import Fraction
 from typing import Any
 
 import pytest
+from typed_lines import planned
 
 from p2pmed.errors import ConfigError
 from p2pmed.functions.answers import plain
@@ -17,7 +18,6 @@ from p2pmed.medical.care.vaccines.answers import Stand
 from p2pmed.medical.care.vaccines.events import SeriousReaction
 from p2pmed.medical.supply.medicines import starter
 from p2pmed.medical.supply.medicines.gate import Against
-from p2pmed.medical.supply.medicines.planning import planned
 from p2pmed.medical.supply.medicines.several import apart
 from p2pmed.medical.supply.medicines.starter import StarterPart
 from p2pmed.medical.supply.medicines.wishes import Wish

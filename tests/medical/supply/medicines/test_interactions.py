@@ -4,6 +4,7 @@ from datetime import timedelta
 from fractions import Fraction
 
 import pytest
+from typed_lines import planned
 
 from p2pmed.medical import ClinicVisit, MedicationOrder
 from p2pmed.medical.catalogue import Diagnosis
@@ -12,7 +13,7 @@ from p2pmed.medical.supply.medicines import starter
 from p2pmed.medical.supply.medicines.checks import Order, check
 from p2pmed.medical.supply.medicines.known import Allergy, PastSupply, Taken, known_of
 from p2pmed.medical.supply.medicines.orders import IN_ALL
-from p2pmed.medical.supply.medicines.planning import for_checks, planned, taken_beside
+from p2pmed.medical.supply.medicines.planning import for_checks, taken_beside
 from p2pmed.medical.supply.medicines.tables import Level
 from p2pmed.medical.supply.medicines.wishes import Wish
 from p2pmed.values import replace

@@ -11,6 +11,7 @@ from typing import Any
 import pytest
 from hypothesis import assume, given, settings
 from hypothesis import strategies as st
+from typed_lines import order_of, planned
 
 from p2pmed.errors import ConfigError, P2pmedError
 from p2pmed.functions.answers import plain
@@ -24,21 +25,16 @@ from p2pmed.medical.patient.chart import chart_of
 from p2pmed.medical.supply.medicines import Resolver, starter
 from p2pmed.medical.supply.medicines.checks import Order, check
 from p2pmed.medical.supply.medicines.day_total import other_doses
-from p2pmed.medical.supply.medicines.dosage import wish_in, with_directions
-from p2pmed.medical.supply.medicines.entry import wish_of
+from p2pmed.medical.supply.medicines.entry import order_of_row
 from p2pmed.medical.supply.medicines.fhir import dispense_json
 from p2pmed.medical.supply.medicines.forms import Route
 from p2pmed.medical.supply.medicines.gate import Against
 from p2pmed.medical.supply.medicines.known import Taken, known_of
+from p2pmed.medical.supply.medicines.old_records import wish_in, with_directions
 from p2pmed.medical.supply.medicines.orders import Frequency
-from p2pmed.medical.supply.medicines.planning import (
-    NO_AMOUNT,
-    for_checks,
-    incomplete,
-    planned,
-    slips,
-)
-from p2pmed.medical.supply.medicines.reading import order_of, product_of
+from p2pmed.medical.supply.medicines.planning import NO_AMOUNT, for_checks, incomplete, slips
+from p2pmed.medical.supply.medicines.reading import product_of
+from p2pmed.medical.supply.medicines.stored import order_in
 from p2pmed.medical.supply.stockbook import Why
 from p2pmed.sentences import say
 from p2pmed.values import replace
@@ -69,13 +65,13 @@ def ago(node: Any, days: int) -> int:
     return node.desk.days.clock_ms(node.desk.days.this_day() - days, 9 * 60)
 
 
-def entered(row: Any, frequency: Frequency) -> Wish:
+def entered(row: Any, frequency: Frequency) -> Any:
     """As a page's fields have it, in the unit that the page offers first."""
     typed = {"medicine": row.name, "dose": "2", "unit": product_of(row, "").dose_units[0]}
     typed |= {"frequency": frequency, "days": "" if frequency == "once" else "12"}
     typed |= {"times": "3"} if frequency in ("daily", "as-needed") else {}
     typed |= {"evening": "1"} if frequency == "morning-and-evening" else {}
-    return wish_of(typed | {"lasting": "yes" if frequency == "weekly" else "no"})
+    return order_of_row(typed | {"lasting": "yes" if frequency == "weekly" else "no"})
 
 
 @pytest.mark.parametrize("frequency", Frequency)
@@ -88,7 +84,8 @@ def test_every_product_has_an_amount_and_comes_back_from_fhir(frequency: Frequen
         assert (order.amount > 0, order.unread_dose, order.unread) == (True, "", ()), row.name
         raw = dispense_json(one, bytes(16), codes, at="2027-03-01T09:00:00Z")
         stored = parse(raw, "record")
-        assert order_of(wish_in(stored), order.product) == order, row.name
+        assert order_in(stored).order == order, row.name
+        assert order_of(wish_in(stored), order.product) == order, row.name  # as 0.6.0 reads it
         words = with_directions(Wish(medicine="", days=order.days), order.directions())
         assert replace(order_of(words, order.product), lasting=order.lasting) == order, row.name
         late = chart_of({}, [(b"1", stored)], date(2027, 9, 1), codes=codes).medicines
@@ -385,8 +382,8 @@ async def test_an_incomplete_field_hides_no_finding(
 
 
 async def test_an_additive_runs_with_its_infusion(mu: Any) -> None:
-    bag = wish_of({"medicine": SALINE, "dose": "250", "times": "1", "days": "3"})
-    added = wish_of({"medicine": CEFTRIAXONE, "dose": "2 g", "route": "additive"}, SALINE)
+    bag = order_of_row({"medicine": SALINE, "dose": "250", "times": "1", "days": "3"})
+    added = order_of_row({"medicine": CEFTRIAXONE, "dose": "2 g", "route": "additive"}, SALINE)
     _, judged = await mu.medicines.judge(await person(mu), [bag, added])
     assert (judged.order.amount, judged.order.route) == (6, Route.IV)
     assert judged.order.directions().endswith(f"once a day, into a vein, added to {SALINE}")
@@ -395,8 +392,8 @@ async def test_an_additive_runs_with_its_infusion(mu: Any) -> None:
 @pytest.mark.parametrize(("ml", "because"), [("3000", ""), ("9000", "in shock")])
 async def test_an_additive_waits_while_its_infusion_is_held(mu: Any, ml: str, because: str) -> None:
     """For a reason, or for a second person."""
-    bag = wish_of({"medicine": SALINE, "dose": ml, "unit": "ml", "times": "1", "days": "3"})
-    added = wish_of({"medicine": CEFTRIAXONE, "dose": "2 g", "route": "additive"}, SALINE)
+    bag = order_of_row({"medicine": SALINE, "dose": ml, "unit": "ml", "times": "1", "days": "3"})
+    added = order_of_row({"medicine": CEFTRIAXONE, "dose": "2 g", "route": "additive"}, SALINE)
     patient = await person(mu)
     saved = await mu.visits.record(patient, wishes=[bag, added], because=because)
     assert "waits for its infusion" in str(saved.stopped[CEFTRIAXONE])

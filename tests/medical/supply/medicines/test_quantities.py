@@ -17,7 +17,7 @@ from p2pmed.medical.care.prescriptions.writing import (
     Wanted,
     dose_of,
     must_be_clear,
-    order_for,
+    must_be_read,
     terms_of,
 )
 from p2pmed.medical.supply.medicines.quantities import (
@@ -26,6 +26,8 @@ from p2pmed.medical.supply.medicines.quantities import (
     spelled,
     strength_of,
 )
+from p2pmed.medical.supply.medicines.reading import counted_in
+from p2pmed.medical.supply.medicines.released import part_of
 from p2pmed.medical.supply.medicines.wishes import Wish
 
 
@@ -79,7 +81,7 @@ def test_a_strength_that_does_not_say_it_is_asked_about(
 ) -> None:
     """How much is in an ampoule, a drop or a millilitre is not guessed from its name."""
     with pytest.raises(ConfigError, match="how many"):
-        must_be_clear(wanted(medicine=medicine, unit=unit, dose=dose))
+        check_dose(wanted(medicine=medicine, unit=unit, dose=dose))
 
 
 @pytest.mark.parametrize("text", ["1.000", "2,500", "", "two", "1/0", "-1", "1e3", "1..2", "3 4"])
@@ -120,7 +122,7 @@ def test_a_number_that_is_shown_can_be_typed_again(number: Fraction) -> None:
 def test_a_dose_that_nobody_can_take_is_asked_about(dose: str) -> None:
     """1.76 tablets are no dose, and neither is one for each kilogram."""
     with pytest.raises(ConfigError, match="dose"):
-        must_be_clear(wanted(dose=dose))
+        check_dose(wanted(dose=dose))
 
 
 def test_a_mixed_medicine_has_no_single_strength() -> None:
@@ -171,11 +173,16 @@ def test_whoever_gives_what_is_left_never_gives_too_much(
 
 
 def wanted(unit: Unit = Unit.TABLET, **more: Any) -> Wanted:
-    terms = {"repeats": 0, "controlled": False, "pharmacy": "", "directions": ""}
+    terms = {"repeats": 0, "controlled": False, "pharmacy": ""}
     terms = {name: more.pop(name, usual) for name, usual in terms.items()}
     wish = Wish(**{"medicine": "Amoxicillin 250 mg", "dose": "2", "times": 3, "days": 7, **more})
-    order = order_for(wish, unit)
+    order = counted_in(part_of(wish).order, unit, None)
     return Wanted(order=order, medicine=wish.medicine, fixed=False, phone="", **terms)
+
+
+def check_dose(given: Wanted) -> None:
+    must_be_read(given.order)
+    must_be_clear(given.order)
 
 
 def test_terms_of_a_prescription() -> None:
@@ -206,7 +213,7 @@ def test_what_does_not_fit_together_is_asked_about(change: dict[str, Any], said:
 def test_a_dose_or_words() -> None:
     """One of them says how it is taken."""
     assert dose_of(wanted(dose="", directions="as needed").order) is None
-    must_be_clear(wanted(dose="", directions="as needed"))
-    for change in ({"dose": ""}, {"times": 0}, {"every": 0}):
+    check_dose(wanted(dose="", directions="as needed"))
+    for change in ({"dose": ""}, {"times": 0}):
         with pytest.raises(ConfigError):
-            must_be_clear(wanted(**change))
+            check_dose(wanted(**change))

@@ -15,6 +15,10 @@ from p2pmed.values import replace
 BISOPROLOL = "Bisoprolol 5 mg tablet"
 
 
+def same_as(chart, names):
+    return [each.order for each in repeats(chart, names)]
+
+
 async def test_an_answer_counts_on_each_device_with_the_same_keys(opened_at, meet, monkeypatch):
     """A changed order asks again, and a reader of only the medicines cannot make a mark."""
     first, second = await opened_at("First"), await opened_at("Second")
@@ -30,7 +34,7 @@ async def test_an_answer_counts_on_each_device_with_the_same_keys(opened_at, mee
         await first.medicines.give(who, BISOPROLOL, "1", **order)
     await first.medicines.give(who, BISOPROLOL, "1", because="tolerated for years", **order)
     await meet(first, second)
-    [again] = repeats(await second.charts.read(who), [BISOPROLOL])
+    [again] = same_as(await second.charts.read(who), [BISOPROLOL])
     [same] = await second.medicines.judge(who, [again])
     [more] = await second.medicines.judge(who, [replace(again, dose="2")])
     assert (same.against, same.marks, bool(more.against)) == ((), again.answered, True)
@@ -48,7 +52,7 @@ async def test_a_new_weight_leaves_the_answer_about_a_fixed_limit(opened_at):
         who, name := "Amlodipine 5 mg tablet", "3", times=1, days=9, because="x"
     )
     await node.visits.record(who, weight="71")
-    [same] = await node.medicines.judge(who, repeats(await node.charts.read(who), [name]))
+    [same] = await node.medicines.judge(who, same_as(await node.charts.read(who), [name]))
     assert (same.against, any("71 kg" in each for each in same.notes)) == ((), True)
 
 
@@ -58,7 +62,7 @@ async def test_a_mark_about_a_restricted_illness_needs_its_key(opened_at, monkey
     who = (await node.patients.receive(family="Ko", gender="male", birth_date="1970")).patient
     await node.visits.record(who, diagnoses=("Asthma", "HIV infection"))
     await node.medicines.give(who, BISOPROLOL, "1", times=1, days=9, because="tolerated")
-    again = repeats(await node.charts.read(who), [BISOPROLOL])
+    again = same_as(await node.charts.read(who), [BISOPROLOL])
     assert not (await node.medicines.judge(who, again))[0].against
     usual = node.desk.ring(who).only({*Category} - SENSITIVE)
     monkeypatch.setattr(type(node.desk), "ring", lambda *_: usual)
@@ -156,5 +160,5 @@ async def test_an_answered_pair_is_not_asked_about_from_its_other_side(opened_at
     names.append("Naproxen 250 mg tablet")
     for name in names:
         await node.medicines.give(who, name, "1", times=1, days=30, lasting=True, because="needed")
-    again = repeats(await node.charts.read(who), names)
+    again = same_as(await node.charts.read(who), names)
     assert [each.against for each in await node.medicines.judge(who, again)] == [()] * 4
