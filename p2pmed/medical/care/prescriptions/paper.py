@@ -54,6 +54,8 @@ class PaperLine(Discreet, kw_only=True):
     """In words; empty if ``directions`` say it, and ``None`` if it must be written by hand."""
     days: int
     is_additive: bool = False
+    skin_test: str = ""
+    """Its result in words; empty if none was done."""
     formula: str = ""
     """The traditional formula of which it is an ingredient."""
     is_daily: bool = False
@@ -76,7 +78,9 @@ class Paper(Discreet, kw_only=True):
 
 def line_of(node: Records, medicine: str, order: MedicineOrder, amount: str) -> PaperLine:
     """A medicine that was handed out; an additive stands under its infusion, and needs no more."""
-    said = listed(", ", (listed("; ", order.schedule()), *order.unread, order.instruction))
+    said = listed(
+        ", ", (listed("; ", order.schedule()), *order.unread, order.tested, order.instruction)
+    )
     said = said if order.added_to else order.directions()
     return PaperLine(
         medicine=medicine,
@@ -85,6 +89,7 @@ def line_of(node: Records, medicine: str, order: MedicineOrder, amount: str) -> 
         route="" if order.added_to else _route(node, medicine, order),
         days=0 if order.is_single or order.steps else order.days,
         is_additive=bool(order.added_to),
+        skin_test=order.tested,
     )
 
 
@@ -172,5 +177,6 @@ def _prescribed(node: Records, issued: OnPaper, order: MedicineOrder) -> PaperLi
         route=_route(node, rx.medicine, order),
         days=rx.days * (rx.days > 1),
         remarks=tuple(dict.fromkeys(filter(None, reasons))),
+        skin_test=order.tested,
         issued=issued,
     )

@@ -37,6 +37,7 @@ from p2pmed.medical.care.visits.numbers import (
     Reading,
     doubt_of_period,
 )
+from p2pmed.medical.care.visits.skin_tests import allergies_of
 from p2pmed.medical.care.visits.standing import Standing, read_typed
 from p2pmed.medical.care.visits.urgency import danger_of, pregnancy_of, unsaid
 from p2pmed.medical.care.visits.value import SHORT_NAMES, ClinicVisit
@@ -169,12 +170,8 @@ async def draft_of(
     for raw in _entries(now, visit, said, unsaid(now, signs, danger, pregnant=visit.pregnant)):
         await give_way()  # coding a long visit must not hold the loop
         entries.append(raw)
-    if visit.no_known_allergy or visit.pregnancy_status is not None:
-        with reads_to("select"):
-            chart = await node.charts.build(opened or await node.charts.open(now.about.patient))
-        allergies = "none" if visit.no_known_allergy else ""
-        answer = {True: "yes", False: "no", None: ""}[visit.pregnancy_status]
-        entries += answers_of(now.about, chart, allergies=allergies, pregnancy=answer)
+    ordered = tuple(map(tuple, node.medicines.read(visit.orders)))
+    entries += await _answers(node, now, visit, allergies_of(now.about, chain(*ordered)), opened)
     problems = [*fhir.problems_in(now.about.catalogue, said.reasons), *said.diagnoses]
     day = visit.next_visit
     return VisitDraft(
@@ -182,7 +179,7 @@ async def draft_of(
         now=now,
         said=said,
         signs=signs,
-        ordered=tuple(map(tuple, node.medicines.read(visit.orders))),
+        ordered=ordered,
         readings=tuple(readings),
         danger=danger,
         numbers=tuple(fhir.numbers(now.about, readings)),
@@ -193,6 +190,19 @@ async def draft_of(
         else b"",
         opened=opened,
     )
+
+
+async def _answers(
+    node: Records, now: Standing, visit: ClinicVisit, allergies: list[bytes], opened: Opened | None
+) -> list[bytes]:
+    """What was asked of allergies and pregnancy. A positive skin test outweighs "none known"."""
+    if not visit.no_known_allergy and visit.pregnancy_status is None:
+        return allergies
+    with reads_to("select"):
+        chart = await node.charts.build(opened or await node.charts.open(now.about.patient))
+    none = "none" if visit.no_known_allergy and not allergies else ""
+    answer = {True: "yes", False: "no", None: ""}[visit.pregnancy_status]
+    return [*allergies, *answers_of(now.about, chart, allergies=none, pregnancy=answer)]
 
 
 def _entries(

@@ -253,6 +253,7 @@ def _row(ordered: Ordered, order: MedicineOrder) -> Row:
         "quantity": str(order.quantity or "") if order.supplies else "0",
         "route": order.route.value if order.route and order.is_route_picked else "",
         "lasting": {True: "yes", False: "no", None: ""}[order.lasting],
+        "skin": str(order.skin_test or ""),
         "directions": order.instruction,
         "lot": ordered.entered.lot,
         "instead": ordered.instead,

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from functools import partial
+from itertools import chain
 from typing import Any
 
 from aiohttp import web
@@ -23,8 +24,10 @@ from p2pmed.medical.care.visits.medicine_fields import Typed, must_be_complete, 
 from p2pmed.medical.care.visits.pages import overrides, show_new_visit
 from p2pmed.medical.care.visits.resources import About
 from p2pmed.medical.care.visits.sheet import visit_of_day
+from p2pmed.medical.care.visits.skin_tests import allergies_of
 from p2pmed.medical.care.visits.visit_form_pages import FormCheck, medicine_variables, shown_amounts
 from p2pmed.medical.clinic_time import local_time
+from p2pmed.medical.fhir.display.codes import concept_text
 from p2pmed.medical.fhir.json import parse, spelled
 from p2pmed.medical.patient.chart import State
 from p2pmed.medical.record.access.writing import Together
@@ -123,12 +126,25 @@ async def _answers(site: Site, patient: bytes, typed: Typed) -> list[bytes]:
 
 
 async def record_answers(site: Site, patient: bytes, typed: Typed) -> None:
-    """Save a form's answers on allergies and pregnancy to the record, outside any visit."""
-    if answers := await _answers(site, patient, typed):
+    """Save a form's answers on allergies, skin tests and pregnancy, outside any visit."""
+    node, now = site.node, local_time(site.node.desk.now_ms())
+    products = chain(*node.medicines.read(orders_in(typed, node.medicines.row_of)))
+    allergies = allergies_of(About(patient=patient, visit="", at=now), products)
+    said = {**typed, "allergies": ()} if allergies else typed
+    if answers := [*await _answers(site, patient, said), *await _new(site, patient, allergies)]:
         written = Together(site.node, patient)
         for raw in answers:
             written.add(raw)
         await written.write()
+
+
+async def _new(site: Site, patient: bytes, allergies: Sequence[bytes]) -> list[bytes]:
+    """Those that the chart lacks: the form comes again with the reason for its warning."""
+    if not allergies:
+        return []
+    chart = await site.node.charts.build(await open_for_checks(site.node, patient))
+    known = {each.name for each in chart.must_not_have.items}
+    return [raw for raw in allergies if concept_text(parse(raw, "record")["code"]) not in known]
 
 
 def _seal(judged: Sequence[Judged]) -> str:

@@ -25,6 +25,7 @@ from p2pmed.medical.care.visits.visit_form_pages import (
     FormCheck,
     before_visit,
     door_variables,
+    regimens_by_weight,
     show_visit_form,
     shown_amounts,
 )
@@ -36,6 +37,7 @@ from p2pmed.medical.pages.record_words import ClinicLanguage
 from p2pmed.medical.pages.storeroom import second_person
 from p2pmed.medical.pages.today import Saved
 from p2pmed.medical.pages.treat import is_stranger
+from p2pmed.medical.supply.medicines.orders import SkinTest
 from p2pmed.web.pages.site import Site
 
 
@@ -135,9 +137,15 @@ async def _would_be_empty(
         return False
     passes = {"because": said["because"], "seconded": bool(said["second"])}
     return not any(
-        each.order.at_pharmacy or all(part.passes(**passes) for part in each.parts)
+        _leaves_a_record(each.order) or all(part.passes(**passes) for part in each.parts)
         for each in (await site.node.visits.check(patient, visit)).orders
     )
+
+
+def _leaves_a_record(order: MedicationOrder) -> bool:
+    """Whether an order does so even if it is held: a positive skin test is an allergy."""
+    results = (each.skin_test for each in (order, *order.additives))
+    return order.at_pharmacy or SkinTest.POSITIVE in results
 
 
 @asynccontextmanager
@@ -210,8 +218,13 @@ async def _checked(site: Site, request: web.Request) -> web.StreamResponse:
         opened = (await site.person(request)).opened
         stored = site.node.visits.stored(opened, site.node.desk.record(corrects))
     found = await check_form(site, patient, typed, stored)
-    amounts = shown_amounts(site, request, typed)
-    return site.show(request, "judged.html", found=found, amounts=amounts, typed=typed)
+    amounts, usual = (
+        shown_amounts(site, request, typed),
+        await regimens_by_weight(site, request, typed),
+    )
+    return site.show(
+        request, "judged.html", found=found, amounts=amounts, typed=typed, by_weight=usual
+    )
 
 
 async def check_form(

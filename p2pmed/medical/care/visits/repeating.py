@@ -182,8 +182,11 @@ def repeated(chart: Chart, name: str, row_of: RowOf = _unlisted) -> MedicationOr
 
 
 def _again(members: Members, name: str, row_of: RowOf) -> MedicationOrder:
-    """A record's order from today on. A lasting one that had steps goes on at its last dose."""
-    order = replace(entered_in(members, name, row_of), start=None)
+    """A record's order from today on, without its skin test, which was that day's.
+
+    A lasting one that had steps goes on at its last dose.
+    """
+    order = replace(entered_in(members, name, row_of), start=None, skin_test=None)
     if order.lasting and order.steps:
         times = [each.times for each in (order, *order.steps) if each.times]
         days = order.days + sum(each.days for each in order.steps)

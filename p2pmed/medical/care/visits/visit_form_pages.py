@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Container, Sequence
 from contextlib import suppress
+from fractions import Fraction
 from functools import cache
 from itertools import chain
 from typing import Any, Final
@@ -33,7 +34,7 @@ from p2pmed.medical.care.visits.medicine_fields import (
     rows_of,
     texts_of,
 )
-from p2pmed.medical.care.visits.numbers import Question
+from p2pmed.medical.care.visits.numbers import Question, read_numbers
 from p2pmed.medical.care.visits.repeating import additives_in, infusion_of, repeats, words_only
 from p2pmed.medical.care.visits.sheet import line_of_given, visit_sheet
 from p2pmed.medical.care.visits.typed_words import TEXTS_MAX
@@ -48,6 +49,7 @@ from p2pmed.medical.pages.record_words import ClinicLanguage
 from p2pmed.medical.pages.storeroom import staff_of
 from p2pmed.medical.pages.today import clock, picked_day
 from p2pmed.medical.patient.chart import Chart, State, could_bear, moment_of, origins_of
+from p2pmed.medical.supply.medicines.checks.conditions import ADULT_GRAMS
 from p2pmed.medical.supply.medicines.gate import Judged
 from p2pmed.medical.supply.medicines.order_values import MedicationOrder
 from p2pmed.medical.supply.medicines.parts import joined
@@ -299,13 +301,32 @@ def _likely(site: Site, person: Person, language: str) -> list[str]:
     return [each for each in names if not typed_diagnosis(catalogue, each).waits]
 
 
-def _regimens(site: Site, chart: Chart) -> dict[str, dict[str, str]]:
+async def regimens_by_weight(
+    site: Site, request: web.Request, typed: Typed
+) -> dict[str, dict[str, str]] | None:
+    """The proposals for a light patient whose weight is typed into the form; else ``None``."""
+    jin, said = country_of(site.node.desk).weighs_in_jin, {"weight": one_of(typed, "weight")}
+    with suppress(ConfigError):  # the check names the fault
+        if said["weight"] and not _is_heavy(said["weight"], jin=jin):
+            chart = (await site.person(request)).chart
+            [read] = read_numbers(said, months=chart.age, last={}, sure=False, jin=jin)
+            if read.value and read.question is None:
+                return _regimens(site, chart, Fraction(read.value) * 1_000)
+    return None
+
+
+def _is_heavy(weight: str, *, jin: bool) -> bool:
+    """Then no record needs to be opened: no proposal goes by such a weight."""
+    return weight.isdecimal() and int(weight[:4]) * 1_000 >= ADULT_GRAMS * (1 + jin)
+
+
+def _regimens(site: Site, chart: Chart, typed: Fraction | None = None) -> dict[str, dict[str, str]]:
     """The form fields that picking a product fills in, by the product's code."""
     medicines, weight = site.node.medicines, chart.weight
     grams = weight.grams if weight.state is State.KNOWN and not weight.again else None
     rows, book = medicines.rows(), medicines.tables
-    found = proposals(site.node.desk.disk, rows.values(), book, chart.age, grams)
-    return {code: asdict(each) for code, each in suitable(found, rows, chart, book).items()}
+    found = proposals(site.node.desk.disk, rows.values(), book, chart.age, typed or grams)
+    return {code: asdict(each) for code, each in suitable(found, rows, chart, book, typed).items()}
 
 
 def _tests_for(person: Person, typed: Typed) -> Sequence[str]:

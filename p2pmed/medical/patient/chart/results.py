@@ -13,7 +13,7 @@ from fractions import Fraction
 from typing import Any, Final
 
 from p2pmed.medical.catalogue import Catalogue, Result, is_test, result_in, starter
-from p2pmed.medical.catalogue.results import TESTS
+from p2pmed.medical.catalogue.results import TESTS, answers_in, number_in_words
 from p2pmed.medical.fhir.display.parts import plain
 from p2pmed.medical.fhir.display.specimens import SpecimenKind, specimen_kind, specimen_of
 from p2pmed.medical.fhir.display.values import choice_text
@@ -74,6 +74,7 @@ class UnreadResult(Discreet, kw_only=True):
     words: str
     day: str
     record: bytes = b""
+    is_number: bool = False
     has_unread_fields: bool = False
     """Whether it came with a field that nothing interprets, so that a code would not help."""
 
@@ -114,10 +115,19 @@ def results_of(observations: Iterable[Source], today: date, catalogue: Catalogue
         waits = result.waits or (is_other and not result.codes)
         if result.value is not None:
             numbers.setdefault(test, []).append(_Sample(day, record, members, result))
-        elif waits and (test or is_laboratory) and (day or since) >= since and _counts(members):
+        elif (
+            waits
+            and (test or is_laboratory)
+            and (day or since) >= since
+            and _is_open(members, result)
+        ):
             words, test = f"{result.words} {result.said}".strip(), test if result.row else UNNAMED
             one = UnreadResult(test=test, words=words, day=day, record=record)
-            unread.append(replace(one, has_unread_fields=has_unread_fields(members)))
+            unread.append(
+                replace(
+                    one, is_number=_is_number(result), has_unread_fields=has_unread_fields(members)
+                )
+            )
     chosen = {test: _latest(test, some, today) for test, some in numbers.items()}
     return LatestResults(
         latest={
@@ -127,6 +137,24 @@ def results_of(observations: Iterable[Source], today: date, catalogue: Catalogue
         records={test: record for test, (record, _) in chosen.items()},
         unread=tuple(unread),
     )
+
+
+def _is_open(members: Mapping[str, Any], result: Result) -> bool:
+    """Whether a check may need it. The checks compare numbers, and "negative" is none."""
+    return _counts(members) and not (result.row is None and _is_negative(result))
+
+
+def _is_negative(result: Result) -> bool:
+    if result.said:
+        return [each.id for each in answers_in(starter(), result.said)] == ["negative"]
+    # Chinese parts no words: 头孢曲松皮试阴性.
+    return result.words.endswith(starter().rows["negative"].name("zh"))
+
+
+def _is_number(result: Result) -> bool:
+    """A grade such as 2+ is none."""
+    number = result.given or number_in_words(result.said)
+    return number is not None and "+" not in number.unit
 
 
 def _may_be_test(catalogue: Catalogue, members: Mapping[str, Any]) -> bool:

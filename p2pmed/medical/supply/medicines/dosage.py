@@ -22,6 +22,7 @@ from p2pmed.medical.supply.medicines.forms import SYMBOLS, Dose, DoseUnit, Medic
 from p2pmed.medical.supply.medicines.orders import (
     Frequency,
     MedicineOrder,
+    SkinTest,
     interval_of,
 )
 from p2pmed.medical.supply.medicines.quantities import Unit, decimal, fraction
@@ -35,6 +36,8 @@ UNSURE: Final = "urn:p2pmed:unsure-dose"
 DOUBTED: Final = "urn:p2pmed:doubted-dose"
 UNREAD: Final = "urn:p2pmed:unread"
 """The extensions for what ``MedicineOrder`` keeps of words that were not understood."""
+SKIN_TEST: Final = "urn:p2pmed:skin-test"
+_RESULTS: Final = {each.value: each for each in SkinTest}
 _UNITS: Final = {SYMBOLS.get(each, each.value): each for each in DoseUnit}
 _TWO_DOSES: Final = Frequency.MORNING_AND_EVENING
 UCUM: Final = "http://unitsofmeasure.org"
@@ -104,8 +107,9 @@ def _dosage(
 
 
 def _extensions(order: MedicineOrder, phase: MedicineOrder) -> Iterator[dict[str, Any]]:
-    """What FHIR has no element for: the infusion, and the words that were not understood."""
+    """What FHIR has no element for: the infusion, a skin test, and unread words."""
     texts = [(ADDED_TO, order.added_to), (UNSURE if phase.is_unsure else WORDS, phase.unread_dose)]
+    texts += [(SKIN_TEST, phase.skin_test or "")]
     texts += ((UNREAD, each) for each in phase.unread)
     yield from ({"url": url, "valueString": str(text)} for url, text in texts if text)
     if phase.doubted:
@@ -191,6 +195,7 @@ def _phase(dosage: Mapping[str, Any], product: MedicineProduct) -> MedicineOrder
         days=1 if frequency is Frequency.ONCE else _days_in(repeat),
         added_to=texts.get(ADDED_TO, ""),
         unread_dose=texts.get(UNSURE, texts.get(WORDS, "")),
+        skin_test=_RESULTS.get(texts.get(SKIN_TEST, "")),
         is_unsure=UNSURE in texts,
         doubted=dose_in(inner(dict(more).get(DOUBTED, {}), "valueQuantity")),
         unread=tuple(plain(each.get("valueString")) for url, each in more if url == UNREAD),

@@ -12,15 +12,17 @@ from typing import Any, Final
 from p2pmed.errors import ConfigError
 from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.medical.supply.medicines.order_values import MedicationOrder
+from p2pmed.medical.supply.medicines.orders import SkinTest
 from p2pmed.sentences import say
 
 FIELDS: Final = (
     *("medicine", "dose", "unit", "frequency", "times", "days", "quantity"),
-    *("route", "evening", "lasting", "elsewhere"),
+    *("route", "evening", "lasting", "elsewhere", "skin"),
 )
 ADDITIVE: Final = "additive"
 """In place of a route: it is mixed into the infusion above it."""
 NOTHING_TO_PRESCRIBE: Final = say("With the amount 0 there is nothing to prescribe.")
+_SKIN: Final = {each.value: each for each in SkinTest}
 _MOST: Final = {"times": 24, "days": 366, "quantity": 1_000_000}
 
 
@@ -36,6 +38,7 @@ def order_of_row(typed: Mapping[str, str], infusion: str = "") -> MedicationOrde
         route="" if is_additive else said["route"],
         added_to=infusion if is_additive else "",
         lasting={"yes": True, "no": False}.get(said["lasting"]),
+        skin_test=_SKIN.get(said["skin"]),
         lot=said["lot"],
         at_pharmacy=bool(said["elsewhere"]),
         **_numbers(said),

@@ -138,6 +138,8 @@ class Known(Discreet, kw_only=True, dict=True):
     """The newest of each test, by the id of its row."""
     uncoded: tuple[tuple[str, str], ...] = ()
     """Recent results that wait to be coded: the test's id if that is known, and the words."""
+    unsettled: tuple[str, ...] = ()
+    """The words of those that no row knows, and are neither a number nor negative."""
     uninterpreted: frozenset[str] = frozenset()
     """The tests among these that have a code, and came with a field that nothing interprets."""
     waiting: tuple[str, ...] = ()
@@ -222,6 +224,7 @@ def known_of(chart: Chart, *, closed: bool, erased: bool = False) -> Known:
         ),
         results=results.latest,
         uncoded=tuple((each.test, each.words) for each in results.unread),
+        unsettled=_unsettled(chart),
         uninterpreted=frozenset(each.test for each in results.unread if each.has_unread_fields),
         waiting=(
             *(each.diagnosis.words for each in waiting),
@@ -239,6 +242,10 @@ def known_of(chart: Chart, *, closed: bool, erased: bool = False) -> Known:
         missing=chart.is_partial,
         is_only_awaited=chart.is_only_awaited,
     )
+
+
+def _unsettled(chart: Chart) -> tuple[str, ...]:
+    return tuple(e.words for e in chart.results.unread if e.test == UNNAMED and not e.is_number)
 
 
 def _past_codes(chart: Chart) -> tuple[str, ...]:

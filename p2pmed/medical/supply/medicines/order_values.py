@@ -15,7 +15,7 @@ from p2pmed.errors import InvalidArgument
 from p2pmed.functions.checked_values import CheckedValue
 from p2pmed.functions.program_arguments import wrong_type
 from p2pmed.medical.supply.medicines.forms import DoseUnit, Route
-from p2pmed.medical.supply.medicines.orders import Frequency
+from p2pmed.medical.supply.medicines.orders import Frequency, SkinTest
 from p2pmed.sentences import say
 
 Amount: TypeAlias = int | float | Decimal | str | None
@@ -107,6 +107,8 @@ class OrderedProduct(CheckedValue, kw_only=True):
     """The scanned code of a whole pack, which is handed out in place of loose goods."""
     directions: str = ""
     """One line for the patient, such as ``before meals``."""
+    skin_test: SkinTest | None = None
+    """The result of a skin test with it. A positive one stops it, and is recorded as an allergy."""
     replaces: str = ""
     """A medicine of the chart that stops when this one is given. It is read back as ``stopped``."""
     is_repeat: bool = False

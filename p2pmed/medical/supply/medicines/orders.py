@@ -32,6 +32,18 @@ class Frequency(StrEnum):
     EVERY_THREE_MONTHS = "every-three-months"
 
 
+class SkinTest(StrEnum):
+    """The result of a skin test with a medicine, before it is given."""
+
+    NEGATIVE = "negative"
+    POSITIVE = "positive"
+
+    def words(self) -> str:
+        """As directions say it."""
+        is_negative = self is SkinTest.NEGATIVE
+        return say("skin test negative") if is_negative else say("skin test positive")
+
+
 INTERVALS: Final = {
     Frequency.EVERY_OTHER_DAY: 2,
     Frequency.WEEKLY: 7,
@@ -103,6 +115,7 @@ class MedicineOrder(Discreet, kw_only=True):
     """The ISO date of the first dose, if that is not the day on which it is given."""
     steps: tuple[MedicineOrder, ...] = ()
     """The doses that follow the first, each with its own days, which are part of ``days``."""
+    skin_test: SkinTest | None = None
     instruction: str = ""
     """The prescriber's own line, such as ``before meals``."""
 
@@ -264,15 +277,21 @@ class MedicineOrder(Discreet, kw_only=True):
     def remarks(self) -> tuple[str, ...]:
         """List a medication order's directions other than its dose and frequency.
 
-        They are the unread words, the route unless the form implies it, the infusion, whether it
-        is lasting, its start, and the prescriber's line.
+        They are unread words, the route unless the form implies it, the infusion, its skin test,
+        whether it is lasting, its start, and the prescriber's line.
         """
         route = self.route.words() if self.route and self.is_route_picked else ""
         mixed = say("added to {0}", say_as("medicine", self.added_to)) if self.added_to else ""
         is_course = self.lasting is False and not self.is_single
         ends = UNTIL_STOPPED if self.lasting else ONE_COURSE if is_course else ""
         start = "" if self.steps else self._from  # there it stands before the first dose
-        return tuple(filter(None, (*self.unread, route, mixed, ends, start, self.instruction)))
+        said = (*self.unread, route, mixed, self.tested, ends, start, self.instruction)
+        return tuple(filter(None, said))
+
+    @property
+    def tested(self) -> str:
+        """The result of its skin test in words; empty if none was done."""
+        return self.skin_test.words() if self.skin_test else ""
 
     @property
     def _from(self) -> str:

@@ -21,7 +21,13 @@ from p2pmed.medical.supply.medicines.forms import (
 from p2pmed.medical.supply.medicines.gate import Judged
 from p2pmed.medical.supply.medicines.known import Taken
 from p2pmed.medical.supply.medicines.ordered import Ordered
-from p2pmed.medical.supply.medicines.orders import IN_ALL, Frequency, Intake, MedicineOrder
+from p2pmed.medical.supply.medicines.orders import (
+    IN_ALL,
+    Frequency,
+    Intake,
+    MedicineOrder,
+    SkinTest,
+)
 from p2pmed.medical.supply.medicines.quantities import SWALLOWED, Unit
 from p2pmed.medical.supply.medicines.rules import Medicine
 from p2pmed.medical.supply.medicines.tables import Level
@@ -30,6 +36,7 @@ from p2pmed.values import replace
 
 NO_UNIT: Final = "dose: it names no unit, so write one, such as 5 ml or 8 IU"
 NO_AMOUNT: Final = say("amount: the line was not understood, so the stock is not lowered")
+POSITIVE: Final = say("Its skin test is positive.")
 NOTHING: Final = Checked(found=(), checked=(), unchecked=())
 INJECTIONS_MAX: Final = 28
 """More days of daily injections are probably one injection that lasts so long."""
@@ -183,8 +190,13 @@ def incomplete(
         asked = (Finding(level=Level.ASK, text=text) for text in (*doubts, *asks))
         return [*slips(order), *asked], [*dict.fromkeys(gaps)]
     gaps += (say("dose: “{0}” was not understood", each[:120]) for each in order.unread)
-    found = [replace(e, level=Level.NOTE) if order.doubted else e for e in slips(order)]
+    found = [*map(_as_note, slips(order))] if order.doubted else slips(order)
     return [*found, *(Finding(level=Level.NOTE, text=e) for e in doubts)], [*dict.fromkeys(gaps)]
+
+
+def _as_note(slip: Finding) -> Finding:
+    """A question about a dose that is only a guess holds no call. A stop stays one."""
+    return replace(slip, level=Level.NOTE) if slip.level is Level.ASK else slip
 
 
 def _not_understood(words: str) -> str:
@@ -192,9 +204,10 @@ def _not_understood(words: str) -> str:
 
 
 def slips(order: MedicineOrder) -> list[Finding]:
-    """Questions about what is probably a mistake, whatever the limits of the substance are."""
+    """What an order says against itself: a probable mistake, or a positive skin test."""
     texts = (text for each in order.phases for text in _slips(each))
-    return [Finding(level=Level.ASK, text=text) for text in dict.fromkeys(texts)]
+    stop = [Finding(level=Level.STOP, text=POSITIVE)] * (order.skin_test is SkinTest.POSITIVE)
+    return [*stop, *(Finding(level=Level.ASK, text=text) for text in dict.fromkeys(texts))]
 
 
 def _slips(order: MedicineOrder) -> Iterator[str]:

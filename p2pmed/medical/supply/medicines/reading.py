@@ -226,7 +226,14 @@ def _with_line(entered: MedicationOrder, line: Wish, *, is_unsure: bool) -> Medi
 def _in_line(read: Ordered) -> frozenset[str]:
     given = read.entered
     dosing = (given.dose, given.evening_dose, given.times, given.frequency, given.every > 1)
-    more = (given.route, given.directions, given.start, given.added_to, given.unread)
+    more = (
+        given.route,
+        given.directions,
+        given.start,
+        given.added_to,
+        given.unread,
+        given.skin_test,
+    )
     own = {
         "dosage": any((*dosing, *more)),
         "days": given.days,
@@ -299,6 +306,7 @@ def _order(
         added_to=said.added_to,
         unread=(*said.unread, *[str(said.route)] * bool(said.route and not route)),
         start=str(said.start or ""),
+        skin_test=said.skin_test,
         instruction=one_line(said.directions),
     )
     needs_unit = is_open or product.form is INSULIN
@@ -406,7 +414,9 @@ def _with_steps(order: MedicineOrder, later: Sequence[DoseStep], word: str) -> M
     steps, unread, times = list[MedicineOrder](), list(order.unread), order.times
     for each in later:
         times = each.times or times
-        step = replace(order, times=times, days=each.days, quantity=0, start="", instruction="")
+        step = replace(
+            order, times=times, days=each.days, quantity=0, start="", instruction="", skin_test=None
+        )
         steps.append(_dosed(replace(step, unread=()), each.dose, word))
         unread += (e for e in [steps[-1].unread_dose] if e and e not in unread)
     return replace(order, steps=tuple(steps), unread=tuple(unread))

@@ -22,7 +22,7 @@ from p2pmed.medical.supply.medicines.checks.patient import Rules, check_kidneys
 from p2pmed.medical.supply.medicines.entry import order_of_row
 from p2pmed.medical.supply.medicines.forms import Dose, DoseUnit, MedicineProduct
 from p2pmed.medical.supply.medicines.gate import Judged, is_delicate
-from p2pmed.medical.supply.medicines.known import Known, known_of
+from p2pmed.medical.supply.medicines.known import Known, Measured, known_of
 from p2pmed.medical.supply.medicines.orders import Frequency, MedicineOrder
 from p2pmed.medical.supply.medicines.planning import for_checks
 from p2pmed.medical.supply.medicines.quantities import Unit, spelled
@@ -105,10 +105,18 @@ def proposals(
 
 
 def suitable(
-    found: Mapping[str, Regimen], rows: Mapping[str, Medicine], chart: Chart, book: RuleBook
+    found: Mapping[str, Regimen],
+    rows: Mapping[str, Medicine],
+    chart: Chart,
+    book: RuleBook,
+    grams: Fraction | None = None,
 ) -> dict[str, Regimen]:
-    """Keep the proposals that pass the dose limits and kidney rules for this patient."""
+    """Keep the proposals that pass the dose limits and kidney rules for this patient.
+
+    ``grams`` is a weight that is typed, and not yet saved.
+    """
     known = known_of(chart, closed=False)
+    known = replace(known, weight=Measured(value=grams, day=str(chart.day))) if grams else known
     listed = ((code, each) for code, each in found.items() if code in rows)
     return {code: each for code, each in listed if suits(each, rows[code], known, book)}
 
@@ -132,6 +140,7 @@ def by_rule(row: Medicine, book: RuleBook, age: Age, grams: Fraction | None) -> 
     rules = [e for code in codes for e in book.own(RuleKind.DOSE, code) if _is_for(e, age, grams)]
     if not rules:
         return None
+    rules.sort(key=lambda each: -each.grams_from)  # by weight first, and the nearest band
     product = product_of(row, row.name)
     route = Order(medicine=row.name, daily=None, route=product.route or "")
     for rule in for_route(rules, route) if product.route else ():

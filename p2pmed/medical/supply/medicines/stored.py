@@ -179,6 +179,7 @@ def as_entered(medicine: str, order: MedicineOrder) -> MedicationOrder:
         start=first_day(order.start) if len(order.start) == len("2027-03-31") else None,
         added_to=order.added_to,
         directions=order.instruction,
+        skin_test=order.skin_test,
         unread=order.unread,
         steps=tuple(later),
         **_timing(first),

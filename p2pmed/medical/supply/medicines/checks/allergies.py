@@ -8,6 +8,7 @@ from typing import Final
 from p2pmed.medical.catalogue.medicines import ProductCode, stands_in
 from p2pmed.medical.supply.medicines import starter
 from p2pmed.medical.supply.medicines.checks.findings import (
+    AN_ENTRY,
     ASK,
     Finding,
     Look,
@@ -84,13 +85,26 @@ def check_allergies(
     if not (found or named) and _may_tell_allergy(known.free_words, product, resolver, tables):
         uncovered = IN_THE_RECORD
     return Look(
-        [*found, *_to_ask(uncompared)],
+        [*found, *_to_ask(uncompared), *_tested(known, product, resolver, tables)],
         [gap("allergies", why)] * is_unasked + named + uncompared,
         names_text(each.words[0] for each in known.allergies) or say("No known allergy"),
         say("none of {0}", names_text(sorted(_with_groups(own)))) if own else "",
         uncovered,
         to_check=[gap("allergies", why)] * is_unasked + named,
     )
+
+
+def _tested(
+    known: Known, product: ProductCode, resolver: Resolver, tables: RuleBook
+) -> Iterator[Finding]:
+    """Ask about an uncoded result that names the medicine or a relative, as a skin test does."""
+    for words in known.unsettled:
+        if stands_in(product.name, words) or _may_tell_allergy([words], product, resolver, tables):
+            text, bare = (
+                say("{0}: this test names the medicine or its group. Read it first.", e)
+                for e in (words[:120], AN_ENTRY)
+            )
+            yield Finding(level=Level.ASK, text=text, unquoted=bare)
 
 
 def _may_tell_allergy(

@@ -9,6 +9,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from fractions import Fraction
 from typing import Final
 
+from p2pmed.medical.supply.medicines import starter
 from p2pmed.medical.supply.medicines.checks.amounts import (
     amounts_of,
     counts_of,
@@ -71,6 +72,13 @@ SMALL_GRAMS: Final = 15_000
 """A lighter child usually takes half of an adult's amount."""
 HEAVY_GRAMS: Final = 150_000
 """Without a weight, a limit per kilogram counts for so heavy a patient."""
+MILD_GROUPS: Final = ("A06", "A07BC", "A09", "B05B", "B05X")
+"""ATC: laxatives, intestinal adsorbents, digestives, and salts and sugars that are infused."""
+MILD_MIXTURES: Final = ("jianwei-xiaoshi-tablet", "banlangen-granules", "shuanghuanglian-mixture")
+"""Patent medicines that children commonly get; model-made, from memory."""
+MILD_MONTHS: Final = 12
+FULL_GRAMS: Final = 60_000
+"""The weight of the adult whose limit is scaled to a child's."""
 PIECES_MAX: Final = 12
 """More tablets at one time are probably milligrams."""
 
@@ -100,7 +108,7 @@ def check_dose(
     in_own_unit = _counted_rules(order, own, book)
     if counted := _countable(order, in_own_unit):
         by_mass = look.found if _has_mass(order) else ()
-        doubts = _beyond_guessed_limits(order, known, counted, book) if look.questions else []
+        doubts = _beyond_guessed_limits(order, own, known, counted, book) if look.questions else []
         look = _in_own_unit(order, own, known, counted)
         look = replace(look, found=[*by_mass, *look.found], questions=look.questions or doubts)
     elif in_own_unit and order.entered and not (look.rule or look.questions):
@@ -177,7 +185,7 @@ def _over_usual(
 
 
 def _beyond_guessed_limits(
-    order: Order, known: Known, rules: Sequence[Rule], book: RuleBook
+    order: Order, own: Sequence[Substance], known: Known, rules: Sequence[Rule], book: RuleBook
 ) -> list[Finding]:
     """List the doubts about a dose that was compared only in sachets, pills or millilitres.
 
@@ -188,7 +196,8 @@ def _beyond_guessed_limits(
     if route_of(order) is RuleRoute.LOCAL:
         return []
     if known.months is not None and known.months < ADULT_MONTHS and not fitting:
-        return [_no_rule_for_child(order)]
+        limits = _limits(rules, order, known, HEAVY_GRAMS)
+        return _unless_mild(order, own, known, limits, counts_of(order, rules[0]))
     if has_weak_kidneys(known, book) and not any(each.egfr_under for each in fitting):
         text = say("{0}: {1}", medicine_word(order.medicine), WEAK)
         return [doubt(order, say("{0}. {1}", text, say("Look it up first.")))]
@@ -324,7 +333,7 @@ def _compared(
     questions = []
     has_own = much and any(_is_for_children(each) for each in limits.rules)
     if is_child(known) and _needs_a_rule(order, own, much) and not has_own:
-        questions.append(_no_rule_for_child(order))
+        questions += _unless_mild(order, own, known, limits, (once, daily))
     elif much and known.weight is None:
         light = _limits(rules, order, known, ADULT_GRAMS)
         if (light.day and much > light.day) or (light.once and once and once > light.once):
@@ -342,6 +351,37 @@ def _compared(
         questions,
         [gap("dose", why)] if why in (NO_WEIGHT, NO_AGE) else [],
     )
+
+
+def _unless_mild(
+    order: Order,
+    own: Sequence[Substance],
+    known: Known,
+    limits: _Limits,
+    amounts: tuple[Fraction | None, Fraction | None],
+) -> list[Finding]:
+    """The question about a child's dose that no rule gives, unless a mild medicine is given in no
+    more than the adult's limit scaled by weight. The scale is model-made, and never calls it clear.
+    """
+    weight = None if known.weigh_again else known.weight
+    if weight and (known.months or 0) >= MILD_MONTHS and _is_mild(order, own):
+        share = min(1.0, float(weight.value / FULL_GRAMS) ** 0.75)  # as the metabolism grows
+        pairs = [
+            (much, most)
+            for much, most in zip(amounts, (limits.once, limits.day), strict=True)
+            if most
+        ]
+        if pairs and all(much and much <= most * share for much, most in pairs):
+            return []
+    return [_no_rule_for_child(order)]
+
+
+def _is_mild(order: Order, own: Sequence[Substance]) -> bool:
+    """A substance of the ``MILD_GROUPS``, or one of the starter set's ``MILD_MIXTURES``."""
+    if not own:
+        return order.product in MILD_MIXTURES
+    codes = [starter.substances("", "cn").atc_of(each.code) for each in own]
+    return all(any(atc.startswith(MILD_GROUPS) for atc in each) for each in codes)
 
 
 def _goes_by_weight(own: Sequence[Substance], rules: Sequence[Rule], limits: _Limits) -> bool:
