@@ -9,7 +9,7 @@ from __future__ import annotations
 from aiohttp import ClientSession, web
 
 from p2pmed import Node, open_node
-from p2pmed.medical import Demographics, Encounter, PatientName
+from p2pmed.medical import ClinicVisit, Demographics, PatientName
 from p2pmed.testing import PASSPHRASE, local_network, run, until
 
 NODE = web.AppKey("node", Node)
@@ -18,11 +18,10 @@ routes = web.RouteTableDef()
 
 @routes.post("/patients/{patient}/visits")
 async def add_visit(request: web.Request) -> web.Response:
-    visit = Encounter(
-        patient=bytes.fromhex(request.match_info["patient"]),
-        period_start=(await request.json())["start"],
-    )
-    receipt = await request.app[NODE].submit(visit)  # returns when it is on this disk
+    patient = bytes.fromhex(request.match_info["patient"])
+    visit = ClinicVisit(complaints=((await request.json())["complaint"],))
+    saved = await request.app[NODE].visits.save(patient, visit)  # returns when it is on this disk
+    receipt = saved.receipt
     return web.json_response({"id": receipt.id.hex(), "level": receipt.level}, status=201)
 
 
@@ -46,7 +45,7 @@ async def main() -> None:
             person = Demographics(patient=who, names=(PatientName(text="Wang"),))
             patient, _ = await node.patients.register(person)
             url = f"http://127.0.0.1:{port}/patients/{patient.hex()}/visits"
-            visit = {"start": "2026-03-01T09:30:00+08:00"}
+            visit = {"complaint": "Cough"}
             async with ClientSession() as session, session.post(url, json=visit) as answer:
                 print(answer.status, posted := await answer.json())
             await until(lambda: neighbour.find(bytes.fromhex(posted["id"])), "the visit next door")

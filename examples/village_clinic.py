@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from functools import partial
 
-from p2pmed.medical import Demographics, Encounter, PatientName
+from p2pmed.medical import ClinicVisit, Demographics, Measurements, PatientName
 from p2pmed.testing import local_network, run, until
 
 
@@ -22,8 +22,8 @@ async def main() -> None:
             Demographics(patient=mu.patients.new_pseudonym(), names=(PatientName(text="Wang"),)),
             readers=[tam.keys.box_public],  # the patient agrees that Tam may read
         )
-        visit = Encounter(patient=patient, period_start="2026-03-01T09:30:00+08:00")
-        receipt = await mu.submit(visit)
+        visit = ClinicVisit(complaints=("Cough",), measurements=Measurements(temperature=37.2))
+        receipt = (await mu.visits.save(patient, visit)).receipt
         print(f"the visit is {receipt.level}")
         await receipt.replicated(2, timeout=10)
         print(f"the visit is {receipt.level}")
@@ -33,7 +33,7 @@ async def main() -> None:
         for name, node in (("Tam", tam), ("Keng", keng)):
             await until(partial(node.find, receipt.id), f"the visit at {name}")
             timeline = await node.patients.timeline(patient)
-            kinds = [item.kind or "sealed" for item in timeline]
+            kinds = sorted(item.kind or "sealed" for item in timeline)
             print(f"{name} sees: {', '.join(kinds)}")
 
 

@@ -11,7 +11,7 @@ What travels or is signed is a ``Wire`` (``wire/codec.py``).
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING, Any, ClassVar, dataclass_transform
+from typing import TYPE_CHECKING, Any, ClassVar, Generic, TypeVar, dataclass_transform
 
 from msgspec import Struct, field
 from msgspec.structs import asdict, replace
@@ -30,6 +30,17 @@ class Discreet(Value):
 
     def __repr__(self) -> str:
         return f"<{type(self).__name__}>"
+
+
+if TYPE_CHECKING:
+    Read = TypeVar("Read")
+    Given = TypeVar("Given")
+
+    class Converted(Generic[Read, Given]):
+        """To type checkers, a field that takes a ``Given`` and is then read as a ``Read``."""
+
+        def __get__(self, value: object, owner: type | None = None) -> Read: ...
+        def __set__(self, value: object, given: Given) -> None: ...
 
 
 class Moment(int):

@@ -29,7 +29,30 @@ async def main(node: p2pmed.Node) -> None:
         if event.body:
             print(event.body.gtin)
             print(event.body.gtn)  # wrong
+
+from p2pmed.medical import ClinicVisit, Measurements, MedicationOrder, Quantity, Unit, replace
+
+async def visit(node: p2pmed.Node, record: bytes) -> None:
+    stored = (await node.visits.read(record)).visit
+    if temperature := stored.measurements.temperature:
+        print(temperature.value, temperature.unit)
+        print(temperature.valeu)  # wrong
+    replace(stored.measurements, weight=70.5, pulse=Quantity(value=72.0, unit="/min"))
+    MedicationOrder(medicine="Zinc", dose=1, unit=Unit.TABLET)
+    MedicationOrder(medicine="Zinc", dosis=1)  # wrong
+    MedicationOrder(medicine="Zinc", days="five")  # wrong
+    Measurements(weight=[70])  # wrong
+    Quantity(value="70", unit="kg")  # wrong
+    ClinicVisit(orders=("Zinc",))  # wrong
+    async for seen in node.patients.follow(Encounter):
+        print(seen.typed.period_strat)  # wrong
 """
+PAGES = [Path(__file__).parents[1] / f"docs/library/{e}.md" for e in ("records", "visits", "embed")]
+BLOCKS = [
+    e
+    for page in PAGES
+    for e in re.findall(r"(?ms)^```py(?:thon)?\n(.*?)^```$", page.read_text("utf-8"))
+]
 CHECKERS = {
     "mypy": ["--follow-imports=silent"],
     "pyright": ["--pythonpath", sys.executable],
@@ -40,11 +63,13 @@ CHECKERS = {
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize("checker", CHECKERS)
 def test_exactly_the_wrong_lines_are_reported(checker, tmp_path):
-    """``tox -e types`` runs it."""
+    """``tox -e types`` runs it. The manual's blocks on records and visits have no wrong line."""
     pytest.importorskip(checker)
     (tmp_path / "program.py").write_text(PROGRAM)
+    for number, block in enumerate(BLOCKS):
+        (tmp_path / f"block{number}.py").write_text(block)
     done = subprocess.run(
-        [sys.executable, "-m", checker, *CHECKERS[checker], tmp_path / "program.py"],
+        [sys.executable, "-m", checker, *CHECKERS[checker], *tmp_path.glob("*.py")],
         cwd=Path(__file__).parents[1],
         env=os.environ | {"PYRIGHT_PYTHON_IGNORE_WARNINGS": "1"},  # it asks no registry then
         capture_output=True,
@@ -54,3 +79,4 @@ def test_exactly_the_wrong_lines_are_reported(checker, tmp_path):
     reported = {int(line) for line in re.findall(r"program\.py:(\d+):.* error", done.stdout)}
     wrong = {n for n, line in enumerate(PROGRAM.splitlines(), 1) if line.endswith("# wrong")}
     assert reported == wrong, done.stdout + done.stderr
+    assert not re.findall(r"block\d+\.py:\d+:.* error.*", done.stdout)

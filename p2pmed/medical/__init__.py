@@ -16,6 +16,7 @@ from p2pmed.exports import on_demand
 
 if TYPE_CHECKING:
     from p2pmed.functions.calendars import Calendar
+    from p2pmed.functions.own_values import replace, reveal
     from p2pmed.identity.persons import Signer
     from p2pmed.identity.revocation import RevocationReason
     from p2pmed.kinds.reasons import RefusalReason, Rejection
@@ -154,8 +155,10 @@ if TYPE_CHECKING:
     from p2pmed.medical.supply.drugs.rows import Pack
     from p2pmed.medical.supply.drugs.transfers import Transfer
     from p2pmed.medical.supply.equipment.rules import Udi
-    from p2pmed.medical.supply.medicines.forms import DoseUnit
+    from p2pmed.medical.supply.medicines.forms import DoseUnit, Route
+    from p2pmed.medical.supply.medicines.forms import DoseUnit as Unit
     from p2pmed.medical.supply.medicines.forms import Route as MedicineRoute
+    from p2pmed.medical.supply.medicines.orders import Frequency, SkinTest
     from p2pmed.medical.supply.medicines.orders import Frequency as DoseFrequency
     from p2pmed.medical.supply.medicines.quantities import Unit as MedicineUnit
     from p2pmed.medical.supply.medicines.rulebook.rule import RuleKind
@@ -243,6 +246,7 @@ __all__ = [
     "Followed",
     "FormAnswer",
     "FraudRule",
+    "Frequency",
     "GiftFact",
     "GiftKind",
     "HandOver",
@@ -312,6 +316,7 @@ __all__ = [
     "RelatedPerson",
     "Revocation",
     "RevocationReason",
+    "Route",
     "RuleKind",
     "Ruling",
     "SafetyGrade",
@@ -323,6 +328,7 @@ __all__ = [
     "Ship",
     "ShredReason",
     "Signer",
+    "SkinTest",
     "StarterPart",
     "StockReason",
     "Table",
@@ -333,6 +339,7 @@ __all__ = [
     "TimelineItem",
     "Transfer",
     "Udi",
+    "Unit",
     "UnitAnswer",
     "UnitStatus",
     "Urgency",
@@ -348,6 +355,8 @@ __all__ = [
     "pedigree",
     "read_pack_code",
     "read_typed",
+    "replace",
+    "reveal",
     "stock",
     "verify_unit",
 ]

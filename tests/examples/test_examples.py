@@ -23,8 +23,8 @@ SHOWN = {
         "the visit is stored",
         "the visit is replicated(2)",
         "the visit is final at height",
-        "Tam sees: Patient, Encounter",
-        "Keng sees: sealed, sealed",
+        "Tam sees: Encounter, Observation, Patient",
+        "Keng sees: sealed, sealed, sealed",
     ],
     "pharmacy.py": [
         "the pack is genuine, held",

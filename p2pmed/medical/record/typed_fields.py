@@ -13,9 +13,20 @@ from contextvars import ContextVar
 from datetime import date, datetime
 from decimal import Decimal
 from functools import cache, partial, wraps
-from typing import Any, Final, NoReturn, TypeAlias, TypeVar, get_args, get_type_hints
+from typing import (
+    TYPE_CHECKING,
+    Any,
+    Final,
+    NoReturn,
+    TypeAlias,
+    TypeVar,
+    cast,
+    get_args,
+    get_type_hints,
+)
 
 import msgspec
+from msgspec.structs import force_setattr
 
 from p2pmed.errors import InvalidTransaction
 from p2pmed.limits import TEXT_CHARS_MAX
@@ -105,11 +116,19 @@ Code: TypeAlias = str | Coding
 code of that system stays words."""
 
 
+if TYPE_CHECKING:
+    from p2pmed.values import Converted
+
+    Exact: TypeAlias = Converted[int | Decimal, int | float | Decimal]
+else:
+    Exact = int | Decimal
+
+
 class Quantity(Discreet, kw_only=True):
     """A measured number: exact, with its UCUM unit."""
 
-    value: int | Decimal
-    """The number."""
+    value: Exact
+    """The number. A float is kept as the decimal that it prints as."""
     unit: str
     """Its UCUM unit."""
     comparator: str = ""
@@ -119,6 +138,8 @@ class Quantity(Discreet, kw_only=True):
     def __post_init__(self) -> None:
         if self.comparator:
             check_one_of(self.comparator, ("<", "<=", ">=", ">"), "Quantity.comparator")
+        if isinstance(given := cast("object", self.value), float):
+            force_setattr(self, "value", Decimal(repr(given)))
         check_number(self.value, "Quantity.value")
         check_code(self.unit, "Quantity.unit")
 

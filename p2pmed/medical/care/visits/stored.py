@@ -28,6 +28,7 @@ from p2pmed.medical.care.visits.value import (
     ClinicVisit,
     LabTest,
     Measurements,
+    Unmeasured,
     VisitDiagnosis,
     exact_number,
 )
@@ -175,7 +176,7 @@ def _field_of(members: Members) -> str:
 def _measurements(readings: Sequence[Reading]) -> Measurements:
     return Measurements.typed(
         {
-            each.name: each.word or each.typed
+            each.name: Unmeasured(each.word or each.typed)
             if each.value is None
             else Quantity(value=each.value, unit=usual().measurement(each.name).unit)
             for each in readings

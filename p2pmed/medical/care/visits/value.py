@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from datetime import date, datetime
 from decimal import Decimal
-from typing import Any, Final, Self, TypeAlias
+from typing import TYPE_CHECKING, Any, Final, Self, TypeAlias
 
 from msgspec.structs import force_setattr
 
@@ -33,6 +33,22 @@ from p2pmed.sentences import say
 from p2pmed.values import replace
 
 Measure: TypeAlias = Quantity | int | float | Decimal | str | None
+
+
+class Unmeasured(str):
+    """Words in place of a measurement, such as a meter's ``Lo`` or an impossible number."""
+
+    value: None = None
+    unit: str = ""
+
+
+if TYPE_CHECKING:
+    from p2pmed.values import Converted
+
+    Measured: TypeAlias = Converted[Quantity | Unmeasured | None, Measure]
+else:
+    Measured = Measure
+_NONE: Final[Any] = None
 
 SHORT_NAMES: Final = {
     "systolic": "upper",
@@ -84,34 +100,35 @@ class Measurements(CheckedValue, kw_only=True):
     """Vital signs and bedside measurements, each an Observation.
 
     A bare number has the unit named here, and a ``Quantity`` in another usual unit is converted.
-    Both are kept as a ``Quantity``.
+    Both are kept as a ``Quantity``. Words that were saved in place of a number are read back as a
+    text whose ``value`` is ``None``.
     """
 
-    systolic: Measure = None
+    systolic: Measured = _NONE
     """Systolic blood pressure, in mm[Hg]."""
-    diastolic: Measure = None
+    diastolic: Measured = _NONE
     """Diastolic blood pressure, in mm[Hg]."""
-    pulse: Measure = None
+    pulse: Measured = _NONE
     """Heart rate, in /min."""
-    respiratory_rate: Measure = None
+    respiratory_rate: Measured = _NONE
     """Breaths, in /min."""
-    temperature: Measure = None
+    temperature: Measured = _NONE
     """Body temperature, in Cel."""
-    oxygen_saturation: Measure = None
+    oxygen_saturation: Measured = _NONE
     """Oxygen saturation (SpO2), in %."""
-    weight: Measure = None
+    weight: Measured = _NONE
     """Body weight, in kg."""
-    height: Measure = None
+    height: Measured = _NONE
     """Body height, in cm."""
-    arm_circumference: Measure = None
+    arm_circumference: Measured = _NONE
     """cm, of the mid-upper arm."""
-    glucose: Measure = None
+    glucose: Measured = _NONE
     """mmol/L; or ``Lo`` or ``Hi``, as the meter shows it."""
-    hba1c: Measure = None
+    hba1c: Measured = _NONE
     """Glycated haemoglobin, in %."""
-    fundal_height: Measure = None
+    fundal_height: Measured = _NONE
     """Height of the uterine fundus, in cm."""
-    fetal_heart_rate: Measure = None
+    fetal_heart_rate: Measured = _NONE
     """Heart rate of the fetus, in /min."""
     confirmed: tuple[str, ...] = ()
     """The names of those that somebody has checked again: unusual values raise no question."""

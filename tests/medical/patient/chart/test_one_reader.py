@@ -82,6 +82,7 @@ ALLOWED = {
     "care/visits/withheld": ("problems", "finds the category of a diagnosis that waits"),
     "pages/mending": ("medicines results", "corrects one entry"),
     "supply/drugs/dispensed": ("medicines", "writes the entry of a pack"),
+    "supply/medicines/dosage": ("values", "a doubted dose in an extension of its own"),
     "supply/medicines/fhir": ("medicines", "writes what was given"),
     "supply/medicines/service": ("medicines", "takes back what was given"),
     # They list what happened, and not what is true today.

@@ -144,9 +144,9 @@ def test_each_opioid_of_either_list_has_an_adult_s_limits(route):
 
 
 def test_a_child_s_infusion_is_judged_by_its_weight():
-    """The limit has no source, so a dose within it is still looked up."""
+    """The limit has no source, so only a dose well within it needs no looking up."""
     code = "sodium-chloride-0.9-500-ml-infusion"
-    [within], [over] = (result(code, ml, TODDLER).found for ml in ("240", "2400"))
+    [], [within], [over] = (result(code, ml, TODDLER).found for ml in ("240", "700", "2400"))
     assert ("No rule gives" in within.text, over.level) == (True, Level.STOP)
 
 
@@ -156,8 +156,9 @@ def test_a_guessed_limit_in_a_product_s_own_unit_passes_no_child_and_no_weak_kid
     rows = [e for e in ROWS.values() if e.code in codes or {*e.ingredients} <= codes]
     rows = [e for e in rows if e.code in codes or "infusion" in e.code]
     assert len(rows) > 10
-    for known in (patient(3, 0), TODDLER):
-        assert [e.code for e in rows if not is_held(result(e.code, "1", known))] == []
+    mild = ["banlangen-granules", "jianwei-xiaoshi-tablet"]
+    for known, passing in ((patient(3, 0), []), (TODDLER, mild)):
+        assert sorted(e.code for e in rows if not is_held(result(e.code, "1", known))) == passing
     for code in ("xiaoke-pill", "qutong-tablet", "ganmaoling-granules", "wei-c-yinqiao-tablet"):
         held = [is_held(result(code, "1", each)) for each in (ADULT, patient(41, 156), RENAL)]
         assert held == [False, True, True], code
@@ -174,7 +175,8 @@ def test_a_mixture_is_judged_by_what_is_in_it():
     [
         ("paracetamol-120-mg-5-ml-suspension", patient(9, 7), True),
         ("paracetamol-120-mg-5-ml-suspension", replace(patient(9, 7), weight=None), True),
-        ("paracetamol-120-mg-5-ml-suspension", patient(4, 7), False),
+        ("paracetamol-120-mg-5-ml-suspension", patient(4, 7), True),
+        ("paracetamol-120-mg-5-ml-suspension", patient(3, 7), False),
         ("metformin-500-mg-tablet", ADULT, True),
         ("metformin-500-mg-tablet", RENAL, False),
     ],

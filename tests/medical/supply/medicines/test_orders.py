@@ -467,7 +467,8 @@ def test_a_dose_without_its_unit_gives_no_amount_of_insulin() -> None:
     wish = Wish(medicine=INSULIN, dose="24", evening="12", days=30)
     one = planned(wish, lambda *_: ROWS[starter.code_for(INSULIN)])
     assert (one.order.amount, one.order.evening) == (0, None)
-    assert ["needs a unit" in e.text for e in incomplete(one, is_known=True)[0]] == [True]
+    unit, evening = (each.text for each in incomplete(one, is_known=True)[0])
+    assert ("needs a unit" in unit, "12 (?) in the evening" in evening) == (True, True)
 
 
 @pytest.mark.parametrize("route", [Route.ORAL, Route.IV])

@@ -1,0 +1,114 @@
+"""Skin tests stop what they should; a child's and a pregnant woman's usual medicines pass."""
+
+from datetime import timedelta
+from fractions import Fraction
+
+import pytest
+from typed_lines import read
+
+from p2pmed.medical import ClinicVisit, LabTest, MedicationOrder, Wish, replace
+from p2pmed.medical.care.visits.repeating import repeated
+from p2pmed.medical.care.visits.sheet import visit_sheet
+from p2pmed.medical.clinic_time import today
+from p2pmed.medical.patient.chart import Age
+from p2pmed.medical.supply.medicines import starter
+from p2pmed.medical.supply.medicines.regimens import by_rule, suits
+from tests.medical.supply.medicines.guideline_doses import patient
+from tests.medical.supply.medicines.measure import checked, is_held
+
+BOOK, ROWS = starter.substances("", "cn"), starter.medicines_by_code()
+CEFTRIAXONE = MedicationOrder(medicine="Ceftriaxone 1 g injection", dose=1, frequency="once")
+ANTITOXIN = replace(CEFTRIAXONE, medicine="Tetanus antitoxin 1500 IU injection")
+RELATIVE = MedicationOrder(medicine="Cefalexin 250 mg capsule", dose=1, times=3, days=5)
+OTHER = MedicationOrder(medicine="Amlodipine 5 mg tablet", dose=1, times=1, days=28)
+
+
+@pytest.fixture
+async def cun(opened_at):
+    node = await opened_at("Cun")
+    await node.medicines.country("cn")
+    await node.medicines.adopt()
+    return node
+
+
+async def after(node, gender="male", **fields):
+    who = (await node.patients.receive(family="Wu", gender=gender, birth_date="1995")).patient
+    return who, await node.visits.save(who, ClinicVisit(no_known_allergy=True, **fields))
+
+
+async def verdict(node, who, order):
+    return (await node.visits.check(who, ClinicVisit(orders=(order,)))).orders[0]
+
+
+async def test_a_positive_skin_test_stops_the_medicine_and_its_relatives(cun):
+    for order, barred in ((CEFTRIAXONE, RELATIVE), (ANTITOXIN, ANTITOXIN)):
+        who, saved = await after(cun, orders=(replace(order, skin_test="positive"),))
+        assert (saved.given, len(saved.held_orders)) == ((), 1)
+        assert (await verdict(cun, who, order)).grave
+        assert (await verdict(cun, who, barred)).against
+        assert not (await verdict(cun, who, OTHER)).against
+
+
+async def test_a_negative_skin_test_is_printed_and_is_not_repeated(cun):
+    who, saved = await after(cun, orders=(replace(CEFTRIAXONE, skin_test="negative"),))
+    assert (await cun.visits.read(saved.receipt.id)).visit.orders[0].skin_test == "negative"
+    [given] = visit_sheet(cun, await cun.charts.open(who)).given
+    assert given.line.skin_test == "skin test negative" in given.line.directions
+    assert repeated(await cun.charts.read(who), CEFTRIAXONE.medicine).skin_test is None
+
+
+@pytest.mark.parametrize(
+    ("line", "is_asked"),
+    [
+        ("头孢曲松皮试：阳性", True),
+        ("Cefalexin skin test: 2+", True),
+        ("头孢曲松皮试：阴性", False),
+        ("头孢曲松皮试阴性", False),
+        ("Ceftriaxone level: 12 mg/L", False),
+    ],
+)
+async def test_an_uncoded_result_that_names_the_medicine_is_a_question(cun, line, is_asked):
+    who, _ = await after(cun, tests=(LabTest(line),))
+    assert bool((await verdict(cun, who, CEFTRIAXONE)).against) is is_asked
+    if "阴性" in line:
+        assert not (await verdict(cun, who, OTHER)).parts[0].to_check
+
+
+async def test_antenatal_medicines_have_their_rows(cun):
+    names = ("iron", "artemether-lumefantrine", "sulfadoxine-pyrimethamine")
+    for weeks, held in ((20, []), (8, [names[2]])):
+        who, _ = await after(cun, "female", last_period=today(cun) - timedelta(weeks=weeks))
+        found = {e: await verdict(cun, who, MedicationOrder(medicine=e)) for e in names}
+        assert [name for name, each in found.items() if each.against] == held
+        assert not any("says nothing" in " ".join(e.parts[0].unchecked) for e in found.values())
+
+
+@pytest.mark.parametrize(
+    ("name", "dose", "times", "is_asked"),
+    [
+        ("Jianwei Xiaoshi tablet", "2", 3, False),
+        ("Jianwei Xiaoshi tablet", "6", 3, True),
+        ("Banlangen granules", "1/2", 3, False),
+        ("Shuanghuanglian mixture", "10 ml", 3, False),
+        ("Glycerol enema", "1", 1, False),
+        ("Sodium-chloride 0.9% 500 ml infusion", "250 ml", 1, False),
+        ("Xiaoke pill", "1", 1, True),
+        ("Amlodipine 5 mg tablet", "1/4", 1, True),
+    ],
+)
+def test_a_childs_mild_medicine_asks_for_no_reason(name, dose, times, is_asked):
+    [row] = (each for each in ROWS.values() if each.name == name)
+    wish = Wish(medicine=name, dose=dose, times=times, days=3)
+    assert is_held(checked(row, wish, patient(21, 72), BOOK)) is is_asked
+
+
+@pytest.mark.parametrize("kg", [5, 7, 9, 13, 17, 22, 27, 35])
+def test_a_childs_paracetamol_is_proposed_by_weight(kg):
+    """ePOCT+ gives 10 to 15 mg for each kilogram."""
+    row, months = ROWS["paracetamol-120-mg-5-ml-suspension"], min(3 * kg, 130)
+    if kg > 24:
+        row = ROWS["paracetamol-500-mg-tablet" if kg > 30 else "paracetamol-100-mg-tablet"]
+    found = by_rule(row, BOOK, Age.of(months), Fraction(kg * 1_000))
+    wish = Wish(medicine=row.name, dose=found.dose, unit=found.unit)
+    assert 10 <= read(wish, lambda *_: row).order.at_once() / 1_000 / kg <= 15
+    assert suits(found, row, patient(kg, months), BOOK)
