@@ -93,7 +93,7 @@ async def test_antenatal_medicines_have_their_rows(cun):
         ("Glycerol enema", "1", 1, False),
         ("Sodium-chloride 0.9% 500 ml infusion", "250 ml", 1, False),
         ("Xiaoke pill", "1", 1, True),
-        ("Amlodipine 5 mg tablet", "1/4", 1, True),
+        ("Niuhuang Jiedu tablet", "1/2", 2, True),
     ],
 )
 def test_a_childs_mild_medicine_asks_for_no_reason(name, dose, times, is_asked):
