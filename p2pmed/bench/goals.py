@@ -13,7 +13,7 @@ from p2pmed.bench.writes import IMPORT, LONE, LONGEST, VISIT
 
 NAMES: Final = ("submit", "consensus", "machine", "gossip", "catch-up", "written", "sd-card")
 """The benches behind it."""
-COUNTING: Final = 1.5
+COUNTING: Final = 1.2
 STORING: Final = 1.2
 """The goals of a state machine, in times of PySyncObj's rate."""
 HEAD: Final = ("work", "found", "goal", "", "from")

@@ -92,6 +92,11 @@ def signed_entries(count: int) -> list[Entry]:
     return entries
 
 
+def new_value() -> str:
+    """A call's value: random hex digits."""
+    return secrets.token_hex(ENTRY_BYTES // 2)
+
+
 async def keep_calling(
     call: Callable[[str, str], Awaitable[object]],
     seconds: float,
@@ -108,7 +113,7 @@ async def keep_calling(
         nonlocal calls
         while calls > 0 and ((began := time.monotonic()) < start + seconds or not times):
             calls -= 1
-            value = secrets.token_hex(ENTRY_BYTES // 2)
+            value = new_value()
             await call(value[:4], value)
             times.append((time.monotonic() - began) * 1_000)
 

@@ -11,10 +11,10 @@ once.
 from __future__ import annotations
 
 import asyncio
+import itertools
 import json
 import logging
 import math
-import secrets
 import sys
 import tempfile
 import threading
@@ -25,12 +25,14 @@ from functools import partial
 from pathlib import Path
 from socket import AF_INET, SOCK_STREAM, socket
 from typing import Any, Final
+from zlib import crc32
 
-from p2pmed.bench.load import ENTRY_BYTES
+from p2pmed.bench.load import new_value
 from p2pmed.bench.machine import Machine
 from p2pmed.bench.results import Result, load_average, median_of, percentile
 from p2pmed.bench.size import Size
 from p2pmed.bench.village import Process, gather_all, start
+from p2pmed.bench.workload import ROWS, key_of
 from p2pmed.errors import P2pmedError
 
 NODES: Final = 3
@@ -75,20 +77,15 @@ async def _loaded(processes: list[Process], **load: Any) -> dict[str, float]:
 async def peer_round(folder: Path, size: Size) -> dict[str, float]:
     """Benchmark a new three-node PySyncObj cluster on counter increments and key-value writes.
 
-    Each of the two workloads makes ``size.calls`` calls.
-    The peer's rows are a dict that it never writes, so its one storing run serves every table.
+    Each of the three workloads makes ``size.calls`` calls.
     """
     load = {"seconds": math.inf, "calls": size.calls, "window": NODES * size.clients * size.batch}
     async with _cluster(folder, synced=False) as processes:
         alone = await processes[0].ask("one", seconds=size.load_s / 4)
-        count = await _loaded(processes, stores=False, **load)
-        store = await _loaded(processes, stores=True, **load)
-    return {
-        "count": count["rate"],
-        "store": store["rate"],
-        "large": store["rate"],
-        "time": store["time"],
-        "longest": max(count["longest"], store["longest"]),
+        loads = {work: await _loaded(processes, work=work, **load) for work in ROWS}
+    return {work: each["rate"] for work, each in loads.items()} | {
+        "time": loads["store"]["time"],
+        "longest": max(each["longest"] for each in loads.values()),
         "lone": median_of(alone["times"]),
     }
 
@@ -100,10 +97,10 @@ async def measure_peer(folder: Path, size: Size, *, synced: bool) -> list[Result
     load = load_average()
     async with _cluster(folder, synced=synced) as processes:
         alone = await processes[0].ask("one", seconds=seconds / 2)
-        for work, stores in (("as many in flight as we have", False), ("storing", True)):
-            many = await _loaded(processes, seconds=seconds, window=ours, stores=stores)
+        for label, work in (("as many in flight as we have", "count"), ("storing", "store")):
+            many = await _loaded(processes, seconds=seconds, window=ours, work=work)
             details = {"in_flight": ours, "cpu_us": round(many["time"]), "load_before": load}
-            name = f"{what}: {work}"
+            name = f"{what}: {label}"
             results.append(Result(name=name, value=many["rate"], unit="tx/s", details=details))
     return [
         *results,
@@ -144,21 +141,23 @@ def _sync_appends() -> None:
 
 
 class _Seat:
-    """One node of the peer: a list that commands append to."""
+    """One node of the peer: the commands of our ``Tally``."""
 
     def __init__(self, seat: int, addresses: list[str], folder: str, synced: bool) -> None:
         from pysyncobj import SyncObj, SyncObjConf, replicated
 
         class Log(SyncObj):  # type: ignore[misc]
             def __init__(self, own: str, others: list[str], conf: Any) -> None:
-                self.count, self.rows = 0, dict[bytes, bytes]()
                 super().__init__(own, others, conf)
+                # Only what is set after that is in its snapshots.
+                self.count, self.total, self.rows = 0, 0, dict[str, str]()
 
             @replicated  # type: ignore[untyped-decorator]
-            def append(self, value: bytes, stores: bool = False) -> None:
-                self.count += 1
+            def append(self, key: str, value: str, stores: bool = False) -> int:
                 if stores:
-                    self.rows[value[:2]] = value
+                    self.rows[key] = value
+                self.count, self.total = self.count + 1, self.total + crc32(value.encode())
+                return self.count
 
         if synced:
             _sync_appends()
@@ -188,17 +187,18 @@ class _Seat:
         start = time.monotonic()
         while (began := time.monotonic()) < start + seconds:
             done.clear()
-            self.log.append(secrets.token_bytes(ENTRY_BYTES), callback=lambda *_: done.set())
+            self.log.append("", new_value(), callback=lambda *_: done.set())
             done.wait(ANSWER_S)
             times.append((time.monotonic() - began) * 1_000)
         return {"times": times}
 
     def many(
-        self, seconds: float, window: int, stores: bool, calls: float = math.inf
+        self, seconds: float, window: int, work: str, calls: float = math.inf
     ) -> dict[str, Any]:
         """Benchmark log appends with ``window`` in flight, until ``seconds`` or ``calls`` end."""
         free, count, longest = threading.Semaphore(window), 0, 0.0
         start = last = time.monotonic()
+        numbers, stores = itertools.count(), work != "count"
 
         def answered(began: float, result: Any, error: int) -> None:
             nonlocal count, longest, last
@@ -209,7 +209,7 @@ class _Seat:
         while calls > 0 and time.monotonic() < start + seconds and free.acquire(timeout=ANSWER_S):
             calls -= 1
             callback = partial(answered, time.monotonic())
-            self.log.append(secrets.token_bytes(ENTRY_BYTES), stores, callback=callback)
+            self.log.append(key_of(work, next(numbers)), new_value(), stores, callback=callback)
         for _ in range(window):  # as ours, it ends when all that was begun is answered
             if not free.acquire(timeout=ANSWER_S):
                 break

@@ -1,6 +1,7 @@
 """An application's state machine without medicine, through ``join``: the work that the peer does.
 
-Rule: a call counts when its result has come back, final.
+Rule: a call counts when its result has come back, final. A node runs as an ordinary program does:
+by public names, on ``asyncio.run``, with the interpreter's defaults.
 ``python -m p2pmed.bench.state_machine`` is one node, driven over standard input.
 """
 
@@ -19,7 +20,9 @@ from importlib.util import find_spec
 from itertools import count
 from pathlib import Path
 from typing import Any, Final
+from zlib import crc32
 
+import p2pmed
 from p2pmed.aio.threads import in_thread
 from p2pmed.bench.consensus import BARE, PEER, PEER_NODES
 from p2pmed.bench.etcd import etcd_rate
@@ -30,7 +33,7 @@ from p2pmed.bench.results import Result, median_of, percentile
 from p2pmed.bench.size import Size
 from p2pmed.bench.village import LOOK_S, NODE_S, WAIT_S, Process, start
 from p2pmed.bench.worker import _io, resident_mb
-from p2pmed.mesh import own_machine
+from p2pmed.bench.workload import key_of
 from p2pmed.node.core.maintenance.snapshots import Snapshots
 from p2pmed.node.home.config import Config
 from p2pmed.node.joining.invitations import invite
@@ -40,23 +43,27 @@ from p2pmed.node.node import Node
 IN_FLIGHT: Final = 256
 """Calls of the node that ages."""
 WORKS: Final = {"count": "many in flight", "store": "storing", "publish": "a topic"}
-LARGE_ROWS: Final = 99_000
-STRIDE: Final = 7_919
-"""A prime, so that its multiples meet each of ``LARGE_ROWS`` once, far apart."""
 
 
-class Tally(own_machine.Machine[int | str]):
-    """Counts or stores the values that it is given, as the peer's object does."""
+class Tally(p2pmed.Machine[str]):
+    """Counts the values that it is given, and may store them, as the peer's object does."""
 
-    @own_machine.command
-    def append(self, value: str) -> None:
-        """One more."""
-        self.rows["count"] = int(self.rows.get("count", 0)) + 1
+    def counted(self, value: str) -> int:
+        """Add the value to a count and a checksum; return the count."""
+        calls, total = map(int, self.rows.get("sum", "0 0").split())
+        self.rows["sum"] = f"{calls + 1} {total + crc32(value.encode())}"
+        return calls + 1
 
-    @own_machine.command
-    def put(self, key: str, value: str) -> None:
-        """Keep it."""
+    @p2pmed.command
+    def append(self, key: str, value: str) -> int:
+        """Only count it."""
+        return self.counted(value)
+
+    @p2pmed.command
+    def put(self, key: str, value: str) -> int:
+        """Keep it too."""
         self.rows[key] = value
+        return self.counted(value)
 
 
 def _has_etcd() -> bool:
@@ -145,7 +152,7 @@ async def _fill(node: Node, commands: int) -> dict[str, Any]:
 
     async def client() -> None:
         for number in left:
-            await tally.append(str(number))
+            await tally.append("", str(number))
 
     await asyncio.gather(*(client() for _ in range(IN_FLIGHT)))
     return {"mb": resident_mb()}
@@ -154,7 +161,7 @@ async def _fill(node: Node, commands: int) -> dict[str, Any]:
 async def _read(node: Node, commands: int) -> dict[str, Any]:
     """The processor time since the process began, with that for fetching old entries."""
     rows = await node.machine(Tally).read()
-    assert rows == {"count": commands}
+    assert rows["sum"].split()[0] == str(commands)
     while node.inner.core.component(Snapshots).is_fetching(node.inner.world.clock.now()):  # noqa: ASYNC110
         await asyncio.sleep(LOOK_S)
     return {"cpu_s": time.process_time()}
@@ -197,7 +204,7 @@ async def machine_round(folder: Path, size: Size) -> dict[str, float]:
     share = {"calls": math.ceil(size.calls / PEER_NODES), "clients": size.clients * size.batch}
     calls, loads = share["calls"] * PEER_NODES, {}
     async with _mesh(folder / "nodes", "raft", PEER_NODES) as seats:
-        alone = await seats[0].ask("call", seconds=size.load_s / 4, clients=1)
+        alone, lone_s = await _lone_calls(seats, size.load_s / 4)
         for work in ("count", "store", "large"):
             asked = (each.ask("load", work=work, seat=at, **share) for at, each in enumerate(seats))
             before = [await each.ask("counters") for each in seats]
@@ -216,18 +223,26 @@ async def machine_round(folder: Path, size: Size) -> dict[str, float]:
         "written": loads["store"]["written"] / calls / 1e3,
         "longest": max(each["longest"] for each in loads.values()),
         "elections": sum(each["elections"] for each in loads.values()),
-        "lone": median_of(alone["times"]),
+        "lone": median_of(alone),
+        "lone time": lone_s / len(alone) * 1e3,
     }
+
+
+async def _lone_calls(seats: list[Process], seconds: float) -> tuple[list[float], float]:
+    """The waits of lone calls at each node in turn, and all nodes' processor time for them."""
+    before = [await each.ask("counters") for each in seats]
+    done = [await each.ask("call", seconds=seconds, clients=1) for each in seats]
+    after = [await each.ask("counters") for each in seats]
+    used = sum(each["cpu_s"] for each in after) - sum(each["cpu_s"] for each in before)
+    return [wait for each in done for wait in each["times"]], used
 
 
 async def _load(node: Node, work: str, seat: int, calls: int, clients: int) -> dict[str, Any]:
     tally, numbers = node.machine(Tally), count(seat, PEER_NODES)
-    works: dict[str, Any] = {
-        "count": lambda _, value: tally.append(value),
-        "store": tally.put,
-        "large": lambda _, value: tally.put(f"{next(numbers) * STRIDE % LARGE_ROWS:04x}", value),
-    }
-    done = await keep_calling(works[work], math.inf, clients, calls)
+    command = tally.append if work == "count" else tally.put
+    done = await keep_calling(
+        lambda _, value: command(key_of(work, next(numbers)), value), math.inf, clients, calls
+    )
     return {"seconds": done["seconds"], "longest": max(done["times"])}
 
 
@@ -254,9 +269,7 @@ async def _call(node: Node, seconds: float, clients: int, work: str = "count") -
         await (await topic.publish(value.encode())).final()
 
     calls: dict[str, Any] = {"store": tally.put, "publish": publish}
-    return await keep_calling(
-        calls.get(work, lambda _, value: tally.append(value)), seconds, clients
-    )
+    return await keep_calling(calls.get(work, tally.append), seconds, clients)
 
 
 _QUESTIONS: Final[dict[str, Any]] = {
@@ -285,6 +298,4 @@ async def main() -> None:
 
 
 if __name__ == "__main__":
-    from p2pmed.aio.loop import run
-
-    run(main())
+    asyncio.run(main())

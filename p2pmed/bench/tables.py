@@ -54,7 +54,7 @@ TABLES: Final[Mapping[str, tuple[Row, ...]]] = {
     "machine": (
         Row("calls that count", "machine", "count", "/s", times=COUNTING),
         Row(
-            "calls that store a row, under one of 65,536 keys",
+            "calls that store a row, under one of 6,000 keys",
             "machine",
             "store",
             "/s",
@@ -66,6 +66,7 @@ TABLES: Final[Mapping[str, tuple[Row, ...]]] = {
         Row("longest wait of a call, in any round", "machine", "longest", "ms", bound=1_000),
         Row("elections under that load, in any round", "machine", "elections", "", bound=0),
         Row("wait of a lone call", "machine", "lone", "ms"),
+        Row("processor time of all nodes for it", "machine", "lone time", "ms", bound=12),
     ),
     "transactions": (
         Row("`submit()` until stored", "single", "submit", "ms"),
@@ -187,7 +188,8 @@ def _block(name: str, run: Run) -> Iterable[str]:
     rows = TABLES[name]
     if name == "headline":
         where = f"on {run.conditions.cpus} cores" + (", in a trial run" if _is_trial(run) else "")
-        return _table((where, ""), [(row.label, _figure(row, run)) for row in rows])
+        measured = [row for row in rows if _value(row, run) is not None]
+        return _table((where, ""), [(row.label, _figure(row, run)) for row in measured])
     cells = [(_label(row, run), _figure(row, run), _own_goal(row, run)) for row in rows]
     return _table(("figure", "measured", "goal")[: 2 + any(goal for *_, goal in cells)], cells)
 
@@ -244,12 +246,13 @@ def _busy(run: Run) -> float:
 
 
 def _rounds(run: Run) -> list[int]:
-    return [len(run.parts.get(name, ())) for name, part in PARTS.items() if part.beside]
+    counts = (len(run.parts.get(name, ())) for name, part in PARTS.items() if part.beside)
+    return [count for count in counts if count] or [0]  # a part without any is "not measured"
 
 
 def _is_trial(run: Run) -> bool:
     """Whether the run is smaller than the method asks, or the machine was busy."""
-    is_small = run.sizes["calls"] < OF_TABLES.calls or _rounds(run)[0] < OF_TABLES.pairs
+    is_small = run.sizes["calls"] < OF_TABLES.calls or min(_rounds(run)) < OF_TABLES.pairs
     return is_small or _busy(run) > IDLE_CORES
 
 

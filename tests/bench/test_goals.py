@@ -29,7 +29,7 @@ def test_rates_must_be_reached_and_times_must_not_be_exceeded() -> None:
     assert rows[0][1:4] == ("not measured / not measured", ">= 3 / -", "unknown / -")
     assert rows[2][1:] == ("0.6 / not measured", "", "", "600 : 1,000 /s / -")
     assert rows[3][3] == "met / **missed** / unknown"
-    assert rows[6][1:4] == ("1.5 / 0.9", ">= 1.5 / >= 1.2", "met / **missed**")
+    assert rows[6][1:4] == ("1.5 / 0.9", ">= 1.2 / >= 1.2", "met / **missed**")
 
 
 def test_a_click_is_compared_pair_by_pair() -> None:

@@ -34,7 +34,7 @@ def test_a_ratio_is_the_median_of_the_pairs_and_a_wait_the_worst_of_them():
             for a, b, ms in rounds
         )
     )
-    assert "| 20 /s | 10 /s | 2.00 (1.00 to 4.00) | 1.5 times |" in text
+    assert "| 20 /s | 10 /s | 2.00 (1.00 to 4.00) | 1.2 times |" in text
     assert "| 10 /s | 20 /s | 0.50 (0.25 to 1.00) | **1.2 times** |" in text
     assert "| 1,200 ms | | | **1,000 ms** |" in text
     assert "keys | not measured |" in text

@@ -158,3 +158,13 @@ def test_a_command_that_the_lost_leader_has_answered_survives_on_its_follower():
     assert (leader.applied, survivor.applied) == (2, 1)
     world.recover(survivor)
     assert survivor.applied == 2
+
+
+@pytest.mark.parametrize(("engine", "heartbeat_ms"), [("raft", 100), ("bft", 1_000)])
+def test_a_member_reads_and_proposes_over_64_kbit(engine, heartbeat_ms):
+    world = group(engine, 5, delay=(30, 30), heartbeat_ms=heartbeat_ms)
+    world[2].kbit = 64
+    for _ in range(5):
+        world.read(world[2])
+        world.propose(world[2])
+        world.settle(20_000)
