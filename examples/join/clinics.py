@@ -1,5 +1,5 @@
 import asyncio, os, sys, p2pmed
-from p2pmed.medical import Demographics, Encounter, PatientName
+from p2pmed.medical import ClinicVisit, Demographics, Encounter, PatientName
 
 async def main(folder: str, invitation: str) -> None:
     words = os.environ["P2PMED_PASSPHRASE"]
@@ -7,7 +7,7 @@ async def main(folder: str, invitation: str) -> None:
         other = await node.neighbours.first()
         who = Demographics(patient=node.patients.new_pseudonym(), names=(PatientName(text="Wang"),))
         patient, _ = await node.patients.register(who, readers=[other.box_key])
-        await node.submit(Encounter(patient=patient, period_start="2026-03-01T09:30:00Z"))
+        await node.visits.save(patient, ClinicVisit(complaints=("Cough",)))
         async for seen in node.patients.follow(Encounter):  # of both clinics
             print(seen.typed.patient.hex()[:6], seen.typed.period_start)
 asyncio.run(main(*sys.argv[1:]))

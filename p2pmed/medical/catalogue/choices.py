@@ -127,7 +127,9 @@ def _results(catalogue: Catalogue, row: Row, test: Result, language: str) -> Ite
         if test.said:
             return
     answers = [catalogue.rows[each].name() for each in row.results if each in catalogue.rows]
-    for result in (*answers, *_amounts(row, test), *(["not done"] if test.said else [])):
+    undone = ["not done"] * bool(test.said)
+    results: list[str | GivenNumber] = [*answers, *_amounts(row, test), *undone]
+    for result in results:
         if label := result_of(catalogue, row, result).counts_as(language):
             text = result if isinstance(result, str) else result.text
             shown = label if isinstance(result, str) else f"{row.name(language)}: {text}"

@@ -6,6 +6,7 @@ maker's Unique Device Identifier (UDI). A Device that names the patient is read 
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Final
 
@@ -20,6 +21,9 @@ DEVICE_TYPES: Final = ("DeviceUseStatement", "Device")
 GS1: Final = "http://hl7.org/fhir/NamingSystem/gs1-di"
 _GONE: Final = ("completed", "stopped", "inactive", "intended", "entered-in-error")
 """Statuses of a device that the patient does not have."""
+_ENDED: Final = ("completed", "stopped")
+_PRINTED: Final = re.compile(r"\((\d{2,4})\) ?([^(\s]+)")
+"""A GS1 element as people read it, such as ``(10)A213B1``."""
 
 
 class Implant(Discreet, kw_only=True):
@@ -67,18 +71,32 @@ def implant_record(patient: bytes, implant: Implant, at_ms: int, surgery: bytes 
 
 def implants_in(resources: Iterable[Mapping[str, Any]]) -> Iterator[Implant]:
     """Extract a patient's implants and other devices from FHIR resources."""
-    for members in resources:
-        kind = members.get("resourceType")
-        if kind not in DEVICE_TYPES or members.get("status") in _GONE:
-            continue
-        for each in [members] if kind == "Device" else objects(members.get("contained")):
-            if each.get("resourceType") == "Device":
-                names = (plain(one.get("name")) for one in objects(each.get("deviceName")))
-                codes = (plain(e.get("deviceIdentifier")) for e in objects(each.get("udiCarrier")))
-                gtin = next((code.zfill(14) for code in codes if code.isdecimal()), "")
-                yield Implant(
-                    name=next(names, "") or concept_text(each.get("type")),
-                    gtin=gtin,
-                    lot=plain(each.get("lotNumber")),
-                    serial=plain(each.get("serialNumber")),
-                )
+    records = [each for each in resources if each.get("resourceType") in DEVICE_TYPES]
+    removed = _named_by(records, is_gone=True) - _named_by(records, is_gone=False)
+    for members in (each for each in records if each.get("status") not in _GONE):
+        if members["resourceType"] != "Device":
+            inner = objects(members.get("contained"))
+            yield from (_implant(each) for each in inner if each.get("resourceType") == "Device")
+        elif members.get("id") not in removed:
+            yield _implant(members)
+
+
+def _named_by(records: Iterable[Mapping[str, Any]], *, is_gone: bool) -> set[str]:
+    """The ids of the Devices whose statements say that their use has ended, or goes on."""
+    said = (e.get("device") for e in records if (e.get("status") in _ENDED) is is_gone)
+    named = (plain(each.get("reference")) for each in objects([*said]))
+    return {re.split("[/:]", each)[-1] for each in named if each}
+
+
+def _implant(device: Mapping[str, Any]) -> Implant:
+    """What its elements leave out is read from the UDI as its label prints it."""
+    names = (plain(one.get("name")) for one in objects(device.get("deviceName")))
+    carriers = objects(device.get("udiCarrier"))
+    label = dict(_PRINTED.findall("".join(plain(each.get("carrierHRF")) for each in carriers[:1])))
+    codes = (*(plain(each.get("deviceIdentifier")) for each in carriers), label.get("01", ""))
+    return Implant(
+        name=next(names, "") or concept_text(device.get("type")),
+        gtin=next((code.zfill(14) for code in codes if code.isdecimal()), ""),
+        lot=plain(device.get("lotNumber")) or label.get("10", ""),
+        serial=plain(device.get("serialNumber")) or label.get("21", ""),
+    )

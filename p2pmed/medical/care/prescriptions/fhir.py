@@ -98,6 +98,8 @@ def request_json(
     """A prescription of ``patient``, as it stands on ``day``; what is prescribed must be open."""
     said, terms, facts = found.prescribed, found.terms, found.facts
     assert said is not None
+    if noted and terms.supplies > 1 and not noted.order.steps:  # it outlasts one supply's days
+        noted = replace(noted, order=replace(noted.order, days=0))
     status = ENDED.get(facts.state(day), "active")
     if status == "cancelled" and facts.given:
         status = "stopped"

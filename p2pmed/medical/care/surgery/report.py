@@ -8,7 +8,7 @@ written, and the signed steps say how far the operation came. Pure.
 from __future__ import annotations
 
 import re
-from collections.abc import Container, Iterable, Iterator, Sequence
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from typing import Any, Final
 
 import msgspec
@@ -17,8 +17,10 @@ from p2pmed.errors import InvalidTransaction
 from p2pmed.medical.care.surgery.checklist import ITEMS, QUESTIONS, Answer, Phase
 from p2pmed.medical.care.surgery.rules import SurgeryChecklist, SurgeryClose, SurgeryEvent
 from p2pmed.medical.care.surgery.theatre import Written, signed_close, signed_phase
+from p2pmed.medical.fhir.display.parts import objects
 from p2pmed.medical.fhir.instants import instant_of
 from p2pmed.medical.fhir.json import parse, spelled
+from p2pmed.medical.record.typed_fields import record_named
 from p2pmed.sentences import say
 
 DONE: Final = "done"
@@ -52,7 +54,7 @@ def is_still_planned(plan: bytes) -> bool:
 
 
 def operation_report(
-    plan: bytes, written: Sequence[Written], notes: Iterable[tuple[int, str]]
+    plan: bytes, written: Sequence[Written], notes: Iterable[tuple[int, str]], surgery: bytes
 ) -> bytes:
     """Build the FHIR report of an operation from its plan, signed steps and notes.
 
@@ -64,6 +66,7 @@ def operation_report(
     steps = [each.body for each in written if isinstance(each.body, SurgeryEvent)]
     if times := [each.occurred for each in (*steps, close) if each]:
         members = {name: each for name, each in members.items() if not name.startswith("performed")}
+        members |= _identifiers(members, surgery)
         members["status"] = "in-progress"
         members["performedPeriod"] = {"start": instant_of(min(times))}
     if close is not None:
@@ -78,6 +81,15 @@ def operation_report(
     if new := [each for each in told if each["text"] and each not in earlier]:
         members["note"] = [*earlier, *new]
     return spelled(members)
+
+
+def _identifiers(members: Mapping[str, Any], surgery: bytes) -> dict[str, Any]:
+    """The first report gets the identifier by which its implants' records name it."""
+    if members.get("status") != "preparation":
+        return {}
+    return {
+        "identifier": [*objects(members.get("identifier")), record_named(surgery)["identifier"]]
+    }
 
 
 def _status(outcome: str, written: Sequence[Written], steps: Container[str]) -> str:

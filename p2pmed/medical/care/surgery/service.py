@@ -392,7 +392,7 @@ class Surgery:
             for each in written
             if isinstance(each.body, SurgeryNote) and each.entry.id in opened
         ]
-        return await by_size(len(plan), operation_report, plan, written, notes)
+        return await by_size(len(plan), operation_report, plan, written, notes, surgery)
 
     def _is_withdrawn(self, surgery: bytes) -> bool:
         state = self._node.state()

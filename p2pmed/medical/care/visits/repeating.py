@@ -188,7 +188,7 @@ def _again(members: Members, name: str, row_of: RowOf) -> MedicationOrder:
     """
     order = replace(entered_in(members, name, row_of), start=None, skin_test=None)
     if order.lasting and order.steps:
-        times = [each.times for each in (order, *order.steps) if each.times]
+        times = [*filter(None, (order.times, *(each.times for each in order.steps)))]
         days = order.days + sum(each.days for each in order.steps)
         last = {"dose": order.steps[-1].dose, "times": times[-1] if times else 0}
         order = replace(order, **last, days=days, steps=())

@@ -48,6 +48,8 @@ from p2pmed.values import Discreet, Value, field
 
 PRESSURE: Final = "85354-9"
 """LOINC: blood pressure with all children optional."""
+SATURATION: Final = "2708-6"
+"""LOINC: FHIR's profile of vital signs asks for it beside that of a pulse oximeter."""
 PRESSURES: Final = frozenset({"upper", "lower"})
 RESTRICTED: Final = Coding("R", f"{TERMINOLOGY}v3-Confidentiality")
 LABORATORY: Final = ("sugar", "hba1c")
@@ -172,6 +174,7 @@ def numbers(about: About, readings: Sequence[Reading]) -> Iterator[tuple[tuple[s
         if each.name not in PRESSURES:
             known = usual().measurement(each.name)
             code = concept(Coding(known.code, LOINC, known.label))
+            code["coding"] += [{"system": LOINC, "code": SATURATION}] * (each.name == "oxygen")
             yield (each.name,), _observation(about, [each], code=code, **_value(each))
 
 

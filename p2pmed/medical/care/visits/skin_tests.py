@@ -12,7 +12,7 @@ from p2pmed.medical.supply.medicines.ordered import Ordered
 from p2pmed.medical.supply.medicines.orders import SkinTest
 from p2pmed.sentences import say
 
-REACTION: Final = say("a positive skin test")
+WHAT_HAPPENED: Final = say("a positive skin test")
 
 
 def allergies_of(about: About, products: Iterable[Ordered]) -> list[bytes]:
@@ -32,5 +32,5 @@ def _allergy(about: About, ordered: Ordered) -> bytes:
         patient=reference(about.patient),
         encounter=about.encounter if about.visit else None,
         recordedDate=about.at,
-        reaction=[{"manifestation": [{"text": REACTION}]}],
+        reaction=[{"manifestation": [{"text": WHAT_HAPPENED}]}],
     )

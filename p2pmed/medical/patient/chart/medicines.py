@@ -33,6 +33,7 @@ from p2pmed.medical.patient.chart.sources import (
     named_by,
 )
 from p2pmed.medical.patient.chart.treatments import (
+    end_of,
     is_in_doubt,
     may_last,
     says_lasting,
@@ -201,11 +202,17 @@ def _on(item: Item, today: date) -> Item:
     order = members.get("dispenseRequest")
     period = order.get("validityPeriod") if isinstance(order, dict) else None
     ends = days_of(plain(period.get("end"))) if isinstance(period, dict) else None
-    if is_over(members):
+    if _has_ended(members, today):
         return replace(item, state=State.NONE)
     if ends and ends[1] < today:
         return replace(item, state=State.MAYBE if _outlasts_its_paper(item, today) else State.NONE)
     return replace(item, state=State.MAYBE) if is_only_planned(members) else item
+
+
+def _has_ended(members: Mapping[str, Any], today: date) -> bool:
+    """Whether a record says so, or each of its dosages names a last day that is past."""
+    ends = [days_of(end_of(each)) for each in dosages_of(members)]
+    return is_over(members) or (bool(ends) and all(each and each[1] < today for each in ends))
 
 
 def _outlasts_its_paper(order: Item, today: date) -> bool:

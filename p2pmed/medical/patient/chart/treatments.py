@@ -71,10 +71,18 @@ def is_in_doubt(said: bool | None, days: int | None, product: ProductCode) -> bo
 
 def start_of(members: Mapping[str, Any]) -> str:
     """The day on which a medicine's first dosage begins; empty if its record does not say."""
-    found = objects(members.get("dosageInstruction"))[:1]
+    return _bound(objects(members.get("dosageInstruction"))[:1], "start")
+
+
+def end_of(dosage: dict[str, Any]) -> str:
+    """The last day of a dosage; empty if it does not say."""
+    return _bound([dosage], "end")
+
+
+def _bound(found: list[dict[str, Any]], which: str) -> str:
     for name in ("timing", "repeat", "boundsPeriod"):
         found = objects([each.get(name) for each in found])
-    return next((plain(each.get("start"))[:10] for each in found), "")
+    return next((plain(each.get(which))[:10] for each in found), "")
 
 
 def supply_days(members: Mapping[str, Any]) -> int | None:

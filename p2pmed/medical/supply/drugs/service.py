@@ -100,6 +100,7 @@ from p2pmed.medical.supply.drugs.undoing import PackUndoing
 from p2pmed.medical.supply.medicines.asked import Because, Happened, Second
 from p2pmed.medical.supply.medicines.fhir import pack_members, pack_words
 from p2pmed.medical.supply.medicines.gate import Judged
+from p2pmed.medical.supply.medicines.order_values import MedicationOrder
 from p2pmed.medical.supply.medicines.ordered import Ordered
 from p2pmed.medical.supply.medicines.rules import pack_name
 from p2pmed.medical.supply.products import Product, product_of
@@ -583,7 +584,7 @@ class Drugs:
             part=asked.part,
             happened=asked.happened,
             encounter=asked.encounter,
-            order=pack_members(asked.ordered),
+            order=pack_members(self._order_of(asked, is_medicine=is_medicine)),
             taken={each.envelope.subject for each in self._desk.held_back.among(records.local)},
         )
         if not is_medicine:
@@ -599,6 +600,12 @@ class Drugs:
         if judged and not judged.passes(asked.because, seconded=bool(asked.second)):
             warning = self._node.medicines.warning(patient, judged, why, asked.encounter)
         return handing, named, judged, warning
+
+    def _order_of(self, asked: _Asked, *, is_medicine: bool) -> Ordered | None:
+        """That of a visit, or of the words that were typed. A prescription has its own."""
+        if asked.ordered or asked.prescription or not (is_medicine and asked.drug.strip()):
+            return asked.ordered
+        return self._node.medicines.read([MedicationOrder(medicine=asked.drug)])[0][0]
 
     def _part(
         self, code: PackCode, product: Product | None, quantity: int, full: int

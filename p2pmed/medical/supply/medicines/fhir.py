@@ -187,7 +187,7 @@ def reordered(dispense: Mapping[str, Any], ordered: Ordered | None) -> dict[str,
     )
     kept = {k: v for k, v in dispense.items() if k not in _OF_A_PACKS_ORDER}
     new["extension"] = [*new.get("extension", ()), *others]
-    return kept | parse(fhir_json(**new), "record")
+    return {**kept, **parse(fhir_json(**new), "record")}
 
 
 def reworded(dispense: Mapping[str, Any], drug: str, *, because: str = "") -> dict[str, Any]:

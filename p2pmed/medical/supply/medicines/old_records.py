@@ -87,7 +87,7 @@ def as_written(members: Mapping[str, Any], order: MedicineOrder) -> MedicineOrde
     own = {*order.schedule(), *order.remarks()} - {order.instruction}
     said = (*further_directions(members).split(", "), *order.instruction.split(", "))
     words = ", ".join(each for each in dict.fromkeys(said) if each and each not in own)
-    texts = (plain(each.get("text")) for each in objects(members.get("dosageInstruction")))
+    texts = (plain(each.get("text")) for each in dosages_of(members))
     return replace(order, instruction=words, start=order.start or _start_in(", ".join(texts)))
 
 
@@ -193,7 +193,7 @@ def with_directions(wish: Wish, text: str, form: re.Pattern[str] = DIRECTIONS) -
 
 def further_directions(members: Mapping[str, Any]) -> str:
     """Extract a dosage's free-text directions other than dose, schedule, route and start date."""
-    texts = [worded(each, "text") for each in objects(members.get("dosageInstruction"))]
+    texts = [worded(each, "text") for each in dosages_of(members)]
     form = ANY_DOSE if [type(each) for each in texts] == [Sentence] else DIRECTIONS
     text = "; ".join(filter(None, texts)).replace("\u00a0", " ")
     schedule, known = form.match(text), {UNTIL_STOPPED, ONE_COURSE}

@@ -51,7 +51,6 @@ def handed(about, text, days=0):
         text=text,
         whole=clear,
         shared=clear,
-        is_typed=True,
         order=MedicineOrder(product=MedicineProduct(unit=Unit.PIECE), days=days),
     )
     return dispense_json(
