@@ -13,6 +13,7 @@ from collections import Counter
 from contextlib import AsyncExitStack
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
+from string import ascii_lowercase
 
 import pytest
 from homes import PASSPHRASE
@@ -163,14 +164,12 @@ class Days:
         lines = [f"{each}:1:1.00" for each in self.model.shelf]
         await node.cashier.sell(lines=(*lines, f"{FEE}:1:5.00"), currency="KES")
 
-    async def admit(self, seed):
+    async def admit(self, dice):
         """Two new patients; the bills of the earlier ones are settled."""
         for bill in self.model.events:
             await self._settle(bill)
         self.patients, self.model.events = [], []
-        for family in (
-            f"{each}{'abcdefghij'[seed % 10] * (1 + seed // 10)}" for each in ("Li", "Om")
-        ):
+        for family in ("".join(dice.choices(ascii_lowercase, k=9)).title() for _ in range(2)):
             found = await self.node.patients.receive(family=family, gender="male", age="40")
             self.patients.append((found.patient, family))
         await self.sign_in()
@@ -179,7 +178,7 @@ class Days:
         model = self.model
         earlier = (o for e in model.of(who) if e.day < model.day for o in e.orders)
         kinds = [(INJECTION, (1, 1, 2)), (TONIC, (5, 10))]
-        kinds += [(PAIN, (4, 6, 8))] * (2 * all(each.medicine != PAIN for each in earlier))
+        kinds += [(PAIN, (4, 6, 6, 8))] * (2 * all(each.medicine != PAIN for each in earlier))
         medicine, units = dice.choice(kinds)
         return Order(medicine, dice.choice(units))
 
@@ -188,18 +187,22 @@ class Days:
         last = [each.bill for each in model.of(who) if each.day == model.day][-1:]
         follows = last[0] if last and is_later else None
         is_held = model.is_held(who, order)
-        if is_later or dice.random() < 0.5:
+        is_typed = is_later or dice.random() < 0.5
+        if is_typed:
             form = await desk.open("/give" if is_later else "/visit")
             rows = as_rows([order])
             form |= {name: [*rows[name], *form[name]] for name in ROW if name in form}
             form["allergies"] = ["none"] * (not is_held)
             await desk.save(form, 400 if is_held else 200)
-        elif not is_held:
-            await self.node.visits.save(desk.patient, ClinicVisit(orders=as_values([order])))
-        if not is_held:
+        else:
+            saved = await self.node.visits.save(
+                desk.patient, ClinicVisit(orders=as_values([order]))
+            )
+            assert bool(saved.stopped) == is_held, "held"
+        if not (is_held and is_typed):  # a form that would save nothing comes back
             record = own_visits(self.node, await self.node.charts.open(desk.patient))[-1].id
             model.events.append(event := Event(who, model.day, [], follows, record))
-            model.change(event, [order])
+            model.change(event, [] if is_held else [order])
         await self.node.visits.unfinished.drop(desk.patient)
 
     async def visit(self, dice):
@@ -294,7 +297,7 @@ class Days:
 
     async def live(self, seed, steps):
         dice = random.Random(seed)
-        await self.admit(seed)
+        await self.admit(dice)
         for step in dice.choices([*STEPS], [*STEPS.values()], k=steps):
             self.ahead_s += 300
             print(seed, step)
@@ -325,7 +328,7 @@ async def test_a_history_agrees_with_the_model(days, seed):
 FAULTS = {
     "a return is not counted": ("shelf", waiting.Return, "encoded", lambda _: bytes(4)),
     "a correction keeps the old order": ("shelf", amending.VisitCorrection, "_key", lambda *_: 0),
-    "orders of a day are not added": ("400", known, "_ordered_today", lambda _: ()),
+    "orders of a day are not added": ("held|400", known, "_ordered_today", lambda _: ()),
     "a later treatment has a fee": ("bill", pages, "visit_of_day", lambda *_: b""),
 }
 """Each with the comparison that must find it."""
