@@ -33,7 +33,9 @@ class Origin(Discreet, kw_only=True):
     follows: str = ""
     """Of a later treatment's Encounter: the id of the visit whose sheet and bill it joins."""
     order: bytes = b""
-    """The record of the order that it repeats or replaces."""
+    """The first record of the order that it repeats or replaces."""
+    corrects: bytes = b""
+    """Of a medicine that a correction wrote again: its first record, which others may name."""
     operation: bytes = b""
     """Of an implant: the record of its operation."""
     referral: bytes = b""
@@ -54,6 +56,7 @@ def origin_in(members: Mapping[str, Any]) -> Origin:
         event=event_in(members),
         follows=stored.get("follows", ""),
         order=_record(stored.get("order", "")),
+        corrects=_record(stored.get("corrects", "")),
         operation=_named(members.get("derivedFrom")),
         referral=_record(stored.get("referral", "")) or _named(members.get("basedOn")),
         first_diagnosed=stored.get("first-diagnosed", ""),
@@ -73,10 +76,16 @@ def event_in(members: Mapping[str, Any]) -> str:
     return _stored(members).get("event", "")
 
 
+def first_record(record: bytes, members: Mapping[str, Any]) -> bytes:
+    """The id by which later orders name a medicine: a correction does not change it."""
+    return origin_in(members).corrects or record
+
+
 def with_origin(raw: bytes, origin: Origin) -> bytes:
     """The FHIR resource ``raw`` with ``origin`` in place of the extension that it has, if any."""
     said = {"event": origin.event, "follows": origin.follows}
     said |= {"order": origin.order.hex(), "referral": origin.referral.hex()}
+    said |= {"corrects": origin.corrects.hex()}
     said |= {"first-diagnosed": origin.first_diagnosed, "first-certainty": origin.first_certainty}
     # Not ``valueString``: that is searched for secrets, and hex digits can spell an illness's code.
     parts = [{"url": name, "valueId": text} for name, text in said.items() if text]

@@ -42,14 +42,16 @@ from p2pmed.medical.care.visits.whole import (
 )
 from p2pmed.medical.care.visits.withheld import VisitRecords
 from p2pmed.medical.catalogue.lookup import words_of
+from p2pmed.medical.catalogue.medicines import codes_of
+from p2pmed.medical.catalogue.rows import SUBSTANCE
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.display.codes import codes_in
 from p2pmed.medical.fhir.display.parts import plain
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.reading import status_of
-from p2pmed.medical.patient.chart import Source
+from p2pmed.medical.patient.chart import Source, origins_of
 from p2pmed.medical.patient.chart.medicines import MEDICINE
-from p2pmed.medical.record.origins import Origin, origin_in
+from p2pmed.medical.record.origins import Origin, first_record, origin_in
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.records import own_versions
 from p2pmed.medical.record.retracting import retraction
@@ -91,7 +93,8 @@ def _follower(gone: Sequence[Source], reason: str) -> Callable[[bytes], dict[str
         if subject is None or (before := earlier.pop(subject, None)) is None:
             return {}
         if is_handed_out(before[1]):  # its stock returns with its retraction
-            return {"about": before[0]}
+            origin = Origin(order=origin_in(before[1]).order, corrects=first_record(*before))
+            return {"about": before[0], "origin": origin}
         return {"instead": before[0], "reason": reason, "origin": _first_diagnosis(before[1])}
 
     return follows
@@ -101,6 +104,14 @@ def _first_diagnosis(members: Mapping[str, Any]) -> Origin:
     """What a referred patient's diagnosis continues; once the referral ends, nobody can look."""
     was = origin_in(members)
     return Origin(first_diagnosed=was.first_diagnosed, first_certainty=was.first_certainty)
+
+
+def _is_same_medicine(one: Mapping[str, Any], other: Mapping[str, Any]) -> bool:
+    """Whether two records have the same substances, or else the same name."""
+    own, its = (
+        codes_of(e.get(MEDICINE), SUBSTANCE) or words_of(e.get(MEDICINE)) for e in (one, other)
+    )
+    return own == its
 
 
 def _subject(members: Mapping[str, Any]) -> Hashable:
@@ -134,11 +145,27 @@ class VisitCorrection:
         self = cls(node, stored, visit, await _standing(node, stored, visit.at))
         now, old = self._now, replace(stored.answer.visit, next_visit=None, orders=())
         opened = _without(stored, self._untouched | {each.prescription for each in self._kept})
+        opened = self._before_successors(opened)
         readings = self._confirmed(readings_in(node, now, visit, sure=sure))
         self._draft = await draft_of(node, now, self._changes(), readings, opened)
         held = [r for _, each in stored.parts["measurements"] for r in fhir.readings_of(each)]
         self._before = await draft_of(node, now, old, held, opened)
         return self
+
+    def _before_successors(self, opened: Opened) -> Opened:
+        """The record without what later repeated or changed the orders that are corrected.
+
+        An order and its successor are one treatment, so they are not checked against each other.
+        """
+        members, follows = opened.said.members, origins_of(self._stored.opened).order
+        gone = {record for each in self._gone for record, _ in each.given}
+        gone |= {each.prescription for each in self._gone}
+        for record in (each.id for each in opened.items if each.id in follows):  # oldest first
+            if follows[record] in gone and _is_same_medicine(
+                members[record], members[follows[record]]
+            ):
+                gone.add(record)
+        return replace(opened, items=tuple(each for each in opened.items if each.id not in gone))
 
     @property
     def _untouched(self) -> set[bytes]:
@@ -270,11 +297,6 @@ class VisitCorrection:
         numbers = {booking_of(members) for each in self._gone for _, members in each.given}
         since = (date.fromisoformat(self._stored.at[:10]) - EPOCH).days
         return self._node.medicines.loose.taken_under(numbers - {b""}, since)
-
-    def _follows(self) -> dict[str, bytes]:
-        """By medicine, what its order before the correction repeated or replaced."""
-        given = (members for each in self._gone for _, members in each.given)
-        return {words_of(e.get(MEDICINE)): order for e in given if (order := origin_in(e).order)}
 
     async def check(self) -> VisitCheck:
         """Run the safety checks of the correction, without writing anything."""
@@ -418,9 +440,7 @@ class VisitCorrection:
         if draft.now.day < node.desk.days.this_day():
             answers = replace(answers, happened=True)
         reworded = {code: members for code, (_, members) in same.items()}
-        wanted = Wanted(
-            products, answers, draft.opened, self._returned(), reworded, self._follows()
-        )
+        wanted = Wanted(products, answers, draft.opened, self._returned(), reworded)
         facts = [each for each in draft.facts if each not in written.resources]
         handed = await hand_out(node, written, draft.now.about, wanted, facts)
         if handed.refused:
@@ -461,6 +481,7 @@ class VisitCorrection:
                 yield say("Cancel the old prescription: {0}", each.order.medicine)
             elif each.prescription not in dispensed:
                 yield say("Take the cancelled prescription back: {0}", each.order.medicine)
+        yield from self._node.medicines.loose.counted_since(dict(gone).values())
         if self._gone or self._draft.visit.orders:
             yield PRINT_AGAIN
         ill = [each for each in self._stored.parts["diagnoses"] if each in gone]

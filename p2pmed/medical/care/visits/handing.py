@@ -14,10 +14,10 @@ from p2pmed.medical.care.visits.repeating import additives_in
 from p2pmed.medical.care.visits.resources import About
 from p2pmed.medical.fhir.display.parts import one_line
 from p2pmed.medical.fhir.json import spelled
-from p2pmed.medical.patient.chart import Chart
+from p2pmed.medical.patient.chart import Chart, Ended, Item
 from p2pmed.medical.patient.chart.service import Opened
 from p2pmed.medical.record.access.writing import Together
-from p2pmed.medical.record.origins import Origin
+from p2pmed.medical.record.origins import Origin, first_record
 from p2pmed.medical.supply.medicines.booking import Taken
 from p2pmed.medical.supply.medicines.fhir import reordered, reworded
 from p2pmed.medical.supply.medicines.gate import Giving, Judged
@@ -80,12 +80,18 @@ class Handed(Discreet, kw_only=True):
     """Packs that the ledger refused, and the rest of their infusions, with the reason."""
 
 
+def stoppable(chart: Chart) -> list[Item]:
+    """The medicines that a visit can stop: current ones, and those that an allergy has barred."""
+    barred = (each for each in chart.medicines.past if each.ended is Ended.ALLERGY)
+    return [*chart.medicines.items, *barred]
+
+
 def stops_of(node: Records, about: About, chart: Chart, names: Container[str]) -> tuple[bytes, ...]:
     """The FHIR resources that end these medicines of the chart, as parts of a visit.
 
     An infusion ends with its additives. Several supplies at one dose have the same stop.
     """
-    taken = chart.medicines.items
+    taken = stoppable(chart)
     mixed = [name for e in taken if e.name in names for name in additives_in(chart, e.name)]
     ended = [each for each in taken if each.name in names or each.name in mixed]
     found = stops(about, ended, lambda at: node.patients.category_of(node.find(at)))
@@ -105,7 +111,7 @@ async def earlier_orders(
     with reads_to("select"):
         chart = await node.charts.build(opened or await node.charts.open(about.patient))
     by_day = sorted((*chart.medicines.past, *chart.medicines.items), key=lambda each: each.day)
-    last = {each.name: each.record for each in by_day if each.name in names}
+    last = {e.name: first_record(e.record, e.resource) for e in by_day if e.name in names}
     return {name: stops_of(node, about, chart, {name}) for name in sorted(replaced)}, last
 
 
@@ -119,7 +125,7 @@ async def hand_out(
     products = [e for e in wanted.products if not e.elsewhere and (e.text or e.pack)]
     wanted = replace(wanted, products=products)
     ends, follows = await earlier_orders(node, about, products, wanted.opened)
-    wanted = replace(wanted, follows={**follows, **wanted.follows})
+    wanted = replace(wanted, follows=follows)
     refused = _refused_infusions(node, about, products)
     wanted = replace(wanted, products=[each for each in products if each not in refused])
     ending, stopped = await _foreseen(node, about, wanted, (*written.resources, *extra), ends)

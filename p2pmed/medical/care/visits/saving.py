@@ -38,6 +38,7 @@ from p2pmed.medical.care.visits.handing import (
     Wanted,
     earlier_orders,
     hand_out,
+    stoppable,
     stops_of,
 )
 from p2pmed.medical.care.visits.later import restriction_of
@@ -156,7 +157,7 @@ async def stops_in(node: Records, draft: VisitDraft) -> tuple[Sequence[bytes], l
     about = draft.now.about
     with reads_to("select"):
         chart = await node.charts.build(draft.opened or await node.charts.open(about.patient))
-    taken = {each.name for each in chart.medicines.items}
+    taken = {each.name for each in stoppable(chart)}
     unknown = (each for each in names if each not in taken)
     told = [say("{0} is not on the chart, so it was not stopped.", each) for each in unknown]
     return stops_of(node, about, chart, names), told

@@ -23,6 +23,7 @@ from p2pmed.medical.care.visits.card import trends
 from p2pmed.medical.care.visits.common_diagnoses import commonest, is_child
 from p2pmed.medical.care.visits.danger import CHILD_MONTHS, signs_for
 from p2pmed.medical.care.visits.field_pages import NEW, one_of, stored_texts
+from p2pmed.medical.care.visits.handing import stoppable
 from p2pmed.medical.care.visits.known import known_of
 from p2pmed.medical.care.visits.medicine_fields import (
     ROW,
@@ -169,6 +170,7 @@ async def show_visit_form(
         "after": "",
         "is_second": True,
         "follows": None,
+        "barred": _barred(person.chart),
         "given_today": _given_today(site, person),
         "saved": None,
         "stored": stored,
@@ -190,6 +192,11 @@ async def show_visit_form(
     }
     variables["handle_of"] = site.handles.handle
     return site.show(request, "visit.html", 400 if fault else status, **(variables | more))
+
+
+def _barred(chart: Chart) -> list[str]:
+    """The medicines that an allergy has ended, and whose stop nobody has recorded yet."""
+    return [*dict.fromkeys(each.name for each in stoppable(chart) if each.ended)]
 
 
 def _given_today(site: Site, person: Person) -> list[tuple[str, PaperLine]]:

@@ -62,9 +62,10 @@ class VisitRecords(Together):
         raw = self._with_origin(self._labelled(raw))
         earlier = self._follows(raw)
         if (origin := earlier.pop("origin", NO_ORIGIN)) != NO_ORIGIN:
-            raw = with_origin(raw, origin)
+            raw = with_origin(raw, replace(origin, order=self._origin.order or origin.order))
         try:
-            number = self.add(raw, **earlier)
+            with self.following(NO_ORIGIN):  # it is in ``raw`` already
+                number = self.add(raw, **earlier)
         except Denied:
             self._closed.append(raw)
             del self.filed[len(self) :]

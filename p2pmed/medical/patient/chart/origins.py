@@ -10,18 +10,21 @@ entries. A *visit* is an event with the later treatments that follow it; it has 
 from __future__ import annotations
 
 from functools import cached_property
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart.assembling import GONE
 from p2pmed.medical.patient.chart.guessed_origins import next_dates
 from p2pmed.medical.patient.chart.medicines import ORDERED, fills_order, orders_of
-from p2pmed.medical.record.origins import VISIT_ID, event_in, origin_in
+from p2pmed.medical.record.origins import NO_ORIGIN, VISIT_ID, event_in, origin_in
 from p2pmed.medical.record.referrals import ResultReturn
 
 if TYPE_CHECKING:
     from p2pmed.medical.patient.chart.service import Opened
     from p2pmed.medical.ports import Records
+
+_NAMING: Final = frozenset({"extension", "derivedFrom", "basedOn"})
+"""Most resources have none of these elements, and need not be read."""
 
 
 class Origins:
@@ -72,7 +75,8 @@ class Origins:
         """By medicine, the order that it repeats, replaces or fills."""
         requests = (each.id for each in self._items if each.kind == ORDERED)
         numbered = {number: at for at in requests for number in orders_of(self._members[at])}
-        found = self._stored("order")
+        newest = {first: at for at, first in self._stored("corrects").items()}
+        found = {at: newest.get(first, first) for at, first in self._stored("order").items()}
         supplies = (each.id for each in self._items if fills_order(self._members[each.id]))
         filled = ((at, number) for at in supplies for number in orders_of(self._members[at]))
         found |= {at: numbered[number] for at, number in filled if number in numbered}
@@ -100,9 +104,9 @@ class Origins:
     def _stored(self, name: str) -> dict[bytes, bytes]:
         found = dict[bytes, bytes]()
         for each in self._items:
-            if value := getattr(origin_in(self._members[each.id]), name) or found.get(
-                each.replaces
-            ):
+            members = self._members[each.id]
+            origin = NO_ORIGIN if _NAMING.isdisjoint(members) else origin_in(members)
+            if value := getattr(origin, name) or found.get(each.replaces):
                 found[each.id] = value
         return found
 

@@ -101,11 +101,11 @@ class Together:
     @contextmanager
     def following(self, origin: Origin) -> Iterator[None]:
         """Store ``origin`` in each resource that is added in this block."""
-        self._origin = origin
+        outer, self._origin = self._origin, origin
         try:
             yield
         finally:
-            self._origin = NO_ORIGIN
+            self._origin = outer
 
     def add(self, raw: bytes, *, instead: bytes = b"", reason: str = "", about: bytes = b"") -> int:
         """Add a FHIR resource; its number among the receipts. ``instead`` of an earlier record, for

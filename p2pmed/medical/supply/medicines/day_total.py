@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from fractions import Fraction
 from typing import TYPE_CHECKING
 
@@ -31,15 +31,19 @@ def other_doses(
             return intake.get(IN_IU)
         return intake.get(code) or intake.get(IN_ALL)
 
+    def is_own_dose(intake: Intake) -> bool:
+        return own is None or amount(intake) in (None, own)
+
     found = list[tuple[str, Fraction | None]]()
     for each in (each for each in same if not each.never):
-        is_other_dose = bool(own) and amount(each.daily) not in (None, own)
-        intakes = (*each.given_today, *_going_on(order, each, is_other_dose=is_other_dose))
+        intakes = (*each.given_today, *_going_on(order, each, is_own_dose))
         found += ((each.words[0], amount(intake)) for intake in intakes)
     return found
 
 
-def _going_on(order: Order, taken: Taken, *, is_other_dose: bool) -> Sequence[Intake]:
+def _going_on(
+    order: Order, taken: Taken, is_own_dose: Callable[[Intake], bool]
+) -> Sequence[Intake]:
     """The daily amounts of a medicine that are taken beside ``order``."""
     if taken.is_beside:
         return (taken.daily,)
@@ -50,8 +54,20 @@ def _going_on(order: Order, taken: Taken, *, is_other_dose: bool) -> Sequence[In
         return taken.ordered_today or (taken.daily,)
     if order.is_repeat or continues or _starts_later(order):
         return ()
-    # On the chart a new dose replaces an earlier day's. A page has *Change* for that, so it asks.
-    return taken.ordered_today or (taken.daily,) * (is_other_dose and order.is_on_page)
+    return _not_renewed(order, taken, is_own_dose)
+
+
+def _not_renewed(
+    order: Order, taken: Taken, is_own_dose: Callable[[Intake], bool]
+) -> Sequence[Intake]:
+    """What goes on beside more of the same strength, for which nobody said *Same* or *Change*."""
+    if taken.ordered_today:
+        return [
+            each for each in taken.ordered_today if not (order.may_refill and is_own_dose(each))
+        ]
+    # The chart lets it renew an earlier day's order. Only a person who could have said so is asked.
+    is_refill = taken.is_lasting and is_own_dose(taken.daily)
+    return (taken.daily,) if order.could_repeat and not is_refill else ()
 
 
 def _starts_later(order: Order) -> bool:

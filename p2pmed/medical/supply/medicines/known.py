@@ -39,8 +39,8 @@ from p2pmed.medical.patient.chart.medicines import (
 )
 from p2pmed.medical.patient.chart.results import RECENT_DAYS, UNNAMED, Measured
 from p2pmed.medical.patient.chart.sources import first_day
-from p2pmed.medical.patient.chart.treatments import start_of
-from p2pmed.medical.record.origins import origin_in
+from p2pmed.medical.patient.chart.treatments import may_last, start_of
+from p2pmed.medical.record.origins import first_record, origin_in
 from p2pmed.medical.supply.medicines.names import Resolver
 from p2pmed.medical.supply.medicines.orders import Frequency, Intake, Schedule
 from p2pmed.medical.supply.medicines.rulebook.rule import AFTER_DAYS_MAX
@@ -80,6 +80,8 @@ class Taken(Discreet, kw_only=True):
     """It is taken today: its supply lasts, or it is prescribed, or the patient says so."""
     ran_out: bool = False
     """It is a lasting treatment whose supply is used up: more of it is no second medicine."""
+    is_lasting: bool = False
+    """It goes on until somebody stops it, so more of the same dose is a refill."""
     is_prescribed: bool = False
     as_needed: bool = False
     given_today: tuple[Intake, ...] = ()
@@ -330,7 +332,8 @@ def _ordered_today(chart: Chart) -> Iterator[bytes]:
     for each in today:
         # A supply stands for its prescription only once that is filled, and so is past.
         is_order = not fills_order(each.resource) or not filled.isdisjoint(orders_of(each.resource))
-        if is_order and each.record not in repeated and start_of(each.resource) <= day:
+        first = first_record(each.record, each.resource)
+        if is_order and first not in repeated and start_of(each.resource) <= day:
             yield each.record
 
 
@@ -354,6 +357,7 @@ def _taken(item: Item, today: date) -> Taken:
         once=order.intake(stored.substances, a_day=False),
         goes_on=goes_on,
         ran_out=item.ran_out,
+        is_lasting=may_last(order.lasting, order.days, item.product),
         is_prescribed=item.is_order,
         as_needed=order.frequency is Frequency.AS_NEEDED,
         given_today=(intake,) if is_today else (),

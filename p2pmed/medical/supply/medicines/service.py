@@ -424,7 +424,9 @@ class Medicines:
             raise Invalid.of("medicine", "which one?", hint="see `p2pmed medicines list`")
         # As the chart: nothing is written beside it.
         opened = await self._node.charts.open(patient)
-        return check_of((await self.judge(patient, [order], opened=opened))[0], opened.as_of)
+        return check_of(
+            (await self.judge(patient, [order], opened=opened, is_of_visit=False))[0], opened.as_of
+        )
 
     @act(
         COUNTER,
@@ -539,7 +541,14 @@ class Medicines:
         extra = (*written.resources, *extra)
         happened = happened or day < today(self._node)
         judged = await self.judge(
-            patient, wishes, extra=extra, day=day, source=source, opened=opened, returned=returned
+            patient,
+            wishes,
+            extra=extra,
+            day=day,
+            source=source,
+            opened=opened,
+            returned=returned,
+            is_of_visit=bool(encounter),
         )
         if not judged:
             return Giving(given=(), stopped=())
@@ -585,6 +594,7 @@ class Medicines:
         source: End | None = None,
         opened: Opened | None = None,
         returned: Shelved | None = None,
+        is_of_visit: bool = True,
     ) -> tuple[Judged, ...]:
         """Check medicines that are given together, against the chart and each other.
 
@@ -596,10 +606,13 @@ class Medicines:
             return ()
         day = day or today(self._node)
         known, found = await known_about(self._node, patient, day, extra, opened), list[Judged]()
+        asked = _how_asked(is_of_visit=is_of_visit, is_of_today=day == today(self._node))
         for ordered, read in zip(products, with_infusions(products), strict=True):
             rest = self._running(known[0], ordered.added_to)
             one, order = self._planned(running_with(read, rest))
-            order = replace(order, is_last=ordered is products[-1], is_repeat=ordered.is_repeat)
+            order = replace(
+                order, is_last=ordered is products[-1], is_repeat=ordered.is_repeat, **asked
+            )
             is_loose = not (ordered.elsewhere or ordered.pack)
             lots, bad, gaps = (
                 self.lots_for(one, day, source, returned) if is_loose else ((), [], ())
@@ -1031,3 +1044,9 @@ class Medicines:
     ) -> Receipt:
         """Confirm a part of the starter set for this place; a clinician does that."""
         return await starter_set.confirm(self._node, part, by)
+
+
+def _how_asked(*, is_of_visit: bool, is_of_today: bool) -> dict[str, Any]:
+    """The fields of ``Order`` that say whether more of a medicine may count as its refill."""
+    is_typed = is_on_page()
+    return {"may_refill": not (is_typed or is_of_visit), "could_repeat": is_typed and is_of_today}

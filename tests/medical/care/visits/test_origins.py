@@ -283,3 +283,46 @@ async def test_a_return_to_a_lot_that_was_counted_since_asks_for_a_count(desk, i
     after = node.visits.whole(opened, next(each for each in opened.items if each.id == visit))
     assert [*undone.to_do] == node.visits.left_to_do(opened, after, "never-happened")
     assert [f"Count it again: {ZINC}" in each for each in undone.to_do] == [True] * is_counted
+
+
+@pytest.mark.parametrize(("medicine", "status"), [(PAIN, 400), (AMLODIPINE, 200)])
+async def test_yesterday_s_course_typed_again_is_added_and_a_refill_is_not(desk, medicine, status):
+    times, days = (3, 5) if medicine == PAIN else (1, 28)
+    order = MedicationOrder(medicine=medicine, dose=2, times=times, days=days)
+    await saved(
+        desk.node, desk.patient, ClinicVisit(orders=(order,), at=today(desk.node) - timedelta(1))
+    )
+    typed = {"medicine": medicine, "dose": "2", "times": str(times), "days": str(days)}
+    await desk.save(await desk.open("/give") | rows(typed), status)
+
+
+@pytest.mark.parametrize("tick", ["give", "change"])
+async def test_an_order_is_corrected_twice_without_being_added_to_its_successor(desk, tick):
+    node, typed = desk.node, {"medicine": PAIN, "dose": "2", "times": "4", "days": "3"}
+    await node.stock.receive(PAIN, "500", lot="A")
+    first = await saved(node, desk.patient, giving(PAIN, dose=2, times=3))
+    await desk.save(await desk.open("/give") | {tick: [PAIN]} | rows(*[typed] * (tick == "change")))
+    await node.stock.count(PAIN, "400")
+    for days in (4, 2):
+        stored = await node.visits.read(first)
+        orders = (replace(stored.visit.orders[0], days=days),)
+        amended = await node.visits.amend(stored.record, replace(stored.visit, orders=orders))
+        assert ("Count it again" in str(amended.to_do)) == (days == 4)
+    successor, corrected = await of_kind(node, desk.patient, "MedicationDispense")
+    assert origins_of(await node.charts.open(desk.patient)).order == {successor: corrected}
+    assert bool((await node.visits.save(desk.patient, giving(PAIN))).stopped) == (tick == "change")
+
+
+async def test_the_form_stops_what_an_allergy_has_ended_and_the_sheet_says_so(desk):
+    name = "Amoxicillin 500 mg capsule"
+    await desk.save(
+        await desk.open("/visit") | rows({"medicine": name, "dose": "1", "times": "3", "days": "7"})
+    )
+    await desk.send(f"{desk.at}/allergy", [("to", "Amoxicillin"), ("reaction", "hives")])
+    sheet = await desk.sheet()
+    assert (f"No longer take: {name} (Allergy)" in sheet, "3 times" in sheet) == (True, False)
+    form = await desk.open("/give")
+    assert f"Stop: {name} (Allergy)" in words(desk.page)
+    await desk.save(form | {"stop": [name]})
+    assert (f"No longer take: {name}" in desk.papers()[0], "3 times" in desk.page) == (True, False)
+    assert "Must no longer be taken" not in await desk.clinic.get(desk.at)

@@ -95,6 +95,10 @@ class Order(Discreet, kw_only=True):
     """A new treatment; else more of what the patient takes is no surprise."""
     is_repeat: bool = False
     """It is a medicine of the chart once more, so it counts once in the day's total."""
+    may_refill: bool = False
+    """A program gives it outside a visit: the same dose again is a refill, on the same day too."""
+    could_repeat: bool = False
+    """A page offered *Same* and *Change* for it, so it renews nothing without a tick."""
     is_direct: bool = False
     """Handed out without a prescription."""
     is_ingredient: bool = False
