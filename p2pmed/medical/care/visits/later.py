@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.patient.chart import origins_of
+from p2pmed.medical.patient.closing.copies import diagnosed_on
 from p2pmed.medical.record.origins import event_in
 from p2pmed.medical.record.policy import SENSITIVE
 
@@ -28,7 +29,7 @@ def restriction_of(node: Records, opened: Opened, visit: str) -> Category | None
     ill = (
         record
         for record, members in opened.records
-        if members.get("resourceType") == "Condition" and event_in(members) == visit
+        if event_in(members) == visit and diagnosed_on(members) is not None
     )
     kept = (node.patients.category_of(node.find(record)) for record in ill)
     return next((each for each in kept if each in SENSITIVE), None)

@@ -15,6 +15,7 @@ from p2pmed.errors import Denied
 from p2pmed.functions.views import OpenedRecord
 from p2pmed.ledger.partly import partly
 from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.fhir.resources import reread_resource
 from p2pmed.medical.oversight.reports.events import illness_of
 from p2pmed.medical.oversight.reports.facts import Fact, facts_in
 from p2pmed.medical.record.access.case_texts import is_of_this_place
@@ -47,20 +48,20 @@ async def _diagnosed_elsewhere(node: Records, patient: bytes) -> list[Fact]:
         opened = await node.charts.open(patient)
         current = {each.record for each in (await node.charts.build(opened)).problems.items}
         others = (e for e in opened.items if not is_of_this_place(node.desk, e.author))
-        raws = [e.resource for e in others if e.id in current and e.kind == "Condition"]
+        raws = [e.resource for e in others if e.id in current]
         found = (fact for raw in raws if raw for fact in _illnesses(node, patient, raw))
         return [each for each in found if each.here]  # what they imported counts nowhere
     return []
 
 
-def _illnesses(node: Records, patient: bytes, condition: bytes) -> list[Fact]:
-    """What a Condition counts as at the facility that wrote it; uncoded words count as nothing."""
+def _illnesses(node: Records, patient: bytes, raw: bytes) -> list[Fact]:
+    """The illness that an entry counts as where it was written; uncoded words count as none."""
     record = OpenedRecord(
         id=b"",
         first=b"",
         patient=patient,
-        type="Condition",
-        raw=condition,
+        type=reread_resource(raw).type,
+        raw=raw,
         category="",
         author=b"",
         written_ms=0,
