@@ -60,6 +60,7 @@ if TYPE_CHECKING:
         NamedLedger,
         OpenDiscrepancy,
     )
+    from p2pmed.node.admin.sync import SyncStatus
     from p2pmed.node.application import Application
     from p2pmed.node.core.events import Alarm, Draft
     from p2pmed.node.home.config import Config
@@ -146,6 +147,7 @@ __all__ = [
     "StaffRole",
     "Status",
     "StorageError",
+    "SyncStatus",
     "Topic",
     "View",
     "Wire",
@@ -191,6 +193,7 @@ _WHERE = {
     "Message": "p2pmed.node.joining.topics",
     "NamedLedger": "p2pmed.node.admin.status_types",
     "Neighbour": "p2pmed.node.admin.neighbours",
+    "SyncStatus": "p2pmed.node.admin.sync",
     "Node": "p2pmed.node.node",
     "NodeThread": "p2pmed.node.joining.node_thread",
     "OpenDiscrepancy": "p2pmed.node.admin.status_types",

@@ -96,8 +96,8 @@ assert PEERS_MAX > CELL_MAX
 
 HALF_OPEN_MAX: Final = 32
 HALF_OPEN_PER_ADDRESS_MAX: Final = 8
-HANDSHAKE_MS_MAX: Final = 5_000
-"""Before a stranger has proved who it is."""
+HANDSHAKE_MS_MAX: Final = 30_000
+"""Before a stranger has proved who it is: two round trips of 10 s, and 2 kB at 8 kbit/s."""
 
 KNOCKS_MAX: Final = 64
 KNOCKS_PER_S: Final = 16
@@ -135,6 +135,12 @@ PEER_SILENT_MS: Final = 15_000
 """Liveness comes from authenticated channels only; fifteen pings missed."""
 
 assert PEER_SILENT_MS >= 3 * PING_MS
+
+FAR_SILENT_MS: Final = 54_000
+"""The same on a far line, where each sign of life is paid for. Proxies give up after 60 s."""
+FAR_BULK_MS: Final = 120_000
+"""Patience with entries or blocks that a far line is bringing. Asking again brings them twice, and
+at 8 kbit/s the copies then fill the line for ever."""
 
 REDIAL_MS_MIN: Final = 500
 REDIAL_MS_MAX: Final = 60_000

@@ -14,6 +14,7 @@ from p2pmed.medical.record.access.opening import Opener
 from p2pmed.medical.record.access.people import People
 from p2pmed.node.access.sessions import Sessions
 from p2pmed.node.admin.neighbours import Neighbours
+from p2pmed.node.admin.sync import Sync
 from p2pmed.node.functions import functions
 from p2pmed.node.node import ATTRIBUTES, Node
 
@@ -46,7 +47,7 @@ HANDED_OUT = (
 )
 """Classes that no package exports, and that a service gives to programs."""
 
-PARTS = (Sessions, Opener, Neighbours, People)
+PARTS = (Sessions, Opener, Neighbours, Sync, People)
 """Services that no function declares."""
 
 

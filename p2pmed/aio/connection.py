@@ -21,6 +21,7 @@ from typing import Any, Final, TypeAlias
 from p2pmed.aio.http import aiohttp, web
 from p2pmed.engine import DeadlineReached, Instant
 from p2pmed.errors import LocalProtocolError
+from p2pmed.system.sockets import NO_LINGER
 from p2pmed.transport.channel import NOT_ACCEPTED, Channel, State
 from p2pmed.transport.events import (
     ChannelEvent,
@@ -31,6 +32,8 @@ from p2pmed.transport.events import (
     FrameIn,
     FrameOut,
     Opened,
+    PingOut,
+    PongIn,
     RevocationShown,
     SendMessage,
     Writable,
@@ -42,6 +45,9 @@ WebSocket: TypeAlias = "web.WebSocketResponse | aiohttp.ClientWebSocketResponse"
 SEND_STALL_S: Final = 60.0
 """A frame that does not leave for so long has no reader; 30 kbit/s needs 9 s for a full one."""
 
+STALLED: Final = frozenset({"silent", "slow reader", "handshake timeout"})
+"""Why a connection ends on which nothing passes any more."""
+
 PARTING_S: Final = 1.0
 """For what is still to be written when a connection ends, the parting word last."""
 PARTING_FRAMES_MAX: Final = 32
@@ -50,6 +56,7 @@ NORMAL: Final = (1_000).to_bytes(2, "big")
 
 NOT_SENT_BYTES: Final = 128 * 1024
 """Unsent bytes the kernel may hold: more would let control wait behind bulk on a slow line."""
+_PLAIN: Final = Opened()
 
 
 class Meter:
@@ -105,6 +112,9 @@ class Connection:
         """Why it ended; empty before."""
         self.local = ""
         """Our address on it."""
+        self.transport: asyncio.Transport | None = None
+        self.is_far = False
+        """Whether both ends have agreed on a far line's timers."""
         self.since = clock.now()
         self.sent = Meter()
         self.received = Meter()
@@ -115,7 +125,9 @@ class Connection:
         self._on_revocation = on_revocation
         self._room = room
         self._delivered = 0
-        self._outbox: deque[bytes] = deque()
+        self._outbox: deque[bytes | PingOut] = deque()
+        self._pong: bytes | None = None
+        """What the peer's last ping said, until that is answered."""
         self._idle: asyncio.Future[None] | None = None
         """What the writer waits for while nothing is to be written."""
         self._leaving_since: float | None = None
@@ -175,13 +187,16 @@ class Connection:
             elif isinstance(effect, Closed):
                 self.reason = effect.reason
                 self._on_closed(self, effect.reason)
+            elif isinstance(effect, PingOut):
+                self._outbox.append(effect)
 
-    async def run(self, ws: WebSocket, greeting: bytes = b"") -> None:
+    async def run(self, ws: WebSocket, greeting: bytes = b"", opened: Opened = _PLAIN) -> None:
         """Drive the channel over ``ws`` until it ends.
 
         ``greeting`` is the first message of the handshake if the request for ``ws`` brought it.
+        A channel that ``is_paced`` needs a ``ws`` without ``autoping``.
         """
-        self.feed(Opened())
+        self.feed(opened)
         if greeting and self.inbound:
             self.feed(FrameIn(greeting))
         elif greeting:
@@ -202,6 +217,8 @@ class Connection:
             for task in (reader, writer):
                 task.cancel()
             results = await asyncio.gather(reader, writer, return_exceptions=True)
+            if self.transport is not None and self.reason in STALLED:
+                drop_unsent(self.transport)
             await _hang_up(ws)
         for result in results:
             if isinstance(result, Exception):
@@ -227,7 +244,17 @@ class Connection:
             elif message.type.name in _ENDS:
                 self.close(_ENDS[message.type.name])
             else:
-                self.close("not a binary message")
+                await self._on_other(message)
+
+    async def _on_other(self, message: aiohttp.WSMessage) -> None:
+        if message.type is aiohttp.WSMsgType.PING:
+            self._pong = bytes(message.data)
+            self._wake()
+        elif message.type is aiohttp.WSMsgType.PONG:
+            self.feed(PongIn(int.from_bytes(message.data)))
+        else:
+            self.close("not a binary message")
+        await self._room(self.channel.peer, 1)
 
     async def _write(self, ws: WebSocket) -> None:
         try:
@@ -246,23 +273,31 @@ class Connection:
     async def _write_all(self, ws: WebSocket, patience: asyncio.Timeout) -> None:
         loop, channel, outbox = asyncio.get_running_loop(), self.channel, self._outbox
         while True:
+            if self._pong is not None:
+                pong, self._pong = self._pong, None
+                await ws.pong(pong)
             now = self._clock.now()
             if not outbox:
                 self._step(_WRITABLE, now)
                 self._arm()
             if outbox:
                 frame = outbox.popleft()
-                self.sent.add(len(frame), now)
                 self._leaving_since = loop.time()
                 if self._watch is None:
                     self._watch = loop.call_later(SEND_STALL_S, self._on_watch, patience)
-                await ws.send_bytes(frame)
+                await self._put(ws, frame, now)
                 self._leaving_since = None
-            if not (outbox or channel.pending):
+            if not (outbox or channel.pending) and self._pong is None:
                 if self.reason:
                     return
                 self._idle = loop.create_future()
                 await self._idle
+
+    def _put(self, ws: WebSocket, frame: bytes | PingOut, now: Instant) -> Awaitable[None]:
+        if isinstance(frame, PingOut):
+            return ws.ping(frame.number.to_bytes(8))
+        self.sent.add(len(frame), now)
+        return ws.send_bytes(frame)
 
     def _on_watch(self, patience: asyncio.Timeout) -> None:
         """End the writer if its frame is stuck. A timer for each frame costs more than sending."""
@@ -327,6 +362,15 @@ async def _hang_up(ws: WebSocket) -> None:
     with contextlib.suppress(Exception):
         async with asyncio.timeout(0):
             await ws.close()
+
+
+def drop_unsent(transport: asyncio.Transport) -> None:
+    """Reset a connection whose peer no longer reads: closing would go on sending for minutes."""
+    with contextlib.suppress(OSError, AttributeError):  # its socket may be gone
+        transport.get_extra_info("socket").setsockopt(
+            socket.SOL_SOCKET, socket.SO_LINGER, NO_LINGER
+        )
+    transport.abort()
 
 
 def tune_socket(sock: Any) -> None:

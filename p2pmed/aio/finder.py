@@ -24,14 +24,17 @@ from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.aio.beacon import BeaconSockets
+from p2pmed.aio.dialling import DIAL_MS_MAX
 from p2pmed.aio.driver import Driver
-from p2pmed.aio.interfaces import machine_interfaces, reachable
-from p2pmed.aio.links import FAR_DIAL_MS, Links
+from p2pmed.aio.interfaces import is_on_lan, machine_interfaces, reachable
+from p2pmed.aio.links import Links
 from p2pmed.discovery import beacon, events
+from p2pmed.discovery.diagnosis import Cause
 from p2pmed.discovery.events import Source, Via
 from p2pmed.discovery.peerbook import PeerBook
 from p2pmed.discovery.records import format_address, hint_addresses, parse_address
 from p2pmed.discovery.surroundings import Interface, Looked, Moved, Passed, Surroundings, Woke
+from p2pmed.discovery.web_addresses import read_endpoint
 from p2pmed.engine import Instant, Rng
 from p2pmed.errors import P2pmedError
 from p2pmed.limits import HANDSHAKE_MS_MAX, PEER_SILENT_MS
@@ -44,7 +47,7 @@ if TYPE_CHECKING:
 
 log = logging.getLogger(__name__)
 
-ATTEMPT_S: Final = (FAR_DIAL_MS + HANDSHAKE_MS_MAX) / 1_000 + 1
+ATTEMPT_S: Final = (DIAL_MS_MAX + HANDSHAKE_MS_MAX) / 1_000 + 1
 """Connecting and the handshake each have their own limit."""
 RESTART_S: Final = 2.0
 SCOPES_MAX: Final = 8
@@ -79,6 +82,7 @@ class Finder:
         host: str,
         nearby: bool,
         wants: Callable[[bytes | None], bool] = lambda peer: True,
+        is_awaited: Callable[[bytes | None], bool] = lambda peer: False,
         remember: Callable[[bytes, str], None],
         contested: Callable[[str], None],
         changed: Callable[[], None] = lambda: None,
@@ -92,7 +96,7 @@ class Finder:
         self._nearby = nearby or host.startswith("127.")
         self._remember = remember
         self._contested = contested
-        self._book = PeerBook(own_key=own_key, rng=rng, wants=wants)
+        self._book = PeerBook(own_key=own_key, rng=rng, wants=wants, is_awaited=is_awaited)
         self._dialling: Driver[events.PeerBookEvent, events.PeerBookEffect] = Driver(
             self._book, clock=clock, perform=self._on_book, eased=changed
         )
@@ -107,7 +111,9 @@ class Finder:
         """Addresses that people gave, and how often each has failed since it last answered."""
         self._attempts: dict[str, asyncio.Future[str]] = {}
         """Addresses that people ask about."""
-        self._quiet_until = clock.now()
+        self._quiet_until = self._awake_since = clock.now()
+        self._dialled: dict[bytes, str] = {}
+        """The address of each connected peer that was dialled."""
         self.online = True
         """Whether anybody is dialled: the operator's cable."""
 
@@ -170,6 +176,7 @@ class Finder:
                 match effect:
                     case Woke(away_ms):
                         log.info("away for %d ms", away_ms)
+                        self._note_absence(away_ms)
                         self._links.moved(None if away_ms >= PEER_SILENT_MS else ())
                     case Passed(lost):
                         self._links.moved(lost)
@@ -182,6 +189,10 @@ class Finder:
                 self._dialling.put(events.NetworkMoved())
             await asyncio.sleep(max(0, self._surroundings.deadline - self._clock.now()) / 1_000)
 
+    def _note_absence(self, away_ms: int) -> None:
+        if away_ms >= PEER_SILENT_MS:
+            self._awake_since = self._clock.now()
+
     # --- what the node says -----------------------------------------------------------------
 
     def hint(self, address: str, source: Source, via: Via, peer: bytes | None = None) -> None:
@@ -189,23 +200,32 @@ class Finder:
         for each in _spread(address, self.interfaces or machine_interfaces()):
             if source is Source.TYPED:
                 self._typed.setdefault(each, 0)
-            self._dialling.put(events.Hint(each, source, peer, via))
+            self._dialling.put(events.Hint(each, source, peer, via, is_far=is_far(each)))
 
-    def connected(self, peer: bytes, address: str | None, start: bytes) -> None:
+    def seek(self, address: str, peer: bytes, *, may_be_far: bool) -> None:
+        """The overlay wants ``peer``: dial it now if it is near, and else when that is cheap."""
+        if not is_far(address):
+            self._links.dial(address, expected_peer=peer)
+        elif may_be_far:
+            self._dialling.put(events.Sought(address, peer))
+
+    def connected(self, peer: bytes, address: str | None, start: bytes, far: bool = False) -> None:
         """A channel stands; ``address`` is what was dialled."""
         if address is not None:
+            self._dialled[peer] = address
             self._failures.pop(address, None)
             self._came_to(address, "")
             if address in self._typed:
                 self._typed[address] = 0
         self._processes[peer] = start
-        self._dialling.put(events.Connected(peer, address, start))
+        self._dialling.put(events.Connected(peer, address, start, far))
         self._tell(beacon.PeersCounted(len(self._links.peers)))
 
     def disconnected(self, peer: bytes) -> None:
         """It is gone."""
         self._processes.pop(peer, None)
-        self._dialling.put(events.Disconnected(peer))
+        cause = self._links.cause_at(self._dialled.pop(peer, ""))
+        self._dialling.put(events.Disconnected(peer, cause is Cause.STALLS))
         self._tell(beacon.PeersCounted(len(self._links.peers)))
 
     def dial_failed(self, address: str, reason: str, peer: bytes | None) -> None:
@@ -221,7 +241,8 @@ class Finder:
                 self._typed[address] += 1
                 level = _LEVELS.get(self._typed[address], logging.DEBUG)
                 log.log(level, "peer at %s is out of reach: %s", address, reason)
-        self._dialling.put(events.DialEnded(address, peer))
+        is_cheap = reason == "unreachable" or self._links.cause_at(address) is Cause.NO_LINE
+        self._dialling.put(events.DialEnded(address, peer, not is_cheap))
 
     async def attempt(self, address: str) -> str:
         """Dial ``address`` once; why it failed, empty if its node is connected."""
@@ -275,6 +296,15 @@ class Finder:
         """Addresses that are dialled in vain, and why the last dial failed."""
         return {where: why for where, why in self._failures.items() if self._book.misses(where)}
 
+    def listed(self) -> list[events.Listed]:
+        """Each typed address, and each other known device once, at its newest address."""
+        return self._book.listed()
+
+    @property
+    def awake_ms(self) -> int:
+        """For how long this node has been dialling since it started, or last slept."""
+        return self._clock.now() - self._awake_since
+
     def found_by(self, peer: bytes) -> str:
         """What led to the channel with ``peer``."""
         return str(self._book.found_by(peer))
@@ -310,7 +340,7 @@ class Finder:
             case beacon.Sighted(host, port, start):
                 self._on_sighted([host], port, start, Via.BEACON)
             case beacon.ReplyToBeacon(raw, host, port, start) if self.online:
-                is_neighbour = hint_addresses([host], port, loopback=self._nearby)
+                is_neighbour = self._dialable([host], port)
                 if is_neighbour and start not in self._processes.values():
                     self._sockets.reply(raw, host, port)
 
@@ -318,10 +348,13 @@ class Finder:
         self._on_sighted(hosts, port, start, Via.MDNS)
 
     def _on_sighted(self, hosts: list[str], port: int, start: bytes, via: Via) -> None:
-        for address in hint_addresses(hosts, port, loopback=self._nearby):
+        for address in self._dialable(hosts, port):
             for each in _spread(address, self.interfaces):
                 hint = events.Hint(each, Source.DISCOVERED, None, via, start)
                 self._dialling.put(hint)
+
+    def _dialable(self, hosts: list[str], port: int) -> tuple[str, ...]:
+        return hint_addresses(hosts, port, loopback=self._nearby, interfaces=self.interfaces)
 
     # --- dials ------------------------------------------------------------------------------
 
@@ -329,9 +362,9 @@ class Finder:
         match effect:
             case events.DialNow(address) if not self.online:
                 self._dialling.put(events.DialEnded(address))
-            case events.DialNow(address):
+            case events.DialNow(address, expected):
                 try:
-                    self._links.dial(address)
+                    self._links.dial(address, expected_peer=expected)
                 except P2pmedError:  # closing, or no address: its place is for somebody else
                     self._dialling.put(events.DialEnded(address))
             case events.Remember(peer, address):
@@ -339,6 +372,14 @@ class Finder:
             case events.Contested(address) if self._clock.now() >= self._quiet_until:
                 self._quiet_until = Instant(self._clock.now() + CONTESTED_REST_MS)
                 self._contested(address)
+
+
+def is_far(address: str) -> bool:
+    """Whether an address is on no LAN of this machine, as far as its spelling tells."""
+    try:
+        return not is_on_lan(read_endpoint(address).host)
+    except P2pmedError:  # its dial will say so
+        return False
 
 
 def _spread(address: str, links: Sequence[Interface]) -> tuple[str, ...]:

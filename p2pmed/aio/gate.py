@@ -4,8 +4,9 @@ aiohttp alone keeps a thousand connections open that never send a request (measu
 connection counts from ``accept`` until its peer is authenticated, at most ``HALF_OPEN_MAX``
 of them, ``HALF_OPEN_PER_ADDRESS_MAX`` from one address, each for ``HANDSHAKE_MS_MAX``.
 
-When it is full the oldest half-open connection goes, of the same address if that is what is
-full: an honest peer is through within a few round trips, a flood is what grows old.
+When it is full a connection of the address that has most goes, the oldest first; a caller from
+whose address a member came before goes last. So a flood does not push out a slow line's handshake.
+An IPv6 network of 64 bits counts as one address, since one machine can use all of it.
 Behind a reverse proxy, a connection counts under its caller's address from its request on.
 
 A peer that is thrown out and comes back at once would cost a handshake each time, so each address
@@ -16,10 +17,13 @@ anything is made for a connection.
 from __future__ import annotations
 
 import asyncio
+import ipaddress
+from collections import Counter
 
 from p2pmed.engine import Instant
 from p2pmed.gossip.admission import Budgets
 from p2pmed.limits import (
+    ADDRESSES_REMEMBERED_MAX,
     HALF_OPEN_MAX,
     HALF_OPEN_PER_ADDRESS_MAX,
     HANDSHAKE_MS_MAX,
@@ -43,6 +47,8 @@ class AcceptGate:
         self._visitors: dict[asyncio.Transport, _Visitor] = {}
         self._knocks = Budgets(int, per_s=KNOCKS_PER_S, burst=KNOCKS_MAX)
         self._all = Budgets(int, per_s=KNOCKS_OF_ALL_PER_S, burst=KNOCKS_OF_ALL_MAX)
+        self._members: dict[str, None] = {}
+        """Addresses from which a peer was authenticated, the latest last."""
         self.cut = 0
         """Connections cut so far, for the metrics."""
 
@@ -53,7 +59,7 @@ class AcceptGate:
     def admits(self, host: str) -> bool:
         """Whether one more connection from ``host`` may be taken now."""
         now = Instant(int(asyncio.get_running_loop().time() * 1_000))
-        if self._knocks.admits(host, 1, now) and self._all.admits("", 1, now):
+        if self._knocks.admits(_group(host), 1, now) and self._all.admits("", 1, now):
             return True
         self.cut += 1
         return False
@@ -65,19 +71,37 @@ class AcceptGate:
         ``caller`` is the address that a reverse proxy names, under which it counts from now on.
         """
         self._sweep()
-        address, known = caller or _address_of(transport), self._visitors.get(transport)
-        if known is not None and caller in ("", known.address):
+        address, known = _group(caller or _address_of(transport)), self._visitors.get(transport)
+        if known is not None and (not caller or address == known.address):
             return
         same = [t for t, visitor in self._visitors.items() if visitor.address == address]
         if len(same) >= HALF_OPEN_PER_ADDRESS_MAX:
             self._cut(same[0])
         elif known is None and len(self._visitors) >= HALF_OPEN_MAX:
-            self._cut(next(iter(self._visitors)))
+            self._cut(self._least_wanted())
         if known is not None:
             known.address = address
             return
         timer = asyncio.get_running_loop().call_later(HANDSHAKE_MS_MAX / 1000, self._cut, transport)
         self._visitors[transport] = _Visitor(address, timer)
+
+    def _least_wanted(self) -> asyncio.Transport:
+        counts = Counter(each.address for each in self._visitors.values())
+
+        def rank(transport: asyncio.Transport) -> tuple[bool, int]:
+            address = self._visitors[transport].address
+            return address in self._members and counts[address] == 1, -counts[address]
+
+        return min(self._visitors, key=rank)
+
+    def welcome(self, transport: asyncio.Transport | None) -> None:
+        """The connection's peer is a member: remember its address, and count it no longer."""
+        if transport is not None and (visitor := self._visitors.get(transport)):
+            self._members.pop(visitor.address, None)
+            self._members[visitor.address] = None
+            if len(self._members) > ADDRESSES_REMEMBERED_MAX:
+                del self._members[next(iter(self._members))]
+        self.leave(transport)
 
     def leave(self, transport: asyncio.Transport | None) -> None:
         """The connection is authenticated or over: it counts no longer."""
@@ -98,6 +122,13 @@ class AcceptGate:
     def _sweep(self) -> None:
         for transport in [t for t in self._visitors if t.is_closing()]:
             self.leave(transport)
+
+
+def _group(host: str) -> str:
+    """What counts as one caller: its address or, from the IPv6 internet, its network."""
+    if host[:1] not in ("2", "3") or ":" not in host:  # that internet is 2000::/3
+        return host
+    return str(ipaddress.ip_network(f"{host.partition('%')[0]}/64", strict=False))
 
 
 def _address_of(transport: asyncio.Transport) -> str:

@@ -1,8 +1,7 @@
 """The machine's interfaces, as the operating system tells them; read-only and cheap.
 
-An interface counts if it has a link and an address that a neighbour could dial: IPv4, or IPv6
-link-local. Whether there is a link only Linux says (``carrier``); elsewhere an address that is
-there counts as one that works.
+An interface counts if it has a link and an address. Whether there is a link only Linux says
+(``carrier``); elsewhere an address that is there counts as one that works.
 """
 
 from __future__ import annotations
@@ -14,11 +13,13 @@ from typing import Any, Final
 
 import ifaddr
 
+from p2pmed.discovery.nearness import is_near
 from p2pmed.discovery.surroundings import Interface
 from p2pmed.system.sockets import zone_name
 from p2pmed.values import replace
 
 CLASS: Final = Path("/sys/class/net")
+IFF_POINTOPOINT: Final = 0x10
 INTERFACES_MAX: Final = 32
 """A clinic has two; a machine with hundreds of containers must not shout on each."""
 EVERYWHERE: Final = ("0.0.0.0", "::", "")  # noqa: S104 (compared, not bound)
@@ -26,30 +27,41 @@ EVERYWHERE: Final = ("0.0.0.0", "::", "")  # noqa: S104 (compared, not bound)
 
 def machine_interfaces() -> tuple[Interface, ...]:
     """Where neighbours may be, loopback left out; sorted. Never raises."""
-    found = []
+    found: list[Interface] = []
     with contextlib.suppress(OSError):
-        for adapter in ifaddr.get_adapters():
-            ipv4: list[tuple[str, int]] = []
-            ipv6: list[str] = []
-            for ip in adapter.ips:
-                address = ipaddress.ip_address(ip.ip if isinstance(ip.ip, str) else ip.ip[0])
-                if address.is_loopback:
-                    continue
-                if address.version == 4:
-                    ipv4.append((str(address), ip.network_prefix))
-                elif address.is_link_local:
-                    ipv6.append(str(address).partition("%")[0])
-            if (ipv4 or ipv6) and _has_link(adapter.name) and not _is_port(adapter.name):
-                index = adapter.index or 0
-                found.append(
-                    Interface(
-                        zone_name(index, adapter.name),
-                        index,
-                        tuple(sorted(ipv4)),
-                        tuple(sorted(ipv6)),
-                    )
-                )
+        found += filter(None, map(_interface_of, ifaddr.get_adapters()))
     return tuple(sorted(found)[:INTERFACES_MAX])
+
+
+def _addresses_of(
+    adapter: ifaddr.Adapter,
+) -> list[ipaddress.IPv4Interface | ipaddress.IPv6Interface]:
+    hosts = ((ip.ip if isinstance(ip.ip, str) else ip.ip[0], ip) for ip in adapter.ips)
+    own = [
+        ipaddress.ip_interface(f"{host.partition('%')[0]}/{ip.network_prefix}")
+        for host, ip in hosts
+    ]
+    return [each for each in own if not each.ip.is_loopback]
+
+
+def _interface_of(adapter: ifaddr.Adapter) -> Interface | None:
+    own = _addresses_of(adapter)
+    if not own or not _has_link(adapter.name) or _is_port(adapter.name):
+        return None
+    index, six = adapter.index or 0, [each for each in own if each.version == 6]
+    return Interface(
+        zone_name(index, adapter.name),
+        index,
+        tuple(sorted((str(each.ip), each.network.prefixlen) for each in own if each not in six)),
+        tuple(sorted(str(each.ip) for each in six if each.ip.is_link_local)),
+        tuple(sorted({str(each.network) for each in six if not each.ip.is_link_local})),
+        _is_point_to_point(adapter.name),
+    )
+
+
+def is_on_lan(host: str) -> bool:
+    """Whether ``host`` is on a network of this machine that is no VPN and no modem's line."""
+    return is_near(host, [*loopback(), *(e for e in machine_interfaces() if not e.is_line)])
 
 
 def loopback() -> tuple[Interface, ...]:
@@ -65,6 +77,13 @@ def machine_addresses() -> tuple[str, ...]:
 def _is_port(name: str) -> bool:
     """Whether it belongs to a bridge, which is where its neighbours are met (containers, say)."""
     return (CLASS / name / "brport").exists()
+
+
+def _is_point_to_point(name: str) -> bool:
+    try:
+        return bool(int((CLASS / name / "flags").read_text(), 16) & IFF_POINTOPOINT)
+    except (OSError, ValueError):  # not Linux
+        return False
 
 
 def _has_link(name: str) -> bool:

@@ -21,13 +21,20 @@ from collections.abc import Awaitable, Callable, Collection
 from dataclasses import dataclass, field
 from typing import Final, Protocol, TypeAlias
 
-from p2pmed.aio.certificates import certificate_fault, client_context
-from p2pmed.aio.connection import Connection, tune_socket
+from p2pmed.aio.certificates import client_context
+from p2pmed.aio.connection import STALLED, Connection, tune_socket
+from p2pmed.aio.dialling import (
+    Dial,
+    failure_of,
+    goes_by_proxy,
+    is_far_number,
+)
 from p2pmed.aio.gate import AcceptGate
 from p2pmed.aio.http import aiohttp, web
-from p2pmed.aio.interfaces import spell_host
+from p2pmed.aio.interfaces import is_on_lan, spell_host
 from p2pmed.aio.listener import (
     CLOSE_S,
+    FAR,
     GREETED,
     GREETING,
     PAIRING_PATH,
@@ -39,6 +46,7 @@ from p2pmed.aio.listener import (
     greeting_of,
     request_fault,
 )
+from p2pmed.discovery.diagnosis import Cause
 from p2pmed.discovery.doubles import DOUBLE_MS, Doubles
 from p2pmed.discovery.records import format_address
 from p2pmed.discovery.settling import QUIET_MS, Standing, survives
@@ -47,7 +55,7 @@ from p2pmed.engine import Entropy, Instant
 from p2pmed.errors import LocalProtocolError, places_of
 from p2pmed.gossip.admission import Budgets
 from p2pmed.limits import (
-    HANDSHAKE_MS_MAX,
+    ADDRESSES_REMEMBERED_MAX,
     NOISE_FRAME_BYTES_MAX,
     PEERS_MAX,
     START_BYTES,
@@ -56,7 +64,7 @@ from p2pmed.limits import (
     VAIN,
 )
 from p2pmed.transport.channel import NOT_ACCEPTED, Channel
-from p2pmed.transport.events import Established, RevocationShown
+from p2pmed.transport.events import Established, Opened, RevocationShown
 from p2pmed.transport.proof import TWIN, VERSIONS, ChannelIdentity, renewed
 from p2pmed.values import Discreet, Value, replace
 from p2pmed.world import Clock
@@ -77,11 +85,8 @@ __all__ = [
 
 log = logging.getLogger(__name__)
 
-HEARTBEAT_S: Final = 20.0
-"""Below the channel's own signs of life: keeps proxies and NATs from forgetting us."""
-
-FAR_DIAL_MS: Final = 3 * HANDSHAKE_MS_MAX
-"""A proxy and TLS add about four round trips to a dial."""
+PROVEN_MS: Final = 180_000
+"""A link that falls silent sooner has stalled; a later silence is a cut."""
 
 PACE_MS: Final = 50
 """Not read for so long, a flood has enough for one turn."""
@@ -103,6 +108,8 @@ class LinkUp:
     """Names the peer's process, as its announcements do."""
     version: int = field(default=VERSIONS[-1], compare=False)
     """Of the channel, as both ends agreed."""
+    is_far: bool = field(default=False, compare=False)
+    """Whether both ends have agreed on a far line's timers."""
 
 
 class LinkDown(Value):
@@ -169,7 +176,8 @@ class Links:
     ``on_event`` is called in the event loop and must not block; events of one peer come in
     order. Give ``host`` and ``port`` to listen (``start``), or ``attach`` to an application
     of the embedder's and ``start(listen=False)``. ``room(peer)`` is awaited after each frame:
-    while it waits nothing more is read from that peer, which feels it.
+    while it waits nothing more is read from that peer, which feels it. A county ``is_public``: it
+    takes callers from any IPv6 network.
     """
 
     def __init__(
@@ -188,6 +196,7 @@ class Links:
         proxy: str = "",
         ca_certificate: str = "",
         revocation_for: Callable[[bytes], bytes] = lambda device: b"",
+        is_public: bool = False,
     ) -> None:
         self._network_id = network_id
         self._identity = identity
@@ -199,6 +208,7 @@ class Links:
         self._room = room
         self._host = host
         self._port = port
+        self._is_public = is_public
         self._peers_max = peers_max
         self._talk = Budgets(int, per_s=TALK_PER_S, burst=TALK_MAX)
         self._gate = AcceptGate()
@@ -213,20 +223,19 @@ class Links:
         self._own_twins: dict[str, Instant] = {}
         """Hosts from which somebody with this device's key has called, and when."""
         self._links: dict[bytes, tuple[Connection, Standing]] = {}
-        self._connections: dict[Connection, asyncio.Transport | None] = {}
-        self._dialling: dict[str, asyncio.Task[None] | None] = {}
+        self._connections: dict[Connection, None] = {}
+        self._dialling: dict[str, Dial] = {}
         """Dials without a link yet, by address."""
-        self._limits: dict[str, asyncio.Timeout] = {}
-        """Until when those without a connection yet are waited for."""
+        self._causes: dict[str, tuple[Cause | None, int]] = {}
+        """By address: why the last dial or its link ended, and the stalls in a row."""
         self._tasks: set[asyncio.Task[None]] = set()
         """Every dial and the link that came of it; inbound ones belong to the server."""
         self._empty = asyncio.Event()
         """Set while there is no connection."""
         self._empty.set()
-        self._session: aiohttp.ClientSession | None = None
+        self._is_started = False
         self._proxy = read_proxy(proxy) if proxy else None
         self._ca_certificate = ca_certificate
-        self._tunnelled: aiohttp.ClientSession | None = None
         self._attached = False
         self._closing = False
 
@@ -238,15 +247,13 @@ class Links:
         Raises ``ConfigError`` if the address cannot be listened on. Cancelling leaves
         nothing open.
         """
-        if self._session is not None:
+        if self._is_started:
             raise LocalProtocolError("links are started once")
         if listen:
-            self._port = await self._listener.open(self._host, self._port)
-        self._session = _session(aiohttp.TCPConnector(limit=0, force_close=True))
-        if self._proxy is not None:
-            from p2pmed.aio.tunnel import Tunnels
-
-            self._tunnelled = _session(Tunnels(self._proxy))
+            self._port = await self._listener.open(
+                self._host, self._port, is_public=self._is_public
+            )
+        self._is_started = True
         return self._port
 
     def attach(self, app: web.Application) -> None:
@@ -273,7 +280,7 @@ class Links:
             return
         self._closing = True
         self._listener.stop()
-        for task in filter(None, list(self._dialling.values())):
+        for task in filter(None, [each.task for each in self._dialling.values()]):
             task.cancel()
         for peer in list(self.relayed):
             self.drop(peer, "closing")
@@ -285,14 +292,12 @@ class Links:
                     await self._empty.wait()
         finally:
             self._gate.close()
-            for transport in self._connections.values():
-                if transport is not None:
-                    transport.abort()
+            for each in self._connections:
+                if each.inbound and each.transport is not None:
+                    each.transport.abort()
             for task in self._tasks:
                 task.cancel()
             await asyncio.gather(*self._tasks, return_exceptions=True)
-            for session in filter(None, (self._session, self._tunnelled)):
-                await session.close()
             await self._listener.close()
 
     async def __aenter__(self) -> Links:
@@ -312,7 +317,7 @@ class Links:
     @property
     def is_started(self) -> bool:
         """Whether peers can connect; not in a node that was opened for its disk alone."""
-        return self._session is not None
+        return self._is_started
 
     @property
     def peers(self) -> tuple[bytes, ...]:
@@ -356,9 +361,18 @@ class Links:
         for connection in list(self._connections):
             if lost is None or connection.local in lost:
                 connection.close("the network changed")
-        for limit in self._limits.values():
-            if not limit.expired():
-                limit.reschedule(asyncio.get_running_loop().time())
+        for dial in self._dialling.values():
+            dial.give_up()
+
+    def cause_at(self, address: str) -> Cause | None:
+        """Why the last dial to ``address`` failed, or its link was lost, if that can be told.
+
+        A stall counts until a new link there has lasted.
+        """
+        now, (cause, _) = self._clock.now(), self._causes.get(address, (None, 0))
+        ages = [now - each.since for each, _ in self._links.values() if each.address == address]
+        is_over = ages and (cause is not Cause.STALLS or ages[0] >= PROVEN_MS)
+        return None if is_over else cause
 
     def dial(self, address: str, *, expected_peer: bytes | None = None) -> None:
         """Try to open a channel to an address; the outcome comes as an event.
@@ -367,14 +381,13 @@ class Links:
         refuses whoever else answers. Raises ``ConfigError`` for what is no address.
         """
         endpoint = read_endpoint(address)
-        if self._session is None or self._closing:
+        if not self._is_started or self._closing:
             raise LocalProtocolError("links are not running")
         if address in self._dialling:
             return
-        self._dialling[address] = None  # an eager task may end before it is known here
-        task = asyncio.get_running_loop().create_task(self._dial(address, endpoint, expected_peer))
-        if address in self._dialling:
-            self._dialling[address] = task
+        dial = self._dialling[address] = Dial(stalls=self._causes.get(address, (None, 0))[1])
+        work = self._dial(dial, address, endpoint, expected_peer)
+        task = dial.task = asyncio.get_running_loop().create_task(work)
         self._tasks.add(task)
         task.add_done_callback(self._on_task_done)
 
@@ -438,10 +451,10 @@ class Links:
             return web.Response(status=503)
         greeting = greeting_of(request)
         ws = web.WebSocketResponse(
-            heartbeat=HEARTBEAT_S,
+            autoping=False,
             max_msg_size=NOISE_FRAME_BYTES_MAX + 1,  # aiohttp's bound is exclusive
             compress=False,
-            protocols=(GREETED, SUBPROTOCOL) if greeting else (SUBPROTOCOL,),
+            protocols=_protocols(request, remote) if greeting else (SUBPROTOCOL,),
             timeout=1.0,
         )
         try:
@@ -452,69 +465,83 @@ class Links:
             tune_socket(transport.get_extra_info("socket"))
             connection = self._connection(remote, inbound=True, expected=None)
             connection.local = spell_host(transport.get_extra_info("sockname"))
-            await self._drive(connection, ws, transport, greeting if _greeted(ws) else b"")
+            connection.transport = transport
+            await self._drive(connection, ws, greeting, ws.ws_protocol)
         finally:
             self._gate.leave(transport)
         return ws
 
-    async def _dial(self, address: str, endpoint: Endpoint, expected: bytes | None) -> None:
-        reason, connection = "", None
+    async def _dial(
+        self, dial: Dial, address: str, endpoint: Endpoint, expected: bytes | None
+    ) -> None:
+        connection = self._connection(address, inbound=False, expected=expected)
         try:
-            calling = self._connection(address, inbound=False, expected=expected)
-            greeting = calling.channel.greeting
-            ws = await self._connect(address, endpoint, greeting)
-            connection = calling
-            tune_socket(ws.get_extra_info("socket"))
-            connection.local = spell_host(ws.get_extra_info("sockname"))
-            await self._drive(connection, ws, None, greeting if _greeted(ws) else b"")
-        except TimeoutError:
-            reason = "timeout"
+            async with self._session_for(dial, endpoint) as session:
+                ws = await self._connect(dial, session, endpoint, connection.channel.greeting)
+                tune_socket(ws.get_extra_info("socket"))
+                connection.local = spell_host(ws.get_extra_info("sockname"))
+                connection.transport = dial.transport
+                await self._drive(connection, ws, connection.channel.greeting, ws.protocol)
+            reason, cause = connection.reason, _cause_of_end(connection, self._clock.now())
         except (aiohttp.ClientError, OSError) as error:
-            reason = _plain(error)
+            reason, cause = failure_of(error, dial)
         except asyncio.CancelledError:
             if not self._closing:
                 raise
         finally:
-            self._dialling.pop(address, None)
-        if self._closing or (connection is not None and connection.established):
+            if self._dialling.get(address) is dial:  # after its link, the next dial may be there
+                del self._dialling[address]
+        if self._closing or connection.established:
             return
-        peer = connection.channel.peer if connection is not None else None
-        reason = reason or (connection.reason if connection else "")
         if reason == NOT_ACCEPTED and self._is_twin(address):
             reason = TWIN
-        self._emit(DialFailed(address, reason, peer))
+        self._note(address, cause)
+        self._emit(DialFailed(address, reason, connection.channel.peer))
+
+    def _note(self, address: str, cause: Cause | None, *, was_open: bool = False) -> None:
+        _, stalls = self._causes.pop(address, (None, 0))
+        stalls = stalls + 1 if cause is Cause.STALLS else 0
+        # One young link that falls silent is more likely a cut.
+        self._causes[address] = Cause.NO_LINE if was_open and stalls == 1 else cause, stalls
+        if len(self._causes) > ADDRESSES_REMEMBERED_MAX:
+            del self._causes[next(iter(self._causes))]
 
     def _is_twin(self, address: str) -> bool:
         """Whether this device's twin is there: who refuses it does not say why."""
         seen = self._own_twins.get(read_endpoint(address).host)
         return seen is not None and self._clock.now() - seen < DOUBLE_MS
 
+    def _session_for(self, dial: Dial, endpoint: Endpoint) -> aiohttp.ClientSession:
+        if self._proxy is None or not goes_by_proxy(endpoint):
+            # Of a name it is not known yet where it leads, so the other end decides.
+            dial.is_far = is_far_number(endpoint.host)
+            return dial.session(None)
+        from p2pmed.aio.tunnel import Tunnels
+
+        dial.is_far = True
+        return dial.session(Tunnels(self._proxy, dial.make_socket))
+
     async def _connect(
-        self, address: str, endpoint: Endpoint, greeting: bytes
+        self, dial: Dial, session: aiohttp.ClientSession, endpoint: Endpoint, greeting: bytes
     ) -> aiohttp.ClientWebSocketResponse:
-        session = (endpoint.goes_by_proxy and self._tunnelled) or self._session
-        assert session is not None
         is_secure = endpoint.scheme == "https"
         # Read at each dial, so that an authority counts as soon as it is installed.
         trust = await asyncio.to_thread(client_context, self._ca_certificate) if is_secure else True
         server = format_address(endpoint.host, endpoint.port)
-        is_far = is_secure or session is self._tunnelled
-        async with asyncio.timeout((FAR_DIAL_MS if is_far else HANDSHAKE_MS_MAX) / 1000) as limit:
-            self._limits[address] = limit
-            try:
-                ws = await session.ws_connect(
-                    f"{'wss' if is_secure else 'ws'}://{server}{endpoint.path}{PATH}",
-                    ssl=trust,
-                    protocols=(GREETED, SUBPROTOCOL),
-                    headers={GREETING: greeting.hex()},
-                    heartbeat=HEARTBEAT_S,
-                    compress=0,
-                    max_msg_size=NOISE_FRAME_BYTES_MAX + 1,
-                    timeout=aiohttp.ClientWSTimeout(ws_close=1.0),
-                )
-            finally:
-                del self._limits[address]
-        if ws.protocol not in (GREETED, SUBPROTOCOL):
+        async with dial.limited():
+            ws = await session.ws_connect(
+                f"{'wss' if is_secure else 'ws'}://{server}{endpoint.path}{PATH}",
+                ssl=trust,
+                protocols=(FAR, GREETED, SUBPROTOCOL)
+                if dial.is_far
+                else (GREETED, SUBPROTOCOL, FAR),
+                headers={GREETING: greeting.hex()},
+                autoping=False,
+                compress=0,
+                max_msg_size=NOISE_FRAME_BYTES_MAX + 1,
+                timeout=aiohttp.ClientWSTimeout(ws_close=1.0),
+            )
+        if ws.protocol not in (FAR, GREETED, SUBPROTOCOL):
             await ws.close()
             raise aiohttp.ClientPayloadError("not a p2pmed node")
         return ws
@@ -555,13 +582,14 @@ class Links:
         self,
         connection: Connection,
         ws: web.WebSocketResponse | aiohttp.ClientWebSocketResponse,
-        transport: asyncio.Transport | None,
         greeting: bytes,
+        protocol: str | None,
     ) -> None:
-        self._connections[connection] = transport
+        self._connections[connection], connection.is_far = None, protocol == FAR
         self._empty.clear()
+        opened = Opened(is_far=connection.is_far, is_paced=True)
         try:
-            await connection.run(ws, greeting)
+            await connection.run(ws, greeting if protocol in (FAR, GREETED) else b"", opened)
         finally:
             self._connections.pop(connection, None)
             if not self._connections:
@@ -570,7 +598,7 @@ class Links:
     # --- what channels say ------------------------------------------------------------------
 
     def _on_established(self, connection: Connection, event: Established) -> None:
-        self._gate.leave(self._connections.get(connection))
+        self._gate.welcome(connection.transport)
         standing = Standing(
             dialler=event.peer if connection.inbound else self._identity.device,
             boots=(connection.channel.boot, event.hello.boot),
@@ -590,7 +618,9 @@ class Links:
         log.info("link up %s %s", event.peer.hex()[:8], "in" if connection.inbound else "out")
         address, inbound = connection.address, connection.inbound
         version = connection.channel.version
-        self._emit(LinkUp(event.peer, event.chain, address, inbound, start, version))
+        self._emit(
+            LinkUp(event.peer, event.chain, address, inbound, start, version, connection.is_far)
+        )
 
     def _settle(self, peer: bytes, new: Standing) -> str:
         """Make way for a new channel to ``peer``; or why it must go, in words."""
@@ -629,6 +659,9 @@ class Links:
         if held is None or held[0] is not connection:
             return
         del self._links[peer]
+        if not connection.inbound:
+            cause = _cause_of_end(connection, self._clock.now())
+            self._note(connection.address, cause, was_open=True)
         log.info("link down %s: %s", peer.hex()[:8], reason)
         self._emit(LinkDown(peer, reason))
 
@@ -649,36 +682,13 @@ def view_of(connection: Connection, now: Instant) -> LinkView:
     )
 
 
-def _session(connector: aiohttp.BaseConnector) -> aiohttp.ClientSession:
-    jar = aiohttp.DummyCookieJar()
-    return aiohttp.ClientSession(
-        connector=connector, cookie_jar=jar, middlewares=(no_redirect,), trust_env=False
-    )
+def _protocols(request: web.Request, caller: str) -> tuple[str, ...]:
+    """What a greeting request may get. The caller's first choice holds, unless it is far."""
+    is_offered = FAR in request.headers.get("Sec-WebSocket-Protocol", "")
+    return (FAR,) if is_offered and not is_on_lan(caller) else (FAR, GREETED, SUBPROTOCOL)
 
 
-def _greeted(ws: web.WebSocketResponse | aiohttp.ClientWebSocketResponse) -> bool:
-    """Whether the handshake began with the request, on both sides' word."""
-    protocol = ws.ws_protocol if isinstance(ws, web.WebSocketResponse) else ws.protocol
-    return protocol == GREETED
-
-
-async def no_redirect(
-    request: aiohttp.ClientRequest, handler: aiohttp.ClientHandlerType
-) -> aiohttp.ClientResponse:
-    """A peer may not send our dial elsewhere."""
-    response = await handler(request)
-    if 300 <= response.status < 400:
-        response.close()
-        raise aiohttp.ClientPayloadError("redirected")
-    return response
-
-
-def _plain(error: Exception) -> str:
-    """Why a dial failed, in a few words."""
-    if isinstance(error, aiohttp.WSServerHandshakeError):
-        return f"refused with status {error.status}"
-    if fault := certificate_fault(error):
-        return fault
-    if isinstance(error, aiohttp.ClientConnectorError):
-        return "unreachable"
-    return str(error) if isinstance(error, aiohttp.ClientPayloadError) else "connection lost"
+def _cause_of_end(connection: Connection, now: Instant) -> Cause | None:
+    if connection.reason.removeprefix("peer: ") not in STALLED:
+        return None
+    return Cause.STALLS if now - connection.since < PROVEN_MS else Cause.NO_LINE

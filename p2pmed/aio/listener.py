@@ -4,9 +4,9 @@ The event loops' own servers take whatever waits, however much that is, and make
 each. Here ``Door`` takes ``ACCEPTS_AT_ONCE`` and then rests, and a refused one costs an ``accept``
 and a ``close``: a flood is kept waiting by the kernel and not by the node's other work.
 
-``0.0.0.0`` is every address of the machine; beside it the same port is opened for IPv6, for
-neighbours only: a peer from outside the LAN is cut before it has said a word,
-because a clinic that gets IPv6 from its provider has no firewall that it knows of.
+``0.0.0.0`` is every address of the machine; beside it the same port is opened for IPv6. Only a
+county takes every caller there. Any other node cuts a peer from outside its networks before that
+has said a word: a clinic that gets IPv6 from its provider has no firewall that it knows of.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from typing import Final
 from p2pmed.aio.gate import AcceptGate
 from p2pmed.aio.http import web
 from p2pmed.aio.http_log import HTTP_LOG
-from p2pmed.aio.interfaces import spell_host
+from p2pmed.aio.interfaces import is_on_lan, spell_host
 from p2pmed.discovery.records import format_address
 from p2pmed.errors import ConfigError
 from p2pmed.system.sockets import NO_LINGER, watch
@@ -36,6 +36,8 @@ RELAY_PATH: Final = "/p2pmed/relay/1"
 SUBPROTOCOL: Final = "p2pmed.v1"
 GREETED: Final = "p2pmed.v1.greeted"
 """The same, chosen by whoever took the first message of the handshake from the request."""
+FAR: Final = "p2pmed.v1.far"
+"""As ``GREETED``, and both ends use a far line's timers (``spec/channel.md``, 5.4)."""
 GREETING: Final = "P2pmed-Greeting"
 """The header with that message, in hexadecimal digits."""
 EVERYWHERE: Final = "0.0.0.0"  # noqa: S104 (a clinic's peers are on its LAN)
@@ -110,9 +112,10 @@ class Listener:
         self._doors: list[Door] = []
         self._arrivals: set[asyncio.Task[None]] = set()
 
-    async def open(self, host: str, port: int) -> int:
+    async def open(self, host: str, port: int, *, is_public: bool = False) -> int:
         """Listen; the port, which is another one if 0 was asked for.
 
+        With ``is_public``, callers from any IPv6 network are taken.
         Raises ``ConfigError`` if the address cannot be listened on. Cancelling leaves nothing
         open.
         """
@@ -128,7 +131,7 @@ class Listener:
             for family, name in await _names_of(host, port):
                 port = self._listen(family, (name, port), self._gate.admits)
             if host == EVERYWHERE and socket.has_ipv6:
-                self._listen_to_neighbours(port)
+                self._listen_on_ipv6(port, is_public)
         except BaseException as error:
             await self.close()
             if isinstance(error, OSError):
@@ -144,9 +147,9 @@ class Listener:
         self._doors.append(door)
         return int(listening.getsockname()[1])
 
-    def _listen_to_neighbours(self, port: int) -> None:
+    def _listen_on_ipv6(self, port: int, is_public: bool) -> None:
         def admits(host: str) -> bool:
-            return is_near(host) and self._gate.admits(host)
+            return self._gate.admits(host) and (is_public or is_near(host))
 
         try:
             self._listen(socket.AF_INET6, ("::", port), admits)
@@ -193,9 +196,9 @@ async def _names_of(host: str, port: int) -> list[tuple[int, str]]:
 
 
 def is_near(host: str) -> bool:
-    """Whether ``host`` can be on a LAN."""
+    """Whether ``host`` is private, or on one of this machine's networks."""
     try:
-        return not ipaddress.ip_address(host).is_global
+        return not ipaddress.ip_address(host).is_global or is_on_lan(host)
     except ValueError:
         return False
 

@@ -89,9 +89,8 @@ async def issuers(host: str, *, nearby: bool) -> AsyncIterator[dict[bytes, tuple
     is_local = nearby or host.startswith("127.")
 
     def heard(hosts: list[str], port: int, process: bytes) -> None:
-        addresses = hint_addresses(
-            [each for each in hosts if ":" not in each], port, loopback=is_local
-        )
+        ipv4, own = [each for each in hosts if ":" not in each], reachable(host, nearby=nearby)
+        addresses = hint_addresses(ipv4, port, loopback=is_local, interfaces=own)
         if addresses and len(found) < FOUND_MAX:
             found[process] = addresses
 

@@ -14,14 +14,17 @@ import secrets
 import socket
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 from zeroconf import IPVersion
 from zeroconf.asyncio import AsyncServiceBrowser, AsyncServiceInfo, AsyncZeroconf
 
 from p2pmed.aio.beacon import BeaconSockets
+from p2pmed.aio.dialling import FAR_CONNECT_MS, goes_by_proxy
+from p2pmed.aio.interfaces import is_on_lan, loopback
 from p2pmed.discovery.beacon import beacon_tag, read_beacon, write_beacon
 from p2pmed.discovery.diagnosis import Port, Probe
+from p2pmed.discovery.nearness import is_near
 from p2pmed.discovery.records import SERVICE_TYPE, process_of, read_txt
 from p2pmed.discovery.surroundings import Interface
 from p2pmed.discovery.web_addresses import read_endpoint
@@ -169,7 +172,7 @@ async def probe_address(
     Raises ``ConfigError`` for what is no address.
     """
     endpoint = read_endpoint(address)
-    if has_proxy and endpoint.goes_by_proxy:
+    if has_proxy and goes_by_proxy(endpoint):
         return Probe(address=address, by_proxy=True)
     host, port = endpoint.host, endpoint.port
     try:
@@ -181,32 +184,28 @@ async def probe_address(
     probe = Probe(
         address=address,
         ours=str(ip) in {a.partition("%")[0] for link in interfaces for a in link.addresses},
-        on_our_lan=ip.is_link_local or ip.is_loopback or _is_near(ip, interfaces),
+        on_our_lan=ip.is_link_local or is_near(str(ip), [*loopback(), *interfaces]),
+        is_line=not is_on_lan(str(ip)) and (bool(endpoint.scheme) or ip.is_global),
     )
+    return await _knock(probe, family, name, str(ip))
+
+
+async def _knock(probe: Probe, family: int, name: tuple[Any, ...], ip: str) -> Probe:
+    """The probe, with what came of one TCP connection."""
     with socket.socket(family, socket.SOCK_STREAM) as caller:
         caller.setblocking(False)
         try:
-            async with asyncio.timeout(CONNECT_S):
+            async with asyncio.timeout(FAR_CONNECT_MS / 1_000 if probe.is_line else CONNECT_S):
                 await asyncio.get_running_loop().sock_connect(caller, name)
         except TimeoutError:
-            return replace(probe, port=Port.SILENT, answers_lan=await _answers(str(ip)))
+            return replace(probe, port=Port.SILENT, answers_lan=await _answers(ip))
         except ConnectionRefusedError:
             return replace(probe, port=Port.REFUSED)
         except OSError as error:
             routed = error.errno != errno.ENETUNREACH
-            answers = await _answers(str(ip)) if routed else None
+            answers = await _answers(ip) if routed else None
             return replace(probe, port=Port.SILENT, routed=routed, answers_lan=answers)
     return probe
-
-
-def _is_near(
-    ip: ipaddress.IPv4Address | ipaddress.IPv6Address, interfaces: Sequence[Interface]
-) -> bool:
-    return any(
-        ip in ipaddress.ip_network(f"{own}/{prefix}", strict=False)
-        for link in interfaces
-        for own, prefix in link.ipv4
-    )
 
 
 async def _answers(host: str) -> bool | None:

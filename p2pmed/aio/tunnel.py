@@ -10,8 +10,9 @@ import asyncio
 import netrc
 import socket
 from base64 import b64encode
+from collections.abc import Callable
 from contextlib import suppress
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import aiohttp
 
@@ -23,6 +24,7 @@ if TYPE_CHECKING:
     from aiohttp.tracing import Trace
 
 REPLY_BYTES_MAX: Final = 16_384
+MakeSocket = Callable[[tuple[Any, ...]], socket.socket]
 
 
 class ProxyFailed(aiohttp.ClientPayloadError):
@@ -32,9 +34,9 @@ class ProxyFailed(aiohttp.ClientPayloadError):
 class Tunnels(aiohttp.BaseConnector):
     """Makes every connection through one proxy, which also resolves the peer's name."""
 
-    def __init__(self, proxy: Endpoint) -> None:
+    def __init__(self, proxy: Endpoint, make_socket: MakeSocket) -> None:
         super().__init__(limit=0, force_close=True)
-        self._proxy = proxy
+        self._proxy, self._make_socket = proxy, make_socket
 
     async def _create_connection(
         self,
@@ -43,7 +45,7 @@ class Tunnels(aiohttp.BaseConnector):
         timeout: aiohttp.ClientTimeout,  # noqa: ASYNC109 (aiohttp's signature)
     ) -> ResponseHandler:
         host = req.url.raw_host or ""
-        line = await _reach(self._proxy)
+        line = await _reach(self._proxy, self._make_socket)
         try:
             await _ask_for_tunnel(line, format_address(host, req.port or 0), self._proxy)
         except BaseException:
@@ -58,12 +60,12 @@ class Tunnels(aiohttp.BaseConnector):
         return protocol
 
 
-async def _reach(proxy: Endpoint) -> socket.socket:
+async def _reach(proxy: Endpoint, make_socket: MakeSocket) -> socket.socket:
     loop = asyncio.get_running_loop()
     with suppress(OSError):
         found = await loop.getaddrinfo(proxy.host, proxy.port, type=socket.SOCK_STREAM)
-        for family, kind, _, _, name in found:
-            line = socket.socket(family, kind)
+        for each in found:
+            line, name = make_socket(each), each[4]
             line.setblocking(False)
             try:
                 await loop.sock_connect(line, name)

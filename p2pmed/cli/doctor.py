@@ -261,9 +261,9 @@ def _memory(patient: Patient) -> Iterator[Line]:
 
 
 def _addresses(patient: Patient) -> Iterator[Line]:
-    from p2pmed.aio.interfaces import machine_addresses
+    from p2pmed.aio.interfaces import machine_addresses, machine_interfaces
 
-    found = machine_addresses()
+    found = machine_addresses() or [e for link in machine_interfaces() for e in link.addresses]
     if patient.config.loopback:
         yield Line("addresses", OK, "this machine only (loopback = true in p2pmed.toml)")
     elif found:

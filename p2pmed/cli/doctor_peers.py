@@ -1,8 +1,8 @@
 """The part of ``p2pmed doctor`` that tells why two nodes do not see each other.
 
 It listens for three seconds to nodes that announce themselves, and probes addresses: those that
-were typed, those named by ``--peer``, and while nobody is connected those that the node dials in
-vain. What the facts mean is ``discovery/diagnosis.py``'s business.
+were typed, those named by ``--peer``, and the newest one of each missing device. Of a far line it
+shows the node's own last dial. ``discovery/diagnosis.py`` says what the facts mean.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ import argparse
 import time
 from collections.abc import Iterator, Mapping
 from pathlib import Path
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.cli.session import ask_node, run_async
 from p2pmed.errors import counted
@@ -19,14 +19,15 @@ from p2pmed.functions.columns import utc_text
 from p2pmed.node.admin.near_words import alarm_text, names_of
 from p2pmed.values import Mutable, Value, field, replace
 
+if TYPE_CHECKING:
+    from p2pmed.discovery.diagnosis import Probe
+
 OK: Final = "ok"
 WARN: Final = "warn"
 FAIL: Final = "fail"
 LISTEN_S: Final = 3.0
 """A node answers a first question, or a beacon, within a second or two."""
 PROBES_MAX: Final = 8
-MISSED_MAX: Final = 4
-"""Addresses without an answer that are told while somebody is connected."""
 
 
 class Line(Value):
@@ -83,15 +84,14 @@ def check_peers(patient: Patient) -> Iterator[Line]:
     rows = told["peers"]
     if rows:
         yield Line("peers", OK, f"{len(rows)} connected: {', '.join(names_of(rows)[:8])}")
-        yield from _missed(told)
     yield from (
         Line("peers", WARN, alarm_text(alarm), "see p2pmed peers") for alarm in told["alarms"]
     )
     yield from _credentials(told, time.time_ns() // 1_000_000)
-    yield from _filtered(heard)
+    yield from _filtered(patient, heard)
     yield from _strangers(patient, heard, alone=not rows)
     asked = {f"{address}:{node.port}" for node in heard for address in node.addresses}
-    addresses = _doubtful(patient, told, _ours(patient, heard) if not rows else [])
+    addresses = _doubtful(patient, told, _ours(patient, heard))
     yield from _probe(patient, addresses[:PROBES_MAX], frozenset(asked))
     if not rows and not heard and not addresses:
         yield from _nobody(patient)
@@ -139,14 +139,6 @@ def common_ms(told: Mapping[str, Any], now_ms: int) -> int:
     return int(told["wall_ms"]) if told["peers"] else now_ms
 
 
-def _missed(told: Mapping[str, Any]) -> Iterator[Line]:
-    """Where nobody answers: perhaps a machine that is off, perhaps the one that is looked for."""
-    missed = [row["address"] for row in told["trying"]][-MISSED_MAX:]
-    if missed:
-        do = f"is somebody missing? p2pmed doctor --peer {missed[-1]} says why"
-        yield Line("peers", OK, f"dialled in vain: {', '.join(missed)}", do)
-
-
 def _credentials(told: Mapping[str, Any], now_ms: int) -> Iterator[Line]:
     """Who works with a credential that is over: its new records count for nothing."""
     now = common_ms(told, now_ms)
@@ -156,9 +148,10 @@ def _credentials(told: Mapping[str, Any], now_ms: int) -> Iterator[Line]:
             yield Line("peers", WARN, says, "it must ask the authority for a new one")
 
 
-def _filtered(heard: list[Any]) -> Iterator[Line]:
-    """Whether beacons pass where mDNS does not."""
-    if heard and not any(node.by_mdns for node in heard):
+def _filtered(patient: Patient, heard: list[Any]) -> Iterator[Line]:
+    """Whether beacons pass where mDNS does not; it is listened for on IPv4 only."""
+    has_ipv4 = any(link.ipv4 for link in _interfaces(patient))
+    if has_ipv4 and heard and not any(node.by_mdns for node in heard):
         says = "the network drops multicast DNS; nodes here find each other by the beacon"
         yield Line("multicast", WARN, says, "nothing need be done; UDP 7420 must stay open")
 
@@ -187,45 +180,92 @@ def _nobody(patient: Patient) -> Iterator[Line]:
 # --- probes -----------------------------------------------------------------------------------
 
 
-def _doubtful(patient: Patient, told: Mapping[str, Any], heard: list[Any]) -> list[str]:
-    """Addresses worth a probe, the asked ones first."""
+def _asked(patient: Patient) -> list[str]:
+    """The addresses of ``--peer``."""
     from p2pmed.discovery.invitation import is_invitation, read_invitation
-    from p2pmed.discovery.records import format_address, network_tag
-    from p2pmed.discovery.web_addresses import read_endpoint
-    from p2pmed.node.home.config import DEFAULT_PORT
+    from p2pmed.discovery.records import network_tag
 
     asked: list[str] = []
     for text in patient.parsed.peer:
         if is_invitation(text) and patient.network:
             asked += read_invitation(text, network_tag(patient.network))
         else:
-            asked.append(read_endpoint(text, default_port=DEFAULT_PORT).text)
-    trying = [row["address"] for row in told["trying"]]
-    typed = [address for address in patient.config.peers if not told["peers"] or address in trying]
-    found = [format_address(node.addresses[0], node.port) for node in heard if node.addresses]
-    vain = [] if told["peers"] else trying
-    return list(dict.fromkeys([*asked, *typed, *found, *vain]))
+            asked.append(_spelled(text))
+    return asked
+
+
+def _spelled(address: str) -> str:
+    from p2pmed.discovery.web_addresses import read_endpoint
+    from p2pmed.node.home.config import DEFAULT_PORT
+
+    return read_endpoint(address, default_port=DEFAULT_PORT).text
+
+
+def _doubtful(patient: Patient, told: Mapping[str, Any], heard: list[Any]) -> list[str]:
+    """Addresses worth a line, the asked ones first, and one for each device."""
+    from p2pmed.discovery.records import format_address
+
+    announced = [[format_address(host, node.port) for host in node.addresses] for node in heard]
+    missing = [
+        row["address"]
+        for row in told["trying"]
+        if row.get("kind") != "other" or any(row["address"] in each for each in announced)
+    ]
+    if told["peers"]:
+        return list(dict.fromkeys([*_asked(patient), *missing]))
+    found = [each[0] for each in announced if each and {*each}.isdisjoint(missing)]
+    typed = map(_spelled, patient.config.peers)
+    return list(dict.fromkeys([*_asked(patient), *typed, *missing, *found]))
 
 
 def _probe(patient: Patient, addresses: list[str], heard: frozenset[str]) -> Iterator[Line]:
     """What is between this machine and each of ``addresses``; ``heard`` announce themselves."""
     import asyncio
 
+    from p2pmed.discovery.diagnosis import Cause, diagnose
+
+    async def probe_all() -> list[Probe]:
+        return await asyncio.gather(*(_look_at(patient, each) for each in addresses))
+
+    names = {row["address"]: row.get("name") for row in patient.told["trying"]}
+    for found in run_async(probe_all()) if addresses else ():
+        diagnosis = diagnose(_dialled(patient, replace(found, heard=found.address in heard)))
+        level = OK if diagnosis.cause is Cause.NONE else WARN
+        who = f" ({name})" if (name := names.get(found.address)) else ""
+        yield Line("peer", level, f"{found.address}{who}: {diagnosis.says}", diagnosis.do)
+
+
+async def _look_at(patient: Patient, address: str) -> Probe:
+    """Probe an address; of a line, the node's last dial tells more, and at once."""
     from p2pmed.aio.probe import probe_address
-    from p2pmed.discovery.diagnosis import Cause, Port, diagnose
+    from p2pmed.discovery.diagnosis import Probe
     from p2pmed.discovery.web_addresses import read_endpoint
 
-    async def probe_all() -> list[Any]:
-        interfaces, has_proxy = _interfaces(patient), bool(patient.config.proxy)
-        probes = (probe_address(each, interfaces, has_proxy=has_proxy) for each in addresses)
-        return await asyncio.gather(*probes)
+    rows = (row for row in patient.told["trying"] if row["address"] == address)
+    row = next((each for each in rows if each.get("kind") == "line"), None)
+    if row is not None and address not in _asked(patient):
+        line = Probe(address=address, on_our_lan=False, is_line=True)
+        return _with_dial(line, row)
+    found = await probe_address(address, _interfaces(patient), has_proxy=bool(patient.config.proxy))
+    is_own = found.ours and read_endpoint(address).port == _port(patient)
+    return replace(found, ours=is_own, is_line=found.is_line or row is not None)
 
-    for found in run_async(probe_all()) if addresses else ():
-        ours = found.ours and read_endpoint(found.address).port == _port(patient)
-        found = replace(found, heard=found.address in heard, ours=ours)
-        if patient.status is not None and found.port is Port.OPEN and found.resolved:
-            told = ask_node(patient.parsed, "general.attempt", {"address": found.address})
-            found = replace(found, handshake=told["why"])
-        diagnosis = diagnose(found)
-        level = OK if diagnosis.cause is Cause.NONE else WARN
-        yield Line("peer", level, f"{found.address}: {diagnosis.says}", diagnosis.do)
+
+def _dialled(patient: Patient, found: Probe) -> Probe:
+    """Have the running node dial, unless the probe has shown why that is in vain."""
+    from p2pmed.discovery.diagnosis import Port
+
+    # A slow line outlasts the probe, and only the node's dial waits long enough.
+    may_answer = found.port is Port.OPEN or (found.port is Port.SILENT and not found.on_our_lan)
+    if patient.status is None or found.handshake or not (may_answer and found.routed):
+        return found
+    told = ask_node(patient.parsed, "general.attempt", {"address": found.address})
+    is_silent = told["why"] in ("timeout", "unreachable") and told.get("cause") != "stalls"
+    return _with_dial(found if is_silent else replace(found, port=Port.OPEN), told)
+
+
+def _with_dial(found: Probe, told: Mapping[str, Any]) -> Probe:
+    from p2pmed.discovery.diagnosis import Cause
+
+    cause = Cause(told["cause"]) if told.get("cause") else None
+    return replace(found, handshake=told["why"], cause=cause)

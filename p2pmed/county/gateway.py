@@ -30,7 +30,8 @@ import aiohttp
 import msgspec
 
 from p2pmed.aio.clock import SystemClock, SystemEntropy
-from p2pmed.aio.links import Frame, LinkDown, LinkEvent, Links, LinkUp, no_redirect
+from p2pmed.aio.dialling import no_redirect
+from p2pmed.aio.links import Frame, LinkDown, LinkEvent, Links, LinkUp
 from p2pmed.county import entries, schema
 from p2pmed.county import relay as wire
 from p2pmed.county.database import Database, DatabaseError, Sql
@@ -130,6 +131,7 @@ class Gateway:
             host=config.host,
             port=config.port,
             peers_max=CHANNELS_MAX,
+            is_public=True,
         )
 
     async def close(self) -> None:

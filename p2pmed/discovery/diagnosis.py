@@ -45,6 +45,11 @@ class Cause(StrEnum):
     REFUSED_BY_US = "refused by us"
     PROXY = "proxy"
     CERTIFICATE = "certificate"
+    NO_LINE = "no line"
+    PORTAL = "portal"
+    STALLS = "stalls"
+    TURNED_AWAY = "turned away"
+    FAILED = "failed"
 
 
 class Probe(Value, kw_only=True):
@@ -68,6 +73,10 @@ class Probe(Value, kw_only=True):
     """Why the last dial failed; empty if it did not, ``None`` if no node tried."""
     by_proxy: bool = False
     """Whether it is dialled through a proxy, so that only a node's dial can tell anything."""
+    cause: Cause | None = None
+    """What a node's last dial has shown."""
+    is_line: bool = False
+    """Whether it is far, and no neighbour that merely got into another subnet."""
 
 
 class Diagnosis(Value):
@@ -85,7 +94,52 @@ def _failed(*words: str) -> Callable[[Probe], bool]:
     return lambda probe: any(word in (probe.handshake or "") for word in words)
 
 
+def _shown(cause: Cause) -> Callable[[Probe], bool]:
+    return lambda probe: probe.cause is cause
+
+
+def _is_line_down(probe: Probe) -> bool:
+    is_silent = probe.port is Port.SILENT or not probe.resolved
+    return probe.is_line and (is_silent or probe.cause is Cause.NO_LINE)
+
+
+def _is_reset_on_ipv6(probe: Probe) -> bool:
+    return probe.cause is Cause.TURNED_AWAY and "[" in probe.address and not probe.on_our_lan
+
+
 RULES: Final[tuple[Rule, ...]] = (
+    (
+        _is_line_down,
+        Cause.NO_LINE,
+        "there is no line: nothing comes back from there",
+        "check the router, its cable and its data credit; if other sites answer, the machine there"
+        " is off, or its firewall is closed",
+    ),
+    (
+        _shown(Cause.PORTAL),
+        Cause.PORTAL,
+        "a web page answers in the node's place, as the sign-in page of a Wi-Fi or a provider does",
+        "open any web page in a browser, and sign in or pay there; else check the address",
+    ),
+    (
+        lambda probe: probe.cause is Cause.NOT_RUNNING and "status" in (probe.handshake or ""),
+        Cause.NOT_RUNNING,
+        "the web server there answers, but the node behind it is off",
+        "have the node there started",
+    ),
+    (
+        _shown(Cause.STALLS),
+        Cause.STALLS,
+        "a connection opens, and then nothing passes: large packets are lost, or the line or the"
+        " machine there is too slow",
+        "lower the MTU of the router's line, or tell whoever provides it",
+    ),
+    (
+        _is_reset_on_ipv6,
+        Cause.TURNED_AWAY,
+        "the node there takes no callers from other IPv6 networks; a county's does from 0.7.0 on",
+        'update it, or set `host = "::"` in its p2pmed.toml, which ends its IPv4',
+    ),
     (
         lambda probe: not probe.resolved,
         Cause.NO_NAME,
@@ -120,7 +174,8 @@ RULES: Final[tuple[Rule, ...]] = (
         _failed("certificate not trusted: wrong name"),
         Cause.CERTIFICATE,
         "its certificate is for another name",
-        "dial the name that the certificate has",
+        "dial the name that the certificate has; if this address worked before, a sign-in page may"
+        " be in the way: open any web page in a browser",
     ),
     (
         _failed("certificate not trusted: wrong date"),
@@ -192,7 +247,7 @@ RULES: Final[tuple[Rule, ...]] = (
         "is that machine on, and is this the address that `p2pmed peers --invite` shows there?",
     ),
     (
-        lambda probe: probe.port is Port.REFUSED,
+        lambda probe: probe.port is Port.REFUSED or probe.cause is Cause.NOT_RUNNING,
         Cause.NOT_RUNNING,
         "the machine is there, but no node listens on this port",
         "start the node there, and look which port it uses",
@@ -237,9 +292,12 @@ UNHEARD: Final = {"unreachable": "nobody answers", "timeout": "nobody answers in
 """What the carrier says where no handshake began."""
 
 
-def last_try(handshake: str) -> str:
+def last_try(handshake: str, cause: str = "") -> str:
     """What came of a dial in vain, for a list of peers that were not probed."""
-    return UNHEARD.get(handshake) or diagnose(Probe(address="", handshake=handshake)).says
+    shown = Cause(cause) if cause else None
+    if handshake in UNHEARD and shown in (None, Cause.NO_LINE):
+        return UNHEARD[handshake]
+    return diagnose(Probe(address="", handshake=handshake, cause=shown)).says
 
 
 def diagnose(probe: Probe) -> Diagnosis:
@@ -248,7 +306,8 @@ def diagnose(probe: Probe) -> Diagnosis:
         if applies(probe):
             return Diagnosis(cause, says, do)
     if probe.handshake:
-        return Diagnosis(Cause.NONE, f"it answers, but the last try ended so: {probe.handshake}")
+        says = f"it answers, but the last try ended so: {probe.handshake}"
+        return Diagnosis(Cause.FAILED, says, "if it stays so, look at the log of the node there")
     if probe.handshake is None and probe.by_proxy:
         return Diagnosis(Cause.NONE, "not tried: start this home's node to dial it by the proxy")
     if probe.handshake is None:

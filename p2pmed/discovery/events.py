@@ -43,6 +43,15 @@ class Hint(Value):
     via: Via = Via.MDNS
     start: bytes = b""
     """The process that is there, as it says itself (``limits.START_BYTES``)."""
+    is_far: bool = False
+    """Whether it is reached by a line on which each dial may be paid for."""
+
+
+class Sought(Value):
+    """The overlay wants a channel to ``peer`` at a far ``address``."""
+
+    address: str
+    peer: bytes
 
 
 class Connected(Value):
@@ -51,12 +60,15 @@ class Connected(Value):
     peer: bytes
     address: str | None
     start: bytes = b""
+    is_far: bool = False
 
 
 class Disconnected(Value):
     """The channel to ``peer`` is gone."""
 
     peer: bytes
+    has_stalled: bool = False
+    """Whether it opened, and then carried nothing."""
 
 
 class DialEnded(Value):
@@ -65,6 +77,18 @@ class DialEnded(Value):
 
     address: str
     peer: bytes | None = None
+    was_answered: bool = False
+    """Whether a connection was made, which with TLS costs some kilobytes."""
+
+
+class Listed(Value):
+    """An address of the book, for people."""
+
+    address: str
+    peer: bytes | None
+    """Who was there last."""
+    is_typed: bool
+    is_far: bool
 
 
 class Forget(Value):
@@ -78,7 +102,7 @@ class NetworkMoved(Value):
 
 
 PeerBookEvent: TypeAlias = (
-    Hint | Connected | Disconnected | DialEnded | Forget | NetworkMoved | DeadlineReached
+    Hint | Sought | Connected | Disconnected | DialEnded | Forget | NetworkMoved | DeadlineReached
 )
 
 
@@ -86,6 +110,8 @@ class DialNow(Value):
     """Dial this address; the outcome comes back as ``Connected`` or ``DialEnded``."""
 
     address: str
+    expected: bytes | None = None
+    """Who must answer, if anybody else is of no use."""
 
 
 class Remember(Value):

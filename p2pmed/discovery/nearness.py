@@ -12,6 +12,11 @@ from collections.abc import Sequence
 from p2pmed.discovery.surroundings import Interface
 
 
+def _is_near6(address: ipaddress.IPv6Address, interfaces: Sequence[Interface]) -> bool:
+    networks = (ipaddress.ip_network(each) for link in interfaces for each in link.networks6)
+    return address.is_link_local or address.is_loopback or any(address in e for e in networks)
+
+
 def is_near(host: str, interfaces: Sequence[Interface]) -> bool:
     """Whether ``host`` shares a segment with one of ``interfaces``; without any, all are near."""
     if not interfaces:
@@ -23,7 +28,7 @@ def is_near(host: str, interfaces: Sequence[Interface]) -> bool:
     if isinstance(address, ipaddress.IPv6Address):
         mapped = address.ipv4_mapped
         if mapped is None:
-            return address.is_link_local or address.is_loopback
+            return _is_near6(address, interfaces)
         address = mapped
     return address.is_loopback or any(
         address in ipaddress.ip_network(f"{own}/{bits}", strict=False)

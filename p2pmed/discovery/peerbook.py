@@ -7,6 +7,8 @@ out. Rules:
   or that once led to a peer;
 * every address is redialled indefinitely, with full jitter between 0.5 and 60 s; nothing is
   given up after N failures (hashicorp/memberlist#222, n0-computer/iroh#1844);
+* a far address is dialled about once a minute in the end, and every five minutes if something
+  answers there in vain, such as a proxy without its node: that dial costs kilobytes of mobile data;
 * where a channel has lasted, the first dial after its end leaves at once: on a bad line each cut
   would cost half a second more;
 * never two dials to one address at once, and none to an address whose peer is connected;
@@ -33,10 +35,12 @@ from p2pmed.discovery.events import (
     Disconnected,
     Forget,
     Hint,
+    Listed,
     NetworkMoved,
     PeerBookEffect,
     PeerBookEvent,
     Remember,
+    Sought,
     Source,
     Via,
 )
@@ -60,6 +64,14 @@ OTHER_ADDRESS_MS: Final = 1_000
 MISSING_MS: Final = 2_000
 """About one peer that is missing is dialled in this time, however often that failed."""
 
+COSTLY_REDIAL_MS: Final = 360_000
+"""With jitter 320 dials a day: 2.3 MB, if each is a TLS handshake of 7 kB."""
+STRANGERS_MAX: Final = 32
+STRANGER_MS: Final = 600_000
+"""Failed dials to far addresses that only the overlay knows: at once, and then one in this time."""
+CACHED_MS: Final = 120_000
+"""For so long mDNS may tell of an address that its holder has left (RFC 6762, section 10)."""
+
 LASTED_MS: Final = 10_000
 AT_ONCE_MS: Final = 50
 """A channel that was dialled so long ago is dialled again within this time when it ends."""
@@ -75,6 +87,7 @@ class _Place:
     __slots__ = (
         *("dialled_at", "dialling", "failures", "hinted_at"),
         *("next_at", "peer", "source", "start", "via"),
+        *("beacon_at", "is_far", "is_sought", "stalls"),
     )
 
     def __init__(self, source: Source, peer: bytes | None, now: Instant, via: Via) -> None:
@@ -87,6 +100,10 @@ class _Place:
         self.dialled_at: Instant | None = None
         self.hinted_at = now
         self.next_at = now
+        self.beacon_at: Instant | None = None
+        self.is_far = self.is_sought = False
+        self.stalls = 0
+        """Channels in a row that opened and carried nothing."""
 
 
 def _is_same(place: _Place, hint: Hint) -> bool:
@@ -100,7 +117,8 @@ class PeerBook:
     """The core; one per node.
 
     ``wants(peer)`` says whether a channel to ``peer``, or to whoever is at a new address, is of
-    use; what is not is looked at again in ``REDIAL_MS_MAX``.
+    use; what is not is looked at again in ``REDIAL_MS_MAX``. A peer that ``is_awaited`` by
+    consensus is dialled eagerly, however far it is.
     """
 
     def __init__(
@@ -109,7 +127,11 @@ class PeerBook:
         own_key: bytes,
         rng: Rng,
         wants: Callable[[bytes | None], bool] = lambda peer: True,
+        is_awaited: Callable[[bytes | None], bool] = lambda peer: False,
     ) -> None:
+        self._is_awaited = is_awaited
+        self._strangers_at = Instant(0)
+        """When the overlay's failed dials will have been paid off."""
         self._own_key = own_key
         self._wants = wants
         self._rng = rng
@@ -141,6 +163,20 @@ class PeerBook:
         place = self._places.get(address)
         return place is not None and place.peer not in {self._own_key, *self._connected}
 
+    def listed(self) -> list[Listed]:
+        """Each typed address, and each other device or process once, at its newest address."""
+        found: dict[object, Listed] = {}
+        for address, place in sorted(self._places.items(), key=lambda each: each[1].hinted_at):
+            is_typed = place.source is Source.TYPED
+            name = address if is_typed else place.peer or self._peer_of(place.start) or address
+            found[name] = Listed(address, place.peer, is_typed, place.is_far)
+        return list(found.values())
+
+    def _peer_of(self, start: bytes) -> bytes:
+        """The device of a process, if it was reached at any address; else the process."""
+        peers = (each.peer for each in self._places.values() if start and each.start == start)
+        return next(filter(None, peers), start)
+
     @property
     def deadline(self) -> Instant | None:
         """When the next dial is due; ``None`` while none may start."""
@@ -158,10 +194,13 @@ class PeerBook:
         effects: list[PeerBookEffect] = []
         if isinstance(event, Hint):
             self._on_hint(event, now, effects)
+            self._note_source(event, now)
+        elif isinstance(event, Sought):
+            effects += self._on_sought(event, now)
         elif isinstance(event, Connected):
             self._on_connected(event, now, effects)
         elif isinstance(event, Disconnected):
-            self._on_disconnected(event.peer, now)
+            self._on_disconnected(event, now)
         elif isinstance(event, DialEnded):
             self._on_dial_ended(event, now)
         elif isinstance(event, Forget):
@@ -175,7 +214,7 @@ class PeerBook:
     # --- events -----------------------------------------------------------------------------
 
     def _on_hint(self, hint: Hint, now: Instant, effects: list[PeerBookEffect]) -> None:
-        is_contested = self._is_contested(hint.address, hint.start, now, effects)
+        is_contested = self._is_contested(hint.address, self._holder(hint, now), now, effects)
         place = self._places.get(hint.address)
         if hint.start in self._starts:
             # That very process is connected. It may have called us: keep where to call it back.
@@ -210,6 +249,29 @@ class PeerBook:
             self._recheck(hint.address, place, now)
         else:
             place.next_at = min(place.next_at, soonest)
+
+    def _note_source(self, hint: Hint, now: Instant) -> None:
+        if (place := self._places.get(hint.address)) is not None:
+            place.beacon_at = now if hint.via is Via.BEACON else place.beacon_at
+            place.is_far = hint.is_far if place.dialled_at is None else place.is_far
+
+    def _holder(self, hint: Hint, now: Instant) -> bytes:
+        """The process that has the address now. Where beacons tell that, mDNS may be outdated."""
+        place = self._places.get(hint.address)
+        beacon_at = place.beacon_at if place else None
+        is_known = beacon_at is not None and now - beacon_at < CACHED_MS
+        return b"" if is_known and hint.via is Via.MDNS else hint.start
+
+    def _on_sought(self, sought: Sought, now: Instant) -> list[DialNow]:
+        """A known address keeps its own pauses. Others share a budget, which a link pays back."""
+        if (place := self._places.get(sought.address)) is not None:
+            place.is_sought = True
+            return []
+        paid_at = max(self._strangers_at, now) + STRANGER_MS
+        if paid_at > now + STRANGERS_MAX * STRANGER_MS:
+            return []
+        self._strangers_at = Instant(paid_at)
+        return [DialNow(sought.address, sought.peer)]
 
     def _turn_of(self, hint: Hint, now: Instant) -> Instant:
         """At once, or a little later if the same node is being dialled elsewhere."""
@@ -249,27 +311,35 @@ class PeerBook:
             return
         place = self._places.get(event.address)
         if place is None:
+            self._strangers_at = Instant(self._strangers_at - STRANGER_MS)
             if not self._make_room(Source.REMEMBERED):
                 return
             place = _Place(Source.REMEMBERED, event.peer, now, Via.REMEMBERED)
             self._places[event.address] = place
         place.source = max(place.source, Source.REMEMBERED)
-        place.peer = event.peer
+        place.peer, place.is_far, place.hinted_at = event.peer, event.is_far, now
         place.dialling = False
         place.failures = 0
         self._is_contested(event.address, event.start, now, effects)
         effects.append(Remember(event.peer, event.address))
 
-    def _on_disconnected(self, peer: bytes, now: Instant) -> None:
+    def _on_disconnected(self, event: Disconnected, now: Instant) -> None:
+        peer = event.peer
         called = self._places.get(self._connected.pop(peer, None) or "")
         self._starts = {start: who for start, who in self._starts.items() if who != peer}
         for place in self._places.values():
             if place.peer == peer and not place.dialling:
                 place.failures = 0
                 place.next_at = self._after_failure(place, now)
-        if called is None or called.dialled_at is None or called.peer != peer:
-            return
-        if now - called.dialled_at >= LASTED_MS:
+        if called is not None and called.peer == peer:
+            called.stalls = called.stalls + 1 if event.has_stalled else 0
+            self._call_again(called, now)
+
+    def _call_again(self, called: _Place, now: Instant) -> None:
+        if called.is_far and called.stalls > 1:  # each of these channels costs a handshake
+            called.failures = 2 * called.stalls
+            called.next_at = self._after_failure(called, now, was_answered=True)
+        elif called.dialled_at is not None and now - called.dialled_at >= LASTED_MS:
             called.next_at = Instant(now + self._rng.randint(1, AT_ONCE_MS))
 
     def _on_dial_ended(self, event: DialEnded, now: Instant) -> None:
@@ -282,18 +352,24 @@ class PeerBook:
         if event.peer == self._own_key:
             place.next_at = Instant(now + REDIAL_MS_MAX)
             return
-        place.next_at = self._after_failure(place, now)
+        place.next_at = self._after_failure(place, now, was_answered=event.was_answered)
         place.failures += 1
 
     # --- dialling ---------------------------------------------------------------------------
 
-    def _after_failure(self, place: _Place, now: Instant) -> Instant:
+    def _after_failure(self, place: _Place, now: Instant, *, was_answered: bool = False) -> Instant:
         """Full jitter below a ceiling that doubles with each failure in a row.
 
-        Where a peer was before, the ceiling follows how many such peers are missing: about one
+        Where a near peer was before, the ceiling follows how many such peers are missing: about one
         of them is dialled in ``MISSING_MS``, so that a cut of any length ends soon after its cause.
         """
-        ceiling = min(REDIAL_MS_MAX, (2 * REDIAL_MS_MIN) << min(place.failures, 16))
+        ceiling = (2 * REDIAL_MS_MIN) << min(place.failures, 16)
+        if place.is_far and not self._is_awaited(place.peer):
+            most = (
+                min(4 * ceiling, COSTLY_REDIAL_MS) if was_answered else min(ceiling, REDIAL_MS_MAX)
+            )
+            return Instant(now + self._rng.randint(most // 2, most))
+        ceiling = min(ceiling, REDIAL_MS_MAX)
         if place.peer is not None:
             missing = sum(
                 other.peer is not None and other.peer not in self._connected
@@ -317,7 +393,7 @@ class PeerBook:
         due.sort(key=lambda item: item[:3])
         dials: list[DialNow] = []
         for *_, address, place in due:
-            if not self._wants(place.peer):
+            if not (place.is_sought or self._wants(place.peer)):
                 place.next_at = Instant(now + REDIAL_MS_MAX)
                 continue
             stranger = place.source is Source.DISCOVERED
@@ -325,7 +401,7 @@ class PeerBook:
                 continue
             trusted -= 1
             discovered -= stranger
-            place.dialling = True
+            place.dialling, place.is_sought = True, False
             place.dialled_at = now
             dials.append(DialNow(address))
         return dials

@@ -6,8 +6,8 @@ of the network id, in hex. No name of a clinic, no key, no role, no epoch: LANs 
 and a node that returns after an epoch must still be found.
 
 Rule: an advertisement is a hint to dial and never anything more; whatever is odd about it
-makes it no hint at all. Only addresses that a LAN can have are dialled on a stranger's word,
-so that nobody on the Wi-Fi makes a clinic dial the internet.
+makes it no hint at all. Only private addresses, and those of our own networks, are dialled on a
+stranger's word, so that nobody on the Wi-Fi makes a clinic dial the internet.
 Byte-exact: ``spec/discovery.md``.
 """
 
@@ -17,6 +17,8 @@ import ipaddress
 from collections.abc import Mapping, Sequence
 from typing import Final
 
+from p2pmed.discovery.nearness import is_near
+from p2pmed.discovery.surroundings import Interface
 from p2pmed.engine import Rng
 from p2pmed.errors import ConfigError
 from p2pmed.limits import START_BYTES
@@ -81,11 +83,14 @@ def read_txt(entries: Mapping[bytes, bytes | None]) -> str | None:
     return tag.decode("ascii")
 
 
-def hint_addresses(hosts: Sequence[str], port: int | None, *, loopback: bool) -> tuple[str, ...]:
+def hint_addresses(
+    hosts: Sequence[str], port: int | None, *, loopback: bool, interfaces: Sequence[Interface] = ()
+) -> tuple[str, ...]:
     """The dialable addresses among those that an advertisement claims, in its order.
 
     With ``loopback`` (several nodes on one machine) only loopback addresses count,
-    otherwise only private and link-local ones. Never raises.
+    otherwise those on a network of ``interfaces``, and private ones: a router may pass
+    advertisements on to its other subnets. Never raises.
     """
     if port is None or not 1 <= port <= 65_535:
         return ()
@@ -97,16 +102,19 @@ def hint_addresses(hosts: Sequence[str], port: int | None, *, loopback: bool) ->
             continue
         if address.is_multicast or address.is_unspecified:
             continue
-        near = address.is_loopback if loopback else _on_a_lan(address)
+        near = address.is_loopback if loopback else _on_a_lan(address, interfaces)
         if near:
             found[format_address(host, port)] = None
     return tuple(found)
 
 
-def _on_a_lan(address: ipaddress.IPv4Address | ipaddress.IPv6Address) -> bool:
-    if address.is_loopback or address.is_reserved:
+def _on_a_lan(
+    address: ipaddress.IPv4Address | ipaddress.IPv6Address, interfaces: Sequence[Interface]
+) -> bool:
+    if address.is_loopback:
         return False
-    return not address.is_global
+    is_ours = bool(interfaces) and is_near(str(address), interfaces)
+    return is_ours or not (address.is_global or address.is_reserved)
 
 
 def format_address(host: str, port: int) -> str:

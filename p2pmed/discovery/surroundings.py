@@ -36,6 +36,10 @@ class Interface(Value, order=True):
     """Address and length of the network's prefix."""
     ipv6: tuple[str, ...] = ()
     """Link-local addresses, without their scope."""
+    networks6: tuple[str, ...] = ()
+    """The networks of its other IPv6 addresses, such as ``2001:db8::/64``."""
+    is_line: bool = False
+    """Whether it is point-to-point, as a VPN's or a modem's is."""
 
     @property
     def addresses(self) -> tuple[str, ...]:

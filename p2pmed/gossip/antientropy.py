@@ -69,7 +69,8 @@ GRACE_MS: Final = 200
 """For the author's own push to arrive before we ask: longer than any LAN (wild guess)."""
 
 ASK_MS: Final = 4_000
-"""Patience with one page of a frontier."""
+ASK_MS_MAX: Final = 120_000
+"""Patience with one page of a frontier: at first, and on a far line or after pages were late."""
 
 ASK_PAUSE_MS_MAX: Final = 8 * PING_MS
 """Between exchanges that did not make the digests fit; starts at a ping and doubles."""
@@ -100,6 +101,9 @@ class _Talk(Mutable):
     was_in_step: bool = False
     places: bool = True
     """Whether the peer understands logs told by their places."""
+    patience_ms: int = ASK_MS
+    is_known: bool = False
+    """Whether the mirror has been whole at some time; ``Have`` keeps it so."""
 
 
 class AntiEntropy:
@@ -120,10 +124,12 @@ class AntiEntropy:
         self.places = Places(self.table)
         self._numbers = count(1)
 
-    def up(self, peer: bytes, version: int) -> list[GossipEffect]:
+    def up(self, peer: bytes, version: int, *, is_far: bool = False) -> list[GossipEffect]:
         """A channel opened. What the peer said on an earlier one may be lost: forget it."""
         self.mirrors[peer] = Mirror(self.table)
-        self._talks[peer] = _Talk(places=version >= PLACES)
+        self._talks[peer] = _Talk(
+            places=version >= PLACES, patience_ms=ASK_MS_MAX // 2 if is_far else ASK_MS
+        )
         self.wants.up(peer)
         return self.scopes.up(peer)
 
@@ -167,6 +173,10 @@ class AntiEntropy:
         """Whether the peer's last ping settled that it holds exactly what we hold."""
         return peer in self._talks and self._talks[peer].in_step
 
+    def knows_all(self, peer: bytes) -> bool:
+        """Whether a ping on the open channel has confirmed what the mirror of ``peer`` shows."""
+        return peer in self._talks and self._talks[peer].is_known
+
     def was_in_step(self, peer: bytes) -> bool:
         """Whether any ping on the open channel settled that, whatever was written since."""
         return peer in self._talks and self._talks[peer].was_in_step
@@ -206,6 +216,7 @@ class AntiEntropy:
         talk, mirror, told = self._talks[peer], self.mirrors[peer], self.scopes.view(peer)
         talk.in_step = digest == told.digest()
         talk.was_in_step |= talk.in_step
+        talk.is_known |= talk.in_step or digest == mirror.digest()
         if digest == mirror.digest():
             talk.pause_ms = PING_MS
             return []
@@ -331,6 +342,8 @@ class AntiEntropy:
         """Give up late pages, ask for entries."""
         for peer in [each for each, ask in self._asks.items() if ask.due <= now]:
             del self._asks[peer]
+            talk = self._talks[peer]
+            talk.patience_ms = min(2 * talk.patience_ms, ASK_MS_MAX)
         return self.scopes.turn(list(self.mirrors), now) + self.wants.turn(now)
 
     def deadline(self) -> Instant | None:
@@ -348,7 +361,7 @@ class AntiEntropy:
             return self._send(peer, b"", None, b"", now)
         if talk.places and talk.pause_ms == PING_MS and len(self.table) <= PAGE_LANES_MAX:
             lanes = self.table.first(len(self.table))
-            ask = _Ask(next(self._numbers), Instant(now + ASK_MS), lanes=lanes)
+            ask = _Ask(next(self._numbers), Instant(now + talk.patience_ms), lanes=lanes)
             self._asks[peer] = ask
             names = group_names(self.table, groups_of(len(lanes)))
             return SendMessage(peer, AskEnds(ask.number, b"".join(names)), control=False)
@@ -360,7 +373,8 @@ class AntiEntropy:
     def _send(
         self, peer: bytes, known: bytes, snapshot: Sequence[int] | None, after: bytes, now: Instant
     ) -> GossipEffect:
-        ask = _Ask(next(self._numbers), Instant(now + ASK_MS), known, snapshot, after)
+        due = Instant(now + self._talks[peer].patience_ms)
+        ask = _Ask(next(self._numbers), due, known, snapshot, after)
         self._asks[peer] = ask
         return SendMessage(peer, AskFrontier(ask.number, known, after), control=False)
 

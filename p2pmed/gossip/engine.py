@@ -117,12 +117,14 @@ class GossipEngine:
         self._members = Membership(rng)
         self._broadcast = Broadcast(me)
         self._repair = AntiEntropy(store, arriving)
+        self._repair.wants.is_far = self.is_far
         self._arriving = arriving
         self.scopes, self.owed = self._repair.scopes, self._repair.owed
         self._probes = Probes(rng)
         self.payloads = 0
         """Entries that peers have sent, new or not; for people."""
         self.overlay = Overlay(me, rng, self._members.doubts, self._repair.merit)
+        self.overlay.views.is_far = self.is_far
         self._serving = Serving(store)
         self._budgets = Budgets()
         self._now = now
@@ -217,6 +219,29 @@ class GossipEngine:
         """Whether ``peer`` is connected and has not fallen silent."""
         return self._members.answers(peer, now)
 
+    def is_far(self, peer: bytes) -> bool:
+        """Whether ``peer`` is connected by a channel with a far line's timers."""
+        live = self._members.get(peer)
+        return live is not None and live.is_far
+
+    def round_trip_ms(self, peer: bytes) -> int:
+        """The time to ``peer`` and back; 0 until it is measured."""
+        return self._members.slowest_ms((peer,))
+
+    def knows_logs_of(self, peer: bytes) -> bool:
+        """Whether ``peer`` has told, on this channel, how far all its logs go."""
+        return self._repair.knows_all(peer)
+
+    def note_far(self, peer: bytes) -> None:
+        """The peer says that its channel, which a gateway ends, has a far line's timers."""
+        if live := self._members.get(peer):
+            live.is_far = True
+
+    def note_heard(self, peer: bytes, now: Instant) -> None:
+        """A message of ``peer`` that is no gossip has come, which on a far line is often all."""
+        if self.is_far(peer):
+            self._members.heard(peer, now)
+
     def are_quiet(self, peers: Iterable[bytes], now: Instant) -> bool:
         """Whether no message has come from any of ``peers`` lately, even if none was pinged."""
         return self._members.are_quiet(peers, now)
@@ -241,9 +266,9 @@ class GossipEngine:
             self._forget(event.peer, now)
         if event.peer == self._me or len(self._members) >= PEERS_MAX:
             return [DropPeer(event.peer, "myself" if event.peer == self._me else "no seat left")]
-        self._members.up(event.peer, now)
+        self._members.up(event.peer, now, is_far=event.is_far)
         self._broadcast.up(event.peer)
-        effects = self._repair.up(event.peer, event.version)
+        effects = self._repair.up(event.peer, event.version, is_far=event.is_far)
         return effects + self.overlay.up(event.peer, event.address, near=event.near, now=now)
 
     def _received(self, event: Received, now: Instant) -> Effects:
@@ -355,20 +380,25 @@ class GossipEngine:
             effects += self._broadcast.haves(ends, now, self.scopes.untold, wording)
         for peer, seq in pings:
             if peer in self._members:  # else it was just given up
-                effects.append(SendMessage(peer, self._sign(peer, seq, now), control=True))
+                effects += self._sign(peer, seq, now)
         if any(self._members.doubts(peer) for peer, _ in pings):
             self.overlay.views.look()  # somebody may have to take a neighbour's place
         effects += self._let_go(self.overlay.turn(now), now)
         return effects + self._fetch(now)
 
-    def _sign(self, peer: bytes, seq: int, now: Instant) -> Ping | Pong:
-        """A ping, or less if all is as both ends have said."""
+    def _sign(self, peer: bytes, seq: int, now: Instant) -> Effects:
+        """A ping; less if all is as both ends have said, and on a far line then nothing."""
         frontier, health = self.frontier_digest(peer), self._members.health
         awaited, own = self.overlay.votes_with(peer), self.heads_for(peer)
         heads = self._heads if own is None else tuple(Head(*each) for each in own)
-        if self._members.rests(peer, (frontier, heads, health), now, awaited=awaited):
-            return AT_REST
-        return Ping(seq, frontier, self._hlc, self._wall, health, heads)
+        if self.is_far(peer) and not awaited:
+            health = 0  # it changes whenever the machine is busy, and would end each rest
+            if self._members.rests_far(peer, (frontier, heads, health), now):
+                return []
+        elif self._members.rests(peer, (frontier, heads, health), now, awaited=awaited):
+            return [SendMessage(peer, AT_REST, control=True)]
+        ping = Ping(seq, frontier, self._hlc, self._wall, health, heads)
+        return [SendMessage(peer, ping, control=True)]
 
     def _let_go(self, effects: Effects, now: Instant) -> Effects:
         """Whom ``effects`` drop is forgotten."""

@@ -70,6 +70,8 @@ class PeerUp(Value):
     """Whether it is on the same network segment."""
     version: int = PLACES
     """Of the channel."""
+    is_far: bool = False
+    """Whether both ends have agreed on a far line's timers."""
 
 
 class PeerDown(Value):

@@ -14,6 +14,9 @@ ping goes a sign of life of three bytes, which is not answered, for the other's 
 goes every ``REST_PING_MS``, and between validators as often as pings, for consensus waits for
 validators that are heard. News wakes them.
 
+On a *far* line the channel shows life (``transport/channel.py``), so a node without news sends
+nothing. While the two disagree it repeats its ping after growing pauses, which retries the repair.
+
 Every wake-up costs a node at rest more than what it then says, so pings that are nearly due leave
 together.
 """
@@ -45,6 +48,9 @@ assert REST_PING_MS * 2 < PEER_SILENT_MS  # two pings may be lost
 
 REST_MS_MAX: Final = 600_000
 """A ping at least so often: it tells the clock, which may be off by a day before it matters."""
+
+FAR_REST_MS: Final = 1_800_000
+"""The same on a far line, where bytes are paid for."""
 
 PINGS_MISSED_SUSPECT: Final = 2
 """Unanswered in a row before a peer is shown as suspect (wild guess)."""
@@ -87,6 +93,9 @@ class Liveness(Mutable):
     told_at: Instant = _LONG_AGO
     heard: Said | None = None
     """What its last ping said."""
+    is_far: bool = False
+    news_at: Instant = _LONG_AGO
+    """On a far line: when a ping last told something new."""
 
     @property
     def health(self) -> int:
@@ -119,9 +128,9 @@ class Membership:
     def __contains__(self, peer: bytes) -> bool:
         return peer in self._peers
 
-    def up(self, peer: bytes, now: Instant) -> None:
+    def up(self, peer: bytes, now: Instant, *, is_far: bool = False) -> None:
         """A channel opened; its first ping is due at once."""
-        self._peers[peer] = Liveness(heard_at=now, ping_due=now)
+        self._peers[peer] = Liveness(heard_at=now, ping_due=now, is_far=is_far)
         self._ping_due.move()
 
     def down(self, peer: bytes) -> None:
@@ -215,7 +224,7 @@ class Membership:
             interval = self._interval_ms(live)
             if self._due(peer, live) > now + interval // EARLY:
                 continue
-            if now - live.heard_at >= self.silence_ms_max:
+            if now - live.heard_at >= self.silence_ms_max and not live.is_far:
                 silent.append(peer)
             self._judge_ourselves(live)
             live.ping_seq += 1
@@ -268,13 +277,32 @@ class Membership:
             live.asked_at = now
         return False
 
+    def rests_far(self, peer: bytes, saying: Said, now: Instant) -> bool:
+        """Whether the ping to a far ``peer`` that is due now can be left out."""
+        live = self._peers[peer]
+        if live.told != saying:
+            live.news_at = now
+        pause_ms = max(REST_PING_MS, live.told_at - live.news_at)
+        due = live.told_at + (FAR_REST_MS if live.heard == saying else min(pause_ms, FAR_REST_MS))
+        if live.told != saying or now >= due - REST_PING_MS // EARLY:
+            live.told, live.told_at = saying, now
+            live.asked_at = now if live.asked_at <= live.heard_at else live.asked_at
+            return False
+        # ``turn`` has counted the ping already.
+        live.timed_seq = 0 if live.timed_seq == live.ping_seq else live.timed_seq
+        live.ping_seq, live.missed = live.ping_seq - 1, live.missed - 1
+        live.ping_due, live.ping_at = Instant(due), live.told_at
+        self._resting[peer] = None
+        self._ping_due.move()
+        return True
+
     def deadline(self) -> Instant | None:
         """When the next ping is due."""
         return self._ping_due.get()
 
     def _due(self, peer: bytes, live: Liveness) -> Instant:
         """When to ping it. One at rest is pinged at once when its own sign of life is late."""
-        if peer in self._resting:
+        if peer in self._resting and not live.is_far:
             return min(live.ping_due, Instant(live.heard_at + REST_PING_MS + STALL_MS))
         return live.ping_due
 
@@ -295,7 +323,7 @@ class Membership:
 
     def _judge_ourselves(self, live: Liveness) -> None:
         """If most peers owe an answer at once, the fault is more likely ours."""
-        owing = sum(other.missed > 1 for other in self._peers.values())
+        owing = sum(other.missed > 1 and not other.is_far for other in self._peers.values())
         if live.missed and 2 * owing > len(self._peers) > 1:
             self.health = min(HEALTH_MAX, self.health + 1)
         elif not live.missed:

@@ -52,6 +52,7 @@ from p2pmed.limits import CELL_MAX
 
 UPLINKS: Final = 3
 GUEST_MS: Final = 10_000
+FAR_GUEST_MS: Final = 60_000
 """How long a channel of the overlay lasts that serves no neighbour: time to compare frontiers."""
 ENOUGH: Final = "enough neighbours"
 """Why such a channel is closed; nobody's fault."""
@@ -90,6 +91,8 @@ class Overlay:
         """When a node that leaves the way out to others looks out itself, or has looked enough."""
         self._guests: dict[bytes, Instant] = {}
         """When channels without a neighbour at the other end are closed."""
+        self.is_needed: Callable[[bytes], bool] = lambda peer: False
+        """Whether a channel stays though it serves no neighbour; may be set."""
 
     # --- what the engine tells ---------------------------------------------------------------
 
@@ -139,6 +142,10 @@ class Overlay:
             return True
         return not self.crowded and peer not in self.views.contacts.members  # perhaps it is near
 
+    def has_uplink(self, peer: bytes) -> bool:
+        """Whether a peer of the cell says that it has a neighbour on another network."""
+        return peer in self._told and self._told[peer].uplink
+
     def mates(self) -> list[bytes]:
         """The cell's members with a channel; none if it is crowded."""
         return [] if self.crowded else list(self._near)
@@ -158,14 +165,14 @@ class Overlay:
         effects += self.views.turn(now)
         for peer in [each for each, due in self._guests.items() if due <= now]:
             del self._guests[peer]
-            if not self.views.is_busy(peer) and not self.votes_with(peer):
+            if not (self.views.is_busy(peer) or self.votes_with(peer) or self.is_needed(peer)):
                 effects.append(DropPeer(peer, ENOUGH))
         return effects
 
     # --- near and far ------------------------------------------------------------------------
 
     def _use(self, peer: bytes, now: Instant) -> list[GossipEffect]:
-        self._guests[peer] = Instant(now + GUEST_MS)
+        self._guests[peer] = Instant(now + (FAR_GUEST_MS if self.views.is_far(peer) else GUEST_MS))
         address = self._from[peer]
         return self.views.linked(peer, "" if address.endswith(":") else address, now)
 

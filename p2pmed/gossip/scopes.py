@@ -76,6 +76,12 @@ class Scopes:
         """What ``peer`` is told that we hold."""
         return self.views.get(peer, self._table)
 
+    def wanted_by(self, peer: bytes) -> Iterable[LaneKey]:
+        """The logs of whose growth ``peer`` is told."""
+        view = self.views.get(peer)
+        lanes = self._table.numbers if view is None or view.shown is None else view.shown
+        return (lane for lane in lanes if lane not in self.hidden(peer))
+
     def hidden(self, peer: bytes) -> Mapping[LaneKey, int]:
         """Logs that ``peer`` no longer wants."""
         view = self.views.get(peer)

@@ -72,6 +72,9 @@ SHUFFLE_MS: Final = 60_000
 EARLY_MS: Final = 120_000
 SHED_MS: Final = 10_000
 """How long there may be more than ``NEIGHBOURS`` before one is asked to leave."""
+FAR_MS: Final = 3_600_000
+"""Between two shuffles, and other upkeep, of a node whose channels are all far lines."""
+FAR_ANSWER_MS: Final = 30_000
 WAYS_BACK_MAX: Final = 256
 """Shuffles whose answer we would hand on."""
 
@@ -98,6 +101,8 @@ class Views:
         """Channels that the overlay may use, with the address at the other end, if known."""
         self.lost: dict[bytes, None] = {}
         self.ways_back: dict[tuple[bytes, int], tuple[bytes, int]] = {}
+        self.is_far: Callable[[bytes], bool] = lambda peer: False
+        """Whether the channel to a peer is a far line; may be set."""
         self._me = me
         self._rng = rng
         self._doubted = doubted
@@ -263,12 +268,14 @@ class Views:
         if self.lost and self._lost_at <= now:
             effects += self._seek_lost(now)
         if self._stranger_at <= now:
-            self._stranger_at = self._soon(STRANGER_MS, now)
+            self._stranger_at = self._soon(self._paced(STRANGER_MS), now)
             if free := self._free(self.contacts.members):
                 effects += self._ask(self.contacts.pick(free), Wish.URGE, now)
         if self._shuffle_at <= now:
             early = now < self._early_until
-            self._shuffle_at = self._soon(SHUFFLE_MS_EARLY if early else SHUFFLE_MS, now)
+            self._shuffle_at = self._soon(
+                SHUFFLE_MS_EARLY if early else self._paced(SHUFFLE_MS), now
+            )
             effects += self._start_shuffle()
         effects += self._shed(now)
         self._due = self._next(now)
@@ -283,6 +290,9 @@ class Views:
         if self._missing() > 0 and (self.contacts.passive or self.contacts.members):
             dues.append(self._seek_at)
         return max(Instant(now + 1), min(dues))
+
+    def _paced(self, interval_ms: int) -> int:
+        return FAR_MS if self.links and all(map(self.is_far, self.links)) else interval_ms
 
     def _soon(self, interval_ms: int, now: Instant) -> Instant:
         return Instant(now + self._rng.randint(interval_ms // 2, interval_ms * 3 // 2))
@@ -313,7 +323,7 @@ class Views:
             if free := next(filter(None, map(self._free, rings)), None):
                 effects += self._ask(self.contacts.pick(free), self._wish(), now)
         self._seek_at = self._soon(self._pause_ms, now)
-        self._pause_ms = min(2 * self._pause_ms, SEEK_MS_MAX)
+        self._pause_ms = min(2 * self._pause_ms, self._paced(SEEK_MS_MAX))
         return effects
 
     def _free(self, ring: Mapping[bytes, object]) -> list[bytes]:
@@ -324,7 +334,7 @@ class Views:
     def _ask(self, peer: bytes, wish: Wish, now: Instant) -> list[GossipEffect]:
         """Ask over the channel, or dial first; ``linked`` then asks."""
         if peer in self.links:
-            self._asked[peer] = Instant(now + ANSWER_MS)
+            self._asked[peer] = Instant(now + (FAR_ANSWER_MS if self.is_far(peer) else ANSWER_MS))
             self.look()
             return [SendMessage(peer, Neighbor(wish, self.port), control=True)]
         address = self.contacts.passive.get(peer) or self.contacts.members.get(peer)
@@ -365,7 +375,7 @@ class Views:
         """Ask one to leave, not who brings news, nor the newest: perhaps the only bridge."""
         if len(self.active) <= NEIGHBOURS or now < self._shed_at:
             return []
-        self._shed_at = self._soon(SHED_MS, now)
+        self._shed_at = self._soon(self._paced(SHED_MS), now)
         kept = best(self.active, lambda peer: self._merit(peer, now))
         old = [p for p, e in self.active.items() if now - e.since >= SHED_MS and p not in kept]
         if not old:

@@ -34,7 +34,7 @@ from p2pmed.gossip.messages import (
 from p2pmed.gossip.slices import Slices
 from p2pmed.gossip.sources import ASK_FIRST, ASK_NOTHING, SCOPE_MS, Request, Source
 from p2pmed.ledger.transaction import LaneKey
-from p2pmed.limits import LANES_MAX, PEER_SILENT_MS, PEERS_MAX, WANT_ENTRIES_MAX
+from p2pmed.limits import FAR_BULK_MS, LANES_MAX, PEER_SILENT_MS, PEERS_MAX, WANT_ENTRIES_MAX
 from p2pmed.values import Mutable
 
 LINES_MAX: Final = 4 * PEERS_MAX
@@ -83,6 +83,7 @@ class Wants:
         self._table = table
         self._arriving = arriving
         self._mirrors = mirrors
+        self.is_far: Callable[[bytes], bool] = lambda _: False
         self._sources: dict[bytes, Source] = {}
         self._lines: dict[bytes, tuple[int, dict[LaneKey, int]]] = {}
         """By peer that was connected once: the bytes of a part that fitted its line, and how far
@@ -245,9 +246,10 @@ class Wants:
             request = source.request
             if request is None or request.due > now:
                 continue
-            if now - request.heard_at < PEER_SILENT_MS and not self._has_other(peer, request):
+            longest_ms = FAR_BULK_MS if self.is_far(peer) else PEER_SILENT_MS
+            if now - request.heard_at < longest_ms and not self._has_other(peer, request):
                 # Asking the only holder again would bring it twice.
-                request.due = Instant(request.heard_at + PEER_SILENT_MS)
+                request.due = Instant(min(now + PEER_SILENT_MS, request.heard_at + longest_ms))
                 continue
             source.request = None
             source.late.append(request)

@@ -127,6 +127,10 @@ class Kind(Value, Generic[BodyT], kw_only=True):
     place then fetches the logs that it rests on."""
     one_way: bool = False
     """Its author's place needs no logs back from the place whose entry it answers."""
+    joint: bool = False
+    """It is a step of a matter between several places, such as a dispute. Each place that wrote, or
+    is addressed by, an entry that it refers to gets the logs that it rests on. From edition 10 a
+    village's ledger lets it wait for them, as a county's does (``mesh/postponing.py``)."""
     extract: Callable[[str, bytes, int, bytes, bytes], Wire] | None = None
     """If set, it goes into its author's accounts log; this is the body in which a village without
     that log copies it (``mesh/extracts.py``)."""
@@ -332,8 +336,15 @@ class Registry:
 
     @cached_property
     def calling(self) -> frozenset[str]:
-        """Transaction types that are addressed to a place, and open no record to it."""
-        return frozenset(kind.name for kind in self if kind.calls and not kind.opens)
+        """Transaction types that are addressed to places, and open no record to them."""
+        return frozenset(
+            kind.name for kind in self if (kind.calls or kind.joint) and not kind.opens
+        )
+
+    @cached_property
+    def joint(self) -> frozenset[str]:
+        """Transaction types that are steps of a matter between several places."""
+        return frozenset(kind.name for kind in self if kind.joint)
 
     def called(self, entry: Entry) -> str:
         """The facility that ``entry`` is addressed to, or empty."""

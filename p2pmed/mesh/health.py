@@ -48,7 +48,7 @@ class DeviceHealth(Wire):
     credential_ms: TimeMs
     """When its credential ends, as far as the device knows."""
     line_ms: TimeMs
-    """When it was last connected to a county; 0: never."""
+    """When a line last brought it all that its county had for it; 0: never."""
     findings: Annotated[tuple[Trouble, ...], msgspec.Meta(max_length=FINDINGS_MAX)]
 
     @property

@@ -5,7 +5,8 @@
 - their type was unknown, and the rules have learnt it since;
 - they were written for a ledger that closed before it ordered them;
 - they were given up as lost, and have turned up (``ledger/tombstones.py``);
-- they reached a county before their predecessors (``postponing.py``).
+- they reached a county before their predecessors (``postponing.py``), or they are joint
+  steps that reached a village before theirs.
 
 ``mesh.import`` executes the spends of another mesh (``merging.py``).
 
@@ -66,10 +67,14 @@ _RESUME: Final = Kind(
     check=lambda act, view: None,
     apply=lambda act, view: None,
     local=True,
-    since=postponing.SINCE,
+    since=postponing.JOINT_SINCE,
     rules="Written by a seat for entries that wait. One that does not wait is left alone.",
 )
-KINDS: Final[tuple[Kind[Any], ...]] = (_RESUME, replace(_RESUME, since=6, until=postponing.SINCE))
+KINDS: Final[tuple[Kind[Any], ...]] = (
+    _RESUME,
+    replace(_RESUME, since=postponing.SINCE, until=postponing.JOINT_SINCE),
+    replace(_RESUME, since=6, until=postponing.SINCE),
+)
 
 
 class History(Villages, Protocol):
@@ -90,6 +95,7 @@ class LateMachine:
         self._inner = CountyMachine(medical, history) if county else medical
         self._is_late = outcomes.keeps_outcomes(medical.registry)
         self._postpones = county and postponing.postpones(medical.registry)
+        self._awaits_joint = not county and postponing.postpones_joint(medical.registry)
 
     @property
     def rules_hash(self) -> bytes:
@@ -117,11 +123,11 @@ class LateMachine:
         """Execute ``entry``, and the earlier entries that it names."""
         if not self._is_late:
             return self._inner.apply(entry, view, context)
-        if self._postpones:
+        if self._postpones or (self._awaits_joint and entry.kind not in self._registry.skippable):
             outcomes.forget_awaited(view, entry)  # it was absent
         if entry.kind == _REVOKE:
             return self._revoke(entry, view, context)
-        in_turn = self._apply_in_turn if self._postpones else self._apply_in_turn_6
+        in_turn = self._apply_in_turn if self._may_wait(entry) else self._apply_in_turn_6
         verdict = in_turn(entry, view, context)
         if not verdict.applied:
             self._note_refused(entry, verdict, view, context)
@@ -138,11 +144,10 @@ class LateMachine:
     def note_absent(
         self, entry: Entry, absent: Sequence[bytes], view: View, context: BlockContext
     ) -> None:
-        """Let an entry wait, at a county, for those of its ``refs`` that are not ordered yet."""
-        if not self._postpones:
-            return
-        outcomes.forget_awaited(view, entry)
-        if (kind := self._foreign_step(entry, context)) is None:
+        """Let an entry wait for those of its ``refs`` that are not ordered yet, if it may."""
+        if self._postpones or self._awaits_joint:
+            outcomes.forget_awaited(view, entry)
+        if not self._may_wait(entry) or (kind := self._foreign_step(entry, context)) is None:
             return
         for ref in absent:
             outcomes.note_awaited(view, ref)
@@ -151,8 +156,12 @@ class LateMachine:
         elif not is_revoked(view, entry.author):
             postponing.postpone(view, entry, outcomes.awaited_by(view, entry), context)
 
+    def _may_wait(self, entry: Entry) -> bool:
+        """At a county any step may. A village's logs name much that never comes, so few do."""
+        return self._postpones or (self._awaits_joint and entry.kind in self._registry.joint)
+
     def _apply_in_turn(self, entry: Entry, view: View, context: BlockContext) -> Verdict:
-        """Execute an entry at a county, unless it has to wait for a step that it names."""
+        """Execute an entry, unless it has to wait for a step that it names."""
         kind = self._foreign_step(entry, context)
         if kind and outcomes.is_spend(kind) and entry.envelope.ledger:
             outcomes.note_awaited(view, entry.id)
@@ -209,7 +218,7 @@ class LateMachine:
     ) -> None:
         if outcomes.is_before_end(view, entry.lane, entry.seq) and is_revoked(view, entry.author):
             outcomes.end_before(view, entry)
-        if self._postpones and postponing.is_postponed(view, entry.id):
+        if self._may_wait(entry) and postponing.is_postponed(view, entry.id):
             return
         if verdict.code == Rejection.AUTHOR_REVOKED and is_lapsed(view, entry.id):
             return  # it waits for its author's admission, and must not be executed twice

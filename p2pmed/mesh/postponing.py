@@ -6,7 +6,8 @@ Bundles reach a county in any order, so an entry may be ordered there while its 
 by ``entry.resume``, as of the time at which it would have been executed without waiting.
 If a predecessor is still absent when the entry's own block is anchored, the entry is refused.
 
-No transaction type knows of this: naming the predecessor in ``refs`` is enough.
+No transaction type knows of this: naming the predecessor in ``refs`` is enough. From edition 10 a
+village does the same for the types that are ``joint``, whose logs may come to it much later.
 """
 
 from __future__ import annotations
@@ -29,6 +30,7 @@ if TYPE_CHECKING:
     from p2pmed.mesh.machine import MedicalMachine
 
 SINCE: Final = 7
+JOINT_SINCE: Final = 10
 
 
 class Postponed(Wire):
@@ -60,6 +62,12 @@ def postpones(rules: Registry) -> bool:
     """Whether a county under these rules lets every step wait for its predecessors."""
     resume = rules.find(outcomes.RESUME, 1)
     return resume is not None and resume.since >= SINCE
+
+
+def postpones_joint(rules: Registry) -> bool:
+    """Whether a village under these rules lets a ``Kind.joint`` step wait for its predecessors."""
+    resume = rules.find(outcomes.RESUME, 1)
+    return resume is not None and resume.since >= JOINT_SINCE
 
 
 def postpone(

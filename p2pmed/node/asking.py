@@ -33,6 +33,7 @@ from p2pmed.node.core.partial.device_news import DeviceNews, LostPeriod
 from p2pmed.node.core.partial.kept_answers import Kept, Over, Rows, slot_of
 from p2pmed.node.core.partial.questions import Questions
 from p2pmed.node.core.partial.shared_logs import SharedLogs
+from p2pmed.node.core.partial.sync_times import FRESH_MS, SyncTimes
 from p2pmed.values import Moment, Mutable, replace
 from p2pmed.wire import codec
 
@@ -260,11 +261,14 @@ class Asking:
     def as_of_own(self) -> AsOf:
         """For this place's own patient: up to when her visits elsewhere are known here."""
         core = self._node.inner.core
-        kept = core.answers.kept.get(slot_of(core.verdicts.thing())) if self.has_county else None
-        if kept is None or kept.statement is None or core.scope.counties():
+        times, now = core.component(SyncTimes), self._desk.clock.wall_ms()
+        if not self.has_county or times.is_fresh:
             return OWN
-        time = kept.statement.time
-        return AsOf(time=Moment(time), old=self._desk.clock.wall_ms() - time > OLD_MS)
+        # A county had nothing for anybody before its network was made.
+        time = times.received_ms or core.identity.manifest.created_ms
+        if not times.received_ms and abs(now - time) <= FRESH_MS:
+            return OWN
+        return AsOf(time=Moment(time), old=now - time > OLD_MS)
 
     def _dated(
         self, source: str, news: Iterable[News], time: int = 0, is_old: bool = False

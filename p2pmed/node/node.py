@@ -42,6 +42,7 @@ from p2pmed.node.admin.findings import Findings
 from p2pmed.node.admin.neighbours import Neighbours
 from p2pmed.node.admin.status import Status, discrepancies_at, status_of
 from p2pmed.node.admin.status_types import OpenDiscrepancy
+from p2pmed.node.admin.sync import Sync
 from p2pmed.node.application import Application, first
 from p2pmed.node.core import events as node_events
 from p2pmed.node.desk import NodeDesk
@@ -159,6 +160,7 @@ class Node(Reading, Orders, MedicalServices):
         self.sessions: Sessions = sessions_of(self)
         self.neighbours = Neighbours(self)
         self.findings = Findings(self)
+        self.sync = Sync(self)
         self.root_news = Upkeep(self, "roots.retire")
         for application in applications:
             application.attach(self)

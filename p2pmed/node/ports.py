@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from p2pmed.node.admin.findings import Findings
     from p2pmed.node.admin.neighbours import Neighbours
     from p2pmed.node.admin.status_types import OpenDiscrepancy
+    from p2pmed.node.admin.sync import Sync
     from p2pmed.node.application import Application
     from p2pmed.node.home.updates.service import Updates
     from p2pmed.node.hosting.service_types import Attachments
@@ -34,6 +35,7 @@ class Machine(Reading, Writing, Protocol):
     sessions: Sessions
     neighbours: Neighbours
     findings: Findings
+    sync: Sync
 
     if TYPE_CHECKING:  # these are there only for a function that names them in its ``needs``
         attachments: Attachments

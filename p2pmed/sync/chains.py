@@ -43,7 +43,7 @@ from p2pmed.ledger.block import Body, content_hash, decode_body, tips_root
 from p2pmed.ledger.epochs import Epochs
 from p2pmed.ledger.genesis import Founding, check_founding, ledger_id
 from p2pmed.ledger.stored import STORED_BYTES_MAX, StoredBlock, is_tail, next_epoch
-from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX, FRAME_BYTES_MAX, VILLAGES_MAX
+from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX, FAR_BULK_MS, FRAME_BYTES_MAX, VILLAGES_MAX
 from p2pmed.mesh.county import closed_into
 from p2pmed.quorum.certificate import Epoch, Verify
 from p2pmed.sentences import say
@@ -177,6 +177,20 @@ class NoRoom(CredentialError):
 _LONG_AGO: Final = Instant(-(2**62))
 
 
+class _Timeouts(AnswerTimeouts[bytes]):
+    """A peer on a far line has its time from the first question on."""
+
+    def __init__(self, is_far: Callable[[bytes], bool]) -> None:
+        super().__init__(ASK_MS, ASK_MS_MAX)
+        self._is_far = is_far
+
+    def earliest(self, peer: bytes, now: Instant) -> Instant:
+        return Instant(now + (FAR_BULK_MS if self._is_far(peer) else ASK_MS))
+
+    def begin(self, peer: bytes, now: Instant) -> Instant:
+        return max(super().begin(peer, now), self.earliest(peer, now))
+
+
 class _Known(Mutable):
     founding: Founding
     epochs: Epochs
@@ -202,6 +216,7 @@ class Chains:
         verify: Verify = cose.verify,
         me: bytes = b"",
         villages_max: int = VILLAGES_MAX,
+        is_far: Callable[[bytes], bool] = lambda _: False,
     ) -> None:
         self.villages_max = villages_max
         self._taking_room: dict[bytes, None] = {}
@@ -223,7 +238,7 @@ class Chains:
         """Ledgers heard of and asked for: whom, and until when."""
         self.refused: dict[bytes, None] = {}
         """The latest ledgers for which there was no room: not asked for again."""
-        self._timeouts = AnswerTimeouts[bytes](ASK_MS, ASK_MS_MAX)
+        self._timeouts = _Timeouts(is_far)
         self.home: bytes | None = None
         self._deadline = Deadline(self._earliest)
         start = b""
@@ -558,7 +573,7 @@ class Chains:
             elif ledger in self._unknown or ledger in self.refused:
                 continue
             elif len(self._unknown) < UNKNOWN_MAX:
-                self._unknown[ledger] = (event.peer, Instant(now + ASK_MS))
+                self._unknown[ledger] = (event.peer, self._timeouts.earliest(event.peer, now))
                 effects.append(SendChain(event.peer, ChainAsk(ledger=ledger, height=0)))
         return effects
 

@@ -138,6 +138,7 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
         node.core.logs.key_backfill.KeyBackfill _asked _answered
         node.core.partial.shared_logs.SharedLogs _told
         node.core.partial.device_news.DeviceNews _caught_up
+        node.core.partial.sync_times.SyncTimes _asks _sources
         node.core.maintenance.pruning._Pass asked
         node.core.replica.Replica links
         node.core.network.dispatch.Dispatcher _versions

@@ -42,6 +42,7 @@ from p2pmed.errors import (
     RemoteProtocolError,
 )
 from p2pmed.limits import (
+    FAR_SILENT_MS,
     FRAME_BYTES_MAX,
     HANDSHAKE_MS_MAX,
     NOISE_FRAME_BYTES_MAX,
@@ -57,6 +58,9 @@ from p2pmed.transport.events import (
     Established,
     FrameIn,
     FrameOut,
+    Opened,
+    PingOut,
+    PongIn,
     RevocationShown,
     SendMessage,
     Writable,
@@ -74,6 +78,7 @@ from p2pmed.transport.messages import (
     write_chunk,
 )
 from p2pmed.transport.noise import CipherState, HandshakeState
+from p2pmed.transport.pacing import Pace
 from p2pmed.transport.packing import Packing
 from p2pmed.transport.proof import (
     PACKS,
@@ -98,8 +103,13 @@ NOT_ACCEPTED: Final = "it did not accept our credential"
 ALIVE_MS: Final = 5_000
 """Own sign of life when nothing else was sent for so long."""
 
+FAR_ALIVE_MS: Final = 43_000
+"""The same on a far line. A village asks its county a little more often, so it seldom goes."""
+TRIPS_WAITED: Final = 2
+"""Silence is borne for so many round trips longer: a lost packet is repeated about that late."""
+
 assert 2 * ALIVE_MS < PEER_SILENT_MS
-assert HANDSHAKE_MS_MAX < PEER_SILENT_MS
+assert FAR_ALIVE_MS + 10_000 < FAR_SILENT_MS
 
 
 class State(Enum):
@@ -201,6 +211,11 @@ class Channel:
         self._alive_due = False
         self._heard_at = self._said_at = self._rekeyed_at = now
         self._frames_sent = self._frames_received = 0
+        self._alive_ms, self._silent_ms = ALIVE_MS, PEER_SILENT_MS
+        self._round_trip_ms = 0
+        """From our last message of the handshake to its answer."""
+        self._pace: Pace | None = None
+        """``None`` once the line has shown itself fast."""
 
     # --- what may be asked ------------------------------------------------------------------
 
@@ -242,14 +257,16 @@ class Channel:
     @property
     def pending(self) -> bool:
         """Whether ``Writable`` would yield a frame."""
-        return self._state is _OPEN and (self._alive_due or bool(self._out))
+        is_held = self._pace is not None and not self._pace.takes_bulk
+        waits = self._out.has_control if is_held else bool(self._out)
+        return self._state is _OPEN and (self._alive_due or waits)
 
     @property
     def deadline(self) -> Instant | None:
         """The end of the handshake's time, then the next sign of life, ours or the peer's."""
         if self._state is not _OPEN:
             return None if self._state is _CLOSED else self._handshake_until
-        silent, alive = self._heard_at + PEER_SILENT_MS, self._said_at + ALIVE_MS
+        silent, alive = self._heard_at + self._silent_ms, self._said_at + self._alive_ms
         return Instant(silent if self._alive_due or silent < alive else alive)
 
     def fits(self, size: int, *, control: bool, idle: bool = False) -> bool:
@@ -282,8 +299,10 @@ class Channel:
                 self._on_deadline(now)
             elif isinstance(event, CloseAsked):
                 self._part(event.reason, now, effects)
+            elif isinstance(event, PongIn):
+                self._on_pong(event.number, now)
             else:
-                self._on_opened(now, effects)
+                self._on_opened(event, now, effects)
         except RemoteProtocolError as fault:
             self._part(str(fault), now, effects)
         return effects
@@ -293,10 +312,13 @@ class Channel:
 
     # --- events -----------------------------------------------------------------------------
 
-    def _on_opened(self, now: Instant, effects: list[ChannelEffect]) -> None:
+    def _on_opened(self, event: Opened, now: Instant, effects: list[ChannelEffect]) -> None:
         if self._state is not State.IDLE:
             raise LocalProtocolError("a channel is opened once")
-        self._handshake_until = Instant(now + HANDSHAKE_MS_MAX)
+        self._handshake_until, self._said_at = Instant(now + HANDSHAKE_MS_MAX), now
+        self._pace = Pace() if event.is_paced else None
+        if event.is_far:
+            self._alive_ms, self._silent_ms = FAR_ALIVE_MS, FAR_SILENT_MS
         if self._initiator:
             effects.append(FrameOut(self._greeting))
             self._move(Move.DIAL)
@@ -311,26 +333,34 @@ class Channel:
     def _on_writable(self, now: Instant, effects: list[ChannelEffect]) -> None:
         if not self.pending:
             return
-        chunks = self._out.fill()
+        pace, fill = self._pace, self._out.fill
+        chunks = fill(pace.frame_bytes, takes_bulk=pace.takes_bulk) if pace else fill()
         if not chunks:
             chunks.append(write_chunk(Kind.ALIVE, b""))
         due = now - self._rekeyed_at >= REKEY_MS or self._frames_sent + 1 >= REKEY_FRAMES
         if due:
             chunks.append(write_chunk(Kind.REKEY, b""))
-        self._seal(b"".join(chunks), now, effects)
+        self._seal(plaintext := b"".join(chunks), now, effects)
+        if pace is not None and (number := pace.sent(len(plaintext), now)):
+            effects.append(PingOut(number))
         if due:
             self._send.rekey()
             self._frames_sent = 0
             self._rekeyed_at = now
+
+    def _on_pong(self, number: int, now: Instant) -> None:
+        if self._pace is not None:
+            self._pace.confirmed(number, now, self._round_trip_ms)
+            self._pace = None if self._pace.is_over else self._pace
 
     def _on_deadline(self, now: Instant) -> None:
         if self._state is not State.OPEN:
             if now >= self._handshake_until:
                 raise Refused("handshake timeout")
             return
-        if now - self._heard_at >= PEER_SILENT_MS:
+        if now - self._heard_at >= self._silent_ms:
             raise Refused("silent")
-        if now - self._said_at >= ALIVE_MS:
+        if now - self._said_at >= self._alive_ms:
             self._alive_due = True
 
     def _on_frame(self, frame: bytes, now: Instant, effects: list[ChannelEffect]) -> None:
@@ -338,7 +368,9 @@ class Channel:
             raise RemoteProtocolError("a frame of impossible size")
         if self._state is _OPEN:
             self._on_transport(frame, now, effects)
-        elif self._state is State.LISTENING:
+            return
+        self._round_trip_ms, self._said_at = now - self._said_at, now
+        if self._state is State.LISTENING:
             self._read_empty(frame)
             effects.append(FrameOut(self._noise.write()))
             self._move(Move.MESSAGE_1)
@@ -431,6 +463,7 @@ class Channel:
             self._out.pack()
         self._message_bytes_max = min(FRAME_BYTES_MAX, hello.limits.message_bytes)
         self._heard_at = self._said_at = self._rekeyed_at = now
+        self._silent_ms += TRIPS_WAITED * 1_000 * (self._round_trip_ms // 1_000)
         effects.append(Established(hello.device, hello.chain, hello))
 
     # --- messages ---------------------------------------------------------------------------

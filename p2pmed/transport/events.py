@@ -14,6 +14,11 @@ from p2pmed.values import Discreet, Value
 class Opened(Value):
     """The connection under the channel stands; the first event, once."""
 
+    is_far: bool = False
+    """Whether both ends have agreed on a far line's timers."""
+    is_paced: bool = False
+    """Whether the carrier sends a ping at ``PingOut``, and reports its answer."""
+
 
 class FrameIn(Discreet):
     """One binary WebSocket message arrived."""
@@ -34,13 +39,21 @@ class Writable(Value):
     """All frames given out so far have been written; one more may come."""
 
 
+class PongIn(Value):
+    """The peer has read all that was sent before a ``PingOut``."""
+
+    number: int
+
+
 class CloseAsked(Value):
     """Our side wants to end it; ``reason`` in a few plain words, which the peer may see."""
 
     reason: str
 
 
-ChannelEvent: TypeAlias = Opened | FrameIn | SendMessage | Writable | CloseAsked | DeadlineReached
+ChannelEvent: TypeAlias = (
+    Opened | FrameIn | SendMessage | Writable | PongIn | CloseAsked | DeadlineReached
+)
 
 
 # --- effects --------------------------------------------------------------------------------
@@ -50,6 +63,12 @@ class FrameOut(Discreet):
     """Send one binary WebSocket message."""
 
     frame: bytes
+
+
+class PingOut(Value):
+    """Send a WebSocket ping, behind the frames so far (``pacing.py``)."""
+
+    number: int
 
 
 class Established(Discreet):
@@ -78,4 +97,4 @@ class Closed(Value):
     reason: str
 
 
-ChannelEffect: TypeAlias = FrameOut | Established | Deliver | RevocationShown | Closed
+ChannelEffect: TypeAlias = FrameOut | PingOut | Established | Deliver | RevocationShown | Closed

@@ -119,18 +119,23 @@ class Outbound:
         lane.queue.append(message)
         lane.queued_bytes += len(message) + MESSAGE_OVERHEAD_BYTES
 
-    def fill(self) -> list[bytes]:
-        """Chunks for one frame, control first; empty if nothing waits."""
+    @property
+    def has_control(self) -> bool:
+        """Whether a message of the control lane waits."""
+        return bool(self._control.queue)
+
+    def fill(self, size: int = FRAME_FILL_BYTES, *, takes_bulk: bool = True) -> list[bytes]:
+        """Chunks for one frame of ``size`` bytes, control first; empty if nothing waits."""
         chunks: list[bytes] = []
-        if not (self._bulk.queue or self._idle.queue):
-            self._control.take(FRAME_FILL_BYTES, chunks)
+        if not (takes_bulk and (self._bulk.queue or self._idle.queue)):
+            self._control.take(size, chunks)
             return chunks
-        used = self._control.take(FRAME_FILL_BYTES * 3 // 4, chunks)
-        used += self._idle.take(FRAME_FILL_BYTES - used, chunks, begun=True)
+        used = self._control.take(size * 3 // 4, chunks)
+        used += self._idle.take(size - used, chunks, begun=True)
         if not self._idle.sent:
-            used += self._bulk.take(FRAME_FILL_BYTES - used, chunks)
+            used += self._bulk.take(size - used, chunks)
         if not self._bulk.queue:
-            self._idle.take(FRAME_FILL_BYTES - used, chunks)
+            self._idle.take(size - used, chunks)
         return chunks
 
     def clear(self) -> None:

@@ -47,7 +47,7 @@ async def test_an_address_that_cannot_be_dialled_gives_its_place_back() -> None:
     """More of them than dials at once, and the good one after them is dialled all the same."""
     dialled = asyncio.Event()
 
-    def dial(address: str) -> None:
+    def dial(address: str, expected_peer: bytes | None) -> None:
         parse_address(address)
         dialled.set()
 

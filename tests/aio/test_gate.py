@@ -59,3 +59,37 @@ async def test_behind_a_proxy_each_caller_has_its_own_limit(callers: int, kept: 
         gate.enter(line)  # the listener may come to it after the request
     assert sum(not each.is_cut for each in lines) == len(gate) == kept
     gate.close()
+
+
+class Caller:
+    """What the gate needs of a transport."""
+
+    def __init__(self, host: str) -> None:
+        self.host, self.is_cut = host, False
+
+    def get_extra_info(self, name: str) -> tuple[str, int]:
+        return self.host, 1
+
+    def is_closing(self) -> bool:
+        return self.is_cut
+
+    def abort(self) -> None:
+        self.is_cut = True
+
+
+@pytest.mark.parametrize(
+    ("flood", "is_known"),
+    [("10.0.0.{few}", False), ("2001:db8::{many:x}", False), ("10.0.{few}.{many}", True)],
+)
+async def test_strangers_do_not_push_out_a_slow_handshake(flood: str, is_known: bool) -> None:
+    """From a few addresses or one IPv6 network; from any, if a member has called from there."""
+    gate, before, village = AcceptGate(), Caller("198.51.100.7"), Caller("198.51.100.7")
+    if is_known:
+        gate.enter(before)
+        gate.welcome(before)
+    gate.enter(village)
+    for number in range(250):
+        gate.enter(Caller(flood.format(few=number % 9, many=number)))
+    assert not village.is_cut
+    assert len(gate) <= 32
+    gate.close()

@@ -17,6 +17,7 @@ from aiohttp import web
 from nacl import bindings
 
 from p2pmed.aio import links as module
+from p2pmed.aio.dialling import Dial
 from p2pmed.aio.links import PATH, SUBPROTOCOL, DialFailed, Frame, LinkDown, Links, LinkUp, TwinSeen
 from p2pmed.aio.listener import PAIRING_PATH, RELAY_PATH
 from p2pmed.discovery.diagnosis import Probe, diagnose
@@ -370,7 +371,7 @@ async def test_a_frame_that_says_it_is_endless_is_refused_by_its_head(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """A length of 2**62 ends the connection before a byte of it has come (threats, row 1)."""
-    for place in ("aio.links", "aio.gate", "transport.channel"):  # no deadline does it
+    for place in ("aio.gate", "transport.channel"):  # no deadline does it
         monkeypatch.setattr(f"p2pmed.{place}.HANDSHAKE_MS_MAX", 3_600_000)
     one = Node(1)
     async with nodes(one):
@@ -393,6 +394,7 @@ async def test_a_peer_that_reads_nothing_costs_a_full_queue_and_then_its_link(
 ) -> None:
     """What waits for it is bounded, and a peer that has taken nothing for long is dropped."""
     monkeypatch.setattr("p2pmed.aio.connection.SEND_STALL_S", 0.3)
+    monkeypatch.setattr("p2pmed.transport.channel.Pace", lambda: None)  # the line was fast so far
 
     async def never(peer: bytes | None) -> None:
         if peer is not None:
@@ -710,3 +712,52 @@ async def test_a_failed_link_logs_only_the_type_of_error(caplog: pytest.LogCaptu
     Node(1).links._on_task_done(failed)
     assert "KeyError" in caplog.text
     assert "Wang" not in caplog.text
+
+
+@pytest.mark.parametrize("far_for", ["dialling", "links", ""])
+async def test_both_ends_take_a_far_lines_timers_if_either_finds_it_far(
+    far_for: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The dialler judges in ``dialling``, and the listener in ``links``."""
+    if far_for:
+        monkeypatch.setattr(f"p2pmed.aio.{far_for}.is_on_lan", lambda host: False)
+    one, two = Node(1), Node(2)
+    async with nodes(one, two):
+        await connect(one, two)
+        for node, other in ((one, two), (two, one)):
+            assert node.of(LinkUp)[0].is_far == bool(far_for)
+            channel = node.links._links[other.key][0].channel
+            assert (channel.deadline - channel.heard_at > 40_000) == bool(far_for)
+
+
+@pytest.mark.parametrize(
+    ("status", "cause"),
+    [(302, "portal"), (200, "portal"), (502, "not running"), (404, "other program")],
+)
+async def test_a_failed_dial_keeps_its_cause(status: int, cause: str) -> None:
+    async def answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        await reader.readuntil(b"\r\n\r\n")
+        writer.write(b"HTTP/1.1 %d X\r\nLocation: /\r\nContent-Length: 0\r\n\r\n" % status)
+        writer.close()
+
+    one = Node(1)
+    async with nodes(one):
+        async with await asyncio.start_server(answer, "127.0.0.1", 0) as server:
+            address = f"127.0.0.1:{server.sockets[0].getsockname()[1]}"
+            one.links.dial(address)
+            await one.until(lambda: bool(one.of(DialFailed)))
+            assert one.links.cause_at(address) == cause
+        one.links.dial(address)
+        await one.until(lambda: len(one.of(DialFailed)) == 2)
+        assert one.links.cause_at(address) == "not running"
+
+
+async def test_the_end_of_an_old_link_leaves_a_new_dial_to_its_address_alone() -> None:
+    one, two = Node(1), Node(2)
+    async with nodes(one, two):
+        await connect(one, two)
+        [old] = one.links._tasks
+        one.links.drop(two.key, "for the test")
+        new = one.links._dialling[two.address] = Dial(stalls=0)
+        await old
+        assert one.links._dialling[two.address] is new

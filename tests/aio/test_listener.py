@@ -92,6 +92,6 @@ def test_who_is_a_neighbour(host: str, near: bool) -> None:
 async def test_neighbours_over_ipv6_have_a_budget_too(monkeypatch: pytest.MonkeyPatch) -> None:
     listener, doors = Listener(AcceptGate(), _accept), []
     monkeypatch.setattr(listener, "_listen", lambda family, address, admits: doors.append(admits))
-    listener._listen_to_neighbours(0)
+    listener._listen_on_ipv6(0, is_public=False)
     (admits,) = doors
     assert {admits("::1") for _ in range(3 * KNOCKS_MAX)} == {True, False}

@@ -28,14 +28,23 @@ CASES: list[tuple[dict[str, Any], Cause]] = [
     ({"handshake": "credential refused"}, Cause.REFUSED_BY_US),
     ({"handshake": ""}, Cause.NONE),
     ({"handshake": None}, Cause.NONE),
-    ({"handshake": "timeout"}, Cause.NONE),
+    ({"handshake": "timeout"}, Cause.FAILED),
+    ({"handshake": "timeout", "cause": Cause.NO_LINE, "is_line": True}, Cause.NO_LINE),
+    ({"resolved": False, "is_line": True}, Cause.NO_LINE),
+    ({"handshake": "redirected", "cause": Cause.PORTAL}, Cause.PORTAL),
+    ({"handshake": "refused with status 502", "cause": Cause.NOT_RUNNING}, Cause.NOT_RUNNING),
+    ({"handshake": "handshake timeout", "cause": Cause.STALLS}, Cause.STALLS),
+    (
+        {"address": "[2600::1]:1", "on_our_lan": False, "cause": Cause.TURNED_AWAY},
+        Cause.TURNED_AWAY,
+    ),
 ]
 
 
 @pytest.mark.parametrize(("facts", "cause"), CASES, ids=lambda value: str(value)[:40])
 def test_the_facts_leave_one_cause(facts: dict[str, Any], cause: Cause) -> None:
     """Each has a sentence, and whatever is in the way also says what to do."""
-    found = diagnose(Probe(address="10.0.0.7:7420", **facts))
+    found = diagnose(Probe(**{"address": "10.0.0.7:7420"} | facts))
     assert found.cause is cause
     assert found.says
     assert bool(found.do) == (cause is not Cause.NONE)
@@ -51,4 +60,4 @@ def test_a_dial_in_vain_is_told_without_a_word_of_the_protocol() -> None:
 def test_every_cause_can_be_found() -> None:
     """No rule hides another for good."""
     assert {cause for _, cause in CASES} == set(Cause)
-    assert {rule[1] for rule in RULES} == set(Cause) - {Cause.NONE}
+    assert {rule[1] for rule in RULES} == set(Cause) - {Cause.NONE, Cause.FAILED}

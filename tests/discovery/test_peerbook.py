@@ -19,6 +19,7 @@ from p2pmed.discovery.events import (
     NetworkMoved,
     PeerBookEvent,
     Remember,
+    Sought,
     Source,
     Via,
 )
@@ -412,3 +413,72 @@ def test_hints_for_a_contested_address_do_not_shorten_its_pauses() -> None:
         return count
 
     assert dials(b"p", b"q") < dials(b"p") // 2
+
+
+def dials_in_a_day(book: Book, *, was_answered: bool) -> int:
+    dials, end = 0, book.now + 86_400_000
+    while book.now < end:
+        book.step(DialEnded(HOME, was_answered=was_answered))
+        assert book.wait() == [HOME]
+        dials += 1
+    return dials
+
+
+def lost_county() -> Book:
+    book = Book()
+    book.step(Hint(HOME, Source.TYPED, is_far=True))
+    book.step(Connected(PEER, HOME, is_far=True))
+    book.now += 600_000
+    book.step(Disconnected(PEER))
+    assert book.wait() == [HOME]
+    return book
+
+
+def test_a_lost_far_peer_is_dialled_each_minute_and_seldom_where_that_costs_a_handshake() -> None:
+    assert 1_440 <= dials_in_a_day(lost_county(), was_answered=False) <= 2_000
+    assert 240 <= dials_in_a_day(lost_county(), was_answered=True) <= 3_000_000 // 8_000
+
+
+def test_a_far_validator_is_dialled_as_eagerly_as_a_neighbour() -> None:
+    book = lost_county()
+    book.core._is_awaited = lambda peer: peer == PEER
+    assert dials_in_a_day(book, was_answered=False) > 20_000
+
+
+def test_a_far_line_that_only_stalls_is_dialled_ever_more_seldom() -> None:
+    book = lost_county()
+    for _ in range(6):
+        book.step(Connected(PEER, HOME, is_far=True))
+        ended = book.now = book.now + 54_000
+        book.step(Disconnected(PEER, has_stalled=True))
+        assert book.wait() == [HOME]
+    assert book.now - ended >= 180_000
+
+
+def test_the_overlay_neither_hastens_a_known_far_address_nor_dials_strangers_without_end() -> None:
+    book = lost_county()
+    book.step(DialEnded(HOME))
+    assert book.step(Sought(HOME, PEER)) == []
+    book.step(Forget(HOME))
+    dials = 0
+    for second in range(0, 86_400, 2):
+        book.now += 2_000
+        dials += len(book.step(Sought(f"198.51.100.{second % 7}:7420", OTHER)))
+    assert 144 <= dials <= 180
+
+
+def test_a_device_that_changed_its_address_is_listed_once_at_the_newest() -> None:
+    book = Book()
+    for last in (1, 2, 3):
+        book.now += 1_000
+        book.step(Hint(f"10.0.0.{last}:7420", Source.DISCOVERED, start=b"process!"))
+    assert [each.address for each in book.core.listed()] == ["10.0.0.3:7420"]
+
+
+def test_an_advertisement_from_before_a_swap_of_addresses_raises_no_alarm() -> None:
+    book = Book()
+    for _ in range(5):
+        book.now += 1_000
+        book.step(Hint(HOME, Source.DISCOVERED, via=Via.BEACON, start=b"new here"))
+        book.step(Hint(HOME, Source.DISCOVERED, via=Via.MDNS, start=b"was here"))
+    assert book.contested == []

@@ -19,6 +19,7 @@ from p2pmed.node.access import recovery
 from p2pmed.node.core.membership import migration
 from p2pmed.node.core.partial.answering import Answering, CountyLookup
 from p2pmed.node.core.partial.device_news import DeviceNews
+from p2pmed.node.core.partial.sync_times import SyncTimes
 from p2pmed.node.core.partial.verdicts import CountyVerdicts
 from p2pmed.node.core.partial.visitor_rights import VisitorRights
 from p2pmed.node.kits import register
@@ -30,8 +31,12 @@ PLANTED = {}
 """By name: the seed of CI that notices it, and the function that plants it."""
 
 
-def planted(seed):
-    return lambda plant: PLANTED.setdefault(plant.__name__, (seed, plant))[1]
+PLANTED_ON_LINES = {}
+"""The same for the episode ``a_bad_line``."""
+
+
+def planted(seed, among=PLANTED):
+    return lambda plant: among.setdefault(plant.__name__, (seed, plant))[1]
 
 
 def around(patch, owner, name, changed):
@@ -145,6 +150,21 @@ def a_colleagues_absence_is_not_named(patch):
 @planted(285)
 def a_validator_that_is_behind_answers(patch):
     patch.setattr(Answering, "can_answer", property(lambda answering: answering.is_county))
+
+
+@planted(15, PLANTED_ON_LINES)
+def any_hospitals_laptop_speaks_for_the_county(patch):
+    patch.setattr(SyncTimes, "is_fresh", property(lambda times: bool(times._node.scope.counties())))
+
+
+@planted(22, PLANTED_ON_LINES)
+def an_answer_counts_before_its_entries(patch):
+    patch.setattr(SyncTimes, "has_reached", lambda times, marks: True)
+
+
+@planted(22, PLANTED_ON_LINES)
+def a_connected_village_has_news_of_now(patch):
+    patch.setattr(DeviceNews, "has_all_of", lambda news, device: True)
 
 
 # --- rights -------------------------------------------------------------------------------------

@@ -17,7 +17,7 @@ from random import Random
 import pytest
 import skipping_time
 from county_truth import DAY_MS, Right, Rights
-from county_world import CLERK, Device, Site, Stalled, World
+from county_world import BAD_LINES, CLERK, Device, Site, Stalled, World
 from raw_copy import RawCopy
 from theatre_story import SCOPE_OF_ROLE, TEAM, Theatre
 
@@ -54,6 +54,7 @@ class Story:
             self.an_operation,
         ]
         drawn = Random(f"{self.seed}/episodes").sample(every, EPISODES)
+        drawn += [self.a_bad_line] * (self.seed % 5 == 1)
         for episode in [getattr(self, only)] if only else drawn:
             self.dice = Random(f"{self.seed}/{episode.__name__}")
             self.told.append(episode.__name__)
@@ -307,9 +308,10 @@ class Story:
         rights = Rights(self.truth, self.revoked)
         return Patient(name, made["patient"], made["printed"]["text"], device.site, rights)
 
-    async def record(self, device, patient, what, resource_type, text):
+    async def record(self, device, patient, what, resource_type, text, note=""):
         who = {"reference": f"Patient/{patient.id}"}
         said = {"resourceType": resource_type, "code": {"text": text}}
+        said |= {"note": [{"text": note}]} if note else {}
         said["patient" if what == "allergy" else "subject"] = who
         raw, pseudonym = json.dumps(said).encode(), bytes.fromhex(patient.id)
         entry = (await device.node.patients.add(raw, patient=pseudonym)).id.hex()
@@ -317,9 +319,9 @@ class Story:
         self.truth.happened(patient.name, what, device, entry)
         return entry
 
-    async def allergy(self, device, patient):
+    async def allergy(self, device, patient, note=""):
         text = f"Substance{next(self.numbers)}"
-        return text, await self.record(device, patient, "allergy", "AllergyIntolerance", text)
+        return text, await self.record(device, patient, "allergy", "AllergyIntolerance", text, note)
 
     async def scan(self, device, patient):
         """She shows her card; without a line, again once the drive has brought her record."""
@@ -375,6 +377,37 @@ class Story:
         chart = await self.check_chart(visited, patient)
         if self.all_connected(home, visited.site):
             self.truth.must_be_current(patient.name, visited, chart)
+
+    async def a_bad_line(self):
+        """The hospital records an allergy, and the village's link is no proof that it has come."""
+        world, home, hospital = self.world, self.on_the_line(), self.world.office.first
+        how = self.dice.choice([*BAD_LINES])
+        self.told.append(f"its line {how}")
+        patient = await self.register(home.first)
+        await self.grant(home.first, patient, hospital)
+        await world.wait(1)
+        for device in home.devices:
+            self.truth.is_undated(patient.name, device, await self.check_chart(device, patient))
+        await world.spoil_line(home, how)
+        await world.wait(1)
+        await self.allergy(hospital, patient, note=self.dice.randbytes(1_000).hex())
+        _, sent = await self.allergy(home.first, patient, note=self.dice.randbytes(1_000).hex())
+        cut = self.truth.now
+        await world.wait(self.dice.choice([5, 80]))
+        van = await world.bring_visitor(home) if how == "is dead" else None
+        await world.rest(70)
+        for device in home.devices:
+            await self.check_chart(device, patient)
+        if hospital.node.find(bytes.fromhex(sent)) is None:
+            self.truth.has_no_news(home, hospital, await hospital.ask("general.status"), cut)
+            self.truth.knows_of_bad_line(home.first, await home.first.ask("general.status"))
+        if van:
+            await world.stop(van)
+            world.every.remove(van)
+        await world.spoil_line(home, "")
+        await world.rest(45)
+        for device in home.devices:
+            self.truth.is_undated(patient.name, device, await self.check_chart(device, patient))
 
     # --- rights ---------------------------------------------------------------------------------
 

@@ -135,6 +135,21 @@ class Truth:
             self.claims(answer) and not as_of.get("old"), thing, asker, "warns without a cause"
         )
 
+    def is_undated(self, thing: str, asker, answer: dict) -> None:
+        """Of the clinic's own patient, on a line that works."""
+        self.require(self.now - self.date_of(answer) < 300_000, thing, asker, "is dated needlessly")
+
+    def has_no_news(self, site, asker, status: dict, since: int) -> None:
+        """The county lacks what the village wrote just before ``since``."""
+        [row] = (each for each in status["places"] if each["place"] == site.place)
+        [first] = (each for each in row["devices"] if each["device"] == site.first.key)
+        self.require((first["news_ms"] or 0) <= since, "page", asker, "has news that never came")
+
+    def knows_of_bad_line(self, asker, status: dict) -> None:
+        """Nothing has passed for hours."""
+        checks = [each["check"] for each in status["findings"]]
+        self.require("county" in checks, "page", asker, "does not say that nothing gets through")
+
     # --- each kind of answer --------------------------------------------------------------------
 
     def pack(self, thing: str, asker, answer: dict) -> None:

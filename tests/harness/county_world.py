@@ -12,6 +12,7 @@ import time
 from contextlib import AsyncExitStack, ExitStack
 from dataclasses import dataclass, field
 from datetime import date
+from math import inf
 from pathlib import Path
 from typing import Any
 
@@ -20,6 +21,7 @@ from county_truth import Truth
 import p2pmed
 from p2pmed import Config, MeshPolicy, open_node
 from p2pmed.aio.clock import SystemClock
+from p2pmed.aio.links import Links
 from p2pmed.node.access.recovery import take_over, tell_words
 from p2pmed.node.core.network.gossip import GossipDriver
 from p2pmed.node.health.reporting import report_health
@@ -34,6 +36,14 @@ HOUR_MS = 3_600_000
 CLERK = "the passphrase for adding laptops"
 NURSE = "Ma Aye"
 COUNTY = "shan"
+BAD_LINES = {
+    "carries nothing": (0, 0),
+    "carries only to the county": (inf, 0),
+    "carries only to the village": (0, inf),
+    "stalls on large frames": (1_200, 1_200),
+    "is dead": (0, 0),
+}
+"""The longest message that passes to the county, and back. On all but the last a channel opens."""
 
 
 class Stalled(Exception):
@@ -85,6 +95,8 @@ class Site:
     """How its laptops began: by ``files``, from a ``kit``, or each ``apart`` from the others."""
     validator: int = 0
     """The one that its line or drive goes to."""
+    bad_line: str = ""
+    """One of ``BAD_LINES``, while its line is so."""
     kit: Any = None
     """The one that the county has made in place of a stolen laptop."""
     devices: list[Device] = field(default_factory=list)
@@ -123,6 +135,19 @@ class World:
         self.every: list[Device] = []
         self.written: list[tuple[Device, str]] = []
         self._ports = ExitStack()
+        self._stalled: dict[tuple[Links, bytes], object] = {}
+        """By sender and receiver: the connection on which a message is stuck."""
+        send, settle = Links.send, Links._settle
+
+        def send_on_line(links, peer, message, **lane):
+            return self._is_stuck(links, peer, message) or send(links, peer, message, **lane)
+
+        def settle_on_line(links, peer, new):
+            is_dead = self._line_of(links, peer)[0] == "is dead"
+            return "timeout" if is_dead else settle(links, peer, new)
+
+        patch.setattr(Links, "send", send_on_line)
+        patch.setattr(Links, "_settle", settle_on_line)
 
     def __str__(self):
         return "; ".join(
@@ -230,7 +255,8 @@ class World:
     def _dials(self, device):
         site = device.site
         others = [each for each in site.devices if each is not device and each.port]
-        if site is not self.office and site.by_line and device is site.first:
+        has_line = site.by_line and site.bad_line != "is dead"
+        if site is not self.office and has_line and device is site.first:
             others.append(self.office.devices[site.validator])
         return others
 
@@ -278,6 +304,41 @@ class World:
         device.is_online = is_online
         await device.ask("general.online", on=is_online)
 
+    def _line_of(self, links, peer):
+        """What is wrong between a node and its peer, and whether this is the way to the village."""
+        if not any(site.bad_line for site in self.villages):
+            return "", False
+        sites = {each.key: each.site for each in self.every}
+        here, there = sites[links._identity.device.hex()], sites[peer.hex()]
+        if self.office not in (here, there):
+            return "", False
+        return here.bad_line or there.bad_line, here is self.office
+
+    def _is_stuck(self, links, peer, message):
+        """As in TCP, nothing passes behind a message that does not, until the next connection."""
+        line, is_down = self._line_of(links, peer)
+        if not line or peer not in links._links:
+            return False
+        if len(message) > BAD_LINES[line][is_down]:
+            self._stalled[links, peer] = links._links[peer][0]
+        return self._stalled.get((links, peer)) is links._links[peer][0]
+
+    async def spoil_line(self, site, how):
+        """From now on the village's line is one of ``BAD_LINES``; or, without ``how``, good."""
+        site.bad_line = how
+        await self.plug(site.first, is_online=False)
+        await self.plug(site.first, is_online=True)
+
+    async def bring_visitor(self, site):
+        """A hospital's new laptop, which knows nothing, joins the village's Wi-Fi."""
+        van = Site(COUNTY, 1, by_line=False)
+        name = self._next_name(site) + "-van"
+        device = self._add(van, name, self.network.home("hospital", name=name, place=COUNTY))
+        await self.start(device, alone=True)
+        await device.ask("general.dial", address=f"127.0.0.1:{site.devices[-1].port}")
+        await self.until(device.node.neighbours.now, "the visitor's link")
+        return device
+
     async def restore(self, device):
         """Its disk breaks right after a backup."""
         await self.stop(device)
@@ -324,7 +385,7 @@ class World:
         if 2 * sum(each.is_up for each in office.devices) <= office.count or not device.is_up:
             return False
         has_line = site.by_line and site.first.is_up and office.devices[site.validator].is_up
-        return site is office or has_line
+        return site is office or (has_line and not site.bad_line)
 
     async def rest(self, seconds=2.5):
         """Every cable that is plugged in carries what was written."""

@@ -8,13 +8,15 @@ from __future__ import annotations
 import os
 
 import pytest
-from county_faults import PLANTED
+from county_faults import PLANTED, PLANTED_ON_LINES
 from county_story import faults_of
 
 from p2pmed.node.operations import Arguments, operation_of
 
 SEEDS = (167, 285, 332, 358)
 """Chosen so that together they notice every planted fault."""
+BAD_LINE_SEEDS = (15, 22)
+"""A dead line with a visitor, and one that stalls on large frames."""
 GUARDIAN_SEEDS = {"its part": 267, "all logs": 25}
 """The visit is by a guardian's card, which is then blocked. By what the visited clinic holds."""
 FIRST, END = map(int, os.environ.get("P2PMED_COUNTY_SEEDS", "0:1000").split(":"))
@@ -44,6 +46,22 @@ def test_laptops_that_began_apart_go_on_when_their_validator_is_stolen():
 @pytest.mark.timeout(600)
 def test_a_restored_follower_goes_on_when_its_validator_is_stolen():
     assert not "\n".join(faults_of(783))
+
+
+@pytest.mark.timeout(600)
+@pytest.mark.parametrize("seed", BAD_LINE_SEEDS)
+def test_a_link_that_brings_nothing_moves_no_date(seed):
+    assert not "\n".join(faults_of(seed, only="a_bad_line"))
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(600)
+@pytest.mark.parametrize("fault", PLANTED_ON_LINES)
+def test_the_bad_lines_of_ci_notice_a_planted_fault(fault, monkeypatch):
+    seed, plant = PLANTED_ON_LINES[fault]
+    plant(monkeypatch)
+    assert seed in BAD_LINE_SEEDS
+    assert faults_of(seed, only="a_bad_line")
 
 
 @pytest.mark.slow

@@ -201,8 +201,7 @@ def _county_row(node: Node, county: list[Observed], now_ms: int) -> PlaceRow:
     is_connected = any(each.connected for each in county)
     link: Link = "connected" if is_connected else link_by(own)
     anchored_ms = county_heard_ms(node.desk.disk, node.ledger or b"") or 0
-    written = (each.written_ms for each in county if each.written_ms <= now_ms)
-    news_ms = now_ms if is_connected else max(anchored_ms, 0, *written)
+    news_ms = max(anchored_ms, node.sync.now().received_ms or 0)
     problems = tuple(silence(news_ms, link, now_ms))
     return PlaceRow(
         place=county[0].place,

@@ -57,9 +57,7 @@ def _note_completeness(
     awaited = [each for each in patients if timelines.is_awaited(each)]
     as_of, asking = None, node.desk.asking
     if awaited and asking.has_county and act and act.reads_to == "list" and act.roles == ANYBODY:
-        news = asking.as_of_own()
-        if news.time or node.desk.scope.counties():
-            awaited, as_of = [], news
+        awaited, as_of = [], asking.as_of_own()
     if as_of is None and (dated := patients[:1] if is_one else awaited):
         as_of = reduce(AsOf.with_other, map(timelines.as_of, dated))
     if as_of and "as_of" not in call.notes and not has_field(answer, "as_of"):

@@ -7,17 +7,20 @@ import logging
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Final
 
+from p2pmed.discovery.doubles import DOUBLE_MS
 from p2pmed.node.access.findings import access_findings
+from p2pmed.node.admin.county_line import line_findings
 from p2pmed.node.admin.county_refusals import late_findings, refusal_findings
 from p2pmed.node.admin.rival_successors import rival_findings
 from p2pmed.node.core.anchors.rounds import Anchoring
 from p2pmed.node.core.anchors.tracking import COUNTY_ROLES
 from p2pmed.node.core.maintenance.damage import wanted_rows
 from p2pmed.node.core.maintenance.findings import Facts, Finding, facts_of, judge, village_limit
+from p2pmed.node.core.membership.restart import Restart
 from p2pmed.node.core.ordering.ledgers import Ledgers
-from p2pmed.node.joining.obstacles import names_of
+from p2pmed.node.joining.obstacles import has_quorum, names_of
 from p2pmed.node.joining.settling import is_refused, own_village
-from p2pmed.sentences import say
+from p2pmed.sentences import joined, say
 from p2pmed.storage.sqlite import SqliteDisk
 from p2pmed.values import replace
 
@@ -78,7 +81,12 @@ class Findings:
             discrepancies=len(node.discrepancies()),
             has_medicine=node.has_medicine,
             recoverable=node.sessions.recoverable or not node.has_medicine,
-            reported=(*self._reported.values(), *self._mesh(), *access_findings(node)),
+            reported=(
+                *self._reported.values(),
+                *self._mesh(),
+                *self._network(),
+                *access_findings(node),
+            ),
         )
         if not isinstance(disk, SqliteDisk):
             return facts
@@ -87,11 +95,18 @@ class Findings:
             facts, disk.path.parent, practice=node.inner.core.identity.manifest.is_practice
         )
 
+    def _network(self) -> Iterator[Finding]:
+        """What is wrong with the way to the county, or with the neighbours."""
+        node = self._node
+        yield from line_findings(node)
+        alarms = (alarm for alarm, _ in node.neighbours.lately(DOUBLE_MS) if alarm.kind == "twin")
+        if twins := sorted({alarm.ids[0] for alarm in alarms}):
+            says = say("two computers run as the same one: {0}", names_of(node, twins))
+            do = say("a disk was copied: switch the copy off, and add it as a new laptop")
+            yield Finding("node", "twin", "fail", says, do)
+
     def _mesh(self) -> Iterator[Finding]:
         """What keeps this node and the others from deciding together."""
-        from p2pmed.node.admin.mesh_status import mesh_status
-        from p2pmed.node.admin.mesh_words import waits_told
-
         node, chains = self._node, self._node.inner.core.chains
         own = node.inner.core.trust.opener(node.inner.core.identity.chain, node.key)
         is_county = own is not None and not COUNTY_ROLES.isdisjoint(own.roles)
@@ -111,8 +126,7 @@ class Findings:
         if is_revoked or is_refused(node):  # then nothing else that the mesh waits for helps
             yield from () if is_revoked else (_REFUSED,)
         elif node.ledger is not None:
-            for says, do in waits_told(mesh_status(node)):
-                yield Finding("mesh", "mesh_waits", "warn", says, do)
+            yield from _waits(node)
         elif (heads := dict(chains.heads())) and not wanted_rows(node.desk.disk):
             says = say("this node lives in no ledger: nothing that it writes becomes final here")
             longest = max(heads, key=heads.__getitem__).hex()[:12]
@@ -130,6 +144,24 @@ class Findings:
                     "let it meet its village's first laptop; if that is lost: `p2pmed mesh found`"
                 )
             yield Finding("mesh", "no_ledger", "warn", says, do)
+
+
+def _waits(node: Machine) -> Iterator[Finding]:
+    """What the home ledger waits for. Another place's validators are not to be waited for."""
+    from p2pmed.node.admin.mesh_status import mesh_status
+    from p2pmed.node.admin.mesh_words import waits_told
+
+    core = node.inner.core
+    if core.home and not has_quorum(node) and core.component(Restart).is_in_strangers():
+        places = joined(", ", core.succession.places_of(core.home.founding))
+        says = say("nothing becomes final: this computer follows the mesh of {0}", places)
+        own = core.succession.present_ledgers().get(core.scope.own_place)
+        command = f"p2pmed mesh follow {own.hex()[:12]}" if own else "p2pmed mesh found"
+        do = say("switch that on; or if it is a mistake, leave it and lose nothing: `{0}`", command)
+        yield Finding("mesh", "mesh_waits", "warn", says, do)
+        return
+    for says, do in waits_told(mesh_status(node)):
+        yield Finding("mesh", "mesh_waits", "warn", says, do)
 
 
 def _unseen_successor(node: Machine) -> Iterator[Finding]:

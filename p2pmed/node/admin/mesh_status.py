@@ -20,8 +20,10 @@ from p2pmed.node.admin import status_types as typed
 from p2pmed.node.admin.merges import describe_merges
 from p2pmed.node.core.membership.validators import Validators
 from p2pmed.node.core.ordering.deferred_entries import DeferredEntries
+from p2pmed.node.core.ordering.ledgers import Ledgers
 from p2pmed.node.core.ordering.reach import ValidatorReach
 from p2pmed.node.core.ordering.rule_upgrades import RuleUpgrades
+from p2pmed.node.core.partial.sync_times import SYNC_TIMES
 
 if TYPE_CHECKING:
     from p2pmed.node.core.ordering.local_ledger import LocalLedger
@@ -91,6 +93,8 @@ def programs(node: Machine) -> list[dict[str, Any]]:
         version = p2pmed.__version__ if device == node.key else version_of(state, device) or None
         name = known.name if known else None
         found.append({"device": device.hex(), "name": name, "version": version})
+        if not version and node.inner.core.component(Ledgers).versions.get(device, 0) >= SYNC_TIMES:
+            found[-1]["at_least"] = "0.7.0"  # a node without medicine tells none; its channel does
     return found
 
 

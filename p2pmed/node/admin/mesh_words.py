@@ -296,7 +296,8 @@ def _program_lines(answer: Mapping[str, Any]) -> list[str]:
         if not row["version"] and row["device"] in updated:
             continue
         name = row["name"] or row["device"][:12]
-        by_version.setdefault(row["version"] or say("an unknown version"), []).append(name)
+        least = say("{0} or later", row["at_least"]) if "at_least" in row else ""
+        by_version.setdefault(row["version"] or least or say("an unknown version"), []).append(name)
     return [
         say("  p2pmed {0}: {1}", version, joined(", ", names))
         for version, names in by_version.items()

@@ -145,7 +145,10 @@ class Meshes:
         ] = "",
         report: Annotated[Report, Says(hidden=True)] = _silent,
     ) -> Founded:
-        """Create a ledger with connected devices, or alone."""
+        """Create a ledger with connected devices, or alone.
+
+        A device that follows another place's ledger leaves that one, with all its records.
+        """
         devices = [self.connected(text) for text in members]
         telling = asyncio.create_task(self._tell_signed(report))
         try:

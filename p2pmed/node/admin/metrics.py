@@ -37,6 +37,10 @@ STATUS: Final = (
     ("evidence", "Proofs of misbehaviour that wait for a person"),
 )
 """Numbers of ``Node.status`` that are gauges as they stand."""
+SYNC_TIMES: Final = (
+    ("received", "All that the county had for this place at this time is here"),
+    ("unanchored", "Time of this place's oldest entry that is not anchored; absent if none waits"),
+)
 REPORTED: Final = (
     ("report_timestamp_seconds", "reported_ms", 1e-3, "Time of a device's last health report"),
     ("backup_timestamp_seconds", "backed_up_ms", 1e-3, "Time of its last backup; 0: never"),
@@ -80,6 +84,9 @@ class _Figures(Collector):
         status = self._node.status()
         for name, text in STATUS:
             yield _gauge(name, text, status[name])
+        for name, text in SYNC_TIMES:
+            if (time_ms := status[f"{name}_ms"]) is not None:
+                yield _gauge(f"{name}_timestamp_seconds", text, time_ms / 1_000)
         yield _gauge("halted", "1 if the home ledger is halted", bool(status["halted"]))
         yield _gauge("locked", "1 if no staff member has unlocked it", status["session"]["locked"])
         text = "Findings that need a person; `p2pmed doctor` says what to do"

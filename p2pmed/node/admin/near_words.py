@@ -33,7 +33,7 @@ def peers(answer: Mapping[str, Any]) -> list[str]:
         for name, row in zip(names_of(answer["peers"]), answer["peers"], strict=True)
     ]
     trying = [
-        say("  {0}: {1}", row["address"], last_try(row["why"]))
+        say("  {0}: {1}", row["address"], last_try(row["why"], row.get("cause", "")))
         for row in answer["trying"][-TRYING_MAX:]
     ]
     return [

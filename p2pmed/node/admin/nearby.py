@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, Annotated, Any, TypeAlias
 
 from p2pmed.discovery.doubles import DOUBLE_MS
@@ -13,6 +13,7 @@ from p2pmed.errors import ConfigError
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
 from p2pmed.identity.keys import short_id
+from p2pmed.mesh.seats import nodes_of
 from p2pmed.node.admin import near_words as words
 from p2pmed.node.admin.progress import progress_text
 from p2pmed.node.core.network.gossip import GossipDriver
@@ -20,6 +21,7 @@ from p2pmed.node.home.config import DEFAULT_PORT
 from p2pmed.values import Value, asdict
 
 if TYPE_CHECKING:
+    from p2pmed.discovery.events import Listed
     from p2pmed.node.admin.neighbours import Neighbour
     from p2pmed.node.ports import Operator
 
@@ -45,7 +47,9 @@ class Peers(Value, kw_only=True):
     wall_ms: int
     """The time that the peers have in common, in milliseconds since 1970."""
     trying: tuple[Mapping[str, str], ...]
-    """Each ``address`` that is dialled in vain, and ``why``."""
+    """Each device that is dialled in vain, once: its newest ``address``, ``why``, and if they are
+    known the ``cause`` and its ``name``. Its ``kind`` is ``line`` for a far address that a person
+    gave, ``own`` for a near one or a device that this one works with, and else ``other``."""
     alarms: tuple[Mapping[str, Any], ...]
     """The newest alarms about a shared identity or address, each with ``kind``, ``text`` and
     ``ms_ago``."""
@@ -76,6 +80,8 @@ class Tried(Value):
     """The address that was tried."""
     why: str
     """Why it failed; empty if it did not."""
+    cause: str = ""
+    """Such as ``no line``, ``portal``, ``not running`` or ``stalls``, if the failure shows it."""
 
 
 Address: TypeAlias = Annotated[
@@ -108,15 +114,38 @@ class Nearby:
             for alarm, ms_ago in node.neighbours.lately(DOUBLE_MS)
             if alarm.kind in ("twin", "address")
         ]
-        failures = node.inner.shell.finder.failures.items()
         return Peers(
             peers=tuple(_described(peer, views.get(peer.device)) for peer in node.neighbours.now()),
             catching_up=progress_text(catching_up) if catching_up else "",
             wall_ms=node.inner.core.component(GossipDriver).common_wall(),
-            trying=tuple({"address": address, "why": why} for address, why in failures),
+            trying=tuple(self._missing()),
             alarms=tuple(alarms[-ALARMS_MAX:]),
             discovery=node.inner.shell.discovery_status,
         )
+
+    def _missing(self) -> Iterator[dict[str, str]]:
+        shell = self._node.inner.shell
+        failures = shell.finder.failures
+        for each in shell.finder.listed():
+            if each.address in failures:
+                name = self._node.desk.describe(each.peer).name if each.peer else ""
+                yield {
+                    "address": each.address,
+                    "why": failures[each.address],
+                    "cause": shell.links.cause_at(each.address) or "",
+                    "name": name or "",
+                    "kind": self._kind_of(each),
+                }
+
+    def _kind_of(self, listed: Listed) -> str:
+        node, core = self._node, self._node.inner.core
+        if listed.peer is not None and core.trust.is_revoked(listed.peer):
+            return "other"
+        if listed.is_typed:
+            return "line" if listed.is_far else "own"
+        seats = nodes_of(core.home.epoch) if core.home else ()
+        is_colleague = listed.peer and node.desk.describe(listed.peer).place == core.scope.own_place
+        return "own" if is_colleague or listed.peer in seats else "other"
 
     def _invitation(self) -> Text:
         """Where this node is, for another node of its network."""
@@ -148,7 +177,9 @@ class Nearby:
     async def attempt(self, address: Address) -> Tried:
         """Dial an address once, and say what came of it; nothing is remembered."""
         first = self._addresses(address)[0]
-        return Tried(first, await self._node.inner.shell.finder.attempt(first))
+        shell = self._node.inner.shell
+        why = await shell.finder.attempt(first)
+        return Tried(first, why, (why and shell.links.cause_at(first)) or "")
 
     def _addresses(self, text: str) -> tuple[str, ...]:
         if is_invitation(text):

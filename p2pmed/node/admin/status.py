@@ -15,7 +15,7 @@ from p2pmed.node.core.anchors.rounds import Anchoring
 from p2pmed.node.core.membership.evidence import EvidencePool
 from p2pmed.node.home.earlier_logs import former_logs
 from p2pmed.node.joining.obstacles import has_quorum
-from p2pmed.values import AttributeDict
+from p2pmed.values import AttributeDict, asdict
 
 if TYPE_CHECKING:
     from p2pmed.node.node import Node
@@ -81,6 +81,10 @@ class Status(AttributeDict):
     """The height of each ledger that it carries, by id."""
     discovery: str
     """The state of mDNS discovery, for people."""
+    received_ms: int | None
+    """All that the county had for this place at this time is here; see ``node.sync``."""
+    unanchored_ms: int | None
+    """When this place wrote its oldest entry that is not anchored."""
     discrepancies: int
     """How many discrepancies are open."""
     evidence: int
@@ -173,6 +177,7 @@ def status_of(node: Node) -> Status:
         "halted": node.inner.halted or home.halted if home else "",
         "ledgers": {name.hex(): height for name, height in core.chains.heads()},
         "discovery": node.inner.shell.discovery_status,
+        **asdict(node.sync.now()),
         "discrepancies": len(node.discrepancies()),
         "evidence": len(core.component(EvidencePool)),
         "recoverable": node.sessions.recoverable,

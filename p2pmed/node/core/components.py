@@ -41,6 +41,7 @@ from p2pmed.node.core.partial.extracts import ExtractClient, ExtractServer
 from p2pmed.node.core.partial.filters import FilterClient, FilterServer
 from p2pmed.node.core.partial.questions import Questions
 from p2pmed.node.core.partial.shared_logs import SharedLogs
+from p2pmed.node.core.partial.sync_times import SyncTimes
 from p2pmed.node.core.partial.visitor_rights import VisitorRights
 
 if TYPE_CHECKING:
@@ -79,6 +80,7 @@ COMPONENTS: Final[ComponentTable] = {
     ExtractServer: lambda node: node.giving,
     ExtractClient: lambda node: node.extract_client,
     Questions: lambda node: node.questions,
+    SyncTimes: lambda node: node.sync_times,
     VisitorRights: VisitorRights,
     AttachmentDriver: lambda node: node.attachment_driver,
     Backfill: lambda node: node.snapshots.missing,

@@ -82,6 +82,8 @@ class LinkUp(Value):
     """Whether it is on the same network segment."""
     version: int = VERSIONS[-1]
     """Of the channel, as both ends agreed."""
+    is_far: bool = False
+    """Whether both ends have agreed on a far line's timers (``spec/channel.md``, 5.4)."""
 
 
 class LinkDown(Value):
@@ -199,7 +201,7 @@ class AskQuestion(Value):
 
 
 class FromDrive(Value):
-    """What a drive brings or asks beside its bundles (``node/stick/parts.py``)."""
+    """Run ``take`` in a step, such as for what a drive brings beside its bundles."""
 
     request: int
     take: Callable[[Turn], None]

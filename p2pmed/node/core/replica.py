@@ -68,11 +68,12 @@ from p2pmed.node.core.ordering.local_ledger import LocalLedger
 from p2pmed.node.core.ordering.rule_outlines import RuleOutlines
 from p2pmed.node.core.partial.device_news import DeviceNews
 from p2pmed.node.core.partial.extracts import ExtractClient, ExtractServer
-from p2pmed.node.core.partial.filters import FilterClient, FilterServer
+from p2pmed.node.core.partial.filters import FilterClient, FilterServer, county_seats
 from p2pmed.node.core.partial.kept_answers import KeptAnswers
 from p2pmed.node.core.partial.questions import Questions
 from p2pmed.node.core.partial.scope import Scope
 from p2pmed.node.core.partial.shared_logs import SharedLogs
+from p2pmed.node.core.partial.sync_times import SyncTimes
 from p2pmed.node.core.partial.verdicts import CountyVerdicts
 from p2pmed.node.core.step import Flushes, Turn
 from p2pmed.quorum.certificate import Verify
@@ -117,6 +118,7 @@ class Replica:
     extract_client: ExtractClient
     news: DeviceNews
     questions: Questions
+    sync_times: SyncTimes
     scrubbing: Scrubbing
 
     def __init__(
@@ -176,6 +178,7 @@ class Replica:
         )
         self.gossip.scopes.scoped = scope.limited
         self.gossip.heads_for = self.filter_server.heads
+        self.gossip.overlay.is_needed = self._is_only_way
         self.chains = Chains(
             disk=world.disk,
             network=identity.network,
@@ -183,6 +186,7 @@ class Replica:
             verify=verify,
             me=self.me,
             villages_max=policy.villages_max,
+            is_far=self.gossip.is_far,
         )
         self.clock = HybridClock(last_hlc(self.logs, self.me))
         self.own = LocalLog(
@@ -199,6 +203,7 @@ class Replica:
             registry=registry,
             policy=attachments,
             files=files,
+            is_far=self.gossip.is_far,
             final=lambda: self.home.chain.state if self.home else None,
             provisional=self._provisional,
         )
@@ -210,6 +215,7 @@ class Replica:
         self.extract_client = ExtractClient(self, world.disk, verify)
         self.news = DeviceNews(self, world)
         self.questions = Questions(self, world)
+        self.sync_times = SyncTimes(self, world)
         self.scrubbing = Scrubbing(self, world.disk, active=files is not None)
         self._gather()
         self.ledgers.resume()
@@ -344,6 +350,11 @@ class Replica:
     def _kept(self, entry: Entry) -> Entry:
         return self.shredding.kept(entry)
 
+    def _is_only_way(self, peer: bytes) -> bool:
+        """Whether the link joins a village that holds its own part to its county, and has room."""
+        is_served = peer in self.filter_server and len(self.links) < PEERS_MAX - PEERS_MAX // 8
+        return is_served or self.filter_client.is_county(peer)
+
     def _tell_heads(self) -> None:
         self.gossip_driver.renew()
 
@@ -387,6 +398,10 @@ class Replica:
     def authenticate(self, device: bytes, chain: tuple[bytes, ...]) -> None:
         """Whether a device that proved ``device`` may have a channel. ``CredentialError``."""
         self.trust.authenticate(device, chain)
+
+    def pays_for(self, peer: bytes) -> bool:
+        """Whether a far line to ``peer`` is worth its bytes: a village needs only its county."""
+        return not self.scope.held or peer in county_seats(self)
 
     def is_anchored(self, entry: Entry) -> bool:
         """Whether a county's certified ledger has ``entry`` (``anchors/tracking.py``)."""
@@ -469,6 +484,7 @@ class Replica:
         """Let consensus act on what changed, then ask for one flush of all that was staged."""
         if turn.grown:
             self.gossip_driver.tell_grown(turn)
+            self.sync_times.note_arrived(turn)
         if turn.work or self._work:
             self._look_for_work(turn)
         self.admission.seek_branches(turn)

@@ -65,8 +65,11 @@ def observe(
 def observed_by(node: Machine) -> Iterator[Observed]:
     """Every other member that a running node knows."""
     core = node.inner.core
-    is_linked = core.component(DeviceNews).is_linked
-    return observe(node.state(), core.logs, node.desk.disk, node.key, is_linked)
+    news = core.component(DeviceNews)
+    return (
+        replace(each, heard_ms=max(each.heard_ms, news.time_on_line(each.device)))
+        for each in observe(node.state(), core.logs, node.desk.disk, node.key, news.is_linked)
+    )
 
 
 def county_places(

@@ -54,7 +54,7 @@ class Observed(Value, kw_only=True):
     arrived_ms: int = 0
     """The time of the block that ordered that entry."""
     heard_ms: int = 0
-    """The time in the device's row in the county's ledger."""
+    """Up to when its entries have arrived, by its row in the county's ledger or by its link."""
     report: Reported | None = None
     shares_kit: bool = False
     """Another working laptop has started from its village's kits."""
@@ -209,7 +209,7 @@ def _report_ms(report: Reported, now_ms: int) -> int:
 
 
 def contact_ms(seen: Observed, now_ms: int) -> int:
-    """Return when a device was last in contact, judged by its connection, entries and reports."""
+    """Return up to when a device's entries have arrived, or its last report's time if later."""
     news_ms = news_of(
         heard_ms=seen.heard_ms,
         written_ms=seen.written_ms,
@@ -218,7 +218,7 @@ def contact_ms(seen: Observed, now_ms: int) -> int:
         now_ms=now_ms,
     )
     reported_ms = _report_ms(seen.report, now_ms) if seen.report else 0
-    return now_ms if seen.connected else min(now_ms, max(news_ms, reported_ms))
+    return min(now_ms, max(news_ms, reported_ms))
 
 
 def link_by(report: Reported | None) -> Link:

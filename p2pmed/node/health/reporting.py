@@ -15,6 +15,7 @@ from p2pmed.kinds.fields import DAY_MS
 from p2pmed.mesh.health import FINDINGS_MAX, HEALTH, REPORTS, DeviceHealth, Trouble, is_code
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.node.core.maintenance.findings import Finding, judge
+from p2pmed.node.core.partial.sync_times import SyncTimes
 
 if TYPE_CHECKING:
     from p2pmed.node.ports import Machine
@@ -57,13 +58,13 @@ async def report_health(node: Machine) -> bool:
             return False
         last = REPORTS.get(node.state(), node.key, core.own_log.incarnation)
         facts = node.findings.facts()
-        line_ms = last.health.line_ms if last else 0
+        line_ms = core.component(SyncTimes).received.by_line or (last.health.line_ms if last else 0)
         health = DeviceHealth(
             version=p2pmed.__version__,
             backed_up_ms=max(0, facts.backed_up_ms or 0),
             free_mb=None if facts.free_bytes is None else facts.free_bytes // 1_000_000,
             credential_ms=facts.credential_ms[1] if facts.credential_ms else 0,
-            line_ms=facts.now_ms if core.scope.counties() else line_ms,
+            line_ms=line_ms,
             findings=troubles(judge(facts)),
         )
         if last is None or _gist(last.health, last.written_ms) != _gist(health, facts.now_ms):

@@ -39,6 +39,7 @@ _BY_CHECK: Final = {
     "damage": say("records on its disk are damaged"),
     "mesh": say("its mesh needs attention"),
     "security": say("its security log needs attention"),
+    "county": say("it gets no news from the county"),
     "database": say("it cannot write to its database"),
     "store": say("its object store needs attention"),
     "villages": say("the villages that it serves need attention"),

@@ -118,6 +118,10 @@ class Lives:
         """Whether a channel to ``peer``, or to somebody new, is of use."""
         return self.replica.gossip.overlay.wants(peer)
 
+    def votes_with(self, peer: bytes | None) -> bool:
+        """Whether this node and ``peer`` are both validators of its ledger."""
+        return self.replica.gossip.overlay.votes_with(peer)
+
     def step(self, event: NodeEvent, now: Instant) -> Sequence[NodeEffect]:
         """The replica's step. Raises ``Ended``."""
         if self._fatal and isinstance(event, Frame) and hash_bytes(event.message) in self._fatal:

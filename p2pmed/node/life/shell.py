@@ -37,6 +37,7 @@ from p2pmed.limits import FRAME_BYTES_MAX
 from p2pmed.node.core import events
 from p2pmed.node.core.events import NodeEffect, NodeEvent
 from p2pmed.node.core.network.urgent import Urgent
+from p2pmed.node.core.partial.sync_times import SYNC_TIMES
 from p2pmed.node.core.replica import Replica
 from p2pmed.node.home.addresses import Addresses
 from p2pmed.node.home.config import DEFAULT_PORT, Config
@@ -117,6 +118,7 @@ class Shell:
             host=config.host,
             nearby=config.loopback,
             wants=self.lives.wants,
+            is_awaited=self.lives.votes_with,
             remember=self.addresses.reached,
             contested=lambda address: self._alarm("address", (), f"two machines use {address}"),
             changed=self.changes.announce,
@@ -143,6 +145,7 @@ class Shell:
             proxy=config.proxy,
             ca_certificate=config.ca_certificate,
             revocation_for=lambda device: self.replica.component(Urgent).revocation_for(device),
+            is_public=self.replica.scope.is_county,
         )
 
     @property
@@ -285,13 +288,13 @@ class Shell:
                 self.finder.dial_failed(event.address, "off the network", event.peer)
             return
         match event:
-            case wire.LinkUp(peer, chain, address, inbound, start, version):
+            case wire.LinkUp(peer, chain, address, inbound, _, version, is_far):
                 host = address if inbound else read_endpoint(address).host
                 near = is_near(host, self.finder.interfaces)
                 # Without a port it is not passed on: older neighbours cannot dial a web address.
                 where = format_address(host, 0)[:-1] if inbound or "/" in address else address
-                self._driver.put(events.LinkUp(peer, chain, where, near, version), peer)
-                self.finder.connected(peer, None if inbound else address, start)
+                self._driver.put(events.LinkUp(peer, chain, where, near, version, is_far), peer)
+                self._note_link(event, near)
             case wire.LinkDown(peer):
                 self._driver.put(events.LinkDown(peer), peer)
                 self.finder.disconnected(peer)
@@ -302,6 +305,11 @@ class Shell:
             case wire.TwinSeen(peer, address):
                 whose = "this node's" if peer == self.replica.me else "a peer's"
                 self._alarm("twin", (peer,), f"another machine at {address} has {whose} identity")
+
+    def _note_link(self, up: wire.LinkUp, is_near: bool) -> None:
+        # A peer before 0.7.0 agrees on no timers, so there the address alone tells.
+        is_far = up.is_far or (up.version < SYNC_TIMES and not is_near)
+        self.finder.connected(up.peer, None if up.inbound else up.address, up.start, is_far)
 
     def _on_vain(self, peer: bytes) -> None:
         self.links.vain(peer)
@@ -349,7 +357,7 @@ class Shell:
                 self._filing.do(lambda: work.do(files), lambda got: self._filed(life, work, got))
             case events.DialPeer(peer, address):
                 with contextlib.suppress(P2pmedError):  # closing, or no address: others are asked
-                    self.links.dial(address, expected_peer=peer)
+                    self.finder.seek(address, peer, may_be_far=self.replica.pays_for(peer))
             case events.DropLink(peer, reason):
                 level = logging.INFO if reason == ENOUGH else logging.WARNING
                 log.log(level, "link to %s dropped: %s", peer.hex()[:12], reason)

@@ -4,11 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import ConfigError, CredentialError, DecodeError
+from p2pmed.gossip.messages import mark
+from p2pmed.ledger.transaction import LaneKey
+from p2pmed.node.core.events import FromDrive
+from p2pmed.node.core.partial.sync_times import SyncTimes
 from p2pmed.node.stick import notes, parts
 from p2pmed.node.stick.holdings import Spans, end_of, span_of
 from p2pmed.node.stick.notes import Visitor
@@ -41,6 +46,7 @@ class Arrival:
         """Whether it has such parts, and there was no room to keep them in the home."""
         self._has_note = self.has_bundle = self._is_partial = False
         self._taken = Spans()
+        self._part: parts.OwnPart | None = None
 
     @property
     def is_countys(self) -> bool:
@@ -94,7 +100,7 @@ class Arrival:
             part = await parts.own_part(
                 node, self.file, self.visitor.note if self.visitor else None
             )
-            self._is_partial = part is not None
+            self._is_partial, self._part = part is not None, part
             told = await import_bundle(
                 node, self.file, only=lambda frame: self._wants(frame, part), report=report
             )
@@ -110,6 +116,23 @@ class Arrival:
             left_out = told["refusals"] or told["halted"] or (told["waiting"] and not self.more)
             is_note_damaged = self._has_note and self.visitor is None
             self.is_whole = told["complete"] and not left_out and not is_note_damaged
+
+    async def note_received(self) -> None:
+        """If a county left this for this device, and all that it names is here: note its time.
+
+        Call it after the drive's answers were taken. Only a county that is current answers, so the
+        time is no later than its last answer.
+        """
+        node, visitor = self.node, self.visitor
+        if not (visitor and visitor.note.is_county and node.key in visitor.note.readers):
+            return
+        lanes = {LaneKey.from_bytes(e): end for e, end in visitor.held.items() if len(e) == 48}
+        wanted = self._part.lanes if self._part else lanes
+        marks = [mark(lane, end) for lane, end in lanes.items() if lane in wanted and end]
+        times = node.inner.core.component(SyncTimes)
+        time_ms = min(visitor.note.time, node.inner.core.verdicts.answered_ms)
+        if self.is_whole and self.has_bundle and times.has_reached(marks):
+            await node.inner.ask(partial(FromDrive, take=partial(times.note, time_ms=time_ms)))
 
     def _wants(self, frame: BundleFrame, part: parts.OwnPart | None) -> bool:
         """Whether to import a frame. What was written for readers that are further on is not."""

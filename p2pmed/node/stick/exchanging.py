@@ -52,6 +52,7 @@ async def exchange(node: Operator, folder: Path, report: Report = silent) -> dic
             await _answered(home)
         try:
             await take_answers(home, own)
+            await _note_received(arrivals)
         except REFUSED:
             damaged = Arrival(home, own.with_suffix(ANSWERS), is_own=False)
             taken.append(damaged.row())
@@ -60,6 +61,11 @@ async def exchange(node: Operator, folder: Path, report: Report = silent) -> dic
         taken = [row | {"more": False} for row in taken]
         left["refusal"] = refusal.as_dict()
     return {"imported": taken, "file": str(own), **left}
+
+
+async def _note_received(arrivals: list[Arrival]) -> None:
+    for each in arrivals:
+        await each.note_received()
 
 
 async def take_in(node: Operator, folder: Path, report: Report = silent) -> list[Arrival]:

@@ -181,6 +181,11 @@ class OwnPart:
         own = node.inner.core.component(FilterClient).ledgers()
         self._ledgers = {*own, *(ledger for part in self._parts for ledger in part.ledgers)}
 
+    @property
+    def lanes(self) -> set[LaneKey]:
+        """The logs that concern this device's place."""
+        return {*self._marks, *self._for_all}
+
     def has(self, frame: BundleFrame) -> bool:
         """Whether ``frame`` is to be imported."""
         if isinstance(frame, LaneFrame):

@@ -23,7 +23,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
-from itertools import islice
+from itertools import filterfalse, islice
 from typing import Any, Final
 
 from p2pmed.engine import DeadlineReached, Entropy, Instant, earliest
@@ -75,7 +75,8 @@ class AttachmentEngine:
     """See the module's docstring.
 
     ``held`` are the whole files on the disk when it starts, ``wanted`` those that were wanted.
-    Their tables are rows of ``scratch``: there is no limit to their number.
+    Their tables are rows of ``scratch``: there is no limit to their number. A peer that ``is_far``
+    is told an unchanged head only every ``RELOOK_MS``.
     """
 
     def __init__(
@@ -90,8 +91,9 @@ class AttachmentEngine:
         held: Iterable[tuple[bytes, int]],
         wanted: Iterable[tuple[bytes, Wish]],
         disk_room: int,
+        is_far: Callable[[bytes], bool] = lambda _: False,
     ) -> None:
-        self.me = me
+        self.me, self._is_far = me, is_far
         self.policy = policy
         self.held = sizes_in(scratch, b"s")
         self.held.update(held)
@@ -213,8 +215,9 @@ class AttachmentEngine:
             self._tell(step)
         if self._repeat_at <= now:
             self._repeat_at = Instant(now + REPEAT_MS)
-            self._tell(step, everybody=True)
-            if self.copies.moved() or now // RELOOK_MS != (now - REPEAT_MS) // RELOOK_MS:
+            is_relook = now // RELOOK_MS != (now - REPEAT_MS) // RELOOK_MS
+            self._tell(step, everybody=True, far_too=is_relook or self._tell_at is not None)
+            if self.copies.moved() or is_relook:
                 self._look_again(step, None)
         if self._look_at is not None and self._look_at <= now:
             self._look_some(step)
@@ -305,14 +308,15 @@ class AttachmentEngine:
             gone=tuple(gone),
         )
 
-    def _tell(self, step: Step, *, everybody: bool = False) -> None:
+    def _tell(self, step: Step, *, everybody: bool = False, far_too: bool = True) -> None:
         """Tell peers what is held; one that hears of some authors only, if it concerns those."""
         held, gone = (tuple(changes) for changes in self._news)
         self._news, self._tell_at = ({}, {}), None
         if max(len(held), len(gone)) > CHANGES_MAX:
             held = gone = ()  # the sum does not fit then, and they ask
         head, copies = self._head([self.held], held, gone), self.copies
-        for peer in self.neighbours.linked():
+        linked = self.neighbours.linked()
+        for peer in linked if far_too else filterfalse(self._is_far, linked):
             if copies.told_of(peer) is None:
                 step.say(peer, head)
                 continue

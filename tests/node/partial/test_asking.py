@@ -97,8 +97,10 @@ async def test_the_countys_refusals_come_home_in_the_background(linked, monkeypa
         await until(lambda: mu.inner.core.verdicts.refusal(receipt.id), "the refusal")
     finally:
         keeping.cancel()
+    await mu.sync.received()
     assert mu.desk.asking.as_of_own() == OWN
-    monkeypatch.setattr(mu.inner.core.scope, "counties", list)
+    mu.inner.shell.set_online(False)
+    await until(lambda: not mu.desk.has_peers, "the cut")
     assert (bool((cut_off := mu.desk.asking.as_of_own()).time), cut_off.old) == (True, False)
 
 

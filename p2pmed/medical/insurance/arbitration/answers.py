@@ -25,6 +25,8 @@ class Stage(StrEnum):
     """The office must appoint new arbiters."""
     TO_CLOSE = "to_close"
     """Nobody can appeal any more, and the office must close it."""
+    NOT_KNOWN = "not_known"
+    """The office has taken a later step, which rests on entries that have not come here yet."""
     CLOSED = "closed"
     WITHDRAWN = "withdrawn"
     UNREADABLE = "unreadable"

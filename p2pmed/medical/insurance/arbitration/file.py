@@ -33,6 +33,7 @@ from p2pmed.medical.record.decided_entries import sealed_category
 from p2pmed.medical.record.sealed import open_body
 from p2pmed.medical.record.telling import key_of_one, told_key
 from p2pmed.mesh.membership import member
+from p2pmed.mesh.postponing import all_postponed
 from p2pmed.values import Discreet
 from p2pmed.wire import cbor, codec
 from p2pmed.wire.codec import Wire
@@ -44,6 +45,7 @@ if TYPE_CHECKING:
 T = TypeVar("T", bound=Wire)
 OFFICE: Final = "office"
 ARBITER: Final = "arbiter"
+OFFICE_STEPS: Final = ("arbitration.seat", "arbitration.close")
 ENDED: Final = (Stage.CLOSED, Stage.WITHDRAWN, Stage.UNREADABLE)
 
 
@@ -201,6 +203,15 @@ class DisputeFile:
     @cached_property
     def stage(self) -> Stage:
         """What it waits for. An appeal that was written in time counts, however late it arrives."""
+        return Stage.NOT_KNOWN if self._lacks_step() else self._stage_by_steps()
+
+    def _lacks_step(self) -> bool:
+        """Whether a step of the office waits here for what it rests on."""
+        waiting = (name for name, row in all_postponed(self._state) if row.kind in OFFICE_STEPS)
+        entries = (e for e in map(self._node.find, waiting) if e and e.author == self.matter.office)
+        return any(getattr(self._node.body(each), "dispute", b"") == self.id for each in entries)
+
+    def _stage_by_steps(self) -> Stage:
         panel, outcome = self.panels[-1] if self.panels else None, self.outcome
         if self.complaint is None:
             return Stage.UNREADABLE

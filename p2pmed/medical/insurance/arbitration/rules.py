@@ -309,6 +309,7 @@ def _check_open(act: Act[DisputeOpen], view: View) -> Checked:
     _check_open,
     follows=lambda body, state: (body.matter.claim,),
     calls=lambda body: body.matter.provider,
+    joint=True,
 )
 def _open(act: Act[DisputeOpen], view: View) -> None:
     """Refused `claim_unknown`, `reference_mismatch` unless the parties are the claim's,
@@ -359,7 +360,7 @@ def _before(body: Submission | PanelSeat | Vote | DisputeClose, state: Readable)
             yield offer.id
 
 
-@_transaction("arbitration.submit", Submission, _check_submit, follows=_before)
+@_transaction("arbitration.submit", Submission, _check_submit, follows=_before, joint=True)
 def _submit(act: Act[Submission], view: View) -> None:
     """Refused `arbitration_unknown`, or `not_the_party` unless a party's device wrote it or the
     patient signed it. Only the claimant withdraws.
@@ -393,7 +394,7 @@ def _check_seat(act: Act[PanelSeat], view: View) -> Checked:
     return next(filter(None, faults), None)
 
 
-@_transaction("arbitration.seat", PanelSeat, _check_seat, follows=_before)
+@_transaction("arbitration.seat", PanelSeat, _check_seat, follows=_before, joint=True)
 def _seat(act: Act[PanelSeat], view: View) -> None:
     """Only by the dispute's office. Refused `arbitration_partial`, `arbitration_closed`, for an
     arbiter's qualification, and on appeal `arbitration_no_appeal` or `arbitration_voted`.
@@ -426,7 +427,7 @@ def _check_vote(act: Act[Vote], view: View) -> Checked:
     return unfit(view, row.matter, person, _now(act))
 
 
-@_transaction("arbitration.vote", Vote, _check_vote, follows=_before)
+@_transaction("arbitration.vote", Vote, _check_vote, follows=_before, joint=True)
 def _vote(act: Act[Vote], view: View) -> None:
     """Refused `not_the_party` unless the signer is on the panel, `signature_wrong`,
     `arbitration_voted`, `arbitration_unheard`, and for the signer's qualification.
@@ -455,7 +456,7 @@ def _check_close(act: Act[DisputeClose], view: View) -> Checked:
     return None if panel.appeal or is_over or is_accepted else Refused.EARLY
 
 
-@_transaction("arbitration.close", DisputeClose, _check_close, follows=_before)
+@_transaction("arbitration.close", DisputeClose, _check_close, follows=_before, joint=True)
 def _close(act: Act[DisputeClose], view: View) -> None:
     """Only by the dispute's office. Refused `signer_missing` without votes of most of the last
     panel, `arbitration_early`, `arbitration_closed`. It may order the insurer to pay.

@@ -16,6 +16,7 @@ STAGES: Final = {
     "decided": say("Decided. Whoever lost may accept or appeal."),
     "appealed": say("Appealed. The office has to seat other arbiters."),
     "to_close": say("Decided. The office has to make it binding."),
+    "not_known": say("Its latest step is not known here yet: connect to the county."),
     "closed": say("The decision is binding."),
     "withdrawn": say("The complaint was withdrawn."),
     "unreadable": say("It was erased, or does not open on this device."),

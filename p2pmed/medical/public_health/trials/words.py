@@ -9,7 +9,10 @@ from p2pmed.functions.columns import Line, columns, line_for_each
 from p2pmed.sentences import joined, say, say_code
 
 STATES: Final = {
-    "registered": say("It waits for its board and its five holders."),
+    "registered": say(
+        "That its board and its five holders have signed is not known here. A clinic sees it only "
+        "if it holds all records: `p2pmed mesh hold all`."
+    ),
     "enrolling": say("It takes participants."),
     "closed": say("It takes no new participants."),
     "overdue": say("The promised day has passed, and nothing is revealed."),

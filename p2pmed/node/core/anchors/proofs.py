@@ -338,7 +338,9 @@ class AnchorProofClient(Component):
             after = rows[0][0][-PLACE_BYTES:] if rows else b""
         epoch = len(self._starts(county)) - 1
         self._asked[peer, county, village] = None
-        self.deadline = self.deadline or Instant(turn.now + ASK_MS)
+        self.deadline = self.deadline or Instant(
+            turn.now + self._node.filter_client.patience_ms(ASK_MS)
+        )
         turn.send(peer, AnchorAsk(county, village, after, epoch), control=True)
 
     def receive(self, turn: Turn, peer: bytes, answer: AnchorProofs) -> None:

@@ -28,6 +28,7 @@ from p2pmed.node.core.maintenance.damage import DROPPED_MS, NOTES_MAX, Damage, d
 from p2pmed.node.core.membership.vote_keys import WENT_BACK
 from p2pmed.node.core.network.gossip import GossipDriver
 from p2pmed.node.core.ordering.rule_outlines import RuleOutlines
+from p2pmed.node.core.partial.sync_times import CLOCKS_APART_MS, Received, received_on
 from p2pmed.sentences import say
 from p2pmed.values import Value, replace
 from p2pmed.world import Disk, Space, World
@@ -39,7 +40,6 @@ DAY_MS: Final = 86_400_000
 MIB: Final = 1024 * 1024
 ROOM_FAIL_BYTES: Final = 64 * MIB
 ROOM_WARN_BYTES: Final = 512 * MIB
-CLOCKS_APART_MS: Final = 5 * 60_000
 LEAD_WAITED_MS: Final = DAY_MS
 """A ledger that is no further ahead of the clock is waited for."""
 BACKUP_MS: Final = 7 * DAY_MS
@@ -136,8 +136,6 @@ def facts_of(core: Core, world: World) -> Facts:
         chain=identity.chain,
         home=home.ledger if home else None,
     )
-    peers = (core.trust.opener(chain, peer) for peer, chain in core.links.items())
-    sees_county = any(peer and not COUNTY_ROLES.isdisjoint(peer.roles) for peer in peers)
     halted = home.halted if home and not core.is_placing else ""
     return replace(
         facts,
@@ -150,7 +148,6 @@ def facts_of(core: Core, world: World) -> Facts:
         assumes_rules=bool(home and home.assumes_rules),
         needs_earlier_class=bool(home and home.needs_earlier_class),
         muted=identity.muted and (home is None or home.seat is not None),
-        county_heard_ms=None if sees_county else facts.county_heard_ms,
     )
 
 
@@ -162,7 +159,7 @@ def facts_on_disk(
     *issuers, own = (open_credential(c, network_id=network, verify=lambda *_: True) for c in chain)
     heard_ms = None
     if home is not None and COUNTY_ROLES.isdisjoint(own.roles):
-        heard_ms = county_heard_ms(disk, home)
+        heard_ms = _county_news_ms(disk, home)
         if heard_ms is None and any(Role.COUNTY in each.roles for each in issuers):
             heard_ms = own.not_before
     end, by_itself = own.not_after, bool(issuers) and Role.COUNTY not in own.roles
@@ -188,6 +185,11 @@ def facts_on_disk(
         damage=damage_on(disk, now_ms),
         keys_missing=keyless,
     )
+
+
+def _county_news_ms(disk: Disk, home: bytes) -> int | None:
+    """The time of the last sync or, since a plain bundle names none, of the last certificate."""
+    return max((received_on(disk) or Received()).time, county_heard_ms(disk, home) or 0) or None
 
 
 # --- judging --------------------------------------------------------------------------------

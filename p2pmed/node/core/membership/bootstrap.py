@@ -137,7 +137,7 @@ class Bootstrap(Component):
         self._kept = self.formation.offers()
         """Offers as the disk has them, and when they may be written again."""
         self._keep_at = now
-        self._world = world
+        self._world, self._newest_rules = world, rules[0]
         self._links = links
         self._ledgers = ledgers
         self._common_wall = common_wall
@@ -245,6 +245,18 @@ class Bootstrap(Component):
 
         Raises ``LocalProtocolError`` if this node may not found, or does so already.
         """
+        home, restoring = self._ledgers.home, self._ledgers.restoring
+        if home and isinstance(word, formation.Propose) and self._leaves_stranger(word):
+            self._request = request
+            restoring.leave_alone(turn, home, word, self._newest_rules)
+        else:
+            self._decide(turn, request, word)
+
+    def _leaves_stranger(self, word: formation.Propose) -> bool:
+        """Whether a device in another place's ledger is told to found its own."""
+        return not (word.successor or word.members) and self._ledgers.restoring.is_in_strangers()
+
+    def _decide(self, turn: Turn, request: int, word: formation.Propose | formation.Accept) -> None:
         if self._ledgers.identity.muted and self._continues_orphan(word):
             self._ledgers.recovered(turn)
         if self._ledgers.identity.muted:

@@ -31,7 +31,7 @@ from p2pmed.errors import LocalProtocolError, RottenRow
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Registry
 from p2pmed.ledger.drafts import Draft
-from p2pmed.ledger.genesis import Founding, ledger_id, sign_genesis
+from p2pmed.ledger.genesis import Founding, Genesis, ledger_id, sign_genesis
 from p2pmed.ledger.logs import Logs
 from p2pmed.ledger.stored import STATE_SUM
 from p2pmed.ledger.transaction import Entry, LaneKey
@@ -51,6 +51,7 @@ from p2pmed.node.core.membership.vote_keys import WENT_BACK
 from p2pmed.node.core.ordering.local_ledger import LEDGER_FORKED, OTHER_RULES, PLACING, LocalLedger
 from p2pmed.node.core.step import Turn
 from p2pmed.quorum.certificate import Validator
+from p2pmed.sync.founding import Propose
 from p2pmed.sync.gathering import forget_orderings
 from p2pmed.values import replace
 from p2pmed.world import Disk, Space, rows_under
@@ -70,6 +71,8 @@ READ_MAX: Final = 8 * REFS_MAX
 """Entries read in one turn."""
 _READ: Final = b"reclaimed"
 """Row of ``Space.LOCAL``, before a home ledger and an incarnation: the next seq to look at (8)."""
+_LEFT: Final = b"left a stranger"
+"""Row of ``Space.LOCAL``: this device has left another place's ledger."""
 _ALL: Final = 2**63
 """As that seq: the rest of the log is written for this home."""
 
@@ -99,6 +102,7 @@ class Restart(Component):
         self._links = links
         self._write = write
         self._went_back = disk.get(Space.LOCAL, WENT_BACK) is not None
+        self._has_left = disk.get(Space.LOCAL, _LEFT) is not None
         self._waiting: tuple[bytes, int, Instant] | None = None
         """The ledger and height at which a restart is due, and since when."""
         self._last_reclaim: Entry | None = None
@@ -109,6 +113,7 @@ class Restart(Component):
         home = self._ledgers.home
         if home is not None and (
             self._went_back
+            or self._has_left
             or self.must_restart(home)
             or home.founding.genesis.predecessor
             or self._chains.successors(home.ledger)
@@ -169,26 +174,74 @@ class Restart(Component):
 
     def restart(self, turn: Turn, home: LocalLedger) -> None:
         """Found the successor of ``home`` and live in it, in one commit."""
-        ledgers = self._ledgers
-        identity = ledgers.identity
-        (vote,) = ledgers.validators.vote_keys.make(1, network=identity.network, ledger=b"")
         genesis = replace(
             home.founding.genesis,
-            liars=0,
-            validators=(Validator(node=self._me, vote_key=vote.key),),
-            rules=ledgers.updating.successor_rules(),
-            created=ledgers.time.wall_ms(),
-            nonce=self._entropy.token(16),
+            rules=self._ledgers.updating.successor_rules(),
             predecessor=home.ledger,
             predecessor_height=home.chain.height,
             predecessor_digest=home.chain.head_digest,
         )
-        signature = sign_genesis(genesis, seed=identity.keys.signing_seed, node=self._me)
         home.forget(home.epoch)
-        ledgers.recovered(turn)
+        self._found_alone(turn, genesis)
+
+    # --- out of another place's ledger ------------------------------------------------------
+
+    def is_in_strangers(self) -> bool:
+        """Whether this device follows another place's ledger, without a seat or a move under way.
+
+        Up to 0.6.0 a laptop did so unasked, if it met that ledger first.
+        """
+        home, ledgers = self._ledgers.home, self._ledgers
+        if home is None or home.seat is not None or home.ledger in self._anchoring.watches:
+            return False
+        if not ledgers.succession.follows_unasked:  # an invited device has a place of its own
+            return False
+        # A mesh that has taken this place's own in is no stranger.
+        foundings = (self._chains.founding(e) for e in admissions(home.chain.state))
+        elders = (self._chains.founding(e) for e, _ in ledgers.succession.elders(home.founding))
+        line = filter(None, (home.founding, *foundings, *elders))
+        return ledgers.moving.move is None and all(map(ledgers.succession.is_strangers, line))
+
+    def may_leave_for(self, founding: Founding) -> bool:
+        """Whether a known ledger is this place's own, and the home another place's."""
+        succession, home = self._ledgers.succession, self._ledgers.home
+        is_successor = home is not None and home.ledger in dict(succession.elders(founding))
+        is_own = not succession.is_strangers(founding) and not self._anchoring.is_county(founding)
+        return is_own and not is_successor and self.is_in_strangers()
+
+    def leave_for(self, turn: Turn, founding: Founding) -> None:
+        """Live in this place's ledger. It orders this device's log again from its start."""
+        self._note_leaving()
+        self._ledgers.change_home(turn, founding)
+
+    def _found_alone(self, turn: Turn, genesis: Genesis) -> None:
+        """Found a ledger like ``genesis`` alone, and live in it, in one commit."""
+        identity = self._ledgers.identity
+        (vote,) = self._ledgers.validators.vote_keys.make(1, network=identity.network, ledger=b"")
+        genesis = replace(
+            genesis,
+            liars=0,
+            validators=(Validator(node=self._me, vote_key=vote.key),),
+            created=self._ledgers.time.wall_ms(),
+            nonce=self._entropy.token(16),
+        )
+        signature = sign_genesis(genesis, seed=identity.keys.signing_seed, node=self._me)
+        self._ledgers.recovered(turn)
         self._disk.stage(Space.LOCAL, CHOSEN, ledger_id(genesis))
         self._reclaim_by = Instant(turn.now + RECLAIM_MS)
-        ledgers.begin_successor(turn, Founding(genesis, (signature,), (identity.chain,)))
+        self._ledgers.begin_successor(turn, Founding(genesis, (signature,), (identity.chain,)))
+
+    def leave_alone(self, turn: Turn, home: LocalLedger, word: Propose, rules: bytes) -> None:
+        """Found this place's own ledger, which owes nothing to ``home``."""
+        self._note_leaving()
+        first = {"predecessor": b"", "predecessor_height": 0, "predecessor_digest": b""}
+        genesis = replace(home.founding.genesis, name=word.name, engine=word.engine, **first)
+        self._found_alone(turn, replace(genesis, rules=rules))
+
+    def _note_leaving(self) -> None:
+        """What it spent counts only in the ledger that it names, until it is reclaimed."""
+        self._disk.stage(Space.LOCAL, _LEFT, b"")
+        self._has_left = True
 
     # --- between restarts -------------------------------------------------------------------
 
@@ -254,7 +307,7 @@ class Restart(Component):
 
     def has_to_reclaim(self, home: LocalLedger) -> bool:
         """Whether it has yet to reclaim what its present log has for another ledger."""
-        if not (home.founding.genesis.predecessor and (self._went_back or self._keeps_calls(home))):
+        if not (self._has_left or self._follows_own(home)):
             return False
         if (last := self._last_reclaim) and last.seq >= home.chain.ordered_next(last.lane):
             return True
@@ -264,12 +317,17 @@ class Restart(Component):
         is_unread = int.from_bytes(raw or b"", "big") < self._logs.next_seq(own)
         return is_unread and rules is not None and reclaims(rules)
 
+    def _follows_own(self, home: LocalLedger) -> bool:
+        """Whether the home is a successor in which this device has spends or calls to reclaim."""
+        is_successor = bool(home.founding.genesis.predecessor)
+        return is_successor and (self._went_back or self._keeps_calls(home))
+
     def _reclaim(self, turn: Turn, home: LocalLedger) -> None:
         """Read on in the logs, in the order of writing; reclaim what counts nowhere yet."""
         rules = registry_under(self._anchoring.registry, home.chain.rules)
         if rules is None or not reclaims(rules):
             return
-        is_own = self._went_back or self._chains.is_restart(home.ledger)
+        is_own = any((self._went_back, self._has_left, self._chains.is_restart(home.ledger)))
         authors = self._lost_devices(home, rules)
         if is_own or self._keeps_calls(home):
             authors.add(self._me)

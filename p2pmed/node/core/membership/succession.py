@@ -66,9 +66,7 @@ class Succession:
         links: Linked,
         trust: Trust,
         customers: DependentLedgers,
-        knows_county: Callable[[], bool] = bool,
     ) -> None:
-        self._knows_county = knows_county
         own = trust.opener(identity.chain, identity.keys.node_id)
         self._place = own.place if own else ""
         self._customers = customers
@@ -112,15 +110,14 @@ class Succession:
         return self._policy.follow and not (small or county or revoked or far or self._is_county)
 
     def is_strangers(self, founding: Founding) -> bool:
-        """Whether a ledger is another place's, which only an operator's word makes the home.
+        """Whether a ledger is another place's, which only an operator's word makes the home."""
+        is_own = any(covers(each, self._place) for each in self.places_of(founding))
+        return bool(self._place) and not (is_own or self._is_insurer)
 
-        Neighbours without a county, such as a clinic and the pharmacy next door, still share one.
-        """
-        places = self.places_of(founding)
-        if self._is_insurer or not self._place or any(covers(e, self._place) for e in places):
-            return False
-        founders = {validator.node for validator in founding.genesis.validators}
-        return self._knows_county() or self._has_county() or founders.isdisjoint(self._links)
+    @property
+    def follows_unasked(self) -> bool:
+        """Whether this node takes a first ledger by its setting ``mesh.follow``."""
+        return self._policy.follow
 
     def places_of(self, founding: Founding) -> list[str]:
         """The places of a ledger's founders."""

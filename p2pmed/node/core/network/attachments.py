@@ -87,6 +87,7 @@ class AttachmentDriver(Component):
         files: attached.Files | None,
         final: Callable[[], Readable | None],
         provisional: Callable[[], Readable],
+        is_far: Callable[[bytes], bool],
     ) -> None:
         self._me, self._disk, self._registry = me, world.disk, registry
         self._final, self._provisional = final, provisional
@@ -105,6 +106,7 @@ class AttachmentDriver(Component):
             held=files.each_held(),
             wanted=self._read(),
             disk_room=files.room(),
+            is_far=is_far,
         )
         self._walk_at = Instant(world.clock.now() + WALK_MS)
 

@@ -140,7 +140,6 @@ class Ledgers(Component):
             links=links,
             trust=trust,
             customers=DependentLedgers(self._me, logs, anchoring.registry),
-            knows_county=lambda: bool(anchoring.watches),
         )
         self.validators = Validators(
             vote_keys=VoteKeys(world.disk, identity.keys, world.entropy),
@@ -351,6 +350,14 @@ class Ledgers(Component):
         founding = self.chains.founding(ledger)
         if founding is None:
             raise LocalProtocolError("no such ledger is known here", hint="see `p2pmed status`")
+        if self.restoring.may_leave_for(founding):
+            self.restoring.leave_for(turn, founding)
+        else:
+            self._follow(turn, founding, rewind=rewind)
+        reply = events.Reply(request, ledger=ledger)
+        turn.when_durable(lambda later: later.effects.append(reply))
+
+    def _follow(self, turn: Turn, founding: Founding, *, rewind: bool) -> None:
         home, genesis = self.home, founding.genesis
         if not rewind:
             check_elder(founding, b"" if home is None else home.ledger)
@@ -360,9 +367,7 @@ class Ledgers(Component):
         elif home is None or home.chain.height >= genesis.predecessor_height:
             self._take_home(turn, founding)
         else:  # it catches up first, or begins with a snapshot (``maintenance/snapshots.py``)
-            self._world.disk.stage(Space.LOCAL, CHOSEN, ledger)
-        reply = events.Reply(request, ledger=ledger)
-        turn.when_durable(lambda later: later.effects.append(reply))
+            self._world.disk.stage(Space.LOCAL, CHOSEN, ledger_id(genesis))
 
     def follow_line(self, turn: Turn, ledger: bytes) -> None:
         """Live in a known ledger, after those that it continues, of which the home may be one."""
@@ -384,7 +389,7 @@ class Ledgers(Component):
         self._take_home(turn, first)
 
     def begin_successor(self, turn: Turn, founding: Founding) -> None:
-        """Live in a successor of the home that this device has just founded alone."""
+        """Live in a ledger that this device has just founded alone, in place of its home."""
         self.chains.found(founding)
         self._anchoring.watch(ledger_id(founding.genesis))
         self._take_home(turn, founding)

@@ -184,8 +184,13 @@ class DeviceNews(Component):
         node, now = self._node, self._clock.wall_ms()
         if device == node.me:
             return now
-        on_line = now - LINE_MS if device in node.links and self.has_all_of(device) else 0
-        return self._dated(device, max(on_line, heard_from(self._final, self._disk, device)))
+        heard = heard_from(self._final, self._disk, device)
+        return self._dated(device, max(self.time_on_line(device), heard))
+
+    def time_on_line(self, device: bytes) -> int:
+        """The same by its link alone: 0 unless all is here that it has announced on it."""
+        has_all = device in self._node.links and self.has_all_of(device)
+        return self._clock.wall_ms() - LINE_MS if has_all else 0
 
     @property
     def _final(self) -> Readable:

@@ -166,7 +166,7 @@ class ExtractClient(Component):
         held = {log.key: WHOLE for log in self._node.logs if is_accounts_log(log.key)}
         known = [ExtractsFrom(*log, number) for log, number in (self._known | held).items()]
         turn.send(self._asked[0], ExtractAsk(self._asked[1], tuple(known[:LOGS_MAX])), control=True)
-        self.deadline = Instant(turn.now + ASK_MS)
+        self.deadline = Instant(turn.now + self._node.filter_client.patience_ms(ASK_MS))
 
     def receive(self, turn: Turn, peer: bytes, answer: Extracts) -> None:
         """Write what is new into the own log, and ask on."""

@@ -71,6 +71,7 @@ OWN_PART: Final = 3
 NAMED_MAX: Final = 8
 """Ledgers that a village names: its own, and those before, in and after it."""
 DECIDING_MAX: Final = 4
+FAR_ASK_MS: Final = 900_000
 _NEWS: Final = (Ping, Have, HaveAt, Push, Relay, UrgentNames)
 """Messages that tell of logs and ledgers without being asked."""
 
@@ -165,8 +166,17 @@ class FilterClient(Component):
     def counties(self) -> list[bytes]:
         """Such peers; only the seats of counties' ledgers, if there are any among them."""
         peers = sorted(filter(self.is_county, self.neighbours))
-        seats = _county_seats(self._node) if len(peers) > 1 else []
+        seats = county_seats(self._node) if len(peers) > 1 else []
         return [peer for peer in peers if peer in seats] or peers
+
+    def patience_ms(self, usual_ms: int) -> int:
+        """How long a question stays open before it is asked again, of the next county device.
+
+        With one far line there is no next, and a channel loses a message only when a queue is full.
+        """
+        counties = [peer for peer, each in self.neighbours.items() if each.is_county]
+        is_one_line = len(counties) == 1 and self._node.gossip.is_far(counties[0])
+        return FAR_ASK_MS if is_one_line else usual_ms
 
     def is_narrowed(self, peer: bytes) -> bool:
         """Whether ``peer`` was asked to leave the others out."""
@@ -246,7 +256,7 @@ class FilterServer(Component):
         for lane in [lane for grew in grown for lane, seq, _ in grew.entries if seq == 0]:
             place = self._place_of(lane)
             self._logs_at.setdefault(place, []).append(lane)
-            is_seats = not is_side_log(lane) and lane.author in _county_seats(self._node)
+            is_seats = not is_side_log(lane) and lane.author in county_seats(self._node)
             is_general = place is None or is_seats
             for peer, village in self._villages.items():
                 if _is_in(village.asked, place):
@@ -312,7 +322,7 @@ class FilterServer(Component):
     def of_counties(self) -> Iterator[LaneKey]:
         """The logs that every village is told of. Without a county, no list names this device."""
         yield from self._index().get(None, ())
-        for seat in _county_seats(self._node) or [self._node.me] * self._node.scope.is_county:
+        for seat in county_seats(self._node) or [self._node.me] * self._node.scope.is_county:
             logs = self._node.logs.of_author(seat)
             yield from (log.key for log in logs if not is_side_log(log.key))
 
@@ -397,7 +407,8 @@ class FilterServer(Component):
         return node.records.dependants(node.overlay.state(), subject) if is_ending else ()
 
 
-def _county_seats(node: Replica) -> list[bytes]:
+def county_seats(node: Replica) -> list[bytes]:
+    """The validators of all known ledgers of counties."""
     epochs = map(node.chains.epoch, sorted(node.watches))
     return [seat for epoch in epochs if epoch is not None for seat in nodes_of(epoch)]
 

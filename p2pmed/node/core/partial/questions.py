@@ -38,6 +38,8 @@ QUESTIONS: Final = 4
 PIECE_BYTES: Final = BATCH_BYTES_MAX // 4
 """Nine seconds at 30 kbit/s."""
 RETRY_MS: Final = 15_000
+FAR_RETRY_MS: Final = 60_000
+"""A piece takes 33 s at 8 kbit/s, and the round trip may take 10 s."""
 TRIES: Final = 3
 FLYING_MAX: Final = 64
 """Questions on their way, and as many that are passed on for neighbours."""
@@ -160,10 +162,17 @@ class Questions(Component):
     def _ask_next(self, turn: Turn, flying: _Flying) -> None:
         if flying.peers and (kept := self._node.answers.kept.get(flying.slot)):
             number = self._world.entropy.token(16)
-            self._flying[number], flying.due = flying, Instant(turn.now + RETRY_MS)
+            self._flying[number], flying.due = flying, self._due(turn, flying.peers[0])
             flying.got.clear()
             question = self._node.answers.question(kept, self._world.clock.wall_ms())
             turn.send(flying.peers[0], AskCounty(number, question, 0, False), control=False)
+
+    def _due(self, turn: Turn, peer: bytes) -> Instant:
+        """When to give up on a piece. Behind a neighbour there may be a far line too."""
+        gossip = self._node.gossip
+        may_be_far = gossip.is_far(peer) or gossip.overlay.has_uplink(peer)
+        patience_ms = FAR_RETRY_MS if may_be_far else RETRY_MS + 4 * gossip.round_trip_ms(peer)
+        return Instant(turn.now + patience_ms)
 
     def on_deadline(self, turn: Turn) -> None:
         """Retry timed-out queries, and report the lengths of this device's logs if that is due.
@@ -225,7 +234,7 @@ class Questions(Component):
             return
         flying.got += piece.data
         if piece.data and len(flying.got) < piece.size:
-            flying.due = Instant(turn.now + RETRY_MS)
+            flying.due = self._due(turn, peer)
             turn.send(peer, AskCounty(piece.number, None, len(flying.got), False), control=False)
             return
         del self._flying[piece.number]
@@ -263,6 +272,7 @@ class Questions(Component):
             return None
         if kept.asked.topic == verdicts.TOPIC:
             node.verdicts.take(kept.content)
+            node.sync_times.note_answer(turn, signer, statement)
         turn.staged = True
         return kept
 

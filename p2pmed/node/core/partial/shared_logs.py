@@ -25,8 +25,9 @@ than the clear part of the grant always said; and nobody is told but who leaves 
 
 Two places also get each other's logs for a year after one addressed an entry to the other
 (``Kind.calls``), such as a prescription or a delivery; so does each place whose entries that one
-rests on, such as a pack's earlier holders. So do two whose entries contradict each other. That is
-noted on the disk when it comes. A hold on a prescription goes one way (``Kind.one_way``).
+rests on, such as a pack's earlier holders. So do two whose entries contradict each other, and all
+that have a part in a dispute (``Kind.joint``). That is noted on the disk when it comes.
+ A hold on a prescription goes one way (``Kind.one_way``).
 
 A mark says how far a log speaks of such patients. Those of the peer's own logs rise only in a page
 that lacks nothing, so a village knows when a record that it asked for is whole (``Scope.settle``).
@@ -311,6 +312,7 @@ class SharedLogs(Component):
         """Keep the day on which the entry's author, and those before it, addressed that place."""
         start, to = entry.id, self._node.registry.addressee(entry)
         day = max(0, entry.envelope.wall) // DAY_MS
+        self._note_joint(turn, entry, day)
         if isinstance(to, bytes) and (place := self._one_way_to(entry, to)):
             self._note_day(turn, ONE_WAY + entry.author + place.encode(), day)
             return
@@ -320,6 +322,17 @@ class SharedLogs(Component):
             start, to = (start, place) if place else (to, self._opened_at(entry.author))
         if to:
             self._note_sources(turn, start, to, day)
+
+    def _note_joint(self, turn: Turn, entry: Entry, day: int) -> None:
+        """Each place that has a part in a joint step needs the logs that the step rests on."""
+        registry = self._node.registry
+        if entry.kind not in registry.joint:
+            return
+        named = islice(self._earlier([entry.id]), 1 + len(entry.envelope.refs))
+        steps = [step for _, step in named if step is not None]
+        places = {*(self._opened_at(e.author) for e in steps), *map(registry.called, steps)}
+        for place in sorted(places - {""}):
+            self._note_sources(turn, entry.id, place, day)
 
     def _one_way_to(self, entry: Entry, answered: bytes) -> str:
         """The place of an entry that the author knew only by the county's answer; or empty."""
@@ -345,15 +358,18 @@ class SharedLogs(Component):
 
     def _rests_on(self, starts: Iterable[bytes]) -> dict[bytes, None]:
         """The authors of entries and of what they refer to, directly or not; else the name."""
-        names, sources = [*starts], dict[bytes, None]()
+        return {entry.author if entry else name: None for name, entry in self._earlier(starts)}
+
+    def _earlier(self, starts: Iterable[bytes]) -> Iterator[tuple[bytes, Entry | None]]:
+        """These entries and what they refer to, directly or not, each by name if it is here."""
+        names = [*starts]
         for name in islice(names, RESTS_ON_MAX):
             try:
                 entry = self._node.logs.find(name)
             except OutOfReach:  # noted as if it had not come: `note_late_sources` goes on from it
                 entry = None
-            sources[entry.author if entry else name] = None
+            yield name, entry
             names += [ref for ref in entry.envelope.refs if ref not in names] if entry else ()
-        return sources
 
     def _note_sources(self, turn: Turn, start: bytes, place: str, day: int) -> None:
         """Note that ``place`` needs the logs of an entry and of what it rests on."""
@@ -511,6 +527,15 @@ class SharedLogs(Component):
         for place, other in self._calls(places):
             found.written_at.setdefault(place, set()).add(other)
         return found
+
+    def told(self, peer: bytes) -> Iterable[LaneKey]:
+        """The logs of other places that ``peer`` was last told to follow."""
+        return self._told.get(peer, ())
+
+    def owes_word(self, peer: bytes, now: Instant) -> bool:
+        """Whether ``peer`` may be about to be told of further logs."""
+        is_soon = self._tell_at is not None and self._tell_at <= now + TELL_MS
+        return peer in self._told and (is_soon or self._walked < 256 or any(self._look.values()))
 
     def marks(
         self,

@@ -18,6 +18,7 @@ from p2pmed.mesh.questions import RESULT, Lookup
 from p2pmed.mesh.renewals import is_lapsed
 from p2pmed.node.core.partial.answering import CountyLookup, final_verdict
 from p2pmed.node.core.partial.answers import Content
+from p2pmed.node.core.partial.kept_answers import slot_of
 from p2pmed.wire import cbor
 from p2pmed.world import Disk, Space, rows_under
 
@@ -85,6 +86,17 @@ class CountyVerdicts:
         """The question about all that has no verdict yet."""
         logs = tuple(lane.to_bytes() + start.to_bytes(8) for lane, start, _ in self._unread())
         return Thing(topic=TOPIC, subject=self._node.me[:16], arguments=logs)
+
+    @property
+    def slot(self) -> bytes:
+        """Where that question and its last answer are kept."""
+        return slot_of(Thing(topic=TOPIC, subject=self._node.me[:16]))
+
+    @property
+    def answered_ms(self) -> int:
+        """When the county last answered it, by the county's clock; 0 if never."""
+        kept = self._node.answers.kept.get(self.slot)
+        return kept.statement.time if kept and kept.statement else 0
 
     def is_due(self) -> bool:
         """Whether a transaction is anchored whose verdict has not come."""

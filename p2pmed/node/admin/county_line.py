@@ -1,0 +1,119 @@
+"""The finding of a village whose line to the county has carried nothing for hours, with the cause.
+
+Whether something gets through is read from the two times (``node.sync``). The last dial only says
+why not. A laptop without the county's address repeats what its colleague has reported.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import TYPE_CHECKING, Final
+
+from p2pmed.discovery.diagnosis import Cause
+from p2pmed.functions.columns import when
+from p2pmed.mesh.health import last_report
+from p2pmed.mesh.membership import member
+from p2pmed.node.core.anchors.tracking import COUNTY_ROLES
+from p2pmed.node.core.maintenance.findings import COUNTY_SILENT_MS, Finding
+from p2pmed.node.core.partial.device_news import DeviceNews
+from p2pmed.node.core.partial.sync_times import SyncTimes
+from p2pmed.sentences import say
+
+if TYPE_CHECKING:
+    from p2pmed.discovery.events import Listed
+    from p2pmed.node.ports import Machine
+
+UNREACHED_MS: Final = 3 * 3_600_000
+TRYING_MS: Final = 60_000
+"""After a start or a sleep the times are old, and the line gets this long to come up."""
+
+_WORDS: Final = {
+    "line_down": (
+        say("there is no line"),
+        say("check the router, its cable and its data credit; meanwhile a USB drive will do"),
+    ),
+    "line_portal": (
+        say("a web page answers in the county's place"),
+        say("open any web page in a browser, and sign in or pay there"),
+    ),
+    "county_off": (
+        say("the line works, but the county's program is not running"),
+        say("go on recording, and call the county"),
+    ),
+    "line_stalls": (
+        say("the line opens, but loses large packets or is too slow"),
+        say("tell whoever provides the line; meanwhile a USB drive will do"),
+    ),
+    "line_fails": (
+        say("the county's computer cannot be reached"),
+        say("find out why: `p2pmed doctor`"),
+    ),
+    "county_behind": (
+        say("the county's computer answers, but is not up to date itself"),
+        say("go on recording, and call the county"),
+    ),
+}
+_CODES: Final[dict[Cause | None, str]] = {
+    Cause.NO_LINE: "line_down",
+    Cause.PORTAL: "line_portal",
+    Cause.NOT_RUNNING: "county_off",
+    Cause.STALLS: "line_stalls",
+}
+
+
+def line_findings(node: Machine) -> Iterator[Finding]:
+    """At most one: that nothing has passed between this village and its county for hours."""
+    core, shell = node.inner.core, node.inner.shell
+    if not node.desk.asking.has_county or core.trust.is_revoked(node.key):
+        return
+    if not shell.links.is_started or shell.finder.awake_ms < TRYING_MS:
+        return
+    since = _stuck_since(node)
+    if since is not None and (code := _own_code(node) or _colleagues_code(node)):
+        why, do = _WORDS[code]
+        says = say("nothing has reached the county since {0}: {1}", when(since), why)
+        yield Finding("county", code, "warn", says, do)
+
+
+def _stuck_since(node: Machine) -> int | None:
+    """Since when nothing has come from the county, or has gone there; ``None`` if not for hours."""
+    core, now = node.inner.core, node.desk.clock.wall_ms()
+    times = core.component(SyncTimes)
+    received, by_line = times.received_ms, times.received.by_line
+    if received and now - by_line > COUNTY_SILENT_MS:  # the village lives by drives
+        return None
+    oldest = times.oldest_unanchored()
+    waiting = [oldest.envelope.wall] if oldest else []
+    # If the county has said that it holds the entry, the line is not what it waits for.
+    holds, counties = core.gossip.peer_next_seq, core.scope.counties()
+    if oldest and any(holds(each, oldest.lane) > oldest.seq for each in counties):
+        waiting = []
+    since = min([received] * bool(received) + waiting, default=now)
+    return since if now - since >= UNREACHED_MS else None
+
+
+def _own_code(node: Machine) -> str:
+    """Why this computer's line fails; empty if nobody gave it an address of the county."""
+    core, shell = node.inner.core, node.inner.shell
+    lines = [each for each in shell.finder.listed() if each.is_typed and _may_be_county(node, each)]
+    causes = [shell.links.cause_at(each.address) for each in lines]
+    connected = [each.peer for each in lines if each.peer in core.links]
+    if connected and Cause.STALLS not in causes:
+        # Else entries are flowing, and a backlog of days takes its time.
+        return "county_behind" if all(map(core.component(SyncTimes).is_behind, connected)) else ""
+    # Of several addresses, the one that gets furthest tells most.
+    known = (code for cause, code in reversed(_CODES.items()) if cause in causes)
+    return next(known, "line_fails" if lines else "")
+
+
+def _may_be_county(node: Machine, listed: Listed) -> bool:
+    known = member(node.state(), listed.peer) if listed.peer else None
+    return not COUNTY_ROLES.isdisjoint(known.roles) if known else listed.is_far
+
+
+def _colleagues_code(node: Machine) -> str:
+    core, state = node.inner.core, node.state()
+    devices = core.component(DeviceNews).devices_at(core.scope.own_place)
+    reports = (last_report(state, each) for each in devices if each in core.links)
+    troubles = (each for report in reports if report for each in report.health.findings)
+    return next((e.code for e in troubles if e.code in _WORDS), "")

@@ -1,0 +1,74 @@
+"""``node.sync``: how far this node is in sync with its county."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING
+
+from p2pmed.node.core.events import FromDrive
+from p2pmed.node.core.partial.sync_times import SyncTimes
+from p2pmed.values import Value
+
+if TYPE_CHECKING:
+    from p2pmed.node.ports import Machine
+
+
+class SyncStatus(Value, kw_only=True):
+    """How far a node is in sync with its county. Times are milliseconds since 1970."""
+
+    received_ms: int | None
+    """All that the county had for this place at this time is here; ``None`` if never."""
+    unanchored_ms: int | None
+    """When this place wrote its oldest entry that is not anchored; ``None`` if none waits, or no
+    county is known."""
+
+
+class Sync:
+    """``node.sync``: read and await the two times of a node's sync with its county.
+
+    Only entries and anchors that have arrived move them, by a line or by a drive.
+    """
+
+    def __init__(self, node: Machine) -> None:
+        self._node = node
+
+    @property
+    def _times(self) -> SyncTimes:
+        return self._node.inner.core.component(SyncTimes)
+
+    def now(self) -> SyncStatus:
+        """The two times as they stand."""
+        oldest = self._times.oldest_unanchored()
+        return SyncStatus(
+            received_ms=self._times.received_ms or None,
+            unanchored_ms=oldest.envelope.wall if oldest else None,
+        )
+
+    async def received(self, time_ms: int | None = None) -> SyncStatus:
+        """Wait until all is here that the county had for this place at ``time_ms``, or has now.
+
+        It waits for as long as that takes, so use ``asyncio.timeout``. Raises what stops the node.
+        """
+        inner = self._node.inner
+        wanted = inner.world.clock.wall_ms() if time_ms is None else time_ms
+        if self._times.received_ms < wanted:
+            await inner.ask(partial(FromDrive, take=partial(self._times.hurry, awaited_ms=wanted)))
+        await inner.until(lambda: self._times.received_ms >= wanted)
+        await self._node.catch_up()
+        return self.now()
+
+    async def anchored(self, time_ms: int | None = None) -> SyncStatus:
+        """Wait until all is anchored that this place wrote by ``time_ms``, or has written by now.
+
+        It waits for as long as that takes, also for a county to become known.
+        """
+        inner = self._node.inner
+        wanted = inner.world.clock.wall_ms() if time_ms is None else time_ms
+
+        def is_anchored() -> bool:
+            oldest = self._times.oldest_unanchored()
+            is_known = bool(inner.core.watches) and not inner.core.is_placing
+            return is_known and (oldest is None or oldest.envelope.wall > wanted)
+
+        await inner.until(is_anchored)
+        return self.now()

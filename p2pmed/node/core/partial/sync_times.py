@@ -1,0 +1,391 @@
+"""Track how far this node is in sync with its county, as two times (``spec/questions.md``, 8).
+
+``received_ms``: all that the county had for this place at that time is here. A node asks its peers
+what it is missing, and notes the time of the question once those entries have arrived. A county's
+validator answers for now, and any other peer for its own time, so the time also travels to a laptop
+behind a neighbour. A drive's note says the same (``node/stick/arrivals.py``).
+
+``unanchored_ms``: when this place wrote the oldest entry that still waits for the county's anchor.
+
+Rule: only entries that have arrived, and anchors, move these times. An open channel moves nothing.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
+from itertools import islice
+from typing import TYPE_CHECKING, Annotated, Final
+
+import msgspec
+
+from p2pmed.engine import Instant
+from p2pmed.errors import DecodeError, OutOfReach, RottenRow
+from p2pmed.gossip.messages import Mark, mark
+from p2pmed.gossip.sources import ASK_NOTHING
+from p2pmed.identity.credentials import covers
+from p2pmed.identity.roles import Role
+from p2pmed.ledger.lane import Lane
+from p2pmed.ledger.transaction import Entry
+from p2pmed.mesh.seats import nodes_of
+from p2pmed.node.core.anchors.tracking import COUNTY_ROLES
+from p2pmed.node.core.component import Component, Message
+from p2pmed.node.core.partial.answers import Statement
+from p2pmed.node.core.step import Turn
+from p2pmed.values import Mutable, Value
+from p2pmed.wire import codec
+from p2pmed.wire.codec import Count, TimeMs, Wire
+from p2pmed.world import Disk, Space, World
+
+if TYPE_CHECKING:
+    from p2pmed.node.core.events import LinkUp
+    from p2pmed.node.core.replica import Replica
+
+SYNC_TIMES: Final = 5
+"""The channel version from which on these messages may travel."""
+ASK_MS: Final = 40_000
+"""Between two questions to one peer. On an idle far line they are all the traffic."""
+ASK_MS_MIN: Final = 500
+"""The first pause while the node is out of date; it doubles up to ``ASK_MS``."""
+FRESH_MS: Final = 180_000
+"""A time that is younger counts as now: it takes a question for each hop to travel."""
+OVERDUE_MS: Final = 10_000
+"""Entries that were named this long ago and have not come make the time count as past at once."""
+CLOCKS_APART_MS: Final = 5 * 60_000
+STORE_MS: Final = 5 * 60_000
+"""The row on the disk lags by at most this, so that an idle node seldom writes."""
+MISSING_MAX: Final = 64
+"""Logs that one answer names. A peer that is missing more gets no time."""
+LEDGER_BYTES: Final = 8
+"""Enough to tell a few ledgers apart; the whole id would cost an idle line 1.5 MB a month."""
+_TIMES: Final = b"sync times"
+"""Row of ``Space.LOCAL``: a ``Received``."""
+
+
+class AskMissing(Wire, tag=89):
+    """What am I missing of what the county had for my place?"""
+
+    asked: TimeMs
+    """By the asker's clock."""
+    is_far: bool
+    """Whether the channel has a far line's timers; a validator behind a gateway cannot see that."""
+
+
+class Missing(Wire, tag=90):
+    """With these logs that far, you have all that the county had for you ``age_ms`` ago."""
+
+    asked: TimeMs
+    wall: TimeMs
+    """The sender's clock."""
+    age_ms: Count | None
+    """``None``: the sender cannot tell, or more logs are missing than it may name."""
+    county: Annotated[bytes, msgspec.Meta(max_length=LEDGER_BYTES)]
+    """How the id of the ledger begins of which it speaks; empty if it has no time itself."""
+    marks: Annotated[tuple[Mark, ...], msgspec.Meta(max_length=MISSING_MAX)]
+
+
+class Received(Wire):
+    """What a node stores of its sync with the county; 0 is never."""
+
+    time: TimeMs = 0
+    by_line: TimeMs = 0
+    """The last such time that was fresh when a line brought it."""
+
+
+class _Promise(Value):
+    """A peer's answer whose entries have not all arrived."""
+
+    time: int
+    marks: Sequence[Mark]
+    since: Instant
+
+
+class _Source(Mutable):
+    """A connected peer that may know the time."""
+
+    due: Instant
+    pause_ms: int = ASK_MS_MIN
+    promise: _Promise | None = None
+    """The oldest: a newer one could recede as fast as a thin line follows it."""
+    time: int = 0
+    """The last that it gave."""
+    is_behind: bool = False
+    """Whether its last answer said that it is out of date itself."""
+
+
+def received_on(disk: Disk) -> Received | None:
+    """The stored times of a node, running or not; ``None`` without a readable row."""
+    with suppress(RottenRow, DecodeError):
+        if raw := disk.get(Space.LOCAL, _TIMES):
+            return codec.decode(raw, Received)
+    return None
+
+
+class SyncTimes(Component):
+    """Keeps the two times, and tells peers what they are missing."""
+
+    messages = (
+        Message(AskMissing, "serve", price=32, since=SYNC_TIMES),
+        Message(Missing, "take", price=4, since=SYNC_TIMES),
+    )
+
+    def __init__(self, node: Replica, world: World) -> None:
+        self._node, self._disk, self._clock = node, world.disk, world.clock
+        self._stored = received_on(world.disk)
+        # Up to 0.6.0 a home kept no such time, and dated its charts by the county's last answer.
+        self.received = self._stored or Received(node.verdicts.answered_ms)
+        self._sources: dict[bytes, _Source] = {}
+        self._asks: dict[bytes, AskMissing] = {}
+        """Questions that wait until their sender has been told which logs concern it."""
+        self._offset_ms = self._clock.wall_ms() - self._clock.now()
+        self._awaited_ms = 0
+        """The time for which a program waits."""
+        self._counties: tuple[int, list[bytes]] = 0, []
+        """How many ledgers were watched when ``counties`` was worked out, and its result."""
+
+    # --- the first time -------------------------------------------------------------------------
+
+    @property
+    def received_ms(self) -> int:
+        """All that the county had for this place at this time is here; 0 if never."""
+        return self._clock.wall_ms() if self._speaks_for_county() else self.received.time
+
+    @property
+    def is_fresh(self) -> bool:
+        """Whether ``received_ms`` counts as now. A lost or stuck link ends that early."""
+        now, sources = self._clock.wall_ms(), self._sources.values()
+        overdue = self._clock.now() - OVERDUE_MS
+        if any(each.promise and each.promise.since < overdue for each in sources):
+            return False
+        return self._speaks_for_county() or any(abs(now - e.time) <= FRESH_MS for e in sources)
+
+    def is_behind(self, peer: bytes | None) -> bool:
+        """Whether a connected peer has answered that it is out of date itself."""
+        return peer in self._sources and self._sources[peer].is_behind
+
+    def _speaks_for_county(self) -> bool:
+        node, home = self._node, self._node.home
+        is_seat = home and home.ledger in self.counties() and node.me in nodes_of(home.epoch)
+        return bool(is_seat) and node.questions.answering.can_answer
+
+    def counties(self) -> list[bytes]:
+        """The ledgers whose word counts as the county's.
+
+        A hospital's laptop may have founded a ledger too. It counts only while none is known that
+        this place's own county has founded.
+        """
+        watches = self._node.watches
+        if self._counties[0] != len(watches):
+            known = sorted(watches)
+            self._counties = len(known), [*filter(self._is_own_countys, known)] or known
+        return self._counties[1]
+
+    def _is_own_countys(self, ledger: bytes) -> bool:
+        node = self._node
+        founding = node.chains.founding(ledger)
+        elders = [each for each, _ in node.succession.elders(founding)] if founding else []
+        return any(
+            any(Role.COUNTY in node.trust.roles_of(chain) for chain in each.chains)
+            and any(covers(at, node.scope.own_place) for at in node.succession.places_of(each))
+            for each in filter(None, map(node.chains.founding, (ledger, *elders)))
+        )
+
+    def has_reached(self, marks: Iterable[Mark]) -> bool:
+        """Whether these logs are here that far. A forked log goes no further, so it is not due."""
+        logs = ((self._node.logs.lane(each.lane), each.next_seq) for each in marks)
+        return all(log and (log.frozen or log.next_seq >= end) for log, end in logs)
+
+    def note(self, turn: Turn, time_ms: int, *, by_line: bool = False) -> None:
+        """All that the county had for this place at ``time_ms`` has arrived."""
+        now, before = self._clock.wall_ms(), self.received
+        time_ms = min(time_ms, now)
+        # A stored time that lies ahead is from before the clock was corrected.
+        if time_ms > before.time or (by_line and before.time > now + CLOCKS_APART_MS):
+            is_live = by_line and now - time_ms <= FRESH_MS
+            self.received = Received(time_ms, time_ms if is_live else before.by_line)
+            if not by_line or abs(time_ms - (self._stored or Received()).time) >= STORE_MS:
+                self._store(turn)
+
+    def _store(self, turn: Turn) -> None:
+        if not getattr(self._disk, "low", False):
+            self._stored = self.received
+            self._disk.stage(Space.LOCAL, _TIMES, codec.encode(self.received))
+            turn.staged = True
+
+    # --- asking ---------------------------------------------------------------------------------
+
+    @property
+    def deadline(self) -> Instant | None:
+        """When to ask next; a node that knows no county asks nobody."""
+        if not self._node.watches:
+            return None
+        return min((each.due for each in self._sources.values()), default=None)
+
+    def peer_up(self, turn: Turn, up: LinkUp) -> None:
+        """Ask it soon. A county's device has many villages, and nothing to ask them."""
+        node = self._node
+        can_ask = turn.can_send(up.peer, AskMissing) and not node.scope.is_county
+        if can_ask or not COUNTY_ROLES.isdisjoint(node.trust.roles_of(up.chain)):
+            self._sources[up.peer] = _Source(due=Instant(turn.now + ASK_MS_MIN))
+
+    def _is_believed(self, peer: bytes) -> bool:
+        """A county's device is, one of this village, and a validator of this node's ledger."""
+        node = self._node
+        if (known := node.trust.opener(node.links[peer], peer)) is None:
+            return False
+        is_ours = covers(node.scope.place or node.scope.own_place, known.place)
+        is_seat = peer in node.ledgers.validators.seats
+        return is_ours or is_seat or not COUNTY_ROLES.isdisjoint(known.roles)
+
+    def peer_down(self, turn: Turn, peer: bytes) -> None:
+        """Forget what it was asked, and what it has promised."""
+        self._sources.pop(peer, None)
+        self._asks.pop(peer, None)
+
+    def hurry(self, turn: Turn, awaited_ms: int = 0) -> None:
+        """Ask now, and again after short pauses until the node is up to date."""
+        self._awaited_ms = max(self._awaited_ms, min(awaited_ms, self._clock.wall_ms()))
+        for source in self._sources.values():
+            source.due, source.pause_ms = turn.now, ASK_MS_MIN // 2
+
+    def on_deadline(self, turn: Turn) -> None:
+        """Answer the questions that waited, note what has arrived, and ask again."""
+        for peer, ask in list(self._asks.items()):
+            self.serve(turn, peer, ask)
+        if not self._node.watches:
+            return
+        if self._stored is None:  # from now on no answer of the county is taken for this time
+            self._store(turn)
+        before, self._offset_ms = self._offset_ms, self._clock.wall_ms() - turn.now
+        if abs(self._offset_ms - before) > FRESH_MS:  # it has slept, or its clock was set
+            self.hurry(turn)
+        self.note_arrived(turn)
+        for peer, source in self._sources.items():
+            if turn.due(source.due):
+                self._ask(turn, peer, source)
+
+    def _ask(self, turn: Turn, peer: bytes, source: _Source) -> None:
+        node, now = self._node, self._clock.wall_ms()
+        is_due = not self.is_fresh or self.received_ms < self._awaited_ms
+        source.pause_ms = min(2 * source.pause_ms, ASK_MS) if is_due else ASK_MS
+        source.due = Instant(turn.now + max(source.pause_ms, node.gossip.round_trip_ms(peer)))
+        if not self._is_believed(peer):
+            return
+        if self._speaks_for_county():
+            self.note(turn, now, by_line=True)  # what it can say when its quorum is gone
+        elif turn.can_send(peer, AskMissing):
+            turn.send(peer, AskMissing(now, node.gossip.is_far(peer)), control=True)
+        elif not node.scope.is_county and (is_due or now - source.time > FRESH_MS // 2):
+            self._ask_old_county(turn)
+
+    def take(self, turn: Turn, peer: bytes, answer: Missing) -> None:
+        """Note the answer's time, now or when the logs that it names have arrived."""
+        self._node.gossip.note_heard(peer, turn.now)
+        if (source := self._sources.get(peer)) is None or not self._is_believed(peer):
+            return
+        source.is_behind = not answer.county or (answer.age_ms or 0) > FRESH_MS
+        counties = [each[:LEDGER_BYTES] for each in self.counties()]
+        if answer.age_ms is not None and answer.county in counties:
+            # The question left before the answer did, however long that was on its way. The
+            # sender's clock counts only against a clock here that is ahead.
+            time = min(answer.asked, answer.wall + CLOCKS_APART_MS) - answer.age_ms
+            self._expect(turn, source, time, answer.marks)
+
+    def _expect(self, turn: Turn, source: _Source, time: int, marks: Sequence[Mark]) -> None:
+        self.note_arrived(turn)
+        if source.promise is None or self._has_all_wanted(marks):
+            source.promise = _Promise(time, marks, turn.now)
+            self.note_arrived(turn)
+
+    def _has_all_wanted(self, marks: Iterable[Mark]) -> bool:
+        reaches = self._node.scope.reaches
+        return self.has_reached(each for each in marks if reaches(each.lane) != ASK_NOTHING)
+
+    def note_arrived(self, turn: Turn) -> None:
+        """Take the time of each answer whose entries are all here now."""
+        for source in self._sources.values():
+            if source.promise and self._has_all_wanted(source.promise.marks):
+                source.time, source.promise = source.promise.time, None
+                self.note(turn, source.time, by_line=True)
+
+    # --- a county before 0.7.0 ------------------------------------------------------------------
+
+    def _ask_old_county(self, turn: Turn) -> None:
+        """It knows no ``AskMissing``, but answers any other question only while it is current."""
+        node = self._node
+        if not node.questions.is_flying(node.verdicts.slot):
+            node.questions.ask(turn, node.verdicts.thing())
+
+    def note_answer(self, turn: Turn, signer: bytes, statement: Statement) -> None:
+        """Take such a county's answer, with all that it has announced by then, for a promise."""
+        source, gossip = self._sources.get(signer), self._node.gossip
+        is_old = statement.ledger in self.counties() and not turn.can_send(signer, AskMissing)
+        if source and is_old and gossip.knows_logs_of(signer):
+            time = min(statement.asked, statement.time + CLOCKS_APART_MS)
+            self._expect(turn, source, time, [mark(*each) for each in gossip.owed(signer)])
+
+    # --- answering ------------------------------------------------------------------------------
+
+    def serve(self, turn: Turn, peer: bytes, ask: AskMissing) -> None:
+        """Tell a peer which logs it has not said to hold, and for which time they are complete."""
+        node = self._node
+        node.gossip.note_heard(peer, turn.now)
+        if ask.is_far:
+            node.gossip.note_far(peer)
+        self._asks[peer] = ask
+        if node.gossip_driver.openings.owes_word(peer, turn.now):  # its timer brings us back
+            return
+        del self._asks[peer]
+        marks = tuple(islice(self._missing(peer), MISSING_MAX + 1))
+        time_ms, now = self.received_ms, self._clock.wall_ms()
+        age_ms = now - time_ms
+        has_time = 0 <= age_ms < now and self._holds_part_of(peer)
+        home = node.home.ledger if node.home else b""
+        county = min(self.counties() if has_time else (), key=lambda e: e != home, default=b"")
+        county = county[:LEDGER_BYTES]
+        if county and len(marks) <= MISSING_MAX:
+            turn.send(peer, Missing(ask.asked, now, age_ms, county, marks), control=True)
+        else:
+            turn.send(peer, Missing(ask.asked, now, None, county, ()), control=True)
+
+    def _missing(self, peer: bytes) -> Iterator[Mark]:
+        node = self._node
+        lanes = {*node.gossip.scopes.wanted_by(peer), *node.gossip_driver.openings.told(peer)}
+        for log in filter(None, map(node.logs.lane, sorted(lanes))):
+            if not log.frozen and node.gossip.peer_next_seq(peer, log.key) < log.next_seq:
+                yield mark(log.key, log.next_seq)
+
+    def _holds_part_of(self, peer: bytes) -> bool:
+        node = self._node
+        asker = node.trust.opener(node.links[peer], peer)
+        return asker is not None and not node.is_placing and covers(node.scope.held, asker.place)
+
+    # --- the second time ------------------------------------------------------------------------
+
+    def oldest_unanchored(self) -> Entry | None:
+        """The oldest entry of this place that lies behind the last anchored one of its log."""
+        node = self._node
+        if not node.watches or node.is_placing:
+            return None
+        devices = {node.me, *node.news.devices_at(node.scope.own_place)}
+        working = (each for each in sorted(devices) if not node.trust.is_revoked(each))
+        logs = (log for each in working for log in node.news.logs_of(each) if not log.frozen)
+        found = filter(None, map(self._first_unanchored, logs))
+        return min(found, key=lambda each: each.envelope.wall, default=None)
+
+    def _first_unanchored(self, log: Lane) -> Entry | None:
+        """Searches from the end: an entry of a type that the county lacks may wait far back."""
+
+        def waiting(seq: int) -> Entry | None:
+            with suppress(OutOfReach, RottenRow):  # only what was anchored is dropped
+                entry = self._node.logs.entry(log.key, seq) if seq >= 0 else None
+                return entry if entry and not self._node.is_anchored(entry) else None
+            return None
+
+        first, at, step = None, log.next_seq, 1
+        while step:
+            if entry := waiting(at - step):
+                first, at, step = entry, at - step, 2 * step
+            else:
+                step //= 2
+        return first

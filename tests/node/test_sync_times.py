@@ -1,0 +1,233 @@
+"""The two times, as a program reads and awaits them; ``test_county_model.py`` has the bad lines."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from contextlib import asynccontextmanager, closing, suppress
+
+import pytest
+import skipping_time
+
+from p2pmed import MeshPolicy
+from p2pmed.functions.as_of import OWN
+from p2pmed.medical.supply.drugs.packs import Recall
+from p2pmed.node.operations import Arguments, operation_of
+from p2pmed.node.stick import exchanging
+from p2pmed.testing import local_network
+from p2pmed.testing.homes import ACCEPTS
+from p2pmed.values import replace
+
+VILLAGE = replace(ACCEPTS, own_part=True)
+HOUR_MS, GTIN = 3_600_000, "09506000134352"
+
+
+async def ask(node, operation, **given):
+    return await operation_of(node, operation)(node, Arguments(given), lambda told: None)
+
+
+def now_ms():
+    return time.time_ns() // 1_000_000
+
+
+def codes(node):
+    return [each.code for each in node.findings.now() if each.check == "county"]
+
+
+@asynccontextmanager
+async def village_and_county(*, by_line=True):
+    async with local_network() as network, asyncio.timeout(7_200):
+        county = await network.open(network.home("county", place="shan"))
+        home = network.home("clinic", place="shan/mu")
+        mu = await network.open(home, mesh=VILLAGE, connect=by_line)
+        for node in (county, mu):
+            await node.found_mesh()
+        yield network, county, mu
+
+
+def test_a_program_awaits_the_countys_entries_and_its_own_anchors():
+    async def story(move_wall):
+        async with village_and_county() as (_, county, mu):
+            await mu.sync.anchored()
+            await ask(mu, "general.online", on=False)
+            recall = await county.submit(Recall(gtin=GTIN, lot="L1", reason="contamination"))
+            cut, who = now_ms(), {"family": "Sai", "given": ["Ko"], "birth_date": "1970-01-05"}
+            await ask(mu, "patient.register", **who)
+            move_wall(HOUR_MS)
+            await asyncio.sleep(5)
+            stuck = mu.sync.now()
+            assert (stuck.received_ms or 0) <= cut <= stuck.unanchored_ms < cut + 1_000
+            assert "p2pmed_unanchored_timestamp_seconds " in mu.metrics()
+            await ask(mu, "general.online", on=True)
+            assert (await mu.sync.received()).received_ms >= cut + HOUR_MS
+            assert mu.find(recall.id)
+            assert (await mu.sync.anchored()).unanchored_ms is None
+
+    skipping_time.run(story, 1)
+
+
+def test_a_hospitals_laptop_with_a_ledger_of_its_own_is_not_taken_for_the_county():
+    async def story(move_wall):
+        async with village_and_county() as (network, county, mu):
+            known = (await mu.sync.received()).received_ms
+            await ask(county, "general.online", on=False)
+            move_wall(30 * HOUR_MS)
+            van = await network.open(network.home("hospital", place="shan"), connect=False)
+            await van.found_mesh()
+            van.dial(f"127.0.0.1:{mu.port}")
+            await asyncio.sleep(100)
+            assert van.ledger in mu.desk.counties
+            dated = mu.desk.asking.as_of_own()
+            assert dated.old
+            assert known <= dated.time < known + 60_000
+
+    skipping_time.run(story, 1)
+
+
+def test_a_colleague_gets_the_time_and_the_warning_from_the_laptop_with_the_line():
+    async def story(move_wall):
+        async with village_and_county() as (network, county, mu):
+            home = network.home("clinic", place="shan/mu")
+            desk = await network.open(home, mesh=MeshPolicy(own_part=True), connect=False)
+            desk.dial(f"127.0.0.1:{mu.port}")
+            mu.findings.reports_begin.set()
+            await desk.sync.received()
+            assert desk.desk.asking.as_of_own() == OWN
+            await ask(county, "general.online", on=False)
+            move_wall(2 * HOUR_MS)
+            await asyncio.sleep(70)
+            assert desk.desk.asking.as_of_own().time
+            assert codes(mu) == codes(desk) == []
+            move_wall(2 * HOUR_MS)
+            await asyncio.sleep(70)
+            assert codes(mu) == codes(desk) == ["line_fails"]
+
+    skipping_time.run(story, 1)
+
+
+def test_a_drive_moves_the_time_to_when_the_county_wrote_it_and_gives_no_warning(tmp_path):
+    async def story(move_wall):
+        async with village_and_county(by_line=False) as (_, county, mu):
+            for node in (mu, county, mu, county):
+                await exchanging.exchange(node, tmp_path)
+            written = now_ms()
+            move_wall(30 * HOUR_MS)
+            await exchanging.exchange(mu, tmp_path)
+            await asyncio.sleep(70)
+            assert written - 10_000 < mu.sync.now().received_ms <= written
+            assert mu.desk.asking.as_of_own().old
+            assert codes(mu) == []
+
+    skipping_time.run(story, 1)
+
+
+def test_a_county_before_0_7_0_moves_the_time_too(monkeypatch):
+    monkeypatch.setattr("p2pmed.transport.proof.VERSIONS", (1, 2, 3, 4))
+
+    async def story(move_wall):
+        async with village_and_county() as (_, _, mu):
+            move_wall(HOUR_MS)
+            await mu.sync.received()
+            assert mu.desk.asking.as_of_own() == OWN
+
+    skipping_time.run(story, 1)
+
+
+@pytest.fixture
+def _far(monkeypatch):
+    monkeypatch.setattr("p2pmed.aio.dialling.is_on_lan", lambda host: False)
+    monkeypatch.setattr("p2pmed.node.life.shell.is_near", lambda host, interfaces: False)
+    monkeypatch.setattr("p2pmed.discovery.surroundings.LOOK_MS", 60_000)
+
+
+async def carry(reader, writer, sizes, bytes_per_s, delay_s):
+    loop, free_at = asyncio.get_running_loop(), 0.0
+    with closing(writer), suppress(OSError):
+        while data := await reader.read(1_200):
+            sizes.append(len(data))
+            free_at = max(free_at, loop.time()) + len(data) / bytes_per_s
+            loop.call_at(free_at + delay_s, lambda d: writer.is_closing() or writer.write(d), data)
+
+
+@pytest.mark.usefixtures("_far")
+@pytest.mark.parametrize("line", [(1_000, 0.5), (8_000, 5)], ids=["8 kbit", "10 s there and back"])
+def test_a_backlog_crosses_a_thin_line_once(line):
+    sizes, who = [], {"given": ["Mei"], "birth_date": "1980-03-12", "another_person": True}
+
+    async def story(move_wall):
+        async def relay(reader, writer):
+            back, on = await asyncio.open_connection("127.0.0.1", county.port)
+            await asyncio.gather(carry(reader, on, sizes, *line), carry(back, writer, [], *line))
+
+        async with village_and_county(by_line=False) as (_, county, mu):
+            for number in range(40):
+                await ask(mu, "patient.register", family=f"Htun{number}", **who)
+            with closing(await asyncio.start_server(relay, "127.0.0.1", 0)) as server:
+                mu.dial(f"127.0.0.1:{server.sockets[0].getsockname()[1]}")
+                await mu.sync.received()
+                await mu.sync.anchored()
+        assert sum(sizes) < 200_000  # a good line carries 170 kB
+
+    skipping_time.run(story, 1)
+
+
+@pytest.mark.usefixtures("_far")
+def test_an_idle_far_line_carries_little_and_a_recall_at_once(monkeypatch):
+    """``tox -e lines`` counts the packets; here each frame is taken to cost 100 bytes more."""
+    frames = []
+    monkeypatch.setattr("p2pmed.aio.connection.Meter.add", lambda _, n, now: frames.append(n + 100))
+
+    async def story(move_wall):
+        async with village_and_county() as (_, county, mu):
+            await asyncio.sleep(200)
+            frames.clear()
+            await asyncio.sleep(1_800)
+            assert sum(frames) / 2 * 48 * 30 < 30_000_000  # each is counted at both ends
+            assert mu.neighbours.now()[0].up_ms > 2_000_000
+            assert mu.desk.asking.as_of_own() == OWN
+            recall = await county.submit(Recall(gtin=GTIN, lot="L1", reason="contamination"))
+            await asyncio.sleep(1)
+            assert mu.find(recall.id)
+
+    skipping_time.run(story, 1)
+
+
+@pytest.mark.parametrize("way_out", ["found", "follow"])
+def test_a_laptop_follows_another_place_only_when_told_and_leaves_with_all_it_did(way_out):
+    async def story(move_wall):
+        async with village_and_county() as (network, county, mu):
+            policy, tam_at = MeshPolicy(own_part=False), {"place": "shan/tam"}
+            await ask(county, "general.online", on=False)
+            tam = await network.open(network.home("pharmacy", **tam_at), mesh=policy)
+            await asyncio.sleep(10)
+            assert tam.ledger is None
+            await tam.follow(mu.ledger)
+            packs = {"gtin": GTIN, "lot": "L1", "expiry": "2090-03-31"}
+            near = await ask(tam, "drugs.commission", serials=["A"], **packs)
+            await tam.receipt(bytes.fromhex(near["id"])).final()
+            await ask(mu, "general.online", on=False)
+            away = await ask(tam, "drugs.commission", serials=["B"], **packs)
+            gone = await ask(tam, "drugs.destroy", gtin=GTIN, serials=["A"], reason="damaged")
+            await asyncio.sleep(5)
+            assert any("`p2pmed mesh found`" in each.do for each in tam.findings.now())
+            if way_out == "found":
+                await ask(tam, "mesh.found", name="Tam")
+            else:
+                desk = await network.open(network.home("clinic", **tam_at), mesh=policy)
+                await desk.found_mesh()
+                await asyncio.sleep(5)
+                await ask(tam, "mesh.follow", ledger=desk.ledger.hex())
+            for node in (county, mu):
+                await ask(node, "general.online", on=True)
+            await asyncio.sleep(60)
+            assert tam.ledger not in (None, mu.ledger)
+            for told in (near, away, gone):
+                shown = await ask(tam, "general.show", id=told["id"])
+                assert (shown["level"], shown["verdict"]) == ("anchored", "applied")
+            for node in (tam, county):
+                found = [await ask(node, "drugs.verify", gtin=GTIN, serial=e) for e in "AB"]
+                assert [each["status"] for each in found] == ["destroyed", "held"]
+            assert not county.discrepancies()
+            assert all(e["present"] for e in (await ask(county, "mesh.villages"))["villages"])
+
+    skipping_time.run(story, 1)
