@@ -88,7 +88,7 @@ def check_peers(patient: Patient) -> Iterator[Line]:
         Line("peers", WARN, alarm_text(alarm), "see p2pmed peers") for alarm in told["alarms"]
     )
     yield from _credentials(told, time.time_ns() // 1_000_000)
-    yield from _filtered(patient, heard)
+    yield from _filtered(heard, has_ipv4=any(link.ipv4 for link in _interfaces(patient)))
     yield from _strangers(patient, heard, alone=not rows)
     asked = {f"{address}:{node.port}" for node in heard for address in node.addresses}
     addresses = _doubtful(patient, told, _ours(patient, heard))
@@ -148,9 +148,8 @@ def _credentials(told: Mapping[str, Any], now_ms: int) -> Iterator[Line]:
             yield Line("peers", WARN, says, "it must ask the authority for a new one")
 
 
-def _filtered(patient: Patient, heard: list[Any]) -> Iterator[Line]:
+def _filtered(heard: list[Any], *, has_ipv4: bool = True) -> Iterator[Line]:
     """Whether beacons pass where mDNS does not; it is listened for on IPv4 only."""
-    has_ipv4 = any(link.ipv4 for link in _interfaces(patient))
     if has_ipv4 and heard and not any(node.by_mdns for node in heard):
         says = "the network drops multicast DNS; nodes here find each other by the beacon"
         yield Line("multicast", WARN, says, "nothing need be done; UDP 7420 must stay open")

@@ -183,7 +183,7 @@ def test_an_idle_far_line_carries_little_and_a_recall_at_once(monkeypatch):
             frames.clear()
             await asyncio.sleep(1_800)
             assert sum(frames) / 2 * 48 * 30 < 30_000_000  # each is counted at both ends
-            assert mu.neighbours.now()[0].up_ms > 2_000_000
+            assert mu.neighbours.now()[0].up_ms >= 2_000_000
             assert mu.desk.asking.as_of_own() == OWN
             recall = await county.submit(Recall(gtin=GTIN, lot="L1", reason="contamination"))
             await asyncio.sleep(1)

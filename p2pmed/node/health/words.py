@@ -26,6 +26,7 @@ _BY_CODE: Final = {
     "discrepancies": say("contradictions wait for a decision"),
     "no_ledger": say("it has no ledger"),
     "county_silent": say("it gets no news from the county"),
+    "twin": say("two computers there run as the same one"),
     "county_refused": say("the county refused some of its entries"),
     "came_too_late": say("a lost computer's entries came too late to count"),
     "bundle_waits": say("it waits for an earlier drive"),

@@ -171,7 +171,7 @@ class Questions(Component):
         """When to give up on a piece. Behind a neighbour there may be a far line too."""
         gossip = self._node.gossip
         may_be_far = gossip.is_far(peer) or gossip.overlay.has_uplink(peer)
-        patience_ms = FAR_RETRY_MS if may_be_far else RETRY_MS + 4 * gossip.round_trip_ms(peer)
+        patience_ms = FAR_RETRY_MS if may_be_far else max(RETRY_MS, 8 * gossip.round_trip_ms(peer))
         return Instant(turn.now + patience_ms)
 
     def on_deadline(self, turn: Turn) -> None:
