@@ -28,10 +28,15 @@ class Stepper(Protocol):
     def __call__(self, prefix: bytes, start: bytes, count: int, /) -> Step: ...
 
 
-def walk(step: Stepper, prefix: bytes, start: bytes) -> Iterator[tuple[bytes, bytes]]:
-    """Iterate over the rows with ``prefix`` from ``start``, in steps that double."""
+def walk(
+    step: Stepper, prefix: bytes, start: bytes, wanted: int = 0
+) -> Iterator[tuple[bytes, bytes]]:
+    """Iterate over the rows with ``prefix`` from ``start``, in steps that double.
+
+    ``wanted`` sizes the first step, if the caller knows how many rows it will take.
+    """
     at: bytes | None = max(prefix, start)
-    count = STEP_KEYS_MIN
+    count = min(max(wanted, STEP_KEYS_MIN), STEP_KEYS_MAX)
     while at is not None and at.startswith(prefix):
         rows, at = step(prefix, at, count)
         yield from rows

@@ -313,13 +313,15 @@ def layers_of(state: Readable) -> tuple[Readable, list[Layer]]:
     return state, layers[::-1]
 
 
-def scan_from(state: Readable, prefix: bytes, start: bytes = b"") -> Iterator[tuple[bytes, bytes]]:
+def scan_from(
+    state: Readable, prefix: bytes, start: bytes = b"", wanted: int = 0
+) -> Iterator[tuple[bytes, bytes]]:
     """Iterate lazily over the rows with ``prefix`` from the key ``start``, in key order.
 
     Over an application's rows it costs what it returns. Rows that are written meanwhile may or may
     not be seen.
     """
-    return walk(partial(_step_of, state), prefix, start)
+    return walk(partial(_step_of, state), prefix, start, wanted)
 
 
 def _step_of(state: Readable, prefix: bytes, start: bytes, count: int) -> Step:

@@ -209,10 +209,12 @@ def prepare(connection: sqlite3.Connection, *, checkpoint_pages: int, check: boo
     """
     refuse_old_sqlite()
     _refuse_newer(_version(connection), SCHEMA_VERSION)
+    # Backups have format 1. One that was just restored has no WAL: no older version has run on it.
+    was_in_use = connection.execute("PRAGMA journal_mode").fetchone()[0] == "wal"
     harden(connection, writer=True, checkpoint_pages=checkpoint_pages)
     if check:
         refuse_damage(connection.execute("PRAGMA quick_check(1)"))
-    if 0 < (found := migrate(connection)) < SCHEMA_VERSION:
+    if 0 < (found := migrate(connection)) < SCHEMA_VERSION and was_in_use:
         log.warning(
             "the database went from format %d to %d, which versions before 0.3.0 cannot open",
             found,

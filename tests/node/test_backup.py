@@ -325,12 +325,16 @@ async def test_an_entry_that_a_lone_home_lost(lived_in: Path, tmp_path: Path) ->
     assert "no other device has given back: 1" in finding.what
 
 
+@pytest.mark.parametrize("was_in_use", [False, True])
 async def test_the_format_changes_aloud_and_never_in_a_dry_run(
-    backup: Path, tmp_path: Path, caplog: pytest.LogCaptureFixture
+    backup: Path, tmp_path: Path, caplog: pytest.LogCaptureFixture, was_in_use: bool
 ) -> None:
-    """A restored home has format 1, as that of an earlier release."""
+    """A restored home has format 1, as that of an earlier release; only for that it is news."""
     home = tmp_path / "again"
     restore_home(backup, home)
+    if was_in_use:
+        with closing(sqlite3.connect(home / "node.db")) as database:
+            database.execute("PRAGMA journal_mode = WAL")
     before = (home / "node.db").read_bytes()
     (tmp_path / "words").write_text(PASSPHRASE)
     dry = ["prune", "--dry-run", "--home", str(home), "--passphrase-file", str(tmp_path / "words")]
@@ -339,7 +343,7 @@ async def test_the_format_changes_aloud_and_never_in_a_dry_run(
     for _ in range(2):
         async with running(home):
             pass
-    assert caplog.text.count("from format 1 to 2") == 1
+    assert caplog.text.count("from format 1 to 2") == was_in_use
     assert not is_older(home / "node.db")
 
 

@@ -127,7 +127,7 @@ class RowStore:
         """At most ``limit`` rows with ``start <= key < end``, and the key of the next such row."""
         found: list[tuple[str, Any]] = []
         first = self.start + start.encode(errors="surrogatepass")
-        for stored, raw in scan_from(state, self.start + prefix.encode(), first):
+        for stored, raw in scan_from(state, self.start + prefix.encode(), first, (limit or 0) + 1):
             key = stored[len(self.start) :].decode()
             if end is not None and key >= end:
                 break
