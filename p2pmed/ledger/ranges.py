@@ -12,7 +12,7 @@ from typing import Final, Protocol, TypeAlias
 
 STEP_KEYS_MIN: Final = 4
 STEP_KEYS_MAX: Final = 256
-"""Taken from each source in one step. Steps begin small, for a reader that wants one row."""
+"""Of one step. Steps begin small, for a reader that wants one row."""
 RANGES_MAX: Final = 1_024
 """Empty ranges that are remembered; beyond that all are forgotten, and found again."""
 
@@ -23,7 +23,7 @@ Source: TypeAlias = tuple[Sequence[bytes], Mapping[bytes, bytes | None]]
 
 
 class Stepper(Protocol):
-    """Reads one step: the rows with ``prefix`` from ``start``, about ``count`` from each source."""
+    """Reads one step: the rows with ``prefix`` from ``start``, about ``count`` of them."""
 
     def __call__(self, prefix: bytes, start: bytes, count: int, /) -> Step: ...
 
@@ -33,35 +33,44 @@ def walk(
 ) -> Iterator[tuple[bytes, bytes]]:
     """Iterate over the rows with ``prefix`` from ``start``, in steps that double.
 
-    ``wanted`` sizes the first step, if the caller knows how many rows it will take.
+    Steps are as large as what is still ``wanted``, if the caller knows how many rows it will take.
     """
     at: bytes | None = max(prefix, start)
-    count = min(max(wanted, STEP_KEYS_MIN), STEP_KEYS_MAX)
+    least = STEP_KEYS_MIN
     while at is not None and at.startswith(prefix):
-        rows, at = step(prefix, at, count)
+        rows, at = step(prefix, at, min(max(wanted, least), STEP_KEYS_MAX))
         yield from rows
-        count = min(2 * count, STEP_KEYS_MAX)
+        wanted, least = wanted - len(rows), min(2 * least, STEP_KEYS_MAX)
 
 
 def _first_end(
     end: bytes | None, sources: Sequence[Source], places: Sequence[int], count: int
 ) -> bytes | None:
-    for (keys, _), at in zip(sources, places, strict=True):
-        if at + count < len(keys) and (end is None or keys[at + count] < end):
-            end = keys[at + count]
+    """The key before which the sources have about ``count`` keys together, or ``end``."""
+    keys: list[bytes] = []
+    for (source, _), at in zip(sources, places, strict=True):
+        stop = min(at + count + 1, len(source))
+        keys += source[at : stop if end is None else bisect_left(source, end, at, stop)]
+        if len(keys) > count:
+            keys.sort()
+            # Sources may share keys, and a step must pass at least one.
+            if (cut := max(count, bisect_right(keys, keys[0]))) < len(keys):
+                end = keys[cut]
+                del keys[cut:]
     return end
 
 
 def merge_step(
     below: Step, sources: Sequence[Source], prefix: bytes, start: bytes, count: int
 ) -> Step:
-    """Lay ``sources``, the oldest first, over a step; it ends where the first of them does."""
+    """Lay ``sources``, the oldest first, over a step, for about ``count`` of their keys."""
     rows, end = below
     places = [bisect_left(keys, start) for keys, _ in sources]
     end = _first_end(end, sources, places, count)
     found: dict[bytes, bytes | None] = dict(rows)
     for (keys, values), at in zip(sources, places, strict=True):
-        for key in keys[at : None if end is None else bisect_left(keys, end, at)]:
+        stop = min(at + count + 1, len(keys))
+        for key in keys[at : stop if end is None else bisect_left(keys, end, at, stop)]:
             found[key] = values[key]
     kept = [
         (key, value)

@@ -293,7 +293,7 @@ def _written_row(
     )
 
 
-def _read_row(key: bytes, first: bytes, other: bytes, was_read: bool | None) -> ReportedRow:
+def _read_row(key: bytes, first: bytes, other: bytes, was_read: int | None) -> ReportedRow:
     """Compare a row that a call only read; of a key that it only listed, only its existence."""
     one, two = unstamped(first), unstamped(other)
     differs = one != two if was_read else bool(one) != bool(two)

@@ -17,7 +17,8 @@ from typing import TYPE_CHECKING, Final, TypeAlias
 
 from p2pmed.engine import Instant
 from p2pmed.identity.credentials import sort_roles
-from p2pmed.mesh.membership import Member, member
+from p2pmed.kinds.registry import Member
+from p2pmed.mesh.membership import member
 from p2pmed.mesh.renewals import valid_until
 from p2pmed.node.core.events import Alarm
 from p2pmed.node.joining.settling import invited_place

@@ -27,11 +27,12 @@ import msgspec
 
 from p2pmed.errors import DiskFull, LocalProtocolError
 from p2pmed.identity.credentials import issuers_in
+from p2pmed.kinds.registry import Member
 from p2pmed.ledger.epochs import next_epoch_of
 from p2pmed.ledger.genesis import Founding
 from p2pmed.mesh.county import closed_into, open_ledger
 from p2pmed.mesh.machine import registry_under
-from p2pmed.mesh.membership import INVITATION, Member, member
+from p2pmed.mesh.membership import INVITATION, member
 from p2pmed.mesh.merging import MeshAdmit, MeshClose, awaited
 from p2pmed.mesh.seat_changes import MeshChange, MeshJoin
 from p2pmed.mesh.seats import STANDING, nodes_of, refused_seat
