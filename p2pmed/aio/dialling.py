@@ -97,22 +97,29 @@ class Dial(Mutable, eq=False):
             connector=connector
             or aiohttp.TCPConnector(force_close=True, socket_factory=self.make_socket),
             cookie_jar=aiohttp.DummyCookieJar(),
-            middlewares=(self._no_redirect,),
+            middlewares=(self._keep_transport, no_redirect),
             trust_env=False,
             timeout=aiohttp.ClientTimeout(),  # a dial has its own limits
         )
 
-    async def _no_redirect(
+    async def _keep_transport(
         self, request: aiohttp.ClientRequest, handler: aiohttp.ClientHandlerType
     ) -> aiohttp.ClientResponse:
-        """A peer may not send our dial elsewhere."""
         response = await handler(request)
-        if 300 <= response.status < 400:
-            response.close()
-            raise aiohttp.ClientPayloadError("redirected")
         if response.connection is not None:
             self.transport = response.connection.transport
         return response
+
+
+async def no_redirect(
+    request: aiohttp.ClientRequest, handler: aiohttp.ClientHandlerType
+) -> aiohttp.ClientResponse:
+    """A peer may not send our dial elsewhere."""
+    response = await handler(request)
+    if 300 <= response.status < 400:
+        response.close()
+        raise aiohttp.ClientPayloadError("redirected")
+    return response
 
 
 def is_far_number(host: str) -> bool:
