@@ -13,6 +13,7 @@ from urllib.parse import urlsplit
 from msgspec.structs import asdict, replace
 
 from p2pmed.aio.threads import in_thread
+from p2pmed.discovery.web_addresses import is_private, system_proxy
 from p2pmed.errors import ConfigError, DecodeError, Invalid, P2pmedError
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
@@ -145,11 +146,12 @@ class Province:
         node, address = self._node, self._province().address
         if not address:
             raise Invalid("the province has no address here", hint="join again with --address")
+        proxy = _proxy_for(address, node.desk.settings.proxy)
         top = node.desk.chains.height(ledger := at_county.county_ledger(node))
         try:
             for _ in range(LETTERS_MAX):
                 before = at_county.unreported(node)
-                await self._heed(await _post(address, await self._report()))
+                await self._heed(await _post(address, await self._report(), proxy))
                 is_done = at_county.reported_height(node, ledger) >= top
                 is_stuck = at_county.unreported(node) == before
                 if (is_done or is_stuck) and not at_county.last_answer(node).more:
@@ -296,14 +298,21 @@ def _url(address: str) -> str:
     return address and f"http://{parts.netloc}{PATH}"
 
 
-async def _post(url: str, letter: bytes) -> bytes:
+def _proxy_for(url: str, configured: str) -> str | None:
+    """The node's ``proxy``, else the environment's; none for an address of a private network."""
+    if is_private(urlsplit(url).hostname or ""):
+        return None
+    return configured or system_proxy(url) or None
+
+
+async def _post(url: str, letter: bytes, proxy: str | None = None) -> bytes:
     import aiohttp
 
     patience, body = aiohttp.ClientTimeout(total=PATIENCE_S, connect=30), bytearray()
     try:
         async with (
             aiohttp.ClientSession(timeout=patience) as session,
-            session.post(url, data=BytesIO(letter), allow_redirects=False) as answer,
+            session.post(url, data=BytesIO(letter), allow_redirects=False, proxy=proxy) as answer,
         ):
             while len(body) <= LETTER_BYTES_MAX and (more := await answer.content.readany()):
                 body += more
