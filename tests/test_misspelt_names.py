@@ -46,6 +46,8 @@ async def visit(node: p2pmed.Node, record: bytes) -> None:
     ClinicVisit(orders=("Zinc",))  # wrong
     async for seen in node.patients.follow(Encounter):
         print(seen.typed.period_strat)  # wrong
+        print(seen.typed.period_start[:10])
+    Encounter(patient=record, period_start=20270301)  # wrong
 """
 PAGES = [Path(__file__).parents[1] / f"docs/library/{e}.md" for e in ("records", "visits", "embed")]
 BLOCKS = [

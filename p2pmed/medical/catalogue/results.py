@@ -37,6 +37,10 @@ UNIT_MATTERS: Final = frozenset({"creatinine"})
 """The medicine checks compare these, and one number is plausible in several of their units."""
 _COLON: Final = re.compile(r"(?<!\d)[:：]|[:：](?!\d)|(?<![<>])=")
 """1:160 and 12:30 are one thing."""
+_RATIO: Final = re.compile(
+    r"([^:：]{1,80}[:：]\w[^:：]{0,40}?(?: ratio|比值?))(?:[:：=] ?(.*))?", re.IGNORECASE
+)
+"""``CD4:CD8 ratio``, perhaps with its result."""
 _CHOICE: Final = re.compile(r"(.*?) ?\(#([a-z0-9._-]+)\)")
 _POWER: Final = re.compile(r"^[×x*]?10[*^e]?(?=\d/)")
 """``×10^9/L`` and ``×10⁹/L`` are UCUM's ``10*9/L``."""
@@ -212,8 +216,10 @@ def is_line(catalogue: Catalogue, name: str) -> bool:
 
 
 def _apart(catalogue: Catalogue, text: str) -> tuple[str, str]:
-    """The name and the result of a line. A whole name of the catalogue is never a line."""
+    """The name and the result of a line. A name of the catalogue, or a ratio's, stays whole."""
     text = " ".join(text.split())
+    if ratio := _RATIO.fullmatch(text):
+        return ratio[1], ratio[2] or ""
     for colon in (None, *reversed([*_COLON.finditer(text, 0, NAME_CHARS_MAX)])):
         name, said = (text[: colon.start()], text[colon.end() :]) if colon else (text, "")
         if _COLON.search(name) and result_of(catalogue, name).row:

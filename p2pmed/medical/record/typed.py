@@ -21,6 +21,7 @@ from p2pmed.medical.record.typed_fields import (
     CVX,
     ICD_10,
     LOINC,
+    NO_TIME,
     SNOMED_CT,
     TERMINOLOGY,
     UCUM,
@@ -29,10 +30,11 @@ from p2pmed.medical.record.typed_fields import (
     Coding,
     Dosage,
     Identifier,
+    OptionalTime,
     PatientName,
     Quantity,
     Resource,
-    When,
+    Time,
     check_birth_date,
     check_died,
     check_one_of,
@@ -180,8 +182,8 @@ class Encounter(Resource, kw_only=True):
     STATUSES: ClassVar = ("planned", "arrived", "triaged", "in-progress", "finished", "cancelled")
     CLASSES: ClassVar = ("AMB", "EMER", "HH", "IMP", "VR")
 
-    period_start: When
-    period_end: When | None = None
+    period_start: Time
+    period_end: OptionalTime = NO_TIME
     reason: Annotated[Code | None, ICD_10] = None
     status: Annotated[str, STATUSES] = "finished"
     kind: Annotated[str, CLASSES] = "AMB"
@@ -238,7 +240,7 @@ class Observation(Resource, kw_only=True):
     code: Annotated[Code, LOINC]
     value: Quantity | Coding | str
     """Empty if there is none, or only ``components`` have one."""
-    effective: When
+    effective: Time
     category: Annotated[str, CATEGORIES] = "vital-signs"
     components: tuple[Component, ...] = ()
     status: Annotated[str, STATUSES] = "final"
@@ -275,10 +277,10 @@ class Condition(Resource, kw_only=True):
     CERTAINTY: ClassVar = ("unconfirmed", "provisional", "differential", "confirmed", "refuted")
 
     code: Annotated[Code, ICD_10]
-    onset: When | None = None
+    onset: OptionalTime = NO_TIME
     clinical_status: Annotated[str, CLINICAL] = "active"
     certainty: Annotated[str, CERTAINTY] = "confirmed"
-    recorded: When | None = None
+    recorded: OptionalTime = NO_TIME
 
     def to_fhir(self) -> bytes:
         """Encode it as a FHIR R4 Condition in JSON."""
@@ -301,7 +303,7 @@ class MedicationRequest(Resource, kw_only=True):
     STATUSES: ClassVar = ("active", "on-hold", "cancelled", "completed", "stopped", "draft")
 
     medication: Annotated[Code, ATC]
-    authored: When
+    authored: Time
     dosage: str = ""
     quantity: Quantity | None = None
     status: Annotated[str, STATUSES] = "active"
@@ -336,7 +338,7 @@ class Immunization(Resource, kw_only=True):
     """A vaccine given (CVX), or not given and why."""
 
     vaccine: Annotated[Code, CVX]
-    occurred: When
+    occurred: Time
     lot: str = ""
     dose: int | None = None
     """Number of the dose in its series, from 1."""
@@ -389,7 +391,7 @@ class Procedure(Resource, kw_only=True):
     STATUSES: ClassVar = ("preparation", "in-progress", "not-done", "stopped", "completed")
 
     code: Annotated[Code, SNOMED_CT]
-    performed: When
+    performed: Time
     reason: Annotated[Code | None, ICD_10] = None
     status: Annotated[str, STATUSES] = "completed"
 

@@ -13,12 +13,14 @@ from p2pmed.limits import RECORD_BYTES_MAX
 from p2pmed.medical.record.typed_fields import (
     ATC,
     LOINC,
+    NO_TIME,
     SNOMED_CT,
     TERMINOLOGY,
     Code,
     Coding,
+    OptionalTime,
     Resource,
-    When,
+    Time,
     check_code,
     check_period,
     check_several,
@@ -55,7 +57,7 @@ class AllergyIntolerance(Resource, kw_only=True):
     reaction: Annotated[Code | None, SNOMED_CT] = None
     criticality: Annotated[str, CRITICALITY] = "unable-to-assess"
     clinical_status: Annotated[str, CLINICAL] = "active"
-    recorded: When | None = None
+    recorded: OptionalTime = NO_TIME
     certainty: Annotated[str, CERTAINTY] = ""
 
     def to_fhir(self) -> bytes:
@@ -81,7 +83,7 @@ class MedicationStatement(Resource, kw_only=True):
 
     medication: Annotated[Code, ATC]
     status: Annotated[str, STATUS] = "active"
-    effective: When | None = None
+    effective: OptionalTime = NO_TIME
     dosage: str = ""
 
     def to_fhir(self) -> bytes:
@@ -104,7 +106,7 @@ class DiagnosticReport(Resource, kw_only=True):
     """Sections of HL7 table 0074; ``RAD`` and ``CUS`` (ultrasound) are imaging."""
 
     code: Annotated[Code, LOINC]
-    effective: When
+    effective: Time
     conclusion: str = ""
     diagnoses: tuple[Code, ...] = ()
     service: Annotated[str, SERVICES] = "LAB"
@@ -144,7 +146,7 @@ class DocumentReference(Resource, kw_only=True):
     media_type: str
     """Such as ``application/pdf`` or ``image/jpeg``."""
     title: str = ""
-    made: When | None = None
+    made: OptionalTime = NO_TIME
 
     @checks
     def __post_init__(self) -> None:
@@ -179,8 +181,8 @@ class CarePlan(Resource, kw_only=True):
 
     title: str
     activities: tuple[str, ...]
-    period_start: When
-    period_end: When | None = None
+    period_start: Time
+    period_end: OptionalTime = NO_TIME
     category: Annotated[Code | None, SNOMED_CT] = None
     status: Annotated[str, STATUS] = "active"
 

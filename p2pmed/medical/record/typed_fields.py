@@ -120,8 +120,11 @@ if TYPE_CHECKING:
     from p2pmed.values import Converted
 
     Exact: TypeAlias = Converted[int | Decimal, int | float | Decimal]
+    Time: TypeAlias = Converted[str, When]
+    OptionalTime: TypeAlias = Converted[str | None, When | None]
 else:
-    Exact = int | Decimal
+    Exact, Time, OptionalTime = int | Decimal, When, When | None
+NO_TIME: Final[Any] = None
 
 
 class Quantity(Discreet, kw_only=True):

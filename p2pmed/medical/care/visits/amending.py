@@ -29,6 +29,7 @@ from p2pmed.medical.care.visits.drafting import (
 from p2pmed.medical.care.visits.findings import read_diagnosis, read_test
 from p2pmed.medical.care.visits.handing import Handed, Overrides, Wanted, hand_out, pack_line
 from p2pmed.medical.care.visits.numbers import Reading
+from p2pmed.medical.care.visits.skin_tests import is_positive, tested_in
 from p2pmed.medical.care.visits.standing import Standing, standing_of
 from p2pmed.medical.care.visits.stored import OTHER, VisitParts, diagnosis_of, test_of
 from p2pmed.medical.care.visits.stored_orders import StoredOrder
@@ -57,6 +58,7 @@ from p2pmed.medical.record.records import own_versions
 from p2pmed.medical.record.retracting import retraction
 from p2pmed.medical.supply.drugs import read_code
 from p2pmed.medical.supply.medicines.fhir import booking_of, dispense_json, is_handed_out
+from p2pmed.medical.supply.medicines.gate import Judged
 from p2pmed.medical.supply.medicines.infusions import with_infusions
 from p2pmed.medical.supply.medicines.objections import was_given
 from p2pmed.medical.supply.medicines.order_values import PrescriptionTerms
@@ -171,7 +173,14 @@ class VisitCorrection:
     def _untouched(self) -> set[bytes]:
         """The parts that stay, and that the draft does not make again."""
         given = (part for each in self._kept for part in each.given)
-        return {record for record, _ in (*self._stored.parts[OTHER], *self._stops, *given)}
+        tested = self._tested_again()
+        others = (each for each in self._stored.parts[OTHER] if tested_in(each[1]) not in tested)
+        return {record for record, _ in (*others, *self._stops, *given)}
+
+    def _tested_again(self) -> set[str]:
+        """The products whose skin test is entered anew, which replaces a positive one's allergy."""
+        products = chain(*read_orders(self._changes().orders, self._node.medicines.row_of))
+        return {each.product for each in products if each.order.skin_test and each.product}
 
     def _match(self, orders: Sequence[MedicationOrder]) -> list[StoredOrder | None]:
         """For each order, the stored one that says the same. On another day loose goods are booked
@@ -334,7 +343,7 @@ class VisitCorrection:
         self._restrict(written, staying)
         await saving.restrict_as_followed(node, written, draft)
         measured, to_do = await self._add_facts(written, staying, there, reason)
-        to_do += await self._prescribe(written, overrides.because)
+        to_do += await self._prescribe(written, overrides)
         handed, reworded = await self._hand_out(written, overrides)
         if gone or self._gone or draft.visit.orders or set(made) - there - {b""}:
             to_do += [*await self._against_kept(), *self._out_of_reach()]
@@ -416,7 +425,7 @@ class VisitCorrection:
             )
         return measured, to_do
 
-    async def _prescribe(self, written: VisitRecords, because: str) -> list[str]:
+    async def _prescribe(self, written: VisitRecords, answers: Overrides) -> list[str]:
         about, products = self._now.about, self._draft.products
         if not (any(e.elsewhere for e in products) or any(e.to_sign for e in self._gone)):
             return []
@@ -424,7 +433,7 @@ class VisitCorrection:
         kept += (
             e for e in unsigned.kept(self._node, about.patient)[1] if e.encounter == about.visit
         )
-        return await saving.prescribe(self._node, written, self._draft, because, kept)
+        return await saving.prescribe(self._node, written, self._draft, answers, kept)
 
     async def _hand_out(
         self, written: VisitRecords, answers: Overrides
@@ -445,11 +454,17 @@ class VisitCorrection:
         handed = await hand_out(node, written, draft.now.about, wanted, facts)
         if handed.refused:
             raise Conflict(joined(" ", handed.refused), code="refused")
-        if held := handed.giving.stopped:
+        if held := self._unforeseen(handed):
             if not held[0].against:
                 raise Conflict(say("CHECK FIRST: {0}", joined("; ", held[0].to_check)))
             raise held[0].refusal(answers.because)
         return handed, {record for record, _ in same.values()}
+
+    def _unforeseen(self, handed: Handed) -> list[Judged]:
+        """What is held, but for an order that its own skin test stops: that result is saved."""
+        stopped = (each for each in self._draft.ordered if any(map(is_positive, each)))
+        foreseen = [*chain(*stopped)]
+        return [each for each in handed.giving.stopped if each.ordered not in foreseen]
 
     async def _against_kept(self) -> list[str]:
         """What the corrected facts newly say against the orders that stay, as a weight may."""

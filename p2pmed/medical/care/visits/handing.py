@@ -12,6 +12,7 @@ from p2pmed.medical import UnitStatus
 from p2pmed.medical.care.visits.card import stops
 from p2pmed.medical.care.visits.repeating import additives_in
 from p2pmed.medical.care.visits.resources import About
+from p2pmed.medical.care.visits.skin_tests import is_positive
 from p2pmed.medical.fhir.display.parts import one_line
 from p2pmed.medical.fhir.json import spelled
 from p2pmed.medical.patient.chart import Chart, Ended, Item
@@ -47,6 +48,12 @@ class Overrides(Discreet):
     def pass_for(self, one: Judged) -> bool:
         """Whether the user's override lets a medicine be given despite its safety warnings."""
         return self.happened or one.passes(self.because, seconded=bool(self.second))
+
+    def lets_wait(self, ordered: Ordered) -> bool:
+        """Whether an order waits for its signature; a positive skin test stops it at once."""
+        return ordered.elsewhere and (
+            not is_positive(ordered) or bool(self.because and self.second)
+        )
 
 
 class Wanted(Discreet):
@@ -122,6 +129,7 @@ async def hand_out(
 
     A medicine that is replaced stops only if the new one is given.
     """
+    barred = await _barred_prescriptions(node, written, about, wanted)
     products = [e for e in wanted.products if not e.elsewhere and (e.text or e.pack)]
     wanted = replace(wanted, products=products)
     ends, follows = await earlier_orders(node, about, products, wanted.opened)
@@ -159,7 +167,7 @@ async def hand_out(
     for raw in (raw for each in done for raw in ends.get(each.instead, ())):
         written.offer(raw)
     return Handed(
-        giving=Giving(given=tuple(given), stopped=tuple(stopped)),
+        giving=Giving(given=tuple(given), stopped=(*stopped, *barred)),
         given=tuple(pack_line(e) if e.pack else e.medicine for e in done if e.medicine),
         held=tuple(each for each in products if not each.pack and _is_among(each, stopped)),
         refused=tuple(
@@ -167,6 +175,14 @@ async def hand_out(
             for each, why in refused.items()
         ),
     )
+
+
+async def _barred_prescriptions(
+    node: Records, written: Together, about: About, wanted: Wanted
+) -> tuple[Judged, ...]:
+    barred = [e for e in wanted.products if e.elsewhere and not wanted.overrides.lets_wait(e)]
+    extra = [*written.resources]
+    return await node.medicines.judge(about.patient, barred, extra=extra, opened=wanted.opened)
 
 
 def _refused_infusions(

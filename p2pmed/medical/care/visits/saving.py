@@ -126,7 +126,7 @@ async def save(
     if not (written or written.withheld or is_told or products):
         raise Invalid("nothing was recorded", hint="one thing at least: a number, a word")
     if any(each.elsewhere for each in products):
-        to_do += await prescribe(node, written, draft, overrides.because)
+        to_do += await prescribe(node, written, draft, overrides)
     mark(written, now, draft.danger, visit.danger_handled)
     handed = await hand_out(node, written, now.about, Wanted(products, overrides), draft.findings)
     add_encounter(written, draft, FINISHED)
@@ -167,16 +167,16 @@ async def prescribe(
     node: Records,
     written: Together,
     draft: VisitDraft,
-    because: str,
+    answers: Overrides,
     kept: Sequence[unsigned.Unsigned] = (),
 ) -> list[str]:
     """Save a visit's draft prescriptions, and return those awaiting a prescriber's signature."""
     about = draft.now.about
-    ordered = [each for each in dict.fromkeys(draft.products) if each.elsewhere]
+    ordered = [each for each in dict.fromkeys(draft.products) if answers.lets_wait(each)]
     ends, follows = await earlier_orders(node, about, ordered, draft.opened)
     new = [
         replace(
-            unsigned.order_of(node, about, each, ends.get(each.instead, ()), because),
+            unsigned.order_of(node, about, each, ends.get(each.instead, ()), answers.because),
             follows=follows.get(each.instead or each.medicine, b""),
         )
         for each in ordered

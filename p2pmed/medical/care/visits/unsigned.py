@@ -28,6 +28,7 @@ from p2pmed.medical.supply.medicines.order_values import MedicationOrder
 from p2pmed.medical.supply.medicines.ordered import Ordered
 from p2pmed.medical.supply.medicines.reading import read_order
 from p2pmed.medical.supply.medicines.released import order_in_json
+from p2pmed.medical.supply.medicines.stored import as_entered
 from p2pmed.sentences import say
 from p2pmed.values import Discreet, replace
 
@@ -131,7 +132,7 @@ def order_of(
     """
     name = VisitOrder(node, ordered).medicine
     return Unsigned(
-        entered=ordered.entered,
+        entered=_as_read(ordered),
         medicine=name,
         renews=ordered.is_repeat,
         encounter=about.visit,
@@ -139,6 +140,15 @@ def order_of(
         stops=tuple(stops),
         because=because,
     )
+
+
+def _as_read(ordered: Ordered) -> MedicationOrder:
+    """With numbers and enum values, as a record gives its order back. A line stays as it is."""
+    if ordered.is_line:
+        return ordered.entered
+    kept = ("amount", "at_pharmacy", "terms", "replaces", "is_repeat", "answered")
+    supply = {name: getattr(ordered.entered, name) for name in kept}
+    return replace(as_entered(ordered.medicine, ordered.order), **supply)
 
 
 def rows(node: Records, about: About, orders: Sequence[Unsigned]) -> list[tuple[bytes, bytes]]:

@@ -45,9 +45,13 @@ def running_with(additive: Ordered, infusion: Schedule | None) -> Ordered:
     own = additive.order
     if infusion is None or own.times or own.days or own.frequency or own.unread:
         return additive
+    is_daily = infusion.frequency in (None, Frequency.DAILY)
     is_pair = infusion.frequency is Frequency.MORNING_AND_EVENING
     order = replace(own, **asdict(infusion), evening=own.dose if is_pair else None)
-    said = {"frequency": infusion.frequency or "", "times": infusion.times * bool(order.frequency)}
+    said = {
+        "frequency": "" if is_daily else infusion.frequency,
+        "times": infusion.times * bool(order.frequency),
+    }
     entered = replace(additive.entered, **asdict(infusion) | said)
     return replace(additive, order=order, entered=entered, in_line=additive.in_line - {"days"})
 

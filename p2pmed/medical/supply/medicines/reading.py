@@ -103,6 +103,7 @@ _FREQUENCY_WORDS: Final = {
     **{each.value: each for each in Frequency},
 }
 _BY_WEIGHT: Final = re.compile("kg|公斤|千克", re.IGNORECASE)
+_VOLUME: Final = re.compile(r"(?<![a-z])ml\b|毫升", re.IGNORECASE)
 _PAIR: Final = 2
 
 
@@ -332,14 +333,24 @@ def timing_conflict(said: MedicationOrder) -> tuple[str, ...]:
     frequency, times = _frequency(said)
     every, is_once = said.every or 1, frequency is Frequency.ONCE
     is_pair = _is_pair(said, frequency)
-    usual = {Frequency.ONCE: 1, Frequency.AS_NEEDED: every if said.times else 1, **INTERVALS}
+    usual = _intervals(said)
+    usual |= {} if times or is_pair else {Frequency.DAILY: 1}  # "bd" may be on every third day
+    most = _PAIR if is_pair else 1 if is_once else max(times, said.times)
     wrong = {
-        "evening_dose": is_pair and (frequency in usual or max(times, said.times) > _PAIR),
-        "times": said.times not in (0, times or said.times) or (is_once and said.times > 1),
-        "every": every not in (1, 1 if is_pair else usual.get(frequency or Frequency.DAILY, every)),
+        "evening_dose": is_pair and frequency in usual,
+        "times": said.times not in (0, times or said.times) or max(times, said.times) > most,
+        "every": every not in (1, 1 if is_pair else usual.get(frequency, every)),
         "days": is_once and said.days > 1,
     }
     return next((("frequency", name) for name, is_wrong in wrong.items() if is_wrong), ())
+
+
+def _intervals(said: MedicationOrder) -> dict[Frequency | None, int]:
+    """The days from one dose to the next that each frequency allows."""
+    needed = said.every if said.times else 1
+    found: dict[Frequency | None, int] = {Frequency.ONCE: 1, Frequency.AS_NEEDED: needed}
+    found.update(INTERVALS.items())
+    return found
 
 
 def _is_pair(said: MedicationOrder, frequency: Frequency | None) -> bool:
@@ -369,15 +380,15 @@ def _with_timing(order: MedicineOrder, said: MedicationOrder) -> MedicineOrder:
 
 
 def _timed(order: MedicineOrder, frequency: Frequency | None) -> MedicineOrder:
-    """A single or a weekly dose needs no number of doses."""
+    """A frequency or an interval without a number of doses means one."""
     if frequency is Frequency.AS_NEEDED:
         return replace(order, frequency=frequency)
     if frequency in INTERVALS:
         every = INTERVALS[frequency]
         days = order.days or every
         return replace(order, frequency=frequency, times=order.times or 1, every=every, days=days)
-    if not (times := order.times or int(frequency is Frequency.ONCE)):
-        return replace(order, frequency=frequency)
+    if not (times := order.times or int(frequency is not None or order.every > 1)):
+        return order
     is_once = (times, order.days, order.every) == (1, 1, 1)
     return replace(order, frequency=Frequency.ONCE if is_once else Frequency.DAILY, times=times)
 
@@ -441,8 +452,14 @@ def _copied(order: MedicineOrder, number: Fraction, word: str, *, is_unsure: boo
     product, usual = order.product, order.product.dose_units[0]
     if not is_unsure and (dose := _in_unit(number, in_symbols(f"1{word}")[1:] or usual, product)):
         return _as_read(order, dose, None, "")
-    doubted = Dose(number, usual) if number and not _BY_WEIGHT.search(word) else None
+    doubted = Dose(number, usual) if number and _may_be_usual(word, product) else None
     return _as_read(order, None, doubted, f"{spelled(number)} {word}".strip() + UNSAID * is_unsure)
+
+
+def _may_be_usual(words: str, product: MedicineProduct) -> bool:
+    """Whether a number beside words may be in the usual unit: 10 ml are not 10 enemas."""
+    is_volume = product.unit is Unit.PIECE and _VOLUME.search(words)
+    return not (_BY_WEIGHT.search(words) or (is_volume and not dose_unit("ml", product)))
 
 
 def _in_unit(number: Fraction, word: str, product: MedicineProduct) -> Dose | None:
@@ -491,7 +508,7 @@ def _dose(
             return dose, None
     figures = [e[1] for e in _FIGURE.finditer(text)] + re.findall(r"\d+(?:\.\d+)?", text)
     number = max(filter(None, map(_number, dict.fromkeys(figures))), default=None)
-    if not number or _BY_WEIGHT.search(text):
+    if not number or not _may_be_usual(text, product):
         return None, None
     named = (dose_unit(word, product) for word in dict.fromkeys(re.findall(r"[^\W\d]+", text)))
     return None, Dose(number, next(filter(None, named), None) or usual)

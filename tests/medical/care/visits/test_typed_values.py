@@ -182,6 +182,7 @@ async def test_the_property_finds_a_planted_fault(mu, monkeypatch, module, name,
         ({"frequency": "bd", "times": 3}, "frequency"),
         ({"frequency": "once", "days": 5}, "frequency"),
         ({"frequency": "weekly", "every": 3}, "frequency"),
+        ({"frequency": "daily", "every": 3}, "frequency"),
     ],
 )
 async def test_fields_that_contradict_each_other_are_refused_by_name(mu, fields, field):
@@ -189,6 +190,16 @@ async def test_fields_that_contradict_each_other_are_refused_by_name(mu, fields,
     with pytest.raises(ConfigError) as refused:
         await mu.visits.save(await person(mu), ClinicVisit(orders=(order,)))
     assert refused.value.field == field
+
+
+@pytest.mark.parametrize("at_pharmacy", [False, True])
+async def test_words_come_back_as_values_and_an_interval_alone_is_kept(mu, at_pharmacy):
+    words = {"dose": "7.5 mg", "every": 3, "days": 9, "at_pharmacy": at_pharmacy}
+    order = MedicationOrder(medicine="Prednisolone 5 mg tablet", **words)
+    visit = ClinicVisit(orders=(order,), tests=(LabTest("CD4:CD8 ratio"),))
+    back = (await mu.visits.read((await mu.visits.save(await person(mu), visit)).receipt.id)).visit
+    assert back.orders == (replace(order, dose=1.5, unit="tablet", times=1),)
+    assert back.tests == visit.tests
 
 
 async def test_a_record_keeps_its_strength_when_the_list_changes(mu):

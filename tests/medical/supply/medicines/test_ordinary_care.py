@@ -45,8 +45,30 @@ async def test_a_positive_skin_test_stops_the_medicine_and_its_relatives(cun):
         who, saved = await after(cun, orders=(replace(order, skin_test="positive"),))
         assert (saved.given, len(saved.held_orders)) == ((), 1)
         assert (await verdict(cun, who, order)).grave
-        assert (await verdict(cun, who, barred)).against
+        assert (await verdict(cun, who, barred)).grave
         assert not (await verdict(cun, who, OTHER)).against
+
+
+@pytest.mark.parametrize("at_pharmacy", [False, True])
+async def test_a_corrected_skin_test_brings_its_allergy_or_takes_it_back(cun, at_pharmacy):
+    order = replace(CEFTRIAXONE, skin_test="negative", at_pharmacy=at_pharmacy)
+    who, saved = await after(cun, orders=(order,), complaints=("Cough",))
+    for result in ("positive", "positive", "negative"):
+        stored = await cun.visits.read(saved.receipt.id)
+        changed = replace(stored.visit, orders=(replace(order, skin_test=result),))
+        saved, is_positive = await cun.visits.amend(stored.record, changed), result == "positive"
+        assert len((await cun.charts.read(who)).must_not_have.items) == is_positive
+        assert len(saved.held_orders) == is_positive
+        assert len((await cun.visits.read(saved.receipt.id)).visit.orders) == (not is_positive)
+
+
+async def test_a_childs_laxative_in_millilitres_is_no_count_of_pieces(cun):
+    who = (await cun.patients.receive(family="Wu", birth_date=str(today(cun).year - 5))).patient
+    await cun.visits.record(who, weight="16 kg")
+    for name, ml in (("Glycerol enema", 10), ("Lactulose syrup", 5)):
+        order = MedicationOrder(medicine=name, dose=ml, unit="ml", frequency="once")
+        [one] = (await verdict(cun, who, order)).parts
+        assert (one.against, "No rule gives" in " ".join(one.notes)) == ((), False), name
 
 
 async def test_a_negative_skin_test_is_printed_and_is_not_repeated(cun):
@@ -75,7 +97,7 @@ async def test_an_uncoded_result_that_names_the_medicine_is_a_question(cun, line
 
 
 async def test_antenatal_medicines_have_their_rows(cun):
-    names = ("iron", "artemether-lumefantrine", "sulfadoxine-pyrimethamine")
+    names = ("iron", "artemether-lumefantrine", "sulfadoxine-pyrimethamine", "琥珀酸亚铁片 0.1g")
     for weeks, held in ((20, []), (8, [names[2]])):
         who, _ = await after(cun, "female", last_period=today(cun) - timedelta(weeks=weeks))
         found = {e: await verdict(cun, who, MedicationOrder(medicine=e)) for e in names}
@@ -93,6 +115,7 @@ async def test_antenatal_medicines_have_their_rows(cun):
         ("Glycerol enema", "1", 1, False),
         ("Sodium-chloride 0.9% 500 ml infusion", "250 ml", 1, False),
         ("Xiaoke pill", "1", 1, True),
+        ("Magnesium sulfate 500 mg/ml injection", "1 ml", 1, True),
         ("Niuhuang Jiedu tablet", "1/2", 2, True),
     ],
 )

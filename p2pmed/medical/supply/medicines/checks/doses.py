@@ -45,7 +45,7 @@ from p2pmed.medical.supply.medicines.checks.patient import (
     has_weak_kidneys,
 )
 from p2pmed.medical.supply.medicines.day_total import other_doses
-from p2pmed.medical.supply.medicines.forms import Dose, DoseUnit
+from p2pmed.medical.supply.medicines.forms import INFUSION, Dose, DoseUnit
 from p2pmed.medical.supply.medicines.known import CHILD_MONTHS, Known, Taken
 from p2pmed.medical.supply.medicines.orders import Frequency
 from p2pmed.medical.supply.medicines.quantities import spelled
@@ -72,8 +72,9 @@ SMALL_GRAMS: Final = 15_000
 """A lighter child usually takes half of an adult's amount."""
 HEAVY_GRAMS: Final = 150_000
 """Without a weight, a limit per kilogram counts for so heavy a patient."""
-MILD_GROUPS: Final = ("A06", "A07BC", "A09", "B05B", "B05X")
-"""ATC: laxatives, intestinal adsorbents, digestives, and salts and sugars that are infused."""
+MILD_GROUPS: Final = ("A06", "A07BC", "A09")
+"""ATC: laxatives, intestinal adsorbents and digestives."""
+MILD_FLUIDS: Final = frozenset({"sodium-chloride", "dextrose", "ringer-lactate"})
 MILD_MIXTURES: Final = ("jianwei-xiaoshi-tablet", "banlangen-granules", "shuanghuanglian-mixture")
 """Patent medicines that children commonly get; model-made, from memory."""
 MILD_MONTHS: Final = 12
@@ -366,18 +367,27 @@ def _unless_mild(
     weight = None if known.weigh_again else known.weight
     if weight and (known.months or 0) >= MILD_MONTHS and _is_mild(order, own):
         share = min(1.0, float(weight.value / FULL_GRAMS) ** 0.75)  # as the metabolism grows
-        pairs = [
-            (much, most)
-            for much, most in zip(amounts, (limits.once, limits.day), strict=True)
-            if most
-        ]
-        if pairs and all(much and much <= most * share for much, most in pairs):
+        if _is_within(order, limits, amounts, share):
             return []
     return [_no_rule_for_child(order)]
 
 
+def _is_within(
+    order: Order, limits: _Limits, amounts: tuple[Fraction | None, Fraction | None], share: float
+) -> bool:
+    """Whether the doses keep to a ``share`` of the limits, or else to one portion."""
+    pairs = [pair for pair in zip(amounts, (limits.once, limits.day), strict=True) if pair[1]]
+    if not pairs:
+        return 0 < (order.portions or 0) <= 1
+    return all(much and most and much <= most * share for much, most in pairs)
+
+
 def _is_mild(order: Order, own: Sequence[Substance]) -> bool:
-    """A substance of the ``MILD_GROUPS``, or one of the starter set's ``MILD_MIXTURES``."""
+    """A bag of ``MILD_FLUIDS``; else, unless it is injected, of ``MILD_GROUPS`` or a mixture."""
+    if order.regimen and order.regimen.product.form is INFUSION:
+        return bool(own) and MILD_FLUIDS.issuperset(each.code for each in own)
+    if route_of(order) not in (RuleRoute.ORAL, RuleRoute.RECTAL):
+        return False
     if not own:
         return order.product in MILD_MIXTURES
     codes = [starter.substances("", "cn").atc_of(each.code) for each in own]
