@@ -55,11 +55,14 @@ class Purger:
             return
         expiry = node.inner.core.component(Snapshots).expiry
         expiry.purged_ms = max(expiry.purged_ms, time_ms)
+        done = node.desk.disk.get(Space.LOCAL, self._row)
+        if done == msgspec.msgpack.encode((time_ms, 0, False)):
+            return  # every device has followed, and nothing of this purge is left
         left = self._devices_behind(time_ms)
         if node.key in left and (self._following is None or self._following.done()):
             self._following = self._queue.post(groups.PURGE, purging.FOLLOW)
         wanted = msgspec.msgpack.encode((time_ms, len(left), node.key in left))
-        if wanted == node.desk.disk.get(Space.LOCAL, self._row):
+        if wanted == done:
             return
         if wanted != self._due[0]:
             self._due = wanted, asyncio.get_running_loop().time() + GRACE_S

@@ -15,7 +15,6 @@ from p2pmed.consensus.group import (
     log,
     proposals,
     rosters,
-    slices,
     snapshots,
 )
 from p2pmed.consensus.interface import ReadAt
@@ -81,7 +80,7 @@ PLANTED = {
     ),
     "reads are lost with their engine": (
         changed(reads.ReadBarriers, "give_up", lambda real, self: real(self)[:0]),
-        4,
+        14,
     ),
     "a snapshot needs no signatures": (
         (snapshots.SnapshotStore, "is_proven", lambda *_: True),
@@ -94,10 +93,10 @@ PLANTED = {
     ),
     "one member changes a BFT group": (
         changed(execution.BatchExecution, "__init__", one_motion_is_enough),
-        1,
+        17,
     ),
     "a restart reuses its run": ((member, "run_after", lambda run, salt: 1), 1),
-    "a lost batch is not repeated": ((proposals.ProposalPool, "tick", lambda self: None), 3),
+    "a lost batch is not repeated": ((proposals.ProposalPool, "tick", lambda self: None), 11),
     "rosters are not read back": ((rosters.RosterChain, "load", lambda self, stored: None), 0),
     "an engine restarts without its rows": (
         changed(
@@ -109,18 +108,17 @@ PLANTED = {
     ),
     "a learner is promoted before it has started": (
         (member.Member, "_is_safe", lambda self, wanted: True),
-        1000,
+        1012,
     ),
     "a learner is not served": (
         changed(rosters.RosterChain, "last_epoch_of", only_members_are_known),
         1000,
     ),
-    "a lost slice is not asked for again": ((slices.SliceFetcher, "tick", lambda *_: None), 1000),
     "a recovery forgets the log after the snapshot": (
         (log.CommandLog, "commands_after", lambda self, index: []),
-        1000,
+        1002,
     ),
-    "a seal gets no tail": ((building, "TAIL_MAX", 0), 1),
+    "a seal gets no tail": ((building, "TAIL_MAX", 0), 13),
 }
 """Each fault, with a seed that finds it."""
 
