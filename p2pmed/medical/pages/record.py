@@ -187,7 +187,7 @@ def _left(
     waiting = site.node.visits.withheld(patient=item.patient).entries
     whole = site.node.visits.whole(person.opened, item)
     to_do = site.node.visits.left_to_do(person.opened, whole, reason)
-    return list(whole.stays), to_do, person.has_closed, bool(waiting)
+    return whole.left_by(person.opened, reason), to_do, person.has_closed, bool(waiting)
 
 
 async def _entry(

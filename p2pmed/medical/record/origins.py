@@ -42,6 +42,8 @@ class Origin(Discreet, kw_only=True):
     """The referral that it answers."""
     first_diagnosed: str = ""
     """Of a referred patient's diagnosis: the day on which another facility made it, in ISO form."""
+    first_diagnosis: bytes = b""
+    """That facility's record."""
     first_certainty: str = ""
     """How sure that facility was: a ``Certainty``."""
 
@@ -60,6 +62,7 @@ def origin_in(members: Mapping[str, Any]) -> Origin:
         operation=_named(members.get("derivedFrom")),
         referral=_record(stored.get("referral", "")) or _named(members.get("basedOn")),
         first_diagnosed=stored.get("first-diagnosed", ""),
+        first_diagnosis=_record(stored.get("first-diagnosis", "")),
         first_certainty=stored.get("first-certainty", ""),
     )
 
@@ -85,7 +88,7 @@ def with_origin(raw: bytes, origin: Origin) -> bytes:
     """The FHIR resource ``raw`` with ``origin`` in place of the extension that it has, if any."""
     said = {"event": origin.event, "follows": origin.follows}
     said |= {"order": origin.order.hex(), "referral": origin.referral.hex()}
-    said |= {"corrects": origin.corrects.hex()}
+    said |= {"corrects": origin.corrects.hex(), "first-diagnosis": origin.first_diagnosis.hex()}
     said |= {"first-diagnosed": origin.first_diagnosed, "first-certainty": origin.first_certainty}
     # Not ``valueString``: that is searched for secrets, and hex digits can spell an illness's code.
     parts = [{"url": name, "valueId": text} for name, text in said.items() if text]

@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import Conflict, Invalid
 from p2pmed.identity.persons import Signer
-from p2pmed.medical.care.prescriptions.origins import keep_origin
 from p2pmed.medical.care.prescriptions.renewals import check_prescription, last_prescription
 from p2pmed.medical.care.prescriptions.writing import Wanted, directions_of, terms_of
 from p2pmed.medical.countries import country_of
@@ -47,7 +46,7 @@ class VisitOrder:
         origin: Origin = NO_ORIGIN,
     ) -> None:
         _must_be_prescribable(ordered)
-        self._node, self._ordered, self._origin = node, ordered, origin
+        self._node, self._ordered = node, ordered
         terms = ordered.terms or PrescriptionTerms()
         self._wanted = Wanted(
             order=ordered.order,
@@ -60,6 +59,7 @@ class VisitOrder:
             phone=terms.phone.strip(),
             renews=renews,
             stops=tuple(stops),
+            origin=origin,
         )
         terms_of(self._wanted, node.desk.days.this_day())
 
@@ -81,7 +81,6 @@ class VisitOrder:
         issued = await self._node.prescriptions.prescribe(patient, wanted, because, second)
         if not issued.receipt.verdict.applied:
             raise Conflict(issued.receipt.meaning, code="refused")
-        await keep_origin(self._node, patient, issued.receipt.id, self._origin)
         stops = [*map(read_resource, self._wanted.stops)]
         notes = await note_drafts(self._node, patient, issued.receipt.id, stops)
         receipts = await self._node.submit_drafts(notes) if notes else ()

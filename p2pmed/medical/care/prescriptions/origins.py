@@ -1,28 +1,15 @@
-"""A prescription's origin: a note beside it, as a pharmacy reads the prescription itself."""
+"""A prescription's origin: it is in the note aside, since a pharmacy reads the prescription."""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from p2pmed.medical.care.prescriptions.fhir import MARKS_NOTE
 from p2pmed.medical.fhir.json import parse
-from p2pmed.medical.fhir.resources import read_resource
-from p2pmed.medical.record.access.noting import note_drafts, notes_aside
-from p2pmed.medical.record.origins import NO_ORIGIN, Origin, origin_in, with_origin
-from p2pmed.medical.record.typed_fields import fhir_json, reference
+from p2pmed.medical.record.access.noting import notes_aside
+from p2pmed.medical.record.origins import NO_ORIGIN, Origin, origin_in
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
-
-
-async def keep_origin(node: Records, patient: bytes, prescription: bytes, origin: Origin) -> None:
-    """Write the note with a prescription's origin, if it has one."""
-    if origin == NO_ORIGIN:
-        return
-    raw = fhir_json(resourceType=MARKS_NOTE, code={"text": "Origin"}, subject=reference(patient))
-    note = read_resource(with_origin(raw, origin))
-    if drafts := await note_drafts(node, patient, prescription, [note], aside=True):
-        await node.submit_drafts(drafts)
 
 
 def origin_of(node: Records, patient: bytes, prescription: bytes) -> Origin:

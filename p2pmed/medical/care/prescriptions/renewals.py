@@ -86,7 +86,7 @@ def last_prescription(node: Records, patient: bytes, medicine: str) -> Found | N
 
 
 async def keep_note(node: Records, patient: bytes, issued: Receipt, note: bytes) -> None:
-    """Write the note with a prescription's order and its answered warnings."""
+    """Write the note with a prescription's order, its origin and its answered warnings."""
     if issued.verdict.applied:
         drafts = await note_drafts(node, patient, issued.id, [read_resource(note)], aside=True)
         if drafts:

@@ -117,6 +117,7 @@ from p2pmed.medical.record.access.closed_places import closed_places, taken_over
 from p2pmed.medical.record.access.medicine_names import free_name, medicine_keys, with_card
 from p2pmed.medical.record.access.restricting import decide_entry
 from p2pmed.medical.record.keyring import Category, Wrapped
+from p2pmed.medical.record.origins import NO_ORIGIN, with_origin
 from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.medical.record.sealed import Place
 from p2pmed.medical.stored_english import read
@@ -607,8 +608,8 @@ class Prescriptions:
             prescribed, judged = await self._checked(patient, wanted, because, second)
             issued, secret = await self._issue(patient, terms, prescribed)
             noted = NotedOrder(wanted.order, wanted.checked) if wanted.checked else None
-            if noted or judged.marks:
-                note = note_json(patient, noted, judged.marks, secret)
+            if noted or judged.marks or wanted.origin != NO_ORIGIN:
+                note = with_origin(note_json(patient, noted, judged.marks, secret), wanted.origin)
                 await keep_note(self._node, patient, issued.receipt, note)
             return replace(issued, unchecked=_fitting(judged.whole.unchecked))
 

@@ -9,6 +9,7 @@ from typing import Final
 from p2pmed.errors import ConfigError, Invalid
 from p2pmed.medical.care.prescriptions.rows import Terms
 from p2pmed.medical.fhir.display.parts import listed
+from p2pmed.medical.record.origins import NO_ORIGIN, Origin
 from p2pmed.medical.supply.medicines.checked_product import CheckedProduct
 from p2pmed.medical.supply.medicines.forms import MICROGRAMS
 from p2pmed.medical.supply.medicines.orders import Frequency, MedicineOrder
@@ -39,6 +40,7 @@ class Wanted(Value, kw_only=True):
     """Its product; ``None`` if its dose stands in its words, so that the label alone says it."""
     renews: bool = False
     stops: tuple[bytes, ...] = ()
+    origin: Origin = NO_ORIGIN
 
 
 def dose_of(order: MedicineOrder) -> Fraction | None:

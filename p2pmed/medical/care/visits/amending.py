@@ -105,7 +105,11 @@ def _follower(gone: Sequence[Source], reason: str) -> Callable[[bytes], dict[str
 def _first_diagnosis(members: Mapping[str, Any]) -> Origin:
     """What a referred patient's diagnosis continues; once the referral ends, nobody can look."""
     was = origin_in(members)
-    return Origin(first_diagnosed=was.first_diagnosed, first_certainty=was.first_certainty)
+    return Origin(
+        first_diagnosed=was.first_diagnosed,
+        first_diagnosis=was.first_diagnosis,
+        first_certainty=was.first_certainty,
+    )
 
 
 def _is_same_medicine(one: Mapping[str, Any], other: Mapping[str, Any]) -> bool:

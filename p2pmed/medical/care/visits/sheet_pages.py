@@ -143,9 +143,15 @@ def _stopped(
 
 def _refills(person: Person, visit: VisitSheet, ended: Container[bytes]) -> set[bytes]:
     """The supplies that repeat a course above them: two directions would double its dose."""
-    order = origins_of(person.opened).order
-    courses = {each.record for each in visit.given if each.line.days > 1}
-    return {each for each in courses if order.get(each) in courses and order[each] not in ended}
+    order, directed, found = origins_of(person.opened).order, set[bytes](), set[bytes]()
+    courses = [e.record for e in visit.given if e.line.days > 1 and e.record not in ended]
+    for record in courses:
+        earlier = order.get(record, record)
+        # Two repeats of one order are one treatment, also if that order is on no line here.
+        if earlier != record and (earlier in courses or earlier in directed):
+            found.add(record)
+        directed.add(earlier)
+    return found
 
 
 def _times(person: Person, visit: VisitSheet) -> dict[bytes, str]:

@@ -95,6 +95,17 @@ class Whole(Discreet, kw_only=True):
         """Whether two devices changed this visit concurrently, unaware of each other."""
         return bool(self.other_versions) or self.is_withdrawn_apart
 
+    def left_by(self, opened: Opened, reason: str) -> list[TimelineItem]:
+        """Of ``stays``, what to check after a withdrawal.
+
+        An answer about allergies from its own page is in doubt only if it was the wrong patient.
+        """
+        return [
+            each
+            for each in self.stays
+            if reason == MOVED or each.kind != ALLERGY or _visit_named(opened, each.id)
+        ]
+
     @property
     def going(self) -> tuple[TimelineItem, ...]:
         """All that ends with the visit."""
@@ -384,7 +395,7 @@ class WholeVisits:
         return Undone(
             receipt=receipt,
             parts=_lines(opened, whole.going),
-            stays=_lines(opened, whole.stays),
+            stays=_lines(opened, whole.left_by(opened, reason)),
             closed=opened.closed,
             withheld=self._node.visits.withheld(patient=whole.visit.patient).entries,
             to_do=(*self.left_to_do(opened, whole, reason), *money),

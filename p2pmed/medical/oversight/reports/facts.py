@@ -110,6 +110,8 @@ class Fact(Discreet, kw_only=True):
     """Whether this facility imported it without saying that it is its own."""
     is_unclear: bool = False
     """Of a test that can be positive: its result is not known to be that, nor to be negative."""
+    stands_for: bytes = b""
+    """Of an illness: another facility's record, of which only an origin tells here."""
     is_ruled_out: bool = False
     """Of an illness, in a ``History``: it was never confirmed, and was ruled out afterwards."""
 
@@ -200,7 +202,9 @@ def _with_first_diagnosis(fact: Fact, members: Mapping[str, Any]) -> Iterator[Fa
         yield fact
         dates = msgspec.json.encode({"recordedDate": origin.first_diagnosed})
         other = replace(fact, here=False, is_fatal=False, mark=origin.first_certainty)
-        yield replace(other, day=day, at=_BEFORE_ALL, visit="", dates=dates)
+        yield replace(
+            other, day=day, at=_BEFORE_ALL, visit="", dates=dates, stands_for=origin.first_diagnosis
+        )
     else:
         yield replace(fact, at=_AFTER_ALL)
 
@@ -395,7 +399,7 @@ def _rows(record: OpenedRecord) -> Iterator[Row]:
 
 FACTS: Final = View(
     name="reports",
-    version=18,
+    version=19,
     tables={
         "report_person": "died INT, died_by INT, undated_ms INT, born INT, who BLOB",
         "report_fact": "day INT, here INT, written_ms INT, found TEXT, fact BLOB",

@@ -45,6 +45,7 @@ from p2pmed.medical.patient.chart.guessed_origins import visit_before
 from p2pmed.medical.record.access.case_texts import is_of_this_place
 from p2pmed.medical.record.access.lent_records import LATE_DAYS
 from p2pmed.medical.record.patients import patient_row
+from p2pmed.medical.record.records import record_row
 from p2pmed.medical.stored_english import read
 from p2pmed.medical.supply.stockbook import own_place
 from p2pmed.sentences import say_as
@@ -299,10 +300,20 @@ async def _histories(
         again = [fact for _, fact in _reread(node, _OF_PERSON.format("report_source"), (person,))]
         records = {each.record for each in again}
         facts = [*(each for each in facts if each.record not in records), *again]
+        facts = [each for each in facts if not _is_taken_back(node, each.stands_for)]
         facts = _as_made_up(node, person, facts) if node.is_practice else facts
         yield History(await _who(node, person), facts, lines, node.codes.catalogue())
         if number % AT_ONCE == 0:
             await give_way()
+
+
+def _is_taken_back(node: Records, record: bytes) -> bool:
+    """Whether another facility has withdrawn or corrected its diagnosis; the ledger says so openly.
+
+    Its case then counts here: a missed case costs more than one that is counted twice.
+    """
+    row = record_row(node.state(), record) if record else None
+    return row is not None and (row.retracted or bool(row.superseded_by))
 
 
 def _as_made_up(node: Records, person: bytes, facts: list[Fact]) -> list[Fact]:

@@ -38,7 +38,7 @@ async def with_first_diagnosis(node: Records, patient: bytes, condition: bytes) 
         if first := max(same, key=lambda each: (each.mark == "confirmed", each.day), default=None):
             day = date.fromordinal(first.day).isoformat()
             origin = replace(origin, event="", first_diagnosed=day, first_certainty=first.mark)
-            return with_origin(condition, origin)
+            return with_origin(condition, replace(origin, first_diagnosis=first.record))
     return condition
 
 
@@ -48,17 +48,17 @@ async def _diagnosed_elsewhere(node: Records, patient: bytes) -> list[Fact]:
         opened = await node.charts.open(patient)
         current = {each.record for each in (await node.charts.build(opened)).problems.items}
         others = (e for e in opened.items if not is_of_this_place(node.desk, e.author))
-        raws = [e.resource for e in others if e.id in current]
-        found = (fact for raw in raws if raw for fact in _illnesses(node, patient, raw))
+        raws = {e.id: e.resource for e in others if e.id in current and e.resource}
+        found = (e for at, raw in raws.items() for e in _illnesses(node, patient, raw, at))
         return [each for each in found if each.here]  # what they imported counts nowhere
     return []
 
 
-def _illnesses(node: Records, patient: bytes, raw: bytes) -> list[Fact]:
+def _illnesses(node: Records, patient: bytes, raw: bytes, entry: bytes = b"") -> list[Fact]:
     """The illness that an entry counts as where it was written; uncoded words count as none."""
     record = OpenedRecord(
-        id=b"",
-        first=b"",
+        id=entry,
+        first=entry,
         patient=patient,
         type=reread_resource(raw).type,
         raw=raw,

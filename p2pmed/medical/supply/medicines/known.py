@@ -6,7 +6,7 @@ Rule: it reads no record; the chart works out every fact. What is not there is n
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import date, timedelta
 from functools import cached_property
 from typing import Final
@@ -24,7 +24,7 @@ from p2pmed.medical.catalogue.rows import SUBSTANCE
 from p2pmed.medical.fhir.display.codes import codes_in, codings_of, concept_words
 from p2pmed.medical.fhir.reading import status_of
 from p2pmed.medical.fhir.repeats import remembering
-from p2pmed.medical.patient.chart import Age, BarReason, Chart, Ended, Item, State
+from p2pmed.medical.patient.chart import Age, BarReason, Chart, Ended, Item, State, moment_of
 from p2pmed.medical.patient.chart.allergens import Allergy, allergy_for, allergy_in
 from p2pmed.medical.patient.chart.allergies import was_asked
 from p2pmed.medical.patient.chart.illnesses import is_diagnosed, is_drug_allergy, proposed_in
@@ -310,7 +310,7 @@ def _all_taken(chart: Chart) -> Iterator[Taken]:
     never = (each for each in chart.must_not_have.items if each.ground is BarReason.ORDER)
     # Nobody has recorded yet that these were stopped, so they may still be taken.
     unsure = (each for each in chart.medicines.past if each.ended is Ended.ALLERGY)
-    new = {*_ordered_today(chart)}
+    new = _ordered_today(chart)
     for item in sorted((*never, *chart.medicines.items, *unsure), key=lambda each: each.record):
         yield _counted(_taken(item, chart.day), is_of_today=item.record in new)
     current = {each.record for each in chart.medicines.items}
@@ -322,19 +322,31 @@ def _counted(taken: Taken, *, is_of_today: bool) -> Taken:
     return replace(taken, ordered_today=(taken.daily,)) if is_of_today and taken.goes_on else taken
 
 
-def _ordered_today(chart: Chart) -> Iterator[bytes]:
-    """Yield the records of today's orders; one that is repeated or filled counts once."""
+def _ordered_today(chart: Chart) -> set[bytes]:
+    """The records of today's orders; an order counts once with its repeats, or its filling."""
     day, medicines = str(chart.day), chart.medicines
-    today = [each for each in medicines.items if each.day == day]
-    repeated = {origin_in(each.resource).order for each in today} - {b""}
     closed = (each for each in medicines.past if (each.day, each.is_order) == (day, True))
     filled = {number for each in closed for number in orders_of(each.resource)}
-    for each in today:
-        # A supply stands for its prescription only once that is filled, and so is past.
-        is_order = not fills_order(each.resource) or not filled.isdisjoint(orders_of(each.resource))
-        first = first_record(each.record, each.resource)
-        if is_order and first not in repeated and start_of(each.resource) <= day:
-            yield each.record
+    # A supply stands for its prescription only once that is filled, and so is past.
+    today = [
+        each
+        for each in medicines.items
+        if each.day == day and start_of(each.resource) <= day
+        if not fills_order(each.resource) or not filled.isdisjoint(orders_of(each.resource))
+    ]
+    return set(_last_of_each_treatment(today))
+
+
+def _last_of_each_treatment(orders: Sequence[Item]) -> Iterable[bytes]:
+    """One record of each group of orders that repeat each other, or the same earlier one."""
+    follows = {first_record(e.record, e.resource): origin_in(e.resource).order for e in orders}
+    found = dict[bytes, bytes]()
+    for each in sorted(orders, key=lambda each: moment_of(each.resource)):
+        head = first_record(each.record, each.resource)
+        for _ in orders:  # no chain is longer, and a stored one may be a circle
+            head = follows.get(head) or head
+        found[head] = each.record
+    return found.values()
 
 
 def _taken(item: Item, today: date) -> Taken:

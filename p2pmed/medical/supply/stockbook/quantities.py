@@ -128,7 +128,7 @@ def _holds_several(text: str, *, is_swallowed: bool) -> bool:
 def is_pack_unit(text: str) -> bool:
     """Whether a unit such as ``Box of 10`` names a pack of several tablets or millilitres."""
     words = map(singular, re.findall(r"[^\W\d]+", text.casefold()))
-    return any(word in ("pack", "strip", "tin") or pack_in(f"1 {word}", None) for word in words)
+    return any(word in ("pack", *_OUTER_PACKS) or pack_in(f"1 {word}", None) for word in words)
 
 
 def units_text(units: Iterable[Unit]) -> str:

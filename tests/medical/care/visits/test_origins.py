@@ -326,3 +326,26 @@ async def test_the_form_stops_what_an_allergy_has_ended_and_the_sheet_says_so(de
     await desk.save(form | {"stop": [name]})
     assert (f"No longer take: {name}" in desk.papers()[0], "3 times" in desk.page) == (True, False)
     assert "Must no longer be taken" not in await desk.clinic.get(desk.at)
+
+
+@pytest.mark.parametrize("is_first_withdrawn", [False, True])
+async def test_same_twice_is_still_one_course(desk, is_first_withdrawn):
+    node, patient = desk.node, desk.patient
+    visit = await saved(node, patient, ClinicVisit(note="Seen"))
+    first = await saved(node, patient, giving(PAIN, dose=2, times=3), follows=visit)
+    for _ in range(2):
+        await desk.save(await desk.open("/give") | {"give": [PAIN]})
+    if is_first_withdrawn:
+        await node.visits.withdraw(first, reason="written-twice")
+    assert (await desk.sheet()).count("3 times a day") == 1
+    assert not (await node.visits.save(patient, giving(PAIN, dose=2))).stopped
+    assert (await node.visits.save(patient, giving(PAIN))).stopped
+
+
+@pytest.mark.parametrize(("reason", "named"), [("never-happened", 0), ("wrong-patient", 1)])
+async def test_an_allergy_answer_of_its_own_is_doubted_only_for_the_wrong_patient(
+    desk, reason, named
+):
+    await desk.send(f"{desk.at}/allergy", [("none", "1")])
+    visit = await saved(desk.node, desk.patient, ClinicVisit(note="Seen"))
+    assert len((await desk.node.visits.withdraw(visit, reason=reason)).stays) == named

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from p2pmed.medical import Certainty, VisitDiagnosis
+from p2pmed.medical import Certainty, ClinicVisit, VisitDiagnosis
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.values import replace
 
@@ -14,9 +14,10 @@ ILLNESSES = {"Measles": "B05.9", "Dysentery": "A03.9"}
 
 
 async def refer_with_measles(case):
-    await case.mu.visits.record(case.patient, diagnoses=("Measles",))
+    saved = await case.mu.visits.record(case.patient, diagnoses=("Measles",))
     records = (await case.mu.charts.open(case.patient)).records
     await case.refer(records=[e for e, said in records if said["resourceType"] == "Condition"])
+    return saved.receipt.id
 
 
 async def counted(node):
@@ -59,3 +60,16 @@ async def test_a_visit_s_diagnosis_stays_counted_once_when_it_is_corrected(case)
     await visits.amend(same.receipt.id, replace(stored.visit, diagnoses=(unsure,)))
     await case.close()
     assert (await counted(case.node))[0] == 0
+
+
+@pytest.mark.parametrize("is_withdrawn", [False, True], ids=["corrected", "withdrawn"])
+async def test_the_hospital_s_case_counts_once_the_village_s_is_gone(case, is_withdrawn):
+    visit = await refer_with_measles(case)
+    await case.node.visits.record(case.patient, diagnoses=("Measles",))
+    assert await counted(case.node) == (0, 0)
+    if is_withdrawn:
+        await case.mu.visits.withdraw(visit, reason="never-happened")
+    else:
+        await case.mu.visits.amend(visit, ClinicVisit(diagnoses=(VisitDiagnosis("Dysentery"),)))
+    await case.meet()
+    assert await counted(case.node) == (1, 0)

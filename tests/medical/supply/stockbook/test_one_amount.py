@@ -57,6 +57,18 @@ async def test_a_booked_medicine_comes_back_at_once(opened_at, received, days_ag
     assert (amounts(node), booked(node)) == ({received - 1}, received - 1)
 
 
+async def test_a_lot_is_to_be_counted_only_while_it_has_less_than_nothing(opened_at):
+    node = await opened_at("Mu")
+    await node.medicines.adopt()
+    await node.stock.receive(NAME, "5", lot="A")
+    patient = (await node.patients.receive(family="Li", age="40")).patient
+    given = await node.medicines.give(patient, NAME, "1", times=1, days=8)
+    await node.medicines.book()
+    assert [(e.quantity, e.to_count) for e in node.stock.show().lying] == [(-3, "negative")]
+    await node.medicines.undo(given.receipt.id)
+    assert [(e.quantity, e.to_count) for e in node.stock.show().lying] == [(5, "")]
+
+
 def test_a_return_of_an_earlier_release_has_its_day_alone():
     assert Return.decoded((20_000).to_bytes(4, "big")) == Return(20_000, ())
 
