@@ -66,7 +66,7 @@ def only_members_are_known(real, self, address):
 PLANTED = {
     "a read does not wait for its height": (
         changed(reads.ReadBarriers, "reached", lambda real, self, height: real(self, 2**53)),
-        25,
+        65,
     ),
     "a read without a quorum is answered": (
         changed(
@@ -76,7 +76,7 @@ PLANTED = {
                 self, ReadAt(answer.token, getattr(answer, "height", 0)), height
             ),
         ),
-        13,
+        105,
     ),
     "reads are lost with their engine": (
         changed(reads.ReadBarriers, "give_up", lambda real, self: real(self)[:0]),
@@ -84,9 +84,9 @@ PLANTED = {
     ),
     "a snapshot needs no signatures": (
         (snapshots.SnapshotStore, "is_proven", lambda *_: True),
-        237,
+        361,
     ),
-    "a fetched state is not compared": ((download, "_has_hash", lambda *_: True), 37),
+    "a fetched state is not compared": ((download, "_has_hash", lambda *_: True), 397),
     "a snapshot forgets what was proposed": (
         changed(snapshots.SnapshotStore, "_start_from", cursors_are_not_in_snapshots),
         0,

@@ -80,6 +80,7 @@ def test_edition_9_has_neither_codes_nor_long_deletions():
 
 
 @pytest.mark.parametrize("engine", ["raft", "bft"])
+@pytest.mark.promise("machines.md", "error.code is yours")
 async def test_codes_and_long_deletions_reach_another_node(tmp_path, engine):
     async with Network(tmp_path, engine=engine, seats=2) as net:
         a, b = await net.start("a", Notes), await net.start("b", Notes)
