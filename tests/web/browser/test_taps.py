@@ -237,3 +237,18 @@ async def test_a_repeat_keeps_its_illness_and_an_earlier_visit_its_weeks(
     await thumb.press(".save .go")
     assert "肺炎" in await browser.text(".rx .heading")
     assert (await node.visits.before(patient)).planned == str(yesterday + timedelta(weeks=4))
+
+
+async def test_a_childs_dose_follows_the_weight_that_is_typed(browser: Any, served: Any) -> None:
+    """The chart has no weight yet: 15 mg for each of 8 kg are 5 ml."""
+    (node, url), thumb = served, Thumb(browser)
+    await patient_of(node, 900)
+    await thumb.begin(url, "Mei")
+    await thumb.choose("reason", "Fever")
+    await thumb.next_step()
+    await thumb.type("weight", "8")
+    await thumb.next_step()
+    await browser.find("#judged data[data-usual]")
+    await browser.type("[name=medicine]", "Paracetamol 120 mg/5 ml suspension")
+    await browser.find("#judged [data-amount='45']")
+    assert await browser.run("return document.querySelector('[name=dose]').value") == "5"

@@ -155,10 +155,12 @@ from p2pmed.medical.supply.medicines.reading import (
     product_of,
     timing_conflict,
 )
+from p2pmed.medical.supply.medicines.released import part_of
 from p2pmed.medical.supply.medicines.rules import Medicine
 from p2pmed.medical.supply.medicines.several import must_be_one
 from p2pmed.medical.supply.medicines.table_file import SHEET, example, read_table, undefined
 from p2pmed.medical.supply.medicines.tables import substances
+from p2pmed.medical.supply.medicines.wishes import Wish
 from p2pmed.medical.supply.stockbook import supplied_row
 from p2pmed.mesh.county import continued_in, deciding_ledger
 from p2pmed.mesh.membership import member
@@ -613,6 +615,22 @@ class Prescriptions:
                 await keep_note(self._node, patient, issued.receipt, note)
             return replace(issued, unchecked=_fitting(judged.whole.unchecked))
 
+    def order_of(self, wish: Wish, unit: Unit | None = None) -> MedicineOrder:
+        """Internal: the order of a prescription that is counted in ``unit``, or as its name says.
+
+        Earlier releases offered it. Raises ``ConfigError`` if nothing says in what it is counted.
+        """
+        return self._counted(part_of(wish).order, unit)[0]
+
+    def _counted(
+        self, entered: MedicationOrder, unit: Unit | None
+    ) -> tuple[MedicineOrder, Medicine | None]:
+        if entered.frequency == Frequency.AS_NEEDED and entered.times == 1:
+            entered = replace(entered, times=0)  # the default is no ceiling
+        must_agree(timing_conflict(entered))
+        row = self._node.medicines.row_of(entered.medicine, unit or unit_in(entered.medicine))
+        return counted_in(entered, _unit_of(entered, unit, row), row), row
+
     def _read(
         self, entered: MedicationOrder, unit: Unit | None, directions: str
     ) -> tuple[MedicineOrder, CheckedProduct | None]:
@@ -620,13 +638,8 @@ class Prescriptions:
 
         Raises ``ConfigError`` if neither its name nor the list says in what it is counted.
         """
-        if entered.frequency == Frequency.AS_NEEDED and entered.times == 1:
-            entered = replace(entered, times=0)  # the default is no ceiling
-        must_agree(timing_conflict(entered))
-        row = self._node.medicines.row_of(entered.medicine, unit or unit_in(entered.medicine))
-        order = replace(
-            counted_in(entered, _unit_of(entered, unit, row), row), instruction=directions
-        )
+        order, row = self._counted(entered, unit)
+        order = replace(order, instruction=directions)
         must_be_read(order)
         if order.dose:
             substances = row.ingredients if row else ()

@@ -63,10 +63,10 @@ def operation_report(
     """
     members, signed = _planned(plan), signed_close(written)
     close = signed.body if signed and isinstance(signed.body, SurgeryClose) else None
+    members |= _identifiers(members, surgery, close)
     steps = [each.body for each in written if isinstance(each.body, SurgeryEvent)]
     if times := [each.occurred for each in (*steps, close) if each]:
         members = {name: each for name, each in members.items() if not name.startswith("performed")}
-        members |= _identifiers(members, surgery)
         members["status"] = "in-progress"
         members["performedPeriod"] = {"start": instant_of(min(times))}
     if close is not None:
@@ -83,9 +83,11 @@ def operation_report(
     return spelled(members)
 
 
-def _identifiers(members: Mapping[str, Any], surgery: bytes) -> dict[str, Any]:
-    """The first report gets the identifier by which its implants' records name it."""
-    if members.get("status") != "preparation":
+def _identifiers(
+    members: Mapping[str, Any], surgery: bytes, close: SurgeryClose | None
+) -> dict[str, Any]:
+    """The report that closes it gets the identifier by which its implants' records name it."""
+    if close is None or members.get("status") not in ("preparation", "in-progress"):
         return {}
     return {
         "identifier": [*objects(members.get("identifier")), record_named(surgery)["identifier"]]

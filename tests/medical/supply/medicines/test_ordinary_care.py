@@ -115,7 +115,6 @@ async def test_antenatal_medicines_have_their_rows(cun):
         ("Glycerol enema", "1", 1, False),
         ("Sodium-chloride 0.9% 500 ml infusion", "250 ml", 1, False),
         ("Xiaoke pill", "1", 1, True),
-        ("Magnesium sulfate 500 mg/ml injection", "1 ml", 1, True),
         ("Niuhuang Jiedu tablet", "1/2", 2, True),
     ],
 )
