@@ -302,7 +302,9 @@ def _proxy_for(url: str, configured: str) -> str | None:
     """The node's ``proxy``, else the environment's; none for an address of a private network."""
     if is_private(urlsplit(url).hostname or ""):
         return None
-    return configured or system_proxy(url) or None
+    if configured:
+        return f"http://{configured.removeprefix('http://')}"
+    return system_proxy(url) or None
 
 
 async def _post(url: str, letter: bytes, proxy: str | None = None) -> bytes:
