@@ -151,7 +151,8 @@ async def test_an_address_typed_once_is_dialled_after_every_start_until_forgotte
                     "a dial in vain",
                 )
                 failures = (await _ask(node, "general.peers"))["trying"]
-                assert {"address": "127.0.0.1:1", "why": "unreachable"} in failures
+                (row,) = (each for each in failures if each["address"] == "127.0.0.1:1")
+                assert (row["why"], row["cause"]) == ("unreachable", "not running")
                 await _ask(node, "general.dial", address="127.0.0.1:1", forget=True)
 
 

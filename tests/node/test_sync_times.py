@@ -57,7 +57,7 @@ def test_a_program_awaits_the_countys_entries_and_its_own_anchors():
             await asyncio.sleep(5)
             stuck = mu.sync.now()
             assert (stuck.received_ms or 0) <= cut <= stuck.unanchored_ms < cut + 1_000
-            assert "p2pmed_unanchored_timestamp_seconds " in mu.metrics()
+            assert "\np2pmed_unanchored_timestamp_seconds " in mu.metrics()
             await ask(mu, "general.online", on=True)
             assert (await mu.sync.received()).received_ms >= cut + HOUR_MS
             assert mu.find(recall.id)

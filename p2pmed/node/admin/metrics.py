@@ -85,8 +85,9 @@ class _Figures(Collector):
         for name, text in STATUS:
             yield _gauge(name, text, status[name])
         for name, text in SYNC_TIMES:
-            if (time_ms := status[f"{name}_ms"]) is not None:
-                yield _gauge(f"{name}_timestamp_seconds", text, time_ms / 1_000)
+            time_ms = status[f"{name}_ms"]
+            seconds = None if time_ms is None else time_ms / 1_000
+            yield GaugeMetricFamily(f"p2pmed_{name}_timestamp_seconds", text, seconds)
         yield _gauge("halted", "1 if the home ledger is halted", bool(status["halted"]))
         yield _gauge("locked", "1 if no staff member has unlocked it", status["session"]["locked"])
         text = "Findings that need a person; `p2pmed doctor` says what to do"
