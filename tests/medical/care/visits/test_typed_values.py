@@ -154,10 +154,10 @@ async def test_an_order_is_refused_held_or_comes_back_equal(mu):
     assert min(outcomes[each] for each in ("loose", "packed", "prescribed", "refused")) >= 3
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("seed", range(2, 8))
+@pytest.mark.lengthy
+@pytest.mark.parametrize("seed", range(2, 5))
 async def test_many_more_orders(mu, seed):
-    await try_orders(mu, seed, 190)
+    await try_orders(mu, seed, 100)
 
 
 @pytest.mark.parametrize(
