@@ -59,6 +59,17 @@ class Story(World):
         self.calm()
         return self
 
+    def cross_thin_lines(self):
+        """Raft must do all its work over them. BFT must catch up: to vote and read there, it needs
+        a longer heartbeat than this story has.
+        """
+        if thin := [each for each in self.current if each.kbit]:
+            known = len(self.history)
+            done = self.is_settled if self.engine == "raft" else lambda: thin[0].applied >= known
+            promise(self.run(1_200_000, done), "progress", self.now)
+        for each in self.processes:
+            each.kbit = 0
+
     def begin_anew(self, survivor):
         """The survivor takes a learner in, and promotes it."""
         self.loss, self.dying, self.sides, survivor.kbit = 0, {}, {}, 0
@@ -74,9 +85,8 @@ class Story(World):
         self.loss, self.dying, self.sides = 0, {}, {}
         while self.revive():
             pass
-        self.settle(120_000 + 1_200_000 * any(each.kbit for each in self.processes))
-        for each in self.processes:
-            each.kbit = 0
+        self.cross_thin_lines()
+        self.settle(120_000)
         if self.is_later:
             self.run(15_000)  # changes that waited for learners, or for a quorum, are asked now
         for each in self.current:
@@ -111,9 +121,7 @@ class Story(World):
 
     def look(self):
         for process in self.running:
-            # A BFT read over a thin line needs a longer heartbeat than this story has.
-            is_thin = process.kbit and self.engine == "bft"
-            if self.may_ask(process) and self.rng.random() < 0.6 and not is_thin:
+            if self.may_ask(process) and self.rng.random() < 0.6:
                 self.read(process)
 
     def may_ask(self, process):
@@ -201,7 +209,7 @@ class Story(World):
 
     def throttle(self):
         process = self.rng.choice(self.processes)
-        if not (process.reads or any(each.kbit for each in self.processes)):
+        if not any(each.kbit for each in self.processes):
             process.kbit = self.rng.choice([64, 256])
 
     def split(self):

@@ -80,7 +80,7 @@ PLANTED = {
     ),
     "reads are lost with their engine": (
         changed(reads.ReadBarriers, "give_up", lambda real, self: real(self)[:0]),
-        14,
+        10,
     ),
     "a snapshot needs no signatures": (
         (snapshots.SnapshotStore, "is_proven", lambda *_: True),
