@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import time
 from contextlib import asynccontextmanager, closing, suppress
+from types import SimpleNamespace
 
 import pytest
 import skipping_time
@@ -12,6 +13,7 @@ import skipping_time
 from p2pmed import MeshPolicy
 from p2pmed.functions.as_of import OWN
 from p2pmed.medical.supply.drugs.packs import Recall
+from p2pmed.node.core.partial.sync_times import SyncTimes
 from p2pmed.node.operations import Arguments, operation_of
 from p2pmed.node.stick import exchanging
 from p2pmed.testing import local_network
@@ -31,7 +33,7 @@ def now_ms():
 
 
 def codes(node):
-    return [each.code for each in node.findings.now() if each.check == "county"]
+    return [each.code for each in node.findings.now() if each.check in ("county", "line")]
 
 
 @asynccontextmanager
@@ -101,6 +103,35 @@ def test_a_colleague_gets_the_time_and_the_warning_from_the_laptop_with_the_line
             move_wall(2 * HOUR_MS)
             await asyncio.sleep(70)
             assert codes(mu) == codes(desk) == ["line_fails"]
+            move_wall(12 * HOUR_MS)  # both have slept
+            await asyncio.sleep(5)
+            assert codes(mu) == codes(desk) == ["line_fails"]
+            await ask(mu, "general.online", on=False)
+            await asyncio.sleep(70)
+            assert codes(desk) == ["line_fails"]
+            await ask(mu, "general.online", on=True)
+            await ask(county, "general.online", on=True)
+            await desk.sync.received()
+            await asyncio.sleep(70)
+            await ask(mu, "general.online", on=False)
+            move_wall(4 * HOUR_MS)
+            await asyncio.sleep(70)
+            assert codes(desk) == ["line_away"]
+
+    skipping_time.run(story, 1)
+
+
+@pytest.mark.parametrize("ahead_ms", [4 * 60_000, 48 * HOUR_MS])
+def test_a_clock_that_is_ahead_does_not_move_the_time_past_the_countys(ahead_ms, monkeypatch):
+    async def story(move_wall):
+        async with village_and_county() as (_, _, mu):
+            await mu.sync.anchored()
+            times = mu.inner.core.component(SyncTimes)
+            clock = SimpleNamespace(wall_ms=lambda: now_ms() + ahead_ms, now=times._clock.now)
+            monkeypatch.setattr(times, "_clock", clock)
+            await asyncio.sleep(90)
+            assert now_ms() - 60_000 < mu.sync.now().received_ms <= now_ms()
+            assert times.is_fresh == (ahead_ms < HOUR_MS)
 
     skipping_time.run(story, 1)
 

@@ -1,12 +1,13 @@
 """The finding of a village whose line to the county has carried nothing for hours, with the cause.
 
 Whether something gets through is read from the two times (``node.sync``). The last dial only says
-why not. A laptop without the county's address repeats what its colleague has reported.
+why not. A laptop without the county's address repeats what its colleague has reported, under
+the check `line`, which nobody repeats.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.discovery.diagnosis import Cause
@@ -25,7 +26,8 @@ if TYPE_CHECKING:
 
 UNREACHED_MS: Final = 3 * 3_600_000
 TRYING_MS: Final = 60_000
-"""After a start or a sleep the times are old, and the line gets this long to come up."""
+"""After a start or a sleep the times are old, and the line gets this long to come up. Until then
+only a warning that stood before goes on."""
 
 _WORDS: Final = {
     "line_down": (
@@ -48,6 +50,10 @@ _WORDS: Final = {
         say("the county's computer cannot be reached"),
         say("find out why: `p2pmed doctor`"),
     ),
+    "line_away": (
+        say("this computer has no line of its own, and another laptop here is not connected"),
+        say("switch that laptop on; meanwhile a USB drive will do"),
+    ),
     "county_behind": (
         say("the county's computer answers, but is not up to date itself"),
         say("go on recording, and call the county"),
@@ -66,13 +72,14 @@ def line_findings(node: Machine) -> Iterator[Finding]:
     core, shell = node.inner.core, node.inner.shell
     if not node.desk.asking.has_county or core.trust.is_revoked(node.key):
         return
-    if not shell.links.is_started or shell.finder.awake_ms < TRYING_MS:
+    if not shell.links.is_started or (since := _stuck_since(node)) is None:
         return
-    since = _stuck_since(node)
-    if since is not None and (code := _own_code(node) or _colleagues_code(node)):
+    is_waking = shell.finder.awake_ms < TRYING_MS
+    own = _reported_code(node, [node.key], since) if is_waking else _own_code(node)
+    if code := own or _colleagues_code(node, since, is_waking=is_waking):
         why, do = _WORDS[code]
         says = say("nothing has reached the county since {0}: {1}", when(since), why)
-        yield Finding("county", code, "warn", says, do)
+        yield Finding("county" if own else "line", code, "warn", says, do)
 
 
 def _stuck_since(node: Machine) -> int | None:
@@ -111,9 +118,20 @@ def _may_be_county(node: Machine, listed: Listed) -> bool:
     return not COUNTY_ROLES.isdisjoint(known.roles) if known else listed.is_far
 
 
-def _colleagues_code(node: Machine) -> str:
-    core, state = node.inner.core, node.state()
+def _reported_code(node: Machine, devices: Iterable[bytes], since: int) -> str:
+    """The cause that one of these devices has reported of its own line in this outage."""
+    reports = filter(None, (last_report(node.state(), each) for each in devices))
+    troubles = (e for each in reports if each.written_ms > since for e in each.health.findings)
+    return next((e.code for e in troubles if e.check == "county" and e.code in _WORDS), "")
+
+
+def _colleagues_code(node: Machine, since: int, *, is_waking: bool) -> str:
+    core = node.inner.core
     devices = core.component(DeviceNews).devices_at(core.scope.own_place)
-    reports = (last_report(state, each) for each in devices if each in core.links)
-    troubles = (each for report in reports if report for each in report.health.findings)
-    return next((e.code for e in troubles if e.code in _WORDS), "")
+    others = [each for each in devices if each != node.key and not core.trust.is_revoked(each)]
+    if code := _reported_code(node, others, since):
+        return code
+    if is_waking or core.scope.counties() or not core.component(SyncTimes).received.by_line:
+        return ""
+    away = (last_report(node.state(), each) for each in others if each not in core.links)
+    return "line_away" if any(each and each.health.line_ms for each in away) else ""

@@ -51,9 +51,9 @@ class Sync:
         """
         inner = self._node.inner
         wanted = inner.world.clock.wall_ms() if time_ms is None else time_ms
-        if self._times.received_ms < wanted:
+        if not self._times.has_received(wanted):
             await inner.ask(partial(FromDrive, take=partial(self._times.hurry, awaited_ms=wanted)))
-        await inner.until(lambda: self._times.received_ms >= wanted)
+        await inner.until(partial(self._times.has_received, wanted))
         await self._node.catch_up()
         return self.now()
 

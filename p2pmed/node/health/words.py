@@ -41,6 +41,7 @@ _BY_CHECK: Final = {
     "mesh": say("its mesh needs attention"),
     "security": say("its security log needs attention"),
     "county": say("it gets no news from the county"),
+    "line": say("it gets no news from the county"),
     "database": say("it cannot write to its database"),
     "store": say("its object store needs attention"),
     "villages": say("the villages that it serves need attention"),

@@ -96,6 +96,8 @@ class _Promise(Value):
     """A peer's answer whose entries have not all arrived."""
 
     time: int
+    own_time: int
+    """The same moment by this node's clock. It is later than ``time`` if that clock is ahead."""
     marks: Sequence[Mark]
     since: Instant
 
@@ -108,7 +110,7 @@ class _Source(Mutable):
     promise: _Promise | None = None
     """The oldest: a newer one could recede as fast as a thin line follows it."""
     time: int = 0
-    """The last that it gave."""
+    """The last that it gave, by this node's clock."""
     is_behind: bool = False
     """Whether its last answer said that it is out of date itself."""
 
@@ -140,6 +142,8 @@ class SyncTimes(Component):
         self._offset_ms = self._clock.wall_ms() - self._clock.now()
         self._awaited_ms = 0
         """The time for which a program waits."""
+        self._own_time = 0
+        """The latest time that a peer has given, by this node's clock."""
         self._counties: tuple[int, list[bytes]] = 0, []
         """How many ledgers were watched when ``counties`` was worked out, and its result."""
 
@@ -149,6 +153,10 @@ class SyncTimes(Component):
     def received_ms(self) -> int:
         """All that the county had for this place at this time is here; 0 if never."""
         return self._clock.wall_ms() if self._speaks_for_county() else self.received.time
+
+    def has_received(self, time_ms: int) -> bool:
+        """Whether all is here that the county had when this node's clock showed ``time_ms``."""
+        return max(self.received_ms, min(self._own_time, self._clock.wall_ms())) >= time_ms
 
     @property
     def is_fresh(self) -> bool:
@@ -195,13 +203,16 @@ class SyncTimes(Component):
         logs = ((self._node.logs.lane(each.lane), each.next_seq) for each in marks)
         return all(log and (log.frozen or log.next_seq >= end) for log, end in logs)
 
-    def note(self, turn: Turn, time_ms: int, *, by_line: bool = False) -> None:
-        """All that the county had for this place at ``time_ms`` has arrived."""
+    def note(self, turn: Turn, time_ms: int, *, by_line: bool = False, ahead_ms: int = 0) -> None:
+        """All that the county had for this place at ``time_ms`` has arrived.
+
+        ``ahead_ms`` is by how much this node's clock is ahead of the one that gave that time.
+        """
         now, before = self._clock.wall_ms(), self.received
         time_ms = min(time_ms, now)
         # A stored time that lies ahead is from before the clock was corrected.
         if time_ms > before.time or (by_line and before.time > now + CLOCKS_APART_MS):
-            is_live = by_line and now - time_ms <= FRESH_MS
+            is_live = by_line and now - ahead_ms - time_ms <= FRESH_MS
             self.received = Received(time_ms, time_ms if is_live else before.by_line)
             if not by_line or abs(time_ms - (self._stored or Received()).time) >= STORE_MS:
                 self._store(turn)
@@ -258,6 +269,7 @@ class SyncTimes(Component):
             self._store(turn)
         before, self._offset_ms = self._offset_ms, self._clock.wall_ms() - turn.now
         if abs(self._offset_ms - before) > FRESH_MS:  # it has slept, or its clock was set
+            self._own_time = 0
             self.hurry(turn)
         self.note_arrived(turn)
         for peer, source in self._sources.items():
@@ -266,7 +278,7 @@ class SyncTimes(Component):
 
     def _ask(self, turn: Turn, peer: bytes, source: _Source) -> None:
         node, now = self._node, self._clock.wall_ms()
-        is_due = not self.is_fresh or self.received_ms < self._awaited_ms
+        is_due = not self.is_fresh or not self.has_received(self._awaited_ms)
         source.pause_ms = min(2 * source.pause_ms, ASK_MS) if is_due else ASK_MS
         source.due = Instant(turn.now + max(source.pause_ms, node.gossip.round_trip_ms(peer)))
         if not self._is_believed(peer):
@@ -286,15 +298,20 @@ class SyncTimes(Component):
         source.is_behind = not answer.county or (answer.age_ms or 0) > FRESH_MS
         counties = [each[:LEDGER_BYTES] for each in self.counties()]
         if answer.age_ms is not None and answer.county in counties:
-            # The question left before the answer did, however long that was on its way. The
-            # sender's clock counts only against a clock here that is ahead.
-            time = min(answer.asked, answer.wall + CLOCKS_APART_MS) - answer.age_ms
-            self._expect(turn, source, time, answer.marks)
+            clocks = answer.asked - answer.age_ms, answer.wall - answer.age_ms
+            self._expect(turn, source, clocks, answer.marks)
 
-    def _expect(self, turn: Turn, source: _Source, time: int, marks: Sequence[Mark]) -> None:
+    def _expect(
+        self, turn: Turn, source: _Source, clocks: tuple[int, int], marks: Sequence[Mark]
+    ) -> None:
+        """``clocks`` is the time by this node's clock and by the sender's; the earlier is stored.
+
+        The first is when the question left, so it holds however long the answer was on its way.
+        """
         self.note_arrived(turn)
         if source.promise is None or self._has_all_wanted(marks):
-            source.promise = _Promise(time, marks, turn.now)
+            own_time = min(clocks[0], clocks[1] + CLOCKS_APART_MS)
+            source.promise = _Promise(min(clocks), own_time, marks, turn.now)
             self.note_arrived(turn)
 
     def _has_all_wanted(self, marks: Iterable[Mark]) -> bool:
@@ -304,9 +321,10 @@ class SyncTimes(Component):
     def note_arrived(self, turn: Turn) -> None:
         """Take the time of each answer whose entries are all here now."""
         for source in self._sources.values():
-            if source.promise and self._has_all_wanted(source.promise.marks):
-                source.time, source.promise = source.promise.time, None
-                self.note(turn, source.time, by_line=True)
+            if (promise := source.promise) and self._has_all_wanted(promise.marks):
+                source.time, source.promise = promise.own_time, None
+                self._own_time = max(self._own_time, source.time)
+                self.note(turn, promise.time, by_line=True, ahead_ms=source.time - promise.time)
 
     # --- a county before 0.7.0 ------------------------------------------------------------------
 
@@ -321,8 +339,8 @@ class SyncTimes(Component):
         source, gossip = self._sources.get(signer), self._node.gossip
         is_old = statement.ledger in self.counties() and not turn.can_send(signer, AskMissing)
         if source and is_old and gossip.knows_logs_of(signer):
-            time = min(statement.asked, statement.time + CLOCKS_APART_MS)
-            self._expect(turn, source, time, [mark(*each) for each in gossip.owed(signer)])
+            marks = [mark(*each) for each in gossip.owed(signer)]
+            self._expect(turn, source, (statement.asked, statement.time), marks)
 
     # --- answering ------------------------------------------------------------------------------
 
