@@ -23,7 +23,8 @@ async def main() -> None:
             readers=[tam.keys.box_public],  # the patient agrees that Tam may read
         )
         visit = ClinicVisit(complaints=("Cough",), measurements=Measurements(temperature=37.2))
-        receipt = (await mu.visits.save(patient, visit)).receipt
+        saved = await mu.visits.save(patient, visit)
+        receipt = mu.receipt(saved.receipt.id)
         print(f"the visit is {receipt.level}")
         await receipt.replicated(2, timeout=10)
         print(f"the visit is {receipt.level}")
