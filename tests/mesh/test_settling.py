@@ -177,3 +177,34 @@ def test_a_report_of_edition_9_has_its_bytes_and_is_left_to_a_person():
     assert [len(msgspec.msgpack.decode(raw)) for raw in raws] == [9, 9]
     host.edition = 10
     assert not settle(host, *host.reports())
+
+
+def test_a_row_that_was_only_read_is_accepted_with_what_was_made_of_it():
+    host = timeline("young copy:ab", "old set:aa")
+    (call,), before = host.reports(), stored(host)
+    assert [row.origin for row in call.rows] == ["read", "computed"]
+    assert (settle(host, call), stored(host)) == (True, before)
+
+
+def lost_counts(count):
+    """A recovery has lost so many calls on one counter, and has run them again."""
+    old, device = Ledger(Judge()), new_id()
+    host = Ledger(old.judge, old)
+    lost = [old.call(device, [("add", "a", "a")]) for _ in range(count)]
+    host.call(new_id(), [("add", "a", "a")])
+    for sent in lost:
+        host.execute(sent)
+    return host, device, [sent.first for sent in lost]
+
+
+def test_a_report_waits_for_the_statement_of_a_later_call_on_its_row():
+    host, device, statements = lost_counts(2)
+    for statement, is_settled in zip(statements, (False, True), strict=True):
+        host.submit(device, RULES.first_run, statement)
+        assert settle(host, *host.reports()) == is_settled
+
+
+def test_a_call_whose_first_answer_is_unknown_is_asked_about():
+    host, device, (statement,) = lost_counts(1)
+    host.submit(device, RULES.first_run, msgspec.structs.replace(statement, outcomes=None))
+    assert not settle(host, *host.reports())
