@@ -172,10 +172,10 @@ class Meshes:
             bool, Says(help="follow a recovery that lacks blocks of this device")
         ] = False,
     ) -> Recovered:
-        """Go on after too many validators were lost for good.
+        """Continue the ledger after too many validators were lost permanently.
 
-        Continues the ledger, with all its state, in a successor whose only validator is this
-        device. If another device has done so already, this one follows it.
+        It goes on, with all its state, in a successor whose only validator is this device. If
+        another device has done so already, this one follows it.
         """
         return await recover(self._node, self._home(), patience_s, rewind=rewind)
 
@@ -296,10 +296,7 @@ class Meshes:
 
     @act(ANYBODY, words=words.villages)
     def villages(self) -> Villages:
-        """Known ledgers of villages, and how far a county has executed each.
-
-        Lists each village's ledger with the county's progress in processing its blocks.
-        """
+        """List each village's ledger, with the county's progress in executing its blocks."""
         core = self._node.inner.core
         rows, present = (
             core.component(Anchoring).village_progress(),

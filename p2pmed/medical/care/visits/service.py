@@ -269,10 +269,7 @@ class Visits:
     @act(DESK, example="3f2a 'May I take the tablets before food?'",
          within=by_hand, partly=True, reads_to="decide")  # fmt: skip
     async def question(self, patient: Patient, words: Words) -> Receipt:
-        """Leave a question of a patient's for the clinic, under Today until somebody answers.
-
-        Records a patient's question; it stays on the ``today`` list until it is answered.
-        """
+        """Record a patient's question; it stays under Today until it is answered."""
         return await self._tell(patient, words)
 
     @act(CARE, example="77c0 'Yes, with a glass of water.'",
@@ -376,9 +373,9 @@ class Visits:
 
     @act(DESK, example="3f2a", partly=True, reads_to="decide")
     async def leave(self, patient: Patient) -> Receipt:
-        """Somebody left without being seen; of an earlier day, on that day.
+        """Cancel the check-in of a patient who left without being seen.
 
-        Cancels the patient's open check-in. One from an earlier day is closed with that day's date.
+        One from an earlier day is closed with that day's date.
         """
         now = await standing_of(self._node, patient, None)
         open_visits = [each for each in now.facts if each.what is What.ARRIVED and each.mine]

@@ -120,10 +120,9 @@ class WithheldEntries:
 
     @act(CARE, words=words.withheld, reads_to="list")
     def withheld(self, *, patient: Patient | None = None) -> AllWithheld:
-        """What visits found that is not in the records yet, because it needs the patient's card.
+        """List the entries of visits that wait for the patient's card.
 
-        Lists entries of visits that could not be saved because this device lacks their category's
-        key.
+        They could not be saved because this device lacks their category's key.
         """
         self._node.sessions.must_be_open()
         entries: list[Withheld] = []

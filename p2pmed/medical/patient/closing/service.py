@@ -185,10 +185,7 @@ class Closing:
     async def open(
         self, patient: Patient, record: PatientRecord, *, card: Card | None = None
     ) -> Refiled:
-        """Open a closed entry to all readers of the record.
-
-        Moves the entry out of its confidential category.
-        """
+        """Move an entry out of its restricted category, for all readers of the record."""
         with at_hand(self._node, patient, card):
             raw = await self._resource(patient, record)
             raw, usual = await by_size(len(raw), _unlabelled, raw)

@@ -411,10 +411,10 @@ class Medicines:
         course: IsCourse = False,
         added_to: AddedTo = "",
     ) -> MedicineCheck:
-        """What speaks against a medicine for a patient, and what cannot be checked.
+        """Run a medicine's safety checks for a patient, such as for allergies and dose.
 
-        Runs the medicine safety checks, such as for allergies, dose and interactions.
-        ``times`` is doses per day; ``quantity`` is the total to hand out, such as 20 tablets.
+        The answer also names what cannot be checked. ``times`` is doses per day; ``quantity`` is
+        the total to hand out, such as 20 tablets.
         """
         order = asked_for(medicine, dose, times, days, quantity, lot)
         order = with_options(
@@ -996,10 +996,7 @@ class Medicines:
 
     @act(ANYBODY, words=words.starter)
     def starter(self) -> StarterSet:
-        """Which tables count here, which are unconfirmed, and which are missing.
-
-        Shows the status of the starter set: the default clinical tables that come with p2pmed.
-        """
+        """Show which of the default clinical tables are in use, unconfirmed or missing."""
         lines = starter_set.standing(self._node)
         country = country_at(self._node.state(), self._place).code
         lying = self.loose.lying(self.loose.store)
