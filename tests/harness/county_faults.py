@@ -158,11 +158,6 @@ def any_hospitals_laptop_speaks_for_the_county(patch):
 
 
 @planted(22, PLANTED_ON_LINES)
-def an_answer_counts_before_its_entries(patch):
-    patch.setattr(SyncTimes, "has_reached", lambda times, marks: True)
-
-
-@planted(22, PLANTED_ON_LINES)
 def a_connected_village_has_news_of_now(patch):
     patch.setattr(DeviceNews, "has_all_of", lambda news, device: True)
 

@@ -68,6 +68,25 @@ def test_a_program_awaits_the_countys_entries_and_its_own_anchors():
     skipping_time.run(story, 1)
 
 
+def test_an_answer_moves_the_time_only_when_the_entries_that_it_names_are_here(monkeypatch):
+    async def story(move_wall):
+        async with village_and_county() as (_, county, mu):
+            await mu.sync.anchored()
+            await ask(mu, "general.online", on=False)
+            cut, who = now_ms(), {"family": "Sai", "given": ["Ko"], "birth_date": "1970-01-05"}
+            await ask(county, "patient.register", **who)
+            move_wall(HOUR_MS)
+            with monkeypatch.context() as patch:
+                patch.setattr("p2pmed.gossip.wants.Wants.answer", lambda *_: [])
+                await ask(mu, "general.online", on=True)
+                await asyncio.sleep(100)
+                assert mu.neighbours.now()
+                assert (mu.sync.now().received_ms or 0) <= cut
+            await mu.sync.received()
+
+    skipping_time.run(story, 1)
+
+
 def test_a_hospitals_laptop_with_a_ledger_of_its_own_is_not_taken_for_the_county():
     async def story(move_wall):
         async with village_and_county() as (network, county, mu):
