@@ -29,9 +29,10 @@ class Origin(Discreet, kw_only=True):
     """What one entry follows from; a field is empty if it does not apply."""
 
     event: str = ""
-    """The id of the Encounter with which it was recorded. An operation has an id of its own."""
+    """The id of the Encounter with which it was recorded. An operation has an id of its own,
+    and so has a prescription of no visit."""
     follows: str = ""
-    """Of a later treatment's Encounter: the id of the visit whose sheet and bill it joins."""
+    """The id of the visit whose sheet and bill it joins, without being a part of it."""
     order: bytes = b""
     """The first record of the order that it repeats or replaces."""
     corrects: bytes = b""

@@ -282,6 +282,7 @@ async def test_a_nameless_entry_is_not_retracted_under_the_pseudonym(mu: Any, as
     await mu.prescriptions.issue(patient, AMOXICILLIN, "1", days=5)
     await mu.episodes.stop(patient, AMOXICILLIN)
     nameless = [e for e in log_of(mu) if e.kind in ("prescription.issue", "record.note")]
+    nameless = [e for e in nameless if e.kind != "record.note" or e.envelope.refs]  # no note aside
     assert len(nameless) == 2
     for each in nameless:
         with pytest.raises(InvalidTransaction, match="names no patient"):

@@ -4,12 +4,24 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.patient.chart.day_visit import last_event_of
 from p2pmed.medical.record.access.noting import notes_aside
 from p2pmed.medical.record.origins import NO_ORIGIN, Origin, origin_in
 
 if TYPE_CHECKING:
+    from p2pmed.medical.patient.chart.service import Opened
     from p2pmed.medical.ports import Records
+
+
+def outside_a_visit(node: Records, opened: Opened) -> Origin:
+    """The origin of a prescription that no visit's form ordered: today's last Encounter here.
+
+    Without one it gets an id of its own, so that no reader takes it for an old one and guesses.
+    """
+    last = last_event_of(node, opened, str(today(node)))
+    return Origin(event=last.event or node.desk.entropy.token(16).hex())
 
 
 def origin_of(node: Records, patient: bytes, prescription: bytes) -> Origin:

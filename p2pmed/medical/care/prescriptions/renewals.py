@@ -61,7 +61,7 @@ async def check_prescription(
     """Run the medication safety checks on a prescription."""
     entered, opened = wanted.order, await open_for_checks(node, patient, opened)
     order = for_checks(entered, wanted.medicine, is_new=not wanted.renews, is_direct=False)
-    screen = node.medicines.screen
+    order, screen = replace(order, is_repeat=wanted.renews), node.medicines.screen
     fresh = await screen(patient, order, extra=wanted.stops, found=slips(entered), opened=opened)
     fresh = replace(fresh, order=entered)
     if not fresh.against:

@@ -81,6 +81,7 @@ from p2pmed.medical.care.prescriptions.in_records import (
     prescriptions_of,
     revoked,
 )
+from p2pmed.medical.care.prescriptions.origins import outside_a_visit
 from p2pmed.medical.care.prescriptions.packs import hand_out, take_back
 from p2pmed.medical.care.prescriptions.prescribers import prescriber_faults
 from p2pmed.medical.care.prescriptions.privacy import own_words, secret_in
@@ -117,7 +118,7 @@ from p2pmed.medical.record.access.closed_places import closed_places, taken_over
 from p2pmed.medical.record.access.medicine_names import free_name, medicine_keys, with_card
 from p2pmed.medical.record.access.restricting import decide_entry
 from p2pmed.medical.record.keyring import Category, Wrapped
-from p2pmed.medical.record.origins import NO_ORIGIN, with_origin
+from p2pmed.medical.record.origins import with_origin
 from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.medical.record.sealed import Place
 from p2pmed.medical.stored_english import read
@@ -139,6 +140,7 @@ from p2pmed.medical.supply.medicines.checks import ASK, Finding
 from p2pmed.medical.supply.medicines.checks.findings import OTHER_STOCK_UNIT
 from p2pmed.medical.supply.medicines.forms import Dose, DoseUnit
 from p2pmed.medical.supply.medicines.gate import Against, Judged, quoted
+from p2pmed.medical.supply.medicines.knowing import open_for_checks
 from p2pmed.medical.supply.medicines.order_values import MedicationOrder
 from p2pmed.medical.supply.medicines.orders import Frequency, MedicineOrder
 from p2pmed.medical.supply.medicines.planning import for_checks
@@ -171,6 +173,7 @@ from p2pmed.wire.codec import Wire
 from p2pmed.wire.hashing import digest
 
 if TYPE_CHECKING:
+    from p2pmed.medical.patient.chart.service import Opened
     from p2pmed.medical.ports import Records
 
 
@@ -607,12 +610,12 @@ class Prescriptions:
         """Internal: check and issue an order that was read already."""
         terms = terms_of(wanted, self._desk.days.this_day())
         with with_card(self._node, card), self._node.reader.nameless():
-            prescribed, judged = await self._checked(patient, wanted, because, second)
+            prescribed, judged, record = await self._checked(patient, wanted, because, second)
             issued, secret = await self._issue(patient, terms, prescribed)
             noted = NotedOrder(wanted.order, wanted.checked) if wanted.checked else None
-            if noted or judged.marks or wanted.origin != NO_ORIGIN:
-                note = with_origin(note_json(patient, noted, judged.marks, secret), wanted.origin)
-                await keep_note(self._node, patient, issued.receipt, note)
+            origin = wanted.origin if wanted.origin.event else outside_a_visit(self._node, record)
+            note = with_origin(note_json(patient, noted, judged.marks, secret), origin)
+            await keep_note(self._node, patient, issued.receipt, note)
             return replace(issued, unchecked=_fitting(judged.whole.unchecked))
 
     def order_of(self, wish: Wish, unit: Unit | None = None) -> MedicineOrder:
@@ -653,8 +656,8 @@ class Prescriptions:
         wanted: Wanted,
         because: str,
         second: Sequence[Signer],
-    ) -> tuple[Prescribed, Judged]:
-        """What is prescribed, with what the pharmacy may know of the checks; and all of them."""
+    ) -> tuple[Prescribed, Judged, Opened]:
+        """What is prescribed, as a pharmacy may know it; all of the checks; and the record."""
         if wanted.pharmacy and not self._desk.readers_at(wanted.pharmacy):
             raise NotFound.of(
                 "pharmacy",
@@ -663,7 +666,8 @@ class Prescriptions:
                 hint="leave it out, and any pharmacy may fill it",
             )
         prescribed = await self._prescribed(patient, wanted)
-        check = await check_prescription(self._node, patient, wanted)
+        record = await open_for_checks(self._node, patient)
+        check = await check_prescription(self._node, patient, wanted, record)
         whole, checked = check.judged.whole, check.judged.shared
         accepted(whole, because, second)  # the prescriber answers for closed findings too
         against = (*accepted(checked, because, second), *check.lines)
@@ -675,7 +679,7 @@ class Prescriptions:
             accepted=against[:8],
             agreed=self._node.medicines.agreed(second if against else (), said) or check.agreed,
         )
-        return on_sheet, check.judged
+        return on_sheet, check.judged, record
 
     async def _prescribed(self, patient: bytes, wanted: Wanted) -> Prescribed:
         raw = await self._node.people.details(patient)

@@ -46,6 +46,7 @@ from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.roles import CARE, PRESCRIBER
 from p2pmed.identity.persons import Signer
 from p2pmed.ledger.drafts import Draft
+from p2pmed.ledger.partly import partly
 from p2pmed.ledger.state import VerdictStatus
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.care.surgery.answers import (
@@ -107,10 +108,12 @@ from p2pmed.medical.care.surgery.theatre import (
     signed_close,
 )
 from p2pmed.medical.care.surgery.words import RECALLED_IMPLANT, implant_lines, listed, shown
+from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.fhir.display.parts import objects
 from p2pmed.medical.fhir.display.stored import describe_resource
 from p2pmed.medical.fhir.json import members_of
 from p2pmed.medical.fhir.resources import read_resource, reread_resource
+from p2pmed.medical.patient.chart.day_visit import last_event_of
 from p2pmed.medical.record.access.restricting import carrying
 from p2pmed.medical.record.access.sent_back import SENT_BACK
 from p2pmed.medical.record.access.writing import Together
@@ -495,10 +498,19 @@ class Surgery:
             node.desk.entropy.token(16).hex(),
             node.opener.lent_records.way_back(patient),
         )
-        raw = await by_size(len(raw), with_origin, raw, Origin(event=name, referral=referral))
+        visit = await self._visit_at(patient, self._at(planned_ms))
+        origin = Origin(event=name, follows=visit.follows, referral=referral)
+        raw = await by_size(len(raw), with_origin, raw, origin)
         decided = await decided_plan(node, patient, replace(plan, raw=raw))
         drafts = await text_drafts(node, patient, decided, body, actor=actor)
         return (await node.submit_drafts(drafts))[-1]
+
+    async def _visit_at(self, patient: bytes, moment_ms: int) -> Origin:
+        """This facility's visit on the planned day, as far as the record opens here."""
+        with suppress(Denied), reads_to("select"), partly():
+            opened = await self._node.charts.open(patient)
+            return last_event_of(self._node, opened, local_time(moment_ms)[:10])
+        return Origin()
 
     def _at(self, moment_ms: int | None) -> int:
         return self._node.desk.clock.wall_ms() if moment_ms is None else moment_ms

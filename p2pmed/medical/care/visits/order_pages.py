@@ -16,20 +16,28 @@ from typing import Any
 from aiohttp import web
 
 from p2pmed.errors import Invalid, P2pmedError
-from p2pmed.medical.care.prescriptions import VisitOrder
+from p2pmed.medical.care.prescriptions import PaperLine, VisitOrder
 from p2pmed.medical.care.visits.field_pages import one_of, typed_form
 from p2pmed.medical.care.visits.form_answers import answers_of
 from p2pmed.medical.care.visits.form_pages import OpenForms
 from p2pmed.medical.care.visits.medicine_fields import Typed, must_be_complete, orders_in
 from p2pmed.medical.care.visits.pages import overrides, show_new_visit
 from p2pmed.medical.care.visits.resources import About
-from p2pmed.medical.care.visits.sheet import visit_of_day
+from p2pmed.medical.care.visits.sheet import is_public
 from p2pmed.medical.care.visits.skin_tests import allergies_of
-from p2pmed.medical.care.visits.visit_form_pages import FormCheck, medicine_variables, shown_amounts
+from p2pmed.medical.care.visits.visit_form_pages import (
+    FormCheck,
+    given_lines,
+    medicine_variables,
+    shown_amounts,
+)
 from p2pmed.medical.clinic_time import local_time
+from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.display.codes import concept_text
 from p2pmed.medical.fhir.json import parse, spelled
+from p2pmed.medical.pages.person import Person
 from p2pmed.medical.patient.chart import State
+from p2pmed.medical.patient.chart.day_visit import following_its_day
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.supply.medicines.gate import Judged
 from p2pmed.medical.supply.medicines.knowing import open_for_checks
@@ -79,11 +87,21 @@ async def show_orders_alone(
         "checked": await check_orders(site, request, typed),
         "fault": None,
         "given": (),
+        "given_today": await _open_of_today(site, person),
+        "stored": None,
         "is_visit": False,
         "focused_row": None if typed else 0,
     }
     variables |= more
     return site.show(request, "visit-orders.html", 400 if variables["fault"] else 200, **variables)
+
+
+async def _open_of_today(site: Site, person: Person) -> list[tuple[str, PaperLine]]:
+    """What was given today, without restricted medicines. The strip's audit does not name these."""
+    given = [each for each in person.chart.given_today if is_public(site.node, each.record)]
+    if given:
+        await site.node.reader.reading(lines=[(person.patient, Category.MEDICATION)])
+    return given_lines(site, given)
 
 
 async def _checked(site: Site, request: web.Request) -> web.StreamResponse:
@@ -185,20 +203,18 @@ async def _given(site: Site, request: web.Request) -> web.StreamResponse:
 async def _hand_out(
     site: Site, request: web.Request, products: Sequence[Ordered], typed: Typed
 ) -> tuple[Judged, ...]:
-    """Give all or none, as a part of today's visit if there is one. Raises ``Against``."""
+    """Give all or none, for the bill of today's visit if there is one. Raises ``Against``."""
     node, person = site.node, await site.person(request, strip=True)
-    written = Together(node, person.patient)
-    record = visit_of_day(node, person.opened) if _has_visits(site) else b""
-    name = person.opened.said.members[record]["id"] if record else ""
+    written, at = Together(node, person.patient), local_time(node.desk.now_ms())
     async with overrides(site, typed) as said:
         del said["seen"]
         giving = await node.medicines.hand_out(
             written,
             person.patient,
             products,
-            at=local_time(node.desk.now_ms()),
-            encounter={"reference": f"Encounter/{name}"} if name else None,
+            at=at,
             source=_source(site, typed),
+            origin_of=following_its_day(node, person.opened, at),
             **said,
         )
         if giving.stopped:

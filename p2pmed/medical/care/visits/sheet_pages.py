@@ -39,6 +39,8 @@ from p2pmed.medical.pages.storeroom import second_person, staff_of
 from p2pmed.medical.pages.today import Saved, clock, coming
 from p2pmed.medical.patient.chart import origins_of
 from p2pmed.medical.patient.chart.guessed_origins import visit_before
+from p2pmed.medical.patient.chart.service import Opened
+from p2pmed.medical.record.origins import event_in
 from p2pmed.values import replace
 from p2pmed.web.pages.rights import is_of_here
 from p2pmed.web.pages.site import Site
@@ -159,7 +161,7 @@ def _times(person: Person, visit: VisitSheet) -> dict[bytes, str]:
     event_of = origins_of(person.opened).event
     times = {each.record: clock(each.at_ms) for each in visit.events if each.at_ms}
     given = visit.given if visit.events[1:] else ()
-    return {each.record: times.get(event_of[each.record], "") for each in given}
+    return {each.record: times.get(event_of.get(each.record, b""), "") for each in given}
 
 
 def _own_papers(
@@ -168,7 +170,7 @@ def _own_papers(
     """Yield the prescriptions for what was given here and goes on, each with its lines' records."""
     event_of = origins_of(person.opened).event
     for event in visit.events:
-        given = [e for e in visit.given if event_of[e.record] == event.record]
+        given = [e for e in visit.given if event_of.get(e.record) == event.record]
         given = [each for each in given if each.record not in ended]
         lines, records = [each.line for each in given], iter(each.record for each in given)
         for paper in papers_of(site.node, lines, visit.day, _prescriber(site, event.record)):
@@ -180,6 +182,15 @@ def _prescriber(site: Site, event: bytes) -> str:
     node, entry = site.node, site.node.find(event)
     person = entry.envelope.actor if entry else b""
     return node.desk.staff()[person] if node.sessions.may(person, "prescription.issue") else ""
+
+
+def _is_of_no_visit(opened: Opened, visit_of: Container[bytes], record: bytes) -> bool:
+    """Whether a prescription says that it was written outside any visit."""
+    return record not in visit_of and bool(event_in(opened.said.members.get(record, {})))
+
+
+def _is_next(written_ms: int, times: Sequence[int], at: int) -> bool:
+    return written_ms >= times[at] and visit_before(written_ms, times) == at
 
 
 async def _prescriptions(
@@ -205,8 +216,9 @@ async def _prescriptions(
     def is_of_it(record: bytes, written_ms: int) -> bool:
         if visit_of.get(record) in standing:  # a visit that was written twice leaves its own
             return visit_of[record] == visit.record
-        is_next = written_ms >= times[at] and visit_before(written_ms, times) == at
-        return is_next or written_ms >= since or record in own
+        if _is_of_no_visit(opened, visit_of, record):
+            return written_ms >= since
+        return _is_next(written_ms, times, at) or written_ms >= since or record in own
 
     def is_new(line: Line) -> bool:
         entry = node.find(line.prescription)

@@ -49,7 +49,7 @@ from p2pmed.medical.pages.person import Person
 from p2pmed.medical.pages.record_words import ClinicLanguage
 from p2pmed.medical.pages.storeroom import staff_of
 from p2pmed.medical.pages.today import clock, picked_day
-from p2pmed.medical.patient.chart import Chart, State, could_bear, moment_of, origins_of
+from p2pmed.medical.patient.chart import Chart, Item, State, could_bear, moment_of, origins_of
 from p2pmed.medical.supply.medicines.checks.conditions import ADULT_GRAMS
 from p2pmed.medical.supply.medicines.gate import Judged
 from p2pmed.medical.supply.medicines.order_values import MedicationOrder
@@ -171,7 +171,7 @@ async def show_visit_form(
         "is_second": True,
         "follows": None,
         "barred": _barred(person.chart),
-        "given_today": _given_today(site, person),
+        "given_today": given_lines(site, person.chart.given_today),
         "saved": None,
         "stored": stored,
         "is_of_today": is_of_today,
@@ -199,9 +199,9 @@ def _barred(chart: Chart) -> list[str]:
     return [*dict.fromkeys(each.name for each in stoppable(chart) if each.ended)]
 
 
-def _given_today(site: Site, person: Person) -> list[tuple[str, PaperLine]]:
+def given_lines(site: Site, items: Sequence[Item]) -> list[tuple[str, PaperLine]]:
     """The time and the words of each medicine that was handed out or administered today."""
-    given = sorted(person.chart.given_today, key=lambda each: moment_of(each.resource))
+    given = sorted(items, key=lambda each: moment_of(each.resource))
     return [
         (clock(at) if (at := moment_of(e.resource)) else "", line_of_given(site.node, e.resource))
         for e in given

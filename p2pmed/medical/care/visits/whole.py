@@ -417,7 +417,7 @@ def _near(
 
 def _later_treatments(opened: Opened, visit: str) -> Iterator[str]:
     """Name the medicines of the treatments that followed a visit: they stay when it goes."""
-    later = {event_in(e) for _, e in opened.records if origin_in(e).follows == visit}
+    later = {event_in(e) for _, e in opened.records if origin_in(e).follows == visit} - {""}
     for record, members in opened.records if later else ():
         if MEDICINE in members and event_in(members) in later:
             entry = opened.said[record][0].shown()

@@ -182,11 +182,16 @@ def facts_in(record: OpenedRecord, catalogue: Catalogue | None = None) -> Iterat
         "here": is_here,
         "is_imported": record.ours and not is_own,
         "at": moment_of(members),
-        "visit": event_in(members).rpartition(":")[2],
+        "visit": _visit_in(members),
         "is_closed": record.category in CLOSED or is_restricted,
     }
     for each in said:
         yield from _with_first_diagnosis(Fact(**(shared | each)), members)
+
+
+def _visit_in(members: Mapping[str, Any]) -> str:
+    """The id of the Encounter that a record names, or of the visit that it follows."""
+    return origin_in(members).follows or event_in(members).rpartition(":")[2]
 
 
 def _with_first_diagnosis(fact: Fact, members: Mapping[str, Any]) -> Iterator[Fact]:
@@ -399,7 +404,7 @@ def _rows(record: OpenedRecord) -> Iterator[Row]:
 
 FACTS: Final = View(
     name="reports",
-    version=19,
+    version=20,
     tables={
         "report_person": "died INT, died_by INT, undated_ms INT, born INT, who BLOB",
         "report_fact": "day INT, here INT, written_ms INT, found TEXT, fact BLOB",

@@ -402,7 +402,7 @@ async def paper_referrals(
 def prescribed_at(node: Records, history: History) -> dict[bytes, list[str]]:
     """By the record of a visit, the medicines that were prescribed at it.
 
-    One that names no visit of its day is listed under a guessed one.
+    One of no visit is listed under its day's first; for one of version 0.6, the visit is guessed.
     """
     sql = """SELECT patient FROM registration
         WHERE person IN (SELECT person FROM registration WHERE patient = ?)"""
@@ -413,8 +413,8 @@ def prescribed_at(node: Records, history: History) -> dict[bytes, list[str]]:
     found = dict[bytes, list[str]]()
     for day, moment, medicine, name in lines:
         if of_day := [each for each in visits if each.day == day + EPOCH.toordinal()]:
-            guessed = of_day[visit_before(moment, [each.written_ms for each in of_day])]
-            visit = history.visits_named(guessed.day).get(name, guessed)
+            at = 0 if name else visit_before(moment, [each.written_ms for each in of_day])
+            visit = history.visits_named(of_day[at].day).get(name, of_day[at])
             found.setdefault(visit.record, []).append(medicine or HIDDEN)
     return found
 

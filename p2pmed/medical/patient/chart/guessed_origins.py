@@ -1,7 +1,7 @@
 """Guess the visit of an entry that names none. Pure.
 
-Up to version 0.6 no next date and no prescription named its visit, and neither does one that a
-program writes outside any visit. Nothing else may group entries by their time or their position.
+Up to version 0.6 no next date and no prescription named its visit. Nothing else may group entries
+by their time or their position.
 """
 
 from __future__ import annotations

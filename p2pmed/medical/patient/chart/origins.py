@@ -10,7 +10,7 @@ entries. A *visit* is an event with the later treatments that follow it; it has 
 from __future__ import annotations
 
 from functools import cached_property
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart.assembling import GONE
@@ -65,10 +65,19 @@ class Origins:
         A later treatment stands alone once its visit is withdrawn.
         """
         events = [each for each in self._items if each.kind == "Encounter"]
-        standing = {event_in(self._members[e.id]): e.id for e in events if GONE.isdisjoint(e.marks)}
+        standing = self._standing
         later = ((each.id, origin_in(self._members[each.id]).follows) for each in events)
         joined = {at: self.event[standing[name]] for at, name in later if name and name in standing}
-        return {record: joined.get(event, event) for record, event in self.event.items()}
+        found = {record: joined.get(event, event) for record, event in self.event.items()}
+        # An operation, or a medicine at the counter, has no Encounter of its own.
+        alone = ((at, name) for at, name in self._stored("follows").items() if at not in found)
+        return found | {at: found[standing[name]] for at, name in alone if name in standing}
+
+    @cached_property
+    def _standing(self) -> dict[str, bytes]:
+        """The current Encounters by their ids."""
+        events = (e for e in self._items if e.kind == "Encounter" and GONE.isdisjoint(e.marks))
+        return {event_in(self._members[each.id]): each.id for each in events}
 
     @cached_property
     def order(self) -> dict[bytes, bytes]:
@@ -101,8 +110,8 @@ class Origins:
             found = {at: found[parent] for at, parent in parents.items() if parent in found} | found
         return found
 
-    def _stored(self, name: str) -> dict[bytes, bytes]:
-        found = dict[bytes, bytes]()
+    def _stored(self, name: str) -> dict[bytes, Any]:
+        found = dict[bytes, Any]()
         for each in self._items:
             members = self._members[each.id]
             origin = NO_ORIGIN if _NAMING.isdisjoint(members) else origin_in(members)

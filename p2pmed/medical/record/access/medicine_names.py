@@ -18,7 +18,7 @@ from p2pmed.medical.record.category_keys import Category, CategoryKey
 from p2pmed.medical.record.decided_entries import cannot_restrict
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.referrals import REFERRALS
-from p2pmed.medical.record.telling import Use, names_for, secrets_for
+from p2pmed.medical.record.telling import Use, name_of, names_for, secrets_for
 from p2pmed.world import many_reads
 
 if TYPE_CHECKING:
@@ -124,9 +124,19 @@ def naming_keys(node: Records, patient: bytes) -> Iterator[tuple[Use, CategoryKe
 def secrets_used(node: Records, patient: bytes) -> Iterator[bytes]:
     """Of each name under which something was written about the patient, what it was made of."""
     for use, key in naming_keys(node, patient):
-        for number, (_, entries) in enumerate(named(node, key, patient, partial(names_for, use))):
+        for number, (name, entries) in enumerate(
+            named(node, key, patient, partial(names_for, use))
+        ):
             if entries:
                 yield secrets_for(use, key, patient, number)[0]
+            if entries and use is Use.PRESCRIPTION:
+                secrets = (secret_aside(each, name) for each in medicine_keys(node, patient))
+                yield from (each for each in secrets if any(node.desk.about(name_of(each))))
+
+
+def secret_aside(key: CategoryKey, name: bytes) -> bytes:
+    """What the name of the notes aside of the prescription ``name`` is made of."""
+    return key.derive(salt=name, info=b"p2pmed/1 note aside")[:32]
 
 
 def free_name(

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 from p2pmed.errors import DecodeError, Denied, LocalProtocolError
 from p2pmed.functions.hooks import Result
@@ -13,7 +13,12 @@ from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.fhir.json import parse, spelled
 from p2pmed.medical.fhir.labels import kept_as
 from p2pmed.medical.fhir.resources import Resource
-from p2pmed.medical.record.access.medicine_names import closed_keys, medicine_keys, open_keys
+from p2pmed.medical.record.access.medicine_names import (
+    closed_keys,
+    medicine_keys,
+    open_keys,
+    secret_aside,
+)
 from p2pmed.medical.record.access.refiled import opening_key
 from p2pmed.medical.record.access.restricting import decide
 from p2pmed.medical.record.category_keys import CategoryKey
@@ -26,13 +31,11 @@ from p2pmed.medical.record.nameless_notes import (
 )
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.sealed import OpenedBody
+from p2pmed.medical.record.telling import name_of
 from p2pmed.values import replace
-from p2pmed.wire.hashing import digest
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
-
-NAME_BYTES: Final = 16
 
 
 async def note_drafts(
@@ -51,7 +54,12 @@ async def note_drafts(
     about, drafts = node.find(prescription), []
     if about is None or not node.desk.knows(NOTE, 1):
         return []
-    name, refs = (_aside(prescription), ()) if aside else (about.envelope.subject, (prescription,))
+    name: bytes | None = about.envelope.subject
+    refs: tuple[bytes, ...] = (prescription,)
+    if aside:
+        name, refs = next(_names_aside(node, patient, about), None), ()
+    if name is None:
+        return []
     for each in await decide(node, patient, resources):
         keys, raw = medicine_keys(node, patient), each.raw
         if each.category in SENSITIVE:
@@ -66,13 +74,16 @@ async def note_drafts(
 
 def notes_aside(node: Records, patient: bytes, prescription: bytes) -> list[Result]:
     """The notes that were written ``aside`` of a prescription, as far as they open here."""
-    notes = (each for each in node.desk.about(_aside(prescription)) if each.kind == NOTE)
+    about = node.find(prescription)
+    names = _names_aside(node, patient, about) if about else ()
+    notes = (each for name in names for each in node.desk.about(name) if each.kind == NOTE)
     return [*filter(None, (read_note(node, patient, each) for each in notes))]
 
 
-def _aside(prescription: bytes) -> bytes:
+def _names_aside(node: Records, patient: bytes, prescription: Entry) -> Iterator[bytes]:
     """Under the prescription's own name, version 0.6 would take the note for a closed entry."""
-    return digest("note aside", prescription)[:NAME_BYTES]
+    for key in medicine_keys(node, patient):
+        yield name_of(secret_aside(key, prescription.envelope.subject))
 
 
 def read_note(node: Records, patient: bytes, entry: Entry) -> Result | None:

@@ -35,6 +35,7 @@ from p2pmed.medical.countries import countries, country_at
 from p2pmed.medical.countries.adoption import choice_of
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.resources import Resource, occurred_day
+from p2pmed.medical.patient.chart.day_visit import following_its_day
 from p2pmed.medical.record.access import visiting
 from p2pmed.medical.record.access.medicine_names import with_card
 from p2pmed.medical.record.access.opening import parsed
@@ -101,7 +102,7 @@ from p2pmed.medical.supply.medicines.infusions import (
     with_whole_infusions,
 )
 from p2pmed.medical.supply.medicines.ingredients import planned_ingredient
-from p2pmed.medical.supply.medicines.knowing import known_about
+from p2pmed.medical.supply.medicines.knowing import known_about, open_for_checks
 from p2pmed.medical.supply.medicines.known import Known, Taken
 from p2pmed.medical.supply.medicines.names import Resolver, named_in
 from p2pmed.medical.supply.medicines.objections import was_given
@@ -508,6 +509,9 @@ class Medicines:
         written.restricted = restricted
         for raw in stops:
             written.offer(raw)
+        if not more.get("encounter"):
+            opened = await open_for_checks(self._node, patient, more.get("opened"))
+            more |= {"opened": opened, "origin_of": following_its_day(self._node, opened, moment)}
         giving = await self.hand_out(written, patient, [wish], at=moment, because=because, **more)
         if giving.stopped:
             raise giving.stopped[0].refusal(because)

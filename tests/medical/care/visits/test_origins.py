@@ -11,7 +11,14 @@ import pytest
 from toy_scheme import Village
 
 from p2pmed.errors import InvalidArgument, NotFound
-from p2pmed.medical import ClinicVisit, MedicationOrder, Procedure, VisitDiagnosis
+from p2pmed.medical import (
+    ClinicVisit,
+    Demographics,
+    MedicationOrder,
+    PatientName,
+    Procedure,
+    VisitDiagnosis,
+)
 from p2pmed.medical.care.visits import unsigned
 from p2pmed.medical.clinic_time import local_time, today
 from p2pmed.medical.fhir.resources import read_resource
@@ -349,3 +356,52 @@ async def test_an_allergy_answer_of_its_own_is_doubted_only_for_the_wrong_patien
     await desk.send(f"{desk.at}/allergy", [("none", "1")])
     visit = await saved(desk.node, desk.patient, ClinicVisit(note="Seen"))
     assert len((await desk.node.visits.withdraw(visit, reason=reason)).stays) == named
+
+
+async def test_what_is_written_outside_the_form_stores_the_visit_that_it_follows(desk):
+    node, patient = desk.node, desk.patient
+    await node.prescriptions.issue(patient, METFORMIN, "1", days=5)
+    first = await saved(node, patient, ClinicVisit(note="Morning"))
+    second = await saved(node, patient, ClinicVisit(note="Noon"))
+    await node.visits.amend(first, ClinicVisit(note="Early"))
+    await node.prescriptions.issue(patient, AMLODIPINE, "1", days=5)
+    await node.medicines.give(patient, ZINC, "1", times=1, days=5)
+    await operated(node, patient)
+    await desk.send(f"{desk.at}/give", [("medicine", PAIN), ("quantity", "4"), ("act", "check")])
+    assert re.search(rf"Given today \S+ {ZINC}", words(desk.page))
+    lines = (await node.cashier.bill_of(patient, second)).lines
+    assert sorted(each.kind for each in lines) == ["device", "fee", "medicine"]
+    sheet = await desk.sheet()
+    assert all(each in sheet for each in (ZINC, METFORMIN, AMLODIPINE))
+    assert [each.medicine for each in (await node.visits.read(second)).visit.orders] == [AMLODIPINE]
+    for visit in (second, first):
+        await node.visits.withdraw(visit, reason="never-happened")
+    assert await desk.takes() == [METFORMIN, ZINC]
+
+
+async def test_same_is_not_asked_whether_it_is_meant_instead(desk):
+    await saved(desk.node, desk.patient, giving(ZINC))
+    for more, is_asked in (({}, True), ({"is_repeat": True}, False)):
+        [order] = (await desk.node.visits.check(desk.patient, giving(ZINC, **more))).orders
+        told = " ".join(order.parts[0].notes)
+        assert ("is there already" in told, "on top?" in told) == (True, is_asked)
+
+
+async def test_two_computers_agree_on_the_shelf_after_the_night(opened_at, meet):
+    """One hands out, the other corrects that before it is booked, and the first withdraws it."""
+    one, other = nodes = await opened_at("One"), await opened_at("Other")
+    await meet(*nodes)
+    await one.medicines.adopt()
+    await one.stock.receive(ZINC, "500", lot="A")
+    who = Demographics(patient=one.patients.new_pseudonym(), names=(PatientName(text="Li"),))
+    patient, _ = await one.patients.register(who, readers=[other.consent.own_key()])
+    visit = await saved(one, patient, giving(ZINC, amount=18))
+    await meet(*nodes)
+    visit = (await other.visits.amend(visit, giving(ZINC, amount=12))).receipt.id
+    await meet(*nodes)
+    await one.visits.withdraw(visit, reason="never-happened")
+    for _ in range(2):  # each books what it gave, and an hour later undoes what it took back
+        for node in nodes:
+            await node.medicines.book()
+        await meet(*nodes)
+    assert [[each.quantity for each in node.stock.show().lying] for node in nodes] == [[500]] * 2

@@ -201,7 +201,7 @@ def doubled(
             yield _twice(taken, pair, asks=order.is_new or is_doubled)
         elif any(each in same for each in own):
             asks = order.is_new or same != own or _overlaps(order, taken)
-            twice = _twice(taken, pair, asks=asks)
+            twice = _twice(taken, pair, asks=asks, is_repeat=order.is_repeat)
             yield _asked(twice, its, [each for each in own if each in same], instead=True)
         elif classes:
             text = say(
@@ -239,8 +239,10 @@ def _is_same_herb(one: ProductCode, other: ProductCode) -> bool:
     return len({herb_key(each.name.partition("(")[0]) for each in (one, other)}) == 1
 
 
-def _twice(taken: Taken, pair: tuple[str, ...], *, asks: bool) -> Finding:
+def _twice(taken: Taken, pair: tuple[str, ...], *, asks: bool, is_repeat: bool = False) -> Finding:
     name = medicine_word(taken.words[0])
     text = say("{0} is there already for {1} days.", name, taken.days) if taken.days else ""
-    text = then(text or say("{0} is there already.", name), "Instead of it, or on top?")
+    text = text or say("{0} is there already.", name)
+    if asks or not is_repeat:  # *Same* has answered it
+        text = then(text, "Instead of it, or on top?")
     return Finding(level=Level.ASK if asks else Level.NOTE, text=text, is_aside=not asks, pair=pair)
