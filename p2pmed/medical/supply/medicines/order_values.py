@@ -20,6 +20,11 @@ from p2pmed.sentences import say
 
 Amount: TypeAlias = int | float | Decimal | str | None
 _DIGITS_MAX: Final = 12
+_CHOICES: Final[dict[str, dict[str, str]]] = {
+    "unit": {each.value: each for each in DoseUnit},
+    "frequency": {each.value: each for each in Frequency},
+    "route": {each.value: each for each in Route},
+}
 
 
 def exact_number(name: str, given: object) -> int | Decimal:
@@ -121,11 +126,10 @@ class OrderedProduct(CheckedValue, kw_only=True):
     def __post_init__(self) -> None:
         super().__post_init__()
         _check_dosing(self, ("dose", "evening_dose"), ("times", "every", "days", "amount"))
-        for name in ("unit", "frequency", "route"):
+        for name, choices in _CHOICES.items():
             if not isinstance(given := getattr(self, name), str | None):
                 raise wrong_type(name, say("a text is needed"), given)
-            if given is None:
-                force_setattr(self, name, "")
+            force_setattr(self, name, choices.get(given, given) if given else "")
 
 
 class Additive(OrderedProduct, kw_only=True):

@@ -109,6 +109,8 @@ class MedicineOrder(Discreet, kw_only=True):
     """Those words have a number, but no unit, or other words beside them may change it."""
     doubted: Dose | None = None
     """What these words may mean. It is checked, and neither counted nor recorded."""
+    is_per_dose: bool = False
+    """They are only figures, such as a range, so they are no day's total. It is not recorded."""
     unread: tuple[str, ...] = ()
     """Other entries that were not understood. They are printed, and their fields are empty."""
     start: str = ""

@@ -73,8 +73,7 @@ def for_checks(
     """What the safety checks take from an order."""
     counted = [order.product.units(each) or Fraction() for each in order.checked]
     is_swallowed = order.product.unit in SWALLOWED and counted and all(counted)
-    # In words that were not understood, "8 tablets a day" may be the day's limit.
-    may_be_total = order.doubted is not None and order.times == 1
+    may_be_total = _may_be_total(order)
     return Order(
         medicine=name,
         daily=order.a_day(),
@@ -101,6 +100,11 @@ def for_checks(
         is_new=is_new,
         is_direct=is_direct,
     )
+
+
+def _may_be_total(order: MedicineOrder) -> bool:
+    """In words that were not understood, "8 tablets a day" may be the day's limit."""
+    return order.doubted is not None and order.times == 1 and not order.is_per_dose
 
 
 def check_steps(order: Order, check: Callable[[Order], Checked]) -> Checked:

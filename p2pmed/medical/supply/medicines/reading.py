@@ -104,6 +104,9 @@ _FREQUENCY_WORDS: Final = {
 }
 _BY_WEIGHT: Final = re.compile("kg|公斤|千克", re.IGNORECASE)
 _VOLUME: Final = re.compile(r"(?<![a-z])ml\b|毫升", re.IGNORECASE)
+_WORD: Final = re.compile(r"[^\W\d]+")
+_AMOUNT: Final = re.compile(r"[\d¼-¾][\d¼-¾.,/~～–— -]{0,40}([^\W\d]*)")
+"""A number or a range, and its unit."""
 _PAIR: Final = 2
 
 
@@ -252,7 +255,7 @@ def _with_order(read: Ordered, said: MedicationOrder, product: MedicineProduct) 
     said = said if read.is_line else _with_directions(said, product)
     is_open = read.row is None and is_formless(read.text) and product.unit is Unit.PIECE
     is_known = read.row is not None or says_form(read.text)
-    conflict = timing_conflict(said) or (_unit_conflict(said, product) if is_known else ())
+    conflict = timing_conflict(said) or (_unit_conflict(read.entered, product) if is_known else ())
     return replace(read, order=_order(said, product, is_open=is_open), conflict=conflict)
 
 
@@ -358,12 +361,30 @@ def _is_pair(said: MedicationOrder, frequency: Frequency | None) -> bool:
 
 
 def _unit_conflict(said: MedicationOrder, product: MedicineProduct) -> tuple[str, ...]:
+    """The field whose unit contradicts the product, or the dose's own unit."""
+    words = [("unit", str(said.unit) if _is_bare(said.dose) else "")]
+    words += [("dose", _unit_behind(said.dose)), ("evening_dose", _unit_behind(said.evening_dose))]
+    words += (("steps", _unit_behind(each.dose)) for each in said.steps)
+    if field := next((field for field, word in words if _is_foreign(word, product)), ""):
+        return field, "medicine"
+    own, picked = (dose_unit(each, product) for each in (_unit_behind(said.dose), said.unit))
+    # A page sends the product's usual unit also beside "500 mg".
+    return ("unit", "dose") if own and picked not in (None, own, product.dose_units[0]) else ()
+
+
+def _is_foreign(word: str, product: MedicineProduct) -> bool:
     """Tablets are not measured in millilitres, nor a liquid counted in tablets."""
-    named = _named_unit(said.unit)
-    if named in (None, DoseUnit.IU) or dose_unit(said.unit, product) or not _is_bare(said.dose):
-        return ()
+    named = _named_unit(word.removesuffix("s"))
+    if named in (None, DoseUnit.IU) or dose_unit(word, product):
+        return False
     is_solid = named in (DoseUnit.TABLET, DoseUnit.CAPSULE, DoseUnit.PILL)
-    return ("unit", "medicine") if is_solid or product.unit in SWALLOWED else ()
+    return is_solid or product.unit in SWALLOWED
+
+
+def _unit_behind(dose: Amount) -> str:
+    """The one word behind a dose's number or range; empty if it has none, or more."""
+    match = _AMOUNT.fullmatch(in_symbols(dose)) if isinstance(dose, str) else None
+    return match[1] if match else ""
 
 
 def _with_timing(order: MedicineOrder, said: MedicationOrder) -> MedicineOrder:
@@ -444,7 +465,27 @@ def _dosed(
     words = (given or "").strip()
     if _is_bare(words):
         words += UNSAID if lacks_unit else f" {word}" * (not unit)
-    return _as_read(order, *_dose(words.strip(), unit, order.product), words.strip())
+    words = words.strip()
+    read = _as_read(order, *_dose(words, unit, order.product), words)
+    return (
+        _with_unit(read, unit)
+        if any(map(str.isnumeric, read.unread_dose)) or read.doubted
+        else read
+    )
+
+
+def _with_unit(order: MedicineOrder, unit: DoseUnit | None) -> MedicineOrder:
+    """Keep the order's unit with a number that stays words: "5-10" mg are not 5 to 10 tablets."""
+    words, product = order.unread_dose, order.product
+    order = replace(
+        order, is_per_dose=bool(_AMOUNT.fullmatch(in_symbols(words))) and not order.is_unsure
+    )
+    if unit is None or any(dose_unit(each, product) for each in _WORD.findall(in_symbols(words))):
+        return order
+    if _is_bare(words):
+        return replace(order, unread_dose=f"{words} {unit.word(2)}")
+    is_usual = unit is product.dose_units[0]
+    return order if is_usual else replace(order, unread_dose=f"{words} ({unit.word(2)})")
 
 
 def _copied(order: MedicineOrder, number: Fraction, word: str, *, is_unsure: bool) -> MedicineOrder:
@@ -510,7 +551,7 @@ def _dose(
     number = max(filter(None, map(_number, dict.fromkeys(figures))), default=None)
     if not number or not _may_be_usual(text, product):
         return None, None
-    named = (dose_unit(word, product) for word in dict.fromkeys(re.findall(r"[^\W\d]+", text)))
+    named = (dose_unit(word, product) for word in dict.fromkeys(_WORD.findall(text)))
     return None, Dose(number, next(filter(None, named), None) or usual)
 
 

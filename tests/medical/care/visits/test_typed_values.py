@@ -18,6 +18,7 @@ from p2pmed.medical import (
     LabTest,
     MedicationOrder,
     Quantity,
+    Unit,
     VisitDiagnosis,
 )
 from p2pmed.medical.care.visits import unsigned
@@ -178,6 +179,10 @@ async def test_the_property_finds_a_planted_fault(mu, monkeypatch, module, name,
     ("fields", "field"),
     [
         ({"unit": "ml"}, "unit"),
+        ({"dose": "2 ml"}, "dose"),
+        ({"dose": "5 mg", "unit": "mcg"}, "unit"),
+        ({"evening_dose": "5 ml"}, "evening_dose"),
+        ({"days": 2, "steps": (DoseStep(dose="1 ml", days=2),)}, "steps"),
         ({"frequency": "weekly", "evening_dose": 1}, "frequency"),
         ({"frequency": "bd", "times": 3}, "frequency"),
         ({"frequency": "once", "days": 5}, "frequency"),
@@ -186,7 +191,7 @@ async def test_the_property_finds_a_planted_fault(mu, monkeypatch, module, name,
     ],
 )
 async def test_fields_that_contradict_each_other_are_refused_by_name(mu, fields, field):
-    order = MedicationOrder(medicine="Prednisolone 5 mg tablet", dose=2, **fields)
+    order = MedicationOrder(medicine="Prednisolone 5 mg tablet", **{"dose": 2} | fields)
     with pytest.raises(ConfigError) as refused:
         await mu.visits.save(await person(mu), ClinicVisit(orders=(order,)))
     assert refused.value.field == field
@@ -199,7 +204,19 @@ async def test_words_come_back_as_values_and_an_interval_alone_is_kept(mu, at_ph
     visit = ClinicVisit(orders=(order,), tests=(LabTest("CD4:CD8 ratio"),))
     back = (await mu.visits.read((await mu.visits.save(await person(mu), visit)).receipt.id)).visit
     assert back.orders == (replace(order, dose=1.5, unit="tablet", times=1),)
-    assert back.tests == visit.tests
+    assert (back.tests, back.orders[0].unit is Unit.TABLET) == (visit.tests, True)
+
+
+async def test_a_dose_that_stays_words_keeps_its_unit_and_its_limit(mu):
+    """Without its unit, "5-10" beside a tablet would read as tablets."""
+    order = MedicationOrder(medicine="Prednisolone 5 mg tablet", unit="mg", times=1, days=3)
+    for given, kept in (("5-10", "5-10 mg"), ("5-10 mg", "5-10 mg"), ("5 or so", "5 or so (mg)")):
+        visit = ClinicVisit(orders=(replace(order, dose=given, evening_dose=given, times=0),))
+        saved = await mu.visits.save(await person(mu), visit)
+        [back] = (await mu.visits.read(saved.receipt.id)).visit.orders
+        assert (back.dose, back.unread) == (kept, (f"{kept} in the evening",))
+    much = replace(order, medicine="Paracetamol 500 mg tablet", dose="3-4", unit="g")
+    assert (await mu.visits.check(await person(mu), ClinicVisit(orders=(much,)))).orders[0].against
 
 
 async def test_a_record_keeps_its_strength_when_the_list_changes(mu):
