@@ -184,6 +184,8 @@ async def photograph(home: Path) -> None:
         await window.find("#judged > div:nth-of-type(2)")
         await save(window)
         await take(window, "sheet")
+        await window.go(f"{origin}/p/{handles[0]}/give")
+        await take(window, "later")
 
 
 async def photograph_china(home: Path) -> None:
