@@ -60,6 +60,10 @@ class MeshProgram(MeshDevice):
 
     version: str | None
     """The version of p2pmed that the device has announced."""
+    at_least: str
+    """If it has announced none: the oldest version that speaks its channel. Else empty."""
+
+    _if_absent: ClassVar[Mapping[str, Callable[[], object]]] = {"at_least": str}
 
 
 class NamedLedger(AttributeDict):
