@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.patient.chart import origins_of
-from p2pmed.medical.patient.closing.copies import diagnosed_on
+from p2pmed.medical.patient.closing import diagnosed_on
 from p2pmed.medical.record.origins import event_in
 from p2pmed.medical.record.policy import SENSITIVE
 
