@@ -157,6 +157,7 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
         sync.attachments.releasing.Releasing _answering
         consensus.catch_up.AnswerTimeouts _asked_at _timeouts
         consensus.catch_up.BlockFetcher claims
+        sync.chains._Timeouts _asked_at _timeouts
         sync.filling.Filling _peers
         sync.founding.Formation _passed_over _seen
         consensus.transfer.SnapshotFetcher _peers
@@ -432,6 +433,7 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
         "sync.chains.Chains _asking _founded[] _known _moved _successors _successors[] ledgers",
     ),
     (LEDGERS_MAX, "sync.chains.Chains _taking_room"),
+    (LEDGERS_MAX, "node.core.partial.sync_times.SyncTimes _counties"),
     (LEDGERS_MAX * VALIDATORS_MAX, "sync.chains.Chains _founded"),
     (UNKNOWN_MAX, "sync.chains.Chains _unknown refused"),
     (LOOSE_BLOCKS_MAX, "consensus.catch_up.BlockFetcher _loose"),

@@ -18,6 +18,12 @@ async def read(node: Node, patient: bytes) -> list[str]:
     return [item.kind if item.resource else "closed" for item in items]
 
 
+async def join(node: Node, ledger: bytes) -> None:
+    """The mesh is of other places, so a person has to choose it."""
+    await until(lambda: node.desk.chains.founding(ledger), "the mesh is heard of")
+    await node.follow(ledger)
+
+
 async def test_the_recovery_words_open_what_the_mesh_kept() -> None:
     """Replicated and final was true, and nobody could read it: now the new laptop does, and what it
     adds becomes final under a grant of its own; the peers that kept the records read nothing.
@@ -33,7 +39,7 @@ async def test_the_recovery_words_open_what_the_mesh_kept() -> None:
         home = network.home("clinic", place=PLACE)
         words = tell_words(home, PASSPHRASE)
         async with p2pmed.open_node(home, passphrase=PASSPHRASE, config=config) as lost:
-            await until(lambda: lost.ledger, "the clinic lives in the ledger")
+            await join(lost, peer.ledger)
             patient = lost.patients.new_pseudonym()
             name = PatientName(family="Li")
             await lost.patients.register(Demographics(patient=patient, names=(name,)))
@@ -49,6 +55,7 @@ async def test_the_recovery_words_open_what_the_mesh_kept() -> None:
         again = network.home("clinic", place=PLACE)
         take_over(again, words, PASSPHRASE)
         async with p2pmed.open_node(again, passphrase=PASSPHRASE, config=config) as new:
+            await join(new, peer.ledger)
             await until(lambda: len(new.patients.entries(patient)) == 2, "the record came back")
             assert await read(new, patient) == ["Patient", "Encounter"]
             await until(lambda: not new.consent.own_place.inherited(), "it has its own grant")

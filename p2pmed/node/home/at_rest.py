@@ -43,6 +43,7 @@ from p2pmed.node.core.membership.evidence import kept_evidence
 from p2pmed.node.core.ordering.block_time import TrustedTime
 from p2pmed.node.core.ordering.ledgers import HOME
 from p2pmed.node.core.ordering.local_ledger import LEDGER_FORKED, PLACING
+from p2pmed.node.core.partial.sync_times import Received, received_on
 from p2pmed.node.health.observing import as_json, county_places, observe
 from p2pmed.node.home.backup import backed_up
 from p2pmed.node.home.config import read_config
@@ -112,6 +113,8 @@ def status_at_rest(folder: Path) -> dict[str, Any]:
                 for name, _ in rows_under(disk, Space.LEDGER, b"")
             },
             "discovery": "off",
+            "received_ms": (received_on(disk) or Received()).time or None,
+            "unanchored_ms": None,
             "discrepancies": len(disputes),
             "evidence": kept_evidence(disk),
             "recoverable": were_told(folder, device),
