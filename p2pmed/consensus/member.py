@@ -278,7 +278,7 @@ class Member:
 
     def _is_safe(self, wanted: formats.GroupRoster) -> bool:
         """Whether a change would stop nothing, as far as learners are concerned."""
-        promoted = set(wanted.members) & set(self._rosters.latest.learners)
+        promoted = [pair for pair in wanted.members if pair in self._rosters.latest.learners]
         if not (promoted or wanted.learners):
             return True
         progress = self.progress
@@ -480,8 +480,8 @@ class Member:
             self._fetcher.behind(*driver.behind, self._scaled(now))
             driver.behind = None
         if self._roster is not self._rosters.latest or self._epoch != driver.epoch.number:
-            gone = {*self._roster.members, *self._roster.learners} - self._rosters.everyone.items()
-            self._peers.forget(address for address, _ in gone)
+            before, kept = self._roster.members + self._roster.learners, self._rosters.everyone
+            self._peers.forget(address for address, key in before if kept.get(address) != key)
             self._roster, self._epoch = self._rosters.latest, driver.epoch.number
             if (address := self._address_in([self._roster])) is not None:
                 self.index = address
