@@ -35,13 +35,15 @@ from p2pmed.medical.supply.medicines.checks import (
 from p2pmed.medical.supply.medicines.checks.doses import HOW_OLD, NO_TABLE, NO_WEIGHT
 from p2pmed.medical.supply.medicines.checks.findings import (
     AWAITED,
+    CAME_LATER,
     CLOSED,
     ERASED,
+    NO_LOT,
     OTHER_STOCK_UNIT,
 )
 from p2pmed.medical.supply.medicines.gate import CONSIDERED
+from p2pmed.medical.supply.medicines.lots import NO_COUNT
 from p2pmed.medical.supply.medicines.planning import NO_UNIT
-from p2pmed.medical.supply.medicines.service import CAME_LATER, NO_COUNT, NO_LOT
 from p2pmed.medical.supply.medicines.starter import substances
 from p2pmed.mesh.machines.answers import CallRefusal
 from p2pmed.node.functions import functions

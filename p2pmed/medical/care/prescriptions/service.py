@@ -9,9 +9,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
-from fractions import Fraction
 from functools import partial
-from math import ceil
 from typing import TYPE_CHECKING, Annotated, Any, Final, NoReturn, TypeAlias
 
 import msgspec
@@ -81,6 +79,7 @@ from p2pmed.medical.care.prescriptions.in_records import (
     prescriptions_of,
     revoked,
 )
+from p2pmed.medical.care.prescriptions.loose import booking_of, loose_rows
 from p2pmed.medical.care.prescriptions.origins import outside_a_visit
 from p2pmed.medical.care.prescriptions.packs import hand_out, take_back
 from p2pmed.medical.care.prescriptions.prescribers import prescriber_faults
@@ -104,6 +103,7 @@ from p2pmed.medical.care.prescriptions.voiding import Voiding, report_given, voi
 from p2pmed.medical.care.prescriptions.words import NO_ANSWER
 from p2pmed.medical.care.prescriptions.writing import (
     Wanted,
+    counting_unit,
     directions_of,
     dose_of,
     must_be_read,
@@ -122,7 +122,6 @@ from p2pmed.medical.record.origins import with_origin
 from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.medical.record.sealed import Place
 from p2pmed.medical.stored_english import read
-from p2pmed.medical.supply.drugs import typed_code
 from p2pmed.medical.supply.medicines.asked import (
     Because,
     ByRoute,
@@ -134,27 +133,21 @@ from p2pmed.medical.supply.medicines.asked import (
     asked_for,
     with_options,
 )
-from p2pmed.medical.supply.medicines.booking import NUMBER_BYTES, lowers_stock
 from p2pmed.medical.supply.medicines.checked_product import CheckedProduct
 from p2pmed.medical.supply.medicines.checks import ASK, Finding
-from p2pmed.medical.supply.medicines.checks.findings import OTHER_STOCK_UNIT
-from p2pmed.medical.supply.medicines.forms import Dose, DoseUnit
-from p2pmed.medical.supply.medicines.gate import Against, Judged, quoted
+from p2pmed.medical.supply.medicines.gate import Judged
 from p2pmed.medical.supply.medicines.knowing import open_for_checks
 from p2pmed.medical.supply.medicines.order_values import MedicationOrder
 from p2pmed.medical.supply.medicines.orders import Frequency, MedicineOrder
 from p2pmed.medical.supply.medicines.planning import for_checks
 from p2pmed.medical.supply.medicines.quantities import (
-    SWALLOWED,
     Unit,
     spelled,
-    unit_for,
     unit_in,
 )
 from p2pmed.medical.supply.medicines.reading import (
     counted_in,
     must_agree,
-    product_of,
     timing_conflict,
 )
 from p2pmed.medical.supply.medicines.released import part_of
@@ -163,14 +156,11 @@ from p2pmed.medical.supply.medicines.several import must_be_one
 from p2pmed.medical.supply.medicines.table_file import SHEET, example, read_table, undefined
 from p2pmed.medical.supply.medicines.tables import substances
 from p2pmed.medical.supply.medicines.wishes import Wish
-from p2pmed.medical.supply.stockbook import supplied_row
 from p2pmed.mesh.county import continued_in, deciding_ledger
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import say
 from p2pmed.values import replace
-from p2pmed.wire import cbor
 from p2pmed.wire.codec import Wire
-from p2pmed.wire.hashing import digest
 
 if TYPE_CHECKING:
     from p2pmed.medical.patient.chart.service import Opened
@@ -194,7 +184,6 @@ Prescription: TypeAlias = Annotated[
     str, Says(help="the code on its sheet, or its number", limit=4_096)
 ]
 
-NOT_IN_STOCK: Final = say("stock: the book has none of it, so it is not lowered")
 LINES_MAX: Final = 8
 """Of what could not be checked, on a prescription."""
 LooseLot: TypeAlias = Annotated[
@@ -295,7 +284,9 @@ class Prescriptions:
         new, gaps = await self.against(found, other.prescribed)
         if ask_about_findings(new, because):
             reason = f"{reason} (allergy considered: {because.strip()})".strip()[:200]
-        loose, more = ([], ()) if scan else await self._loose(found, other.prescribed, count, lot)
+        loose, more = (
+            ([], ()) if scan else await loose_rows(self._node, found, other.prescribed, count, lot)
+        )
         changed = (count, other.prescribed.unit) != (wanted, found.prescribed.unit)
         gave = other.prescribed.unit.many(count)
         if changed and len(scan) >= PACKS_MAX:
@@ -304,7 +295,7 @@ class Prescriptions:
             self._must_be_qualified(found)
         alone = await self._is_alone(found, other, wanted, pack, box_empty=box_empty)
         as_given = replace(found, prescribed=other.prescribed)
-        packs = await self._hand_out(as_given, scan, 0 if pack else count)
+        packs = await hand_out(self._node, as_given, scan, 0 if pack else count)
         packs += (gave,) if changed else ()
         body = self._written(found, wanted, medicine=medicine, reason=reason, packs=packs)
         reached(
@@ -382,9 +373,9 @@ class Prescriptions:
         if not own:
             raise NotFound.of("prescription", "this place has given nothing that could be undone")
         last = max(own, key=lambda given: written_at(self._desk, given))  # not by their days
-        await self._take_back(found, last)
+        await take_back(self._node, found, last)
         earlier = written_at(self._desk, last)
-        await self._node.medicines.loose.take_back(self._booking(found, before=earlier))
+        await self._node.medicines.loose.take_back(booking_of(self._node, found, before=earlier))
         return await self._write(found.name, PrescriptionUndo(prescription=found.id, given=last))
 
     @act(COUNTER, example="3f2a91c7 not-wanted", words=words.ended, reads_to="show")
@@ -632,7 +623,7 @@ class Prescriptions:
             entered = replace(entered, times=0)  # the default is no ceiling
         must_agree(timing_conflict(entered))
         row = self._node.medicines.row_of(entered.medicine, unit or unit_in(entered.medicine))
-        return counted_in(entered, _unit_of(entered, unit, row), row), row
+        return counted_in(entered, counting_unit(entered, unit, row), row), row
 
     def _read(
         self, entered: MedicationOrder, unit: Unit | None, directions: str
@@ -990,68 +981,10 @@ class Prescriptions:
         order = for_checks(entered, said.medicine, is_new=False, is_direct=False)
         return unanswered(said, await self._node.medicines.screen(patient, order)), ()
 
-    async def _loose(
-        self, found: Found, said: Prescribed, count: int, lot: str
-    ) -> tuple[list[tuple[bytes, bytes]], tuple[str, ...]]:
-        """The row that lowers the loose stock; or else one that says it was not, and the reason.
-
-        Raises ``Against`` if it would come from a lot that is recalled, set aside or expired.
-        """
-        medicines, day = self._node.medicines, self._desk.days.this_day()
-        row = medicines.row_of(said.medicine, said.unit) or medicines.row_of(said.medicine)
-        store = medicines.loose.store
-        lying = medicines.loose.lying(store)
-        item = row.code if row and not secret_in(said) else ""
-        undeducted = [supplied_row(self._booking(found), item, day)]
-        if row is None or row.code not in lying:
-            return undeducted if medicines.loose.is_kept else [], (NOT_IN_STOCK,) if lying else ()
-        units = _in_stock_units(row, said.unit, count)
-        count = units or count
-        lots, against = medicines.loose.pick(
-            row.code, count, unit=row.unit, lot=typed_code(lot), source=store, day=day, days=0
-        )
-        if told := quoted(against):
-            raise Against(say("DO NOT GIVE IT: {0}", told), hint="take another one", grave=True)
-        if not (units and lowers_stock(lots)):  # bottles, say, for millilitres
-            return undeducted, (OTHER_STOCK_UNIT,)
-        number, who = self._booking(found), await patient_of(self._node, found) or b""
-        return [medicines.loose.row(number, row.code, lots, source=store, day=day, patient=who)], ()
-
-    def _booking(self, found: Found, before: int = 2**64) -> bytes:
-        """The stock book's number for what this place gives after all that it gave ``before``."""
-        here = own_place(self._desk)
-        own = (written_at(self._desk, e) for e, row in found.facts.written if row.place == here)
-        earlier = sum(each < before for each in own)
-        return digest("booking", cbor.encode([found.key or b"", here, earlier]))[:NUMBER_BYTES]
-
-    async def _hand_out(
-        self, found: Found, scans: tuple[str, ...], quantity: int
-    ) -> tuple[str, ...]:
-        return await hand_out(self._node, found, scans, quantity)
-
-    async def _take_back(self, found: Found, given: bytes) -> None:
-        await take_back(self._node, found, given)
-
 
 def _must_be_own(card: Card | None, patient: bytes) -> None:
     if card is not None and card.patient != patient:
         raise Invalid("that card is another patient's")
-
-
-def _unit_of(entered: MedicationOrder, chosen: Unit | None, row: Medicine | None) -> Unit:
-    try:
-        return unit_for(entered.medicine, str(entered.dose or "").strip(), chosen)
-    except Invalid:
-        if chosen or row is None:
-            raise
-        return row.unit
-
-
-def _in_stock_units(row: Medicine, unit: Unit, count: int) -> int:
-    """So many prescribed units as the stock counts them: puffs as inhalers. 0 if nothing says."""
-    if unit is row.unit or {unit, row.unit} <= {*SWALLOWED}:
-        return count
-    return ceil(product_of(row, row.name).units(Dose(Fraction(count), DoseUnit(unit.value))) or 0)
 
 
 def _fitting(unchecked: Sequence[str]) -> tuple[str, ...]:

@@ -12,8 +12,10 @@ from p2pmed.medical.fhir.display.parts import listed
 from p2pmed.medical.record.origins import NO_ORIGIN, Origin
 from p2pmed.medical.supply.medicines.checked_product import CheckedProduct
 from p2pmed.medical.supply.medicines.forms import MICROGRAMS
+from p2pmed.medical.supply.medicines.order_values import MedicationOrder
 from p2pmed.medical.supply.medicines.orders import Frequency, MedicineOrder
-from p2pmed.medical.supply.medicines.quantities import exact, spelled
+from p2pmed.medical.supply.medicines.quantities import Unit, exact, spelled, unit_for
+from p2pmed.medical.supply.medicines.rules import Medicine
 from p2pmed.values import Value
 
 VALID_DAYS: Final = 90
@@ -41,6 +43,16 @@ class Wanted(Value, kw_only=True):
     renews: bool = False
     stops: tuple[bytes, ...] = ()
     origin: Origin = NO_ORIGIN
+
+
+def counting_unit(entered: MedicationOrder, chosen: Unit | None, row: Medicine | None) -> Unit:
+    """The chosen unit, or what the name or the list says. Raises ``ConfigError`` if none does."""
+    try:
+        return unit_for(entered.medicine, str(entered.dose or "").strip(), chosen)
+    except Invalid:
+        if chosen or row is None:
+            raise
+        return row.unit
 
 
 def dose_of(order: MedicineOrder) -> Fraction | None:

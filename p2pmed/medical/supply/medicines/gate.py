@@ -17,13 +17,15 @@ from p2pmed.medical.supply.medicines.answers import MedicineCheck
 from p2pmed.medical.supply.medicines.checks import ASK_OTHERS, Checked, Finding
 from p2pmed.medical.supply.medicines.forms import MedicineProduct
 from p2pmed.medical.supply.medicines.objections import sentences, was_given
+from p2pmed.medical.supply.medicines.ordered import Ordered
 from p2pmed.medical.supply.medicines.orders import MedicineOrder
 from p2pmed.medical.supply.medicines.quantities import Unit
-from p2pmed.medical.supply.medicines.released import ReleasedFields
+from p2pmed.medical.supply.medicines.released import wish_of
 from p2pmed.medical.supply.medicines.rules import Medicine
 from p2pmed.medical.supply.medicines.tables import Level
+from p2pmed.medical.supply.medicines.wishes import Wish
 from p2pmed.sentences import Sentence, error_text, joined, say_check, say_stop
-from p2pmed.values import Discreet
+from p2pmed.values import Discreet, replace
 
 CONSIDERED: Final = "Something else in the record was considered."
 REASON: Final = " Reason: "
@@ -56,9 +58,10 @@ class Amounts(Discreet, kw_only=True):
     days: int
 
 
-class Judged(ReleasedFields, kw_only=True):
+class Judged(Discreet, kw_only=True):
     """One medicine for one patient, after the check and before anything is written."""
 
+    ordered: Ordered
     text: str
     """What the record will call it."""
     whole: Checked
@@ -74,6 +77,16 @@ class Judged(ReleasedFields, kw_only=True):
     """The patient's size, as ``regimens.band_of`` names it."""
     marks: tuple[str, ...] = ()
     """The marks of the findings that a repeat need not raise once it is given (``repeats.py``)."""
+
+    @property
+    def asked(self) -> Wish:
+        """The request as it came, in the form of earlier releases."""
+        return wish_of(self.ordered)
+
+    @property
+    def wish(self) -> Wish:
+        """The same under its product's name."""
+        return replace(self.asked, medicine=self.ordered.product, lot=self.ordered.lot)
 
     @property
     def is_typed(self) -> bool:

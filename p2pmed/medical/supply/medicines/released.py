@@ -14,7 +14,7 @@ from p2pmed.medical.supply.medicines.ordered import Ordered
 from p2pmed.medical.supply.medicines.orders import Frequency
 from p2pmed.medical.supply.medicines.parts import Part, joined
 from p2pmed.medical.supply.medicines.wishes import LaterDose, Wish
-from p2pmed.values import Discreet, replace
+from p2pmed.values import replace
 
 
 def part_of(wish: Wish) -> Part:
@@ -66,22 +66,6 @@ def orders_from(
         pairs = zip(parts, codes, strict=True)
         return joined([Part(replace(e.order, pack=code), e.infusion) for e, code in pairs])
     return (*joined(parts), *(MedicationOrder(medicine="", pack=code) for code in codes))
-
-
-class ReleasedFields(Discreet):
-    """What a verdict of the gate said of its request in earlier releases."""
-
-    ordered: Ordered
-
-    @property
-    def asked(self) -> Wish:
-        """The request as it came."""
-        return wish_of(self.ordered)
-
-    @property
-    def wish(self) -> Wish:
-        """The same under its product's name."""
-        return replace(self.asked, medicine=self.ordered.product, lot=self.ordered.lot)
 
 
 def wish_of(ordered: Ordered) -> Wish:

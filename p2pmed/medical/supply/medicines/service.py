@@ -7,7 +7,7 @@ findings go to the day's list.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from contextlib import suppress
 from datetime import date, timedelta
 from functools import partial
@@ -53,7 +53,6 @@ from p2pmed.medical.supply.medicines import (
     upkeep,
     words,
 )
-from p2pmed.medical.supply.medicines.alike import herb_key
 from p2pmed.medical.supply.medicines.answers import (
     GivenBooked,
     ListedMedicine,
@@ -88,7 +87,6 @@ from p2pmed.medical.supply.medicines.checks import (
     Order,
     check,
 )
-from p2pmed.medical.supply.medicines.checks.findings import CAME_LATER, NO_LOT, OTHER_STOCK_UNIT
 from p2pmed.medical.supply.medicines.gate import (
     Giving,
     Judged,
@@ -96,6 +94,7 @@ from p2pmed.medical.supply.medicines.gate import (
     for_others,
     is_delicate,
 )
+from p2pmed.medical.supply.medicines.incoming import agreeing, products_in
 from p2pmed.medical.supply.medicines.infusions import (
     running_with,
     with_infusions,
@@ -104,12 +103,12 @@ from p2pmed.medical.supply.medicines.infusions import (
 from p2pmed.medical.supply.medicines.ingredients import planned_ingredient
 from p2pmed.medical.supply.medicines.knowing import known_about, open_for_checks
 from p2pmed.medical.supply.medicines.known import Known, Taken
+from p2pmed.medical.supply.medicines.lots import chosen_lots
 from p2pmed.medical.supply.medicines.names import Resolver, named_in
 from p2pmed.medical.supply.medicines.objections import was_given
 from p2pmed.medical.supply.medicines.order_values import MedicationOrder
 from p2pmed.medical.supply.medicines.ordered import Ordered, only_named
 from p2pmed.medical.supply.medicines.orders import Schedule
-from p2pmed.medical.supply.medicines.parts import parts_of_one
 from p2pmed.medical.supply.medicines.planning import (
     check_steps,
     doubting,
@@ -122,14 +121,11 @@ from p2pmed.medical.supply.medicines.quantities import (
     Unit,
 )
 from p2pmed.medical.supply.medicines.reading import (
-    must_agree,
     product_of,
     read_name,
     read_orders,
-    read_part,
 )
 from p2pmed.medical.supply.medicines.recalls import recall_lot
-from p2pmed.medical.supply.medicines.released import part_of
 from p2pmed.medical.supply.medicines.repeats import with_answers
 from p2pmed.medical.supply.medicines.rulebook.book import RuleBook
 from p2pmed.medical.supply.medicines.rulebook.in_force import (
@@ -173,8 +169,6 @@ if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
 
 PURPOSE: Final = "prescription.accept"
-OTHER_UNIT: Final = "stock, recall and expiry: it is listed in another unit. Read the pack"
-NO_COUNT: Final = "stock: nobody has said how many, so it is not lowered"
 
 Named: TypeAlias = Annotated[str, Says(help="its name or code: `medicines list`", limit=200)]
 Dose: TypeAlias = Annotated[str, Says(help="at one time: 2, 1/2, 500 mg or 8 IU", limit=40)]
@@ -605,7 +599,7 @@ class Medicines:
         ``extra`` are FHIR resources that are written with them, such as today's weight;
         ``opened`` is the record, if the caller has it; ``returned`` comes back to the stock.
         """
-        products = [each for each in self._products(wishes) if each.text]
+        products = [each for each in products_in(wishes, self.row_of) if each.text]
         if not products:
             return ()
         day = day or today(self._node)
@@ -642,22 +636,8 @@ class Medicines:
         Raises ``InvalidArgument`` for fields that contradict each other; a page asks about them.
         """
         groups = read_orders(orders, self.row_of)
-        products = iter(with_infusions([*self._agreeing(chain(*groups))]))
+        products = iter(with_infusions([*agreeing(chain(*groups))]))
         return [[next(products) for _ in each] for each in groups]
-
-    def _agreeing(self, products: Iterable[Ordered]) -> Iterator[Ordered]:
-        for each in products:
-            must_agree(() if is_on_page() else each.conflict)
-            yield each
-
-    def _products(self, given: Iterable[Ordered | MedicationOrder | Wish]) -> Iterator[Ordered]:
-        """What was read already stays as it is."""
-        for number, each in enumerate(given, 1):
-            if isinstance(each, Ordered):
-                yield each
-                continue
-            parts = [part_of(each)] if isinstance(each, Wish) else parts_of_one(each, number)
-            yield from self._agreeing(read_part(part, self.row_of) for part in parts)
 
     def _named(self, text: str) -> tuple[Judged, Order]:
         return self._planned(read_name(text, self.row_of))
@@ -705,7 +685,7 @@ class Medicines:
         if not isinstance(order, Order):
             is_name = isinstance(order, str)  # of a pack or a record: nobody can enter it again
             given = MedicationOrder(medicine=order) if isinstance(order, str) else order
-            one, order = self._planned(next(self._products([given])))
+            one, order = self._planned(next(products_in([given], self.row_of)))
             entered = one if one.is_typed and not is_name else replace(one, unread_line="")
             if not (one.is_typed and is_name):
                 asks, unread = self._incomplete(entered)
@@ -739,41 +719,7 @@ class Medicines:
         """Choose the lots of unserialized stock for a medicine; also returns warnings, and what
         could not be checked.
         """
-        source, amounts = source or self.loose.store, one.amounts
-        if not one.order.supplies:
-            return (), [], ()
-        if one.row is None or not (
-            one.ordered.lot or one.row.code in self.loose.lying(source, returned)
-        ):
-            return (), [], (self._why_no_lot(one, source),)
-        lots, found = self.loose.pick(
-            one.row.code,
-            amounts.quantity,
-            unit=one.row.unit,
-            lot=one.ordered.lot,
-            source=source,
-            day=(day - EPOCH).days,
-            days=amounts.days,
-            returned=returned,
-        )
-        why = OTHER_STOCK_UNIT if lots else CAME_LATER if amounts.quantity else NO_COUNT
-        return lots, found, () if lowers_stock(lots) else (why,)
-
-    def _why_no_lot(self, one: Judged, source: End) -> str:
-        """A name without its strength means no row, though lots of that substance may lie here."""
-        if one.row is None and one.ordered.formula:
-            name, held = herb_key(one.ordered.medicine), self.loose.lying(source)
-            if any(e.code in held and herb_key(e.name) == name for e in self.rows().values()):
-                return OTHER_UNIT
-        if one.row is None and listing.strength_in(None, one.ordered.medicine) is None:
-            codes = {each.code for each in named_in(one.text, starter.substances())}
-            lying = self.loose.lying(source)
-            rows = self.rows().values() if codes and lying else ()
-            if names := [e.name for e in rows if e.code in lying and codes == {*e.ingredients}]:
-                return say(
-                    "stock, recall and expiry: is it {0}? Name it so", " or ".join(names)[:120]
-                )
-        return NO_LOT
+        return chosen_lots(self, one, day, source or self.loose.store, returned)
 
     def _of_clock(self, day: date) -> list[Finding]:
         """Ages, weeks and expiry rest on the day, so a doubt of today's date is a question."""

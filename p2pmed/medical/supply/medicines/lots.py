@@ -1,0 +1,67 @@
+"""From which lots of loose goods a medicine is taken, or why from none."""
+
+from __future__ import annotations
+
+from datetime import date
+from typing import TYPE_CHECKING, Final
+
+from p2pmed.functions.calendars import EPOCH
+from p2pmed.medical.supply.medicines import listing, starter
+from p2pmed.medical.supply.medicines.alike import herb_key
+from p2pmed.medical.supply.medicines.booking import Lots, lowers_stock
+from p2pmed.medical.supply.medicines.booking import Taken as Shelved
+from p2pmed.medical.supply.medicines.checks import Finding
+from p2pmed.medical.supply.medicines.checks.findings import CAME_LATER, NO_LOT, OTHER_STOCK_UNIT
+from p2pmed.medical.supply.medicines.gate import Judged
+from p2pmed.medical.supply.medicines.names import named_in
+from p2pmed.medical.supply.stockbook import End
+from p2pmed.sentences import say
+
+if TYPE_CHECKING:
+    from p2pmed.medical.supply.medicines.service import Medicines
+
+OTHER_UNIT: Final = "stock, recall and expiry: it is listed in another unit. Read the pack"
+NO_COUNT: Final = "stock: nobody has said how many, so it is not lowered"
+
+
+def chosen_lots(
+    medicines: Medicines, one: Judged, day: date, source: End, returned: Shelved | None
+) -> tuple[Lots, list[Finding], tuple[str, ...]]:
+    """The lots, the warnings about them, and what could not be checked."""
+    amounts = one.amounts
+    if not one.order.supplies:
+        return (), [], ()
+    if one.row is None or not (
+        one.ordered.lot or one.row.code in medicines.loose.lying(source, returned)
+    ):
+        return (), [], (_why_no_lot(medicines, one, source),)
+    lots, found = medicines.loose.pick(
+        one.row.code,
+        amounts.quantity,
+        unit=one.row.unit,
+        lot=one.ordered.lot,
+        source=source,
+        day=(day - EPOCH).days,
+        days=amounts.days,
+        returned=returned,
+    )
+    why = OTHER_STOCK_UNIT if lots else CAME_LATER if amounts.quantity else NO_COUNT
+    return lots, found, () if lowers_stock(lots) else (why,)
+
+
+def _why_no_lot(medicines: Medicines, one: Judged, source: End) -> str:
+    """A name without its strength means no row, though lots of that substance may lie here."""
+    if one.row is None and one.ordered.formula and _is_herb_here(medicines, one, source):
+        return OTHER_UNIT
+    if one.row is None and listing.strength_in(None, one.ordered.medicine) is None:
+        codes = {each.code for each in named_in(one.text, starter.substances())}
+        lying = medicines.loose.lying(source)
+        rows = medicines.rows().values() if codes and lying else ()
+        if names := [e.name for e in rows if e.code in lying and codes == {*e.ingredients}]:
+            return say("stock, recall and expiry: is it {0}? Name it so", " or ".join(names)[:120])
+    return NO_LOT
+
+
+def _is_herb_here(medicines: Medicines, one: Judged, source: End) -> bool:
+    name, held = herb_key(one.ordered.medicine), medicines.loose.lying(source)
+    return any(e.code in held and herb_key(e.name) == name for e in medicines.rows().values())
