@@ -164,14 +164,16 @@ class VisitCorrection:
         An order and its successor are one treatment, so they are not checked against each other.
         """
         members, follows = opened.said.members, origins_of(self._stored.opened).order
-        gone = {record for each in self._gone for record, _ in each.given}
-        gone |= {each.prescription for each in self._gone}
+        left_out = {record for each in self._gone for record, _ in each.given}
+        left_out |= {each.prescription for each in self._gone}
         for record in (each.id for each in opened.items if each.id in follows):  # oldest first
-            if follows[record] in gone and _is_same_medicine(
+            if follows[record] in left_out and _is_same_medicine(
                 members[record], members[follows[record]]
             ):
-                gone.add(record)
-        return replace(opened, items=tuple(each for each in opened.items if each.id not in gone))
+                left_out.add(record)
+        return replace(
+            opened, items=tuple(each for each in opened.items if each.id not in left_out)
+        )
 
     @property
     def _untouched(self) -> set[bytes]:
