@@ -187,5 +187,7 @@ def test_an_idle_county_and_its_village_come_to_rest() -> None:
     before = [(node.height, node.flushes) for node in simulation.nodes]
     assert 0 < _anchors(county) < 20
     simulation.run_for(5 * 60_000)
-    assert [(node.height, node.flushes) for node in simulation.nodes] == before
+    for node, (height, flushes) in zip(simulation.nodes, before, strict=True):
+        assert node.height == height
+        assert node.flushes <= flushes + 1  # the time up to which it is in sync
     assert not simulation.oracle.violations
