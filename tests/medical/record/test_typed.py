@@ -213,7 +213,7 @@ BAD: list[tuple[Callable[..., Any], dict[str, Any], str]] = [
     (_observation, {"value": ""}, "Observation.value"),
     (_observation, {"code": None}, "Observation.code"),
     (_observation, {"category": "canary"}, "Observation.category"),
-    (Quantity, {"value": 6.5, "unit": "g"}, "Quantity.value"),
+    (Quantity, {"value": float("nan"), "unit": "g"}, "Quantity.value"),
     (Quantity, {"value": True, "unit": "g"}, "Quantity.value"),
     (Quantity, {"value": Decimal("NaN"), "unit": "g"}, "Quantity.value"),
     (Quantity, {"value": 1, "unit": ""}, "Quantity.unit"),

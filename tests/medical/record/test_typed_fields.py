@@ -33,11 +33,14 @@ def test_a_number_is_written_as_it_was_measured(number: int | Decimal) -> None:
     assert parse(raw, "x")["value"] == str(number)
 
 
-@pytest.mark.parametrize("number", [2**63, 6.5, True, "6.5", Decimal("Infinity"), None])
+@pytest.mark.parametrize("number", [2**63, float("inf"), True, "6.5", Decimal("Infinity"), None])
 def test_what_is_no_exact_number_is_refused(number: Any) -> None:
-    """A float has lost its digits before we see it."""
     with pytest.raises(InvalidTransaction, match=r"^Quantity\.value"):
         Quantity(value=number, unit="1")
+
+
+def test_a_float_is_kept_as_it_prints() -> None:
+    assert str(Quantity(value=6.1, unit="1").value) == "6.1"
 
 
 @given(st.datetimes(min_value=datetime(1900, 1, 1), max_value=datetime(2100, 1, 1)))

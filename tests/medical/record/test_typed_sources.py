@@ -72,7 +72,7 @@ async def test_every_way_of_dispensing_is_followed_once_and_the_ledgers_are_even
     await node.visits.record(patient, gives=("Paracetamol 100 mg, 6 tablets",), because="needed")
     given = (await typed_by_kind(node, patient))[medical.MedicationDispense]
     counts = Counter(each.quantity and each.quantity.value for each in given)
-    assert counts == Counter([None, 7, 9, None]), "a pack and a visit's words have no count"
+    assert counts == Counter([None, 7, 9, 6]), "a pack of unknown size has no count"
     assert "Paracetamol 100 mg, 6 tablets" in [words(each.medication) for each in given]
     async with aclosing(node.events(kinds=[medical.Dispense], cursor=b"\x80")) as events:
         stored = (each async for each in events if each.what == "stored")
