@@ -11,6 +11,7 @@ import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
+from p2pmed.errors import InvalidArgument
 from p2pmed.functions.function import admitting
 from p2pmed.medical import Demographics, PatientName, catalogue
 from p2pmed.medical.patient.chart import chart_of
@@ -309,7 +310,11 @@ async def test_a_dose_is_understood_or_asked_about(adult: Any) -> None:
         ), dose
     for dose in ("a few", "1-2", "5 ml", "9 mg/kg"):
         check = partial(node.medicines.check, patient, "Paracetamol 500 mg", dose, times=4)
-        assert "not understood" in str((await check()).unchecked)
+        if dose == "5 ml":  # of a tablet
+            with pytest.raises(InvalidArgument, match=r"^dose: "):
+                await check()
+        else:
+            assert "not understood" in str((await check()).unchecked)
         with admitting(lambda _: None):
             assert "not understood" in str((await check()).against)
     assert not (
