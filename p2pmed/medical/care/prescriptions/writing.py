@@ -79,11 +79,18 @@ def must_be_read(order: MedicineOrder) -> None:
         hint = "work it out with the weight, and write how many the patient takes"
         raise Invalid.of("dose", "for each kilogram is not yet a dose", hint=hint)
     if order.unread_dose or order.unread:
-        if not exact(order.unread_dose or order.unread[0], "dose"):
+        if not exact(_as_typed(order) or order.unread[0], "dose"):
             raise Invalid.of("dose", "nothing is no dose")
         raise Invalid.of("dose", "it names no unit", hint="write 5 ml or 8 IU")
     if not (order.dose or order.instruction):
         raise _how()
+
+
+def _as_typed(order: MedicineOrder) -> str:
+    """A dose that was not understood, without the unit that the reader adds to a bare number."""
+    figure, _, word = order.unread_dose.rpartition(" ")
+    is_added = word in (each.word(2) for each in order.product.dose_units)
+    return figure if figure and is_added and not order.is_unsure else order.unread_dose
 
 
 def never() -> ConfigError:
