@@ -119,7 +119,8 @@ class CheckedSignature:
 
     def _one(self, name: str, value: Any) -> Any:
         convert = self._converters.get(name)
-        if convert is None:
+        # Where the annotation allows ``None``, that is a value of its own, and no empty cell.
+        if convert is None or (value is None and is_optional(self._hints[name])):
             return value
         if name in self._defaults and _is_empty_cell(value, convert):
             return self._defaults[name]
