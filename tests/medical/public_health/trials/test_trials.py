@@ -202,7 +202,7 @@ async def test_consent_is_by_version_and_safety_never_waits(net, meet, later):
     await net.board.trials.approve(trial, 1)
     await net.north.submit(rules.TrialAmend(trial, net.sponsor.trials._version(trial)))
     for each in net.nodes[1:]:
-        with pytest.raises(ConfigError, match="waits"):
+        with pytest.raises(ConfigError, match="not known here"):
             await site.consent(patient, trial, 1, ConsentBy.PATIENT)
         await each.trials.hold(trial)
         await meet(*net.nodes)

@@ -76,9 +76,8 @@ async def test_another_places_patient_is_asked_for_and_is_unchecked_without_an_a
         hospital.desk, visiting.patient_thing(hospital.desk, patient), force=True
     )
     assert asked == ["patient", "names", "patient", "logs"]
-    assert (visiting.as_of(hospital, own), visiting.as_of(hospital, patient).checked) == (
-        visiting.OWN,
-        False,
-    )
+    # Nothing has come from that county, so her own patient's record may carry a date.
+    ours, theirs = (visiting.as_of(hospital, each) for each in (own, patient))
+    assert (ours.source, ours.checked, theirs.checked) == ("own", True, False)
     AWAITED.put(hospital.desk.disk, own, bytes(64))
     assert visiting.as_of(hospital, own) == visiting.NOT_CHECKED
