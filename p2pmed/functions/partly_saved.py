@@ -82,6 +82,14 @@ def reached(saved: str, to_do: str) -> None:
         block.step = saved, to_do
 
 
+def undone() -> None:
+    """Say that the running operation has reversed all that it saved, such as a reservation."""
+    if saved := current().saved:
+        own = {each.id for each in saved.receipts}
+        for block in saved.open_blocks():
+            block.receipts = [each for each in block.receipts if each.id not in own]
+
+
 def _reworded(
     error: P2pmedError, ids: tuple[bytes, ...], step: tuple[str, str] | None
 ) -> P2pmedError:

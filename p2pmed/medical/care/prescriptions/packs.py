@@ -10,6 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING
 
 from p2pmed.errors import Conflict, Invalid
+from p2pmed.functions.partly_saved import reached
 from p2pmed.medical.care.prescriptions.finding import Found, written_at
 from p2pmed.medical.care.prescriptions.questions import is_same
 from p2pmed.medical.care.prescriptions.showing import handed_of
@@ -148,3 +149,7 @@ async def take_back(node: Records, found: Found, given: bytes) -> None:
     for gtin, serial, part in back:
         body = ReturnPack(gtin=gtin, serial=serial, reason="undone", on_counter=True, part=part)
         await node.desk.submit(body)
+        reached(
+            say("the packs that left the shelf"),
+            say("record the supply again, without scanning them"),
+        )

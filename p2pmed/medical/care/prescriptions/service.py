@@ -20,7 +20,7 @@ from p2pmed.functions.desk import Receipt
 from p2pmed.functions.finding import day_text, own_place
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.importing.publishing import write_table
-from p2pmed.functions.partly_saved import reached
+from p2pmed.functions.partly_saved import reached, undone
 from p2pmed.functions.references import references
 from p2pmed.functions.roles import COUNTER, PRESCRIBER
 from p2pmed.functions.sheet_tables import read_sheet
@@ -294,14 +294,11 @@ class Prescriptions:
         if scan:
             self._must_be_qualified(found)
         alone = await self._is_alone(found, other, wanted, pack, box_empty=box_empty)
+        reached(say("the prescription's reservation"), say("give it again, or release it"))
         as_given = replace(found, prescribed=other.prescribed)
         packs = await hand_out(self._node, as_given, scan, 0 if pack else count)
         packs += (gave,) if changed else ()
         body = self._written(found, wanted, medicine=medicine, reason=reason, packs=packs)
-        reached(
-            say("the packs that left the shelf"),
-            say("record the supply again, without scanning them"),
-        )
         receipt = await self._supply(found, body, loose)
         after = renewed(self._desk, found).facts.standing(self._desk.days.this_day())
         return Gave(
@@ -502,6 +499,7 @@ class Prescriptions:
         if abroad or (holder is not None and self._desk.is_judged_elsewhere(holder.by)):
             # Another ledger may have ordered this hold first, and would keep it for days.
             await self._step(found, PrescriptionRelease(prescription=found.id))
+            undone()
         if code not in set(PrescriptionRefusal):
             raise Conflict(self._desk.meaning(code), code="refused")
         if holder is not None and holder.place == own_place(self._desk):  # by the order here
@@ -522,6 +520,7 @@ class Prescriptions:
         held = renewed(self._desk, found).facts.held
         if held is not None and held.by == self._desk.key:
             await self._step(found, PrescriptionRelease(prescription=found.id))
+            undone()
 
     @act(
         PRESCRIBER,

@@ -155,8 +155,9 @@ async def test_a_pharmacy_of_another_mesh_is_told_why(opened_at: Any, meet: Any)
         True,
     ]
     for quantity, says in ((0, "14\u00a0tablets may be given now"), (14, "is the box")):
-        with pytest.raises(ConfigError, match=f"another village's mesh: {says}"):
+        with pytest.raises(ConfigError, match=f"another village's mesh: {says}") as raised:
             await south.prescriptions.give(issued.code, quantity)
+        assert raised.value.written == ()  # its reservation is released again
 
 
 async def two_villages(network: Any) -> tuple[Any, Any]:
