@@ -27,9 +27,9 @@ def test_every_cap_is_of_a_table_that_is_there() -> None:
     for name in CAPS:
         place, _, attribute = name.removesuffix("[]").rpartition(".")
         module, _, kind = place.rpartition(".")
-        source = inspect.getsource(importlib.import_module(f"p2pmed.{module}"))
-        assert f"class {kind}" in source, name
-        assert attribute in source, name
+        found = getattr(importlib.import_module(f"p2pmed.{module}"), kind)
+        ours = (each for each in found.__mro__ if each.__module__.startswith("p2pmed."))
+        assert any(attribute in inspect.getsource(inspect.getmodule(each)) for each in ours), name
 
 
 @pytest.mark.parametrize("engine", ["bft", "raft"])

@@ -113,7 +113,7 @@ def status_at_rest(folder: Path) -> dict[str, Any]:
                 for name, _ in rows_under(disk, Space.LEDGER, b"")
             },
             "discovery": "off",
-            "received_ms": (received_on(disk) or Received()).time or None,
+            "received_ms": _received_ms(disk),
             "unanchored_ms": None,
             "discrepancies": len(disputes),
             "evidence": kept_evidence(disk),
@@ -202,6 +202,10 @@ def _home(disk: Disk, ledger: bytes | None, device: bytes) -> dict[str, Any]:
 def _chains(disk: Disk, device: bytes) -> Chains:
     """Only to be read: it could check nothing."""
     return Chains(disk=disk, network=b"", open_chain=lambda _: b"", me=device)
+
+
+def _received_ms(disk: Disk) -> int | None:
+    return (received_on(disk) or Received()).time or None
 
 
 def _lanes(disk: Disk) -> Iterator[tuple[LaneKey, int]]:
