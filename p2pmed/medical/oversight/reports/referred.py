@@ -1,7 +1,7 @@
 """The hook ``with_first_diagnosis``: a referred case counts once, where it was found first.
 
-A referral's receiver reads the sender's diagnosis only while the referral lasts, and no view has
-it. So the receiver's own diagnosis stores the day of that one, and ``facts.py`` reads it back.
+No view has what a referral lends to its receiver, or brings back to its sender. So a facility's
+own diagnosis stores the day of the other side's earlier one, and ``facts.py`` reads it back.
 """
 
 from __future__ import annotations
@@ -32,8 +32,10 @@ async def with_first_diagnosis(node: Records, patient: bytes, condition: bytes) 
     if (origin := origin_in(members)).first_diagnosed:
         return condition
     for own in _illnesses(node, patient, condition):
-        known = await _diagnosed_elsewhere(node, patient)
-        same = [e for e in known if illness_of(e) == illness_of(own) and 0 < e.day <= own.day]
+        known = [e for e in await _on_the_chart(node, patient) if illness_of(e) == illness_of(own)]
+        # What was found here first stays this facility's case; else each would count on the other.
+        until = min((each.day - 1 for each in known if each.here), default=own.day)
+        same = [each for each in known if not each.here and 0 < each.day <= min(until, own.day)]
         # A confirmed one stands for the others: the case is then not confirmed a second time.
         if first := max(same, key=lambda each: (each.mark == "confirmed", each.day), default=None):
             day = date.fromordinal(first.day).isoformat()
@@ -42,16 +44,22 @@ async def with_first_diagnosis(node: Records, patient: bytes, condition: bytes) 
     return condition
 
 
-async def _diagnosed_elsewhere(node: Records, patient: bytes) -> list[Fact]:
-    """The illnesses on the chart that other facilities diagnosed, as far as they open here."""
+async def _on_the_chart(node: Records, patient: bytes) -> list[Fact]:
+    """The current illnesses that open here; ``here`` marks those that this facility made.
+
+    Of its own diagnoses, it leaves out those that continue another facility's.
+    """
+    found = list[Fact]()
     with suppress(Denied), node.sessions.unattended(), partly():  # nothing of them is shown
         opened = await node.charts.open(patient)
         current = {each.record for each in (await node.charts.build(opened)).problems.items}
-        others = (e for e in opened.items if not is_of_this_place(node.desk, e.author))
-        raws = {e.id: e.resource for e in others if e.id in current and e.resource}
-        found = (e for at, raw in raws.items() for e in _illnesses(node, patient, raw, at))
-        return [each for each in found if each.here]  # what they imported counts nowhere
-    return []
+        for item in (each for each in opened.items if each.id in current and each.resource):
+            is_own = is_of_this_place(node.desk, item.author)
+            if not (is_own and origin_in(opened.said.members[item.id]).first_diagnosed):
+                facts = _illnesses(node, patient, item.resource or b"", item.id)
+                # What a facility imported counts nowhere.
+                found += (replace(each, here=is_own) for each in facts if each.here)
+    return found
 
 
 def _illnesses(node: Records, patient: bytes, raw: bytes, entry: bytes = b"") -> list[Fact]:

@@ -34,6 +34,7 @@ from p2pmed.medical.record.access.refiled import kept_in
 from p2pmed.medical.record.decided_entries import ContentsT, DecidedEntry
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.records import RecordDraft, record_row, seal_record
+from p2pmed.medical.record.referrals import REFERRALS
 from p2pmed.values import asdict, replace
 
 if TYPE_CHECKING:
@@ -121,7 +122,8 @@ async def _with_origins(
 
     That is done here, since every way of writing a resource passes ``decide``.
     """
-    found, is_referred = list[tuple[bytes, Resource]](), cache(node.opener.lent_records.way_back)
+    found = list[tuple[bytes, Resource]]()
+    is_referred = cache(lambda who: any(True for _ in REFERRALS.scan(node.state(), who)))
     for who, each in written:
         is_new = each.type == "Condition" and not isinstance(each, DecidedResource)
         if is_new and is_referred(who):

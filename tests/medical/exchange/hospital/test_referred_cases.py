@@ -73,3 +73,23 @@ async def test_the_hospital_s_case_counts_once_the_village_s_is_gone(case, is_wi
         await case.mu.visits.amend(visit, ClinicVisit(diagnoses=(VisitDiagnosis("Dysentery"),)))
     await case.meet()
     assert await counted(case.node) == (1, 0)
+
+
+@pytest.mark.parametrize("is_closed", [False, True], ids=["open", "closed"])
+async def test_the_village_s_follow_up_of_the_hospital_s_case_is_no_new_one(case, is_closed):
+    await case.refer()
+    await case.node.visits.record(case.patient, diagnoses=("Measles",))
+    await (case.close() if is_closed else case.meet())
+    await case.mu.visits.record(case.patient, diagnoses=("Measles",))
+    await case.meet()
+    assert await counted(case.mu) == (0, 0)
+    if not (is_closed and case.is_shared):  # the hospital can then no longer open its own entry
+        assert await counted(case.node) == (1, 0)
+
+
+async def test_a_case_stays_the_village_s_when_both_go_on_treating_it(case):
+    await refer_with_measles(case)
+    for node in (case.node, case.mu, case.node):
+        await node.visits.record(case.patient, diagnoses=("Measles",))
+        await case.meet()
+    assert (await counted(case.mu), await counted(case.node)) == ((1, 0), (0, 0))
