@@ -45,7 +45,7 @@ from p2pmed.medical.supply.stockbook.patients import (
     told_patient,
 )
 from p2pmed.medical.supply.stockbook.quantities import is_counted_in
-from p2pmed.medical.supply.stockbook.rules import COUNTS, MOVED, goods_key
+from p2pmed.medical.supply.stockbook.rules import COUNTS, MOVED, BookRow, goods_key
 from p2pmed.medical.supply.stockbook.undeducted import SUPPLIED
 from p2pmed.medical.supply.stockbook.views import entries_of_lot, lots_after
 from p2pmed.medical.supply.stockbook.waiting import (
@@ -54,10 +54,12 @@ from p2pmed.medical.supply.stockbook.waiting import (
     Dispensing,
     LotPart,
     Return,
+    counted_ms,
     dispensings,
     last_count,
     returns,
     shelves_now,
+    to_undo,
     unbooked,
     unbooked_moves,
 )
@@ -307,11 +309,18 @@ class LooseGoods:
                     rows.append(table.row(number, None))
                 else:
                     booked.append(number)
-            entries, today = self._entries(booked), desk.days.this_day()
+            entries = self._entries(booked)
             # Only another computer can still book what is neither here nor in the book.
             owed = (each for each in booked if each in entries or is_behind(desk))
-            rows += (BACK.row(e, Return(today, entries.get(e, ())).encoded()) for e in owed)
+            rows += (BACK.row(e, self._return(entries.get(e, ())).encoded()) for e in owed)
             yield rows
+
+    def _return(self, entries: tuple[bytes, ...]) -> Return:
+        desk, state = self._node.desk, self._node.state()
+        moves = (move for e in entries if (row := MOVED.get(state, e)) for move in row.moves)
+        # A count that is known here came first, even if its computer's clock is ahead.
+        at_ms = max((desk.now_ms(), *(counted_ms(state, each) for each in moves)))
+        return Return(desk.days.this_day(), entries, at_ms)
 
     async def take_back(self, number: bytes) -> None:
         """What was given under ``number`` is on the shelf again; a second time changes nothing."""
@@ -327,16 +336,15 @@ class LooseGoods:
             late = self._entries((e for e, row in owed if not row.entries), today - 2 * BACK_DAYS)
             for number, row in owed:
                 if entries := row.entries or late.get(number):
-                    await self._undo(number, entries, item)
+                    await self._undo(number, to_undo(desk.state(), row, entries), item)
                 elif today - row.day > BACK_DAYS:
                     BACK.put(desk.disk, number, None)
 
-    async def _undo(self, number: bytes, entries: Iterable[bytes], item: str) -> None:
+    async def _undo(self, number: bytes, rows: Mapping[bytes, BookRow], item: str) -> None:
         desk = self._node.desk
-        rows = {each: row for each in entries if (row := MOVED.get(desk.state(), each))}
         if item and all(move.item != item for row in rows.values() for move in row.moves):
             return
-        for entry_id in (each for each, row in rows.items() if not row.undone):
+        for entry_id in rows:
             await desk.submit(StockUndo(moved=entry_id, reason="mistake"))
         BACK.put(desk.disk, number, None)
 

@@ -10,7 +10,7 @@ Rows of ``Space.LOCAL``, under a number that only the patient's record has too:
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Final, Self, TypeAlias
 
 from p2pmed.functions.desk import Desk
@@ -25,7 +25,9 @@ from p2pmed.medical.supply.stockbook.rules import (
     MOVED,
     SHELVES,
     AnyLot,
+    BookRow,
     End,
+    Move,
     Quantity,
     goods_key,
 )
@@ -69,16 +71,30 @@ class Return(Value):
     """On which it was taken back."""
     entries: tuple[bytes, ...]
     """Its entries in the book; none while another computer has yet to write them."""
+    at_ms: int = 0
+    """When it was taken back; version 0.6 did not store that."""
 
     def encoded(self) -> bytes:
         """The value of its row in ``BACK``."""
-        return self.day.to_bytes(DAY_BYTES, "big") + b"".join(self.entries)
+        ids = b"".join(self.entries)
+        return self.day.to_bytes(DAY_BYTES, "big") + ids + self.at_ms.to_bytes(8, "big")
 
     @classmethod
     def decoded(cls, raw: bytes) -> Self:
         """Read a row of ``BACK``."""
-        ids = (raw[at : at + ID_BYTES] for at in range(DAY_BYTES, len(raw), ID_BYTES))
-        return cls(int.from_bytes(raw[:DAY_BYTES], "big"), tuple(ids))
+        end = len(raw) - (len(raw) - DAY_BYTES) % ID_BYTES
+        ids = (raw[at : at + ID_BYTES] for at in range(DAY_BYTES, end, ID_BYTES))
+        return cls(int.from_bytes(raw[:DAY_BYTES]), tuple(ids), int.from_bytes(raw[end:]))
+
+    def is_counted(self, state: Readable, moves: Iterable[Move]) -> bool:
+        """Whether another computer has counted these goods since, and so has put them back."""
+        return 0 < self.at_ms < min((counted_ms(state, each) for each in moves), default=0)
+
+
+def counted_ms(state: Readable, move: Move) -> int:
+    """When the lot was last counted on the shelf that a move took it from; 0 if never."""
+    count = COUNTS.get(state, goods_key(move.source, move.item, move.lot))
+    return count.hlc >> 16 if count else 0
 
 
 def dispensings(desk: Desk) -> list[tuple[bytes, Dispensing]]:
@@ -104,10 +120,17 @@ def unbooked_moves(desk: Desk) -> Iterator[tuple[int, End, str, str, int]]:
         for part in row.parts:
             if part.counted == last_count(state, row.source, row.item, part.lot):
                 yield row.day, row.source, row.item, part.lot, part.quantity
-    entries = (MOVED.get(state, each) for _, row in returns(desk) for each in row.entries)
-    for entry in (each for each in entries if each and not each.undone):
-        for move in (each for each in entry.moves if each.source.kind in SHELVES):
-            yield entry.day, move.source, move.item, move.lot, -move.quantity
+    for _, back in returns(desk):
+        for entry in to_undo(state, back, back.entries).values():
+            for move in (each for each in entry.moves if each.source.kind in SHELVES):
+                yield entry.day, move.source, move.item, move.lot, -move.quantity
+
+
+def to_undo(state: Readable, back: Return, entries: Iterable[bytes]) -> dict[bytes, BookRow]:
+    """Those of a return's entries in the book whose goods the shelf's balance still lacks."""
+    rows = ((each, MOVED.get(state, each)) for each in entries)
+    standing = ((each, row) for each, row in rows if row and not row.undone)
+    return {each: row for each, row in standing if not back.is_counted(state, row.moves)}
 
 
 def unbooked(desk: Desk) -> Counter[tuple[End, str, str]]:

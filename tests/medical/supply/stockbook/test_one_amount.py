@@ -7,7 +7,7 @@ from datetime import timedelta
 import pytest
 
 from p2pmed.functions.calendars import EPOCH
-from p2pmed.medical import ClinicVisit, MedicationOrder
+from p2pmed.medical import ClinicVisit, MedicationOrder, replace
 from p2pmed.medical.record.access.guard import guarding
 from p2pmed.medical.supply.stockbook import End, Kept, StockItem, Unit, balance, own_place
 from p2pmed.medical.supply.stockbook.quantities import is_counted_in
@@ -67,6 +67,31 @@ async def test_a_lot_is_to_be_counted_only_while_it_has_less_than_nothing(opened
     assert [(e.quantity, e.to_count) for e in node.stock.show().lying] == [(-3, "negative")]
     await node.medicines.undo(given.receipt.id)
     assert [(e.quantity, e.to_count) for e in node.stock.show().lying] == [(5, "")]
+
+
+@pytest.mark.parametrize("days_ago", [0, 1])
+async def test_a_count_on_the_other_computer_has_a_return_already(opened_at, meet, days_ago):
+    one, other = [await opened_at(name, "clinic", "shan/mu") for name in ("one", "other")]
+    await meet(one, other)
+    await one.medicines.adopt()
+    day = EPOCH + timedelta(one.desk.days.this_day() - days_ago)
+    await one.stock.receive(NAME, "100", lot="A", day=day)
+    patient = (await one.patients.receive(family="Li", age="40")).patient
+    await one.patients.grant(patient, other.consent.own_key())
+    order = MedicationOrder(medicine=NAME, dose=1, times=1, days=18)
+    visit = ClinicVisit(complaints=("Cough",), orders=(order,), at=day)
+    saved = await one.visits.save(patient, visit)
+    await one.medicines.book_earlier_days()
+    await meet(one, other)
+    await other.visits.amend(saved.receipt.id, replace(visit, orders=(replace(order, days=12),)))
+    await meet(one, other)
+    await one.stock.count(NAME, "88")
+    await meet(one, other)
+    assert amounts(one) == amounts(other) == {88}
+    await other.medicines.book()
+    await other.medicines.book_earlier_days()
+    await meet(one, other)
+    assert (booked(one), amounts(other)) == (88, {88})
 
 
 def test_a_return_of_an_earlier_release_has_its_day_alone():
