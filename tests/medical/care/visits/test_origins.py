@@ -405,3 +405,21 @@ async def test_two_computers_agree_on_the_shelf_after_the_night(opened_at, meet)
             await node.medicines.book()
         await meet(*nodes)
     assert [[each.quantity for each in node.stock.show().lying] for node in nodes] == [[500]] * 2
+
+
+async def test_a_clear_dose_names_the_day_s_sum_that_was_compared(desk):
+    await saved(desk.node, desk.patient, giving(PAIN, dose=2, times=3))
+    once = MedicationOrder(medicine=PAIN, dose=1, frequency="once")
+    [verdict] = (await desk.node.visits.check(desk.patient, ClinicVisit(orders=(once,)))).orders
+    [dose] = (each for each in verdict.parts[0].whole.checks if each.name == "dose")
+    assert dose.fact == "500 mg a day; with what else is taken today, 3500 mg a day"
+
+
+async def test_a_course_that_has_ended_adds_nothing_to_today_s(desk):
+    long_ago = today(desk.node) - timedelta(6)
+    await saved(desk.node, desk.patient, replace(giving(PAIN, dose=2, times=4), at=long_ago))
+    once = MedicationOrder(medicine=PAIN, dose=2, frequency="once")
+    [verdict] = (await desk.node.visits.check(desk.patient, ClinicVisit(orders=(once,)))).orders
+    assert [each.fact for each in verdict.parts[0].whole.checks if each.name == "dose"] == [
+        "1000 mg a day"
+    ]

@@ -346,7 +346,7 @@ def _compared(
     return Look(
         found,
         [gap("dose", why)] if why else [],
-        _a_day(daily or Fraction(0), unit),
+        _day_with(daily or Fraction(0), more, unit),
         say("at most {0}", _a_day(limits.day, unit)) if limits.day else "",
         _uncovered(limits.rules, order, known),
         questions,
@@ -544,6 +544,14 @@ def _too_little(
     return [
         Finding(level=Level.ASK, text=say("{0} is less than half of the least{1}: {2} {3}.", *told))
     ]
+
+
+def _day_with(daily: Fraction, more: Sequence[tuple[str, Fraction | None]], unit: str) -> str:
+    """The order's amount a day, and the sum that was compared if the patient takes more of it."""
+    others, own = sum(each for _, each in more if each), _a_day(daily, unit)
+    if not (daily and others):
+        return own
+    return say("{0}; with what else is taken today, {1}", own, _a_day(daily + others, unit))
 
 
 def _in_all(
