@@ -19,6 +19,7 @@ from p2pmed.aio.threads import in_thread
 from p2pmed.errors import ConfigError, Conflict, NotFound
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.importing.fields import folded
+from p2pmed.functions.partly_saved import reached
 from p2pmed.functions.roles import ADMINISTRATOR
 from p2pmed.functions.saved_tables import TABLE_BYTES_MAX
 from p2pmed.identity.authority import Issuer
@@ -115,6 +116,7 @@ class Kits:
         It writes the files, and shows the codes, of all kits that are not in use; repeating it
         gives the same ones. Raises ``Locked`` for another passphrase than the issuing key's.
         """
+        reached(say("some of the kits"), say("do the same again: what is saved is not repeated"))
         return await self._saved(await self.slips(passphrase), folder, only)
 
     async def _saved(self, made: Slips, folder: Path, only: str) -> Slips:

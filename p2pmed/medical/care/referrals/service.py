@@ -28,6 +28,7 @@ from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import day_text, find_one, own_place
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.hooks import Result
+from p2pmed.functions.partly_saved import reached
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.roles import ANYBODY, CARE
 from p2pmed.functions.typed_numbers import whole_number
@@ -587,6 +588,7 @@ class Referrals:
         patient, desk = entry.envelope.subject, self._node.desk
         if own_place(desk) != body.to and not is_of_this_place(desk, entry.author):
             raise Denied("only the sending and the receiving facility can close a referral")
+        reached(say("the end of the access that was lent"), say("close the referral again"))
         for grant in await self._came_along(referral, entry, body):
             with contextlib.suppress(Denied):
                 await self._node.consent.revoke(patient, grant)

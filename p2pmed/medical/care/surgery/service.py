@@ -27,7 +27,6 @@ from p2pmed.errors import (
     Invalid,
     InvalidTransaction,
     LocalProtocolError,
-    P2pmedError,
     counted,
 )
 from p2pmed.functions.asked import Hidden, Patient, Resource, When
@@ -42,6 +41,7 @@ from p2pmed.functions.finding import (
 )
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.hooks import Result
+from p2pmed.functions.partly_saved import reached
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.roles import CARE, PRESCRIBER
 from p2pmed.identity.persons import Signer
@@ -737,6 +737,10 @@ class Surgery:
             ),
             actor,
         )
+        reached(
+            say("the end of the operation"),
+            say("record a death, if there was one; the operation's page has the signed steps"),
+        )
         if receipt.verdict.applied and says_died(closing.outcome):
             await self._record_death(closing)
         if receipt.verdict.applied and (corrected := await self._corrected(closing.surgery)):
@@ -752,7 +756,7 @@ class Surgery:
         first, last = (day_at(node.desk.days, each) for each in (performed, closing.occurred_ms))
         died = Correction(died=day_text(last) if first == last else DIED)
         # The operation is closed in any case; `outcomes due` shows a death that is not recorded.
-        with suppress(P2pmedError):
+        with suppress(LocalProtocolError):
             if not await node.people.died(patient):
                 await node.patients.correct(patient, died, reason="died")
 

@@ -19,6 +19,7 @@ from p2pmed.functions.asked import Card, LeaveEnd, ReaderKey
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import by_digits
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.partly_saved import reached
 from p2pmed.functions.roles import ADMINISTRATOR, CARE
 from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.ledger.drafts import Draft
@@ -175,6 +176,9 @@ class Teaching:
         cases = [name for name, row in CASES.scan(node.state(), patient) if row.consult == consult]
         for case in cases:
             await self._drop_files(case)
+        reached(
+            say("the end of the consent"), say("do the same again: what is saved is not repeated")
+        )
         receipt = await self._end(patient, consult, numbers)
         if hand and hand.owner and teaching_leave(found.row, now):
             await node.consultations.teach(consult, by=hand, until_ms=1)

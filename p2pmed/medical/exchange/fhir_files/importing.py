@@ -138,6 +138,7 @@ class Importer:
         ``StorageError`` if the disk fails. Cancelled: what is durable stays, and running again
         goes on from there.
         """
+        reached(say("some of its entries"), say("send the same again: nothing is imported twice"))
         with closing(self._documents):
             await self._run(files)
 

@@ -15,12 +15,14 @@ from p2pmed.functions.columns import money
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import built, by_digits, find_one, own_place
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.partly_saved import reached
 from p2pmed.functions.references import references
 from p2pmed.functions.roles import ADMINISTRATOR, DESK
 from p2pmed.functions.typed_numbers import minor_units
 from p2pmed.identity.persons import Countersignature
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.roles import OVERSEERS
+from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.care.surgery import surgery_row
 from p2pmed.medical.care.surgery.service import OperationId
 from p2pmed.medical.insurance.arbitration import matters, rules, words
@@ -411,6 +413,7 @@ class Arbitration:
             )
             if claim := file.matter.claim:
                 boxes = [self._box(each.device) for each in offers if each]
+                reached(say("the arbiters' access to the claim"), say("seat the arbiters again"))
                 await self._desk.submit(self._node.scheme.book.share(claim, boxes))
             return await self._desk.submit(body)
 
@@ -613,10 +616,8 @@ class Arbitration:
         refs = await references(node, body, b"", ())
         # Signed above: the node finishes a draft in its own task, where another person is current.
         drafts = sealed_drafts(sealed, lambda e: replace(body, sealed=e), patient=name, refs=refs)
-        receipts = await node.submit_drafts(drafts)
-        for each in then:
-            await self._desk.submit(each)
-        return receipts[-1]
+        more = [Draft(body=e, refs=tuple(await references(node, e, b"", ()))) for e in then]
+        return (await node.submit_drafts([*drafts, *more]))[len(drafts) - 1]
 
 
 def unfinished(desk: Desk) -> list[str]:

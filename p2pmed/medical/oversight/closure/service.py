@@ -15,6 +15,7 @@ from p2pmed.errors import Conflict, Invalid
 from p2pmed.functions.asked import DeviceKey, Patient
 from p2pmed.functions.function import CLINICS, Says, act
 from p2pmed.functions.hooks import load
+from p2pmed.functions.partly_saved import reached
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, DESK
 from p2pmed.kinds.roles import CARERS
 from p2pmed.ledger.drafts import Draft
@@ -128,6 +129,10 @@ class Closure:
             await self._node.catch_up()
             closing = self._closing(to, write_off=write_off, alone=alone)
             patients = await self._patients(closing)
+            reached(
+                say("a part of the handing over"),
+                say("do the same again: what is saved is not repeated"),
+            )
             await self._node.medicines.book()
             await self._grant(patients, to)
             await self._node.catch_up()

@@ -10,6 +10,7 @@ from p2pmed.aio.turns import give_way
 from p2pmed.errors import Denied, Invalid, NotFound
 from p2pmed.functions.asked import Patient
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.partly_saved import reached
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.roles import CARE
 from p2pmed.kinds.fields import DAY_MS
@@ -173,6 +174,10 @@ class Coding:
         # Beside an amended record, a name would tell whose illness that is. A public name needs no
         # amendment. A restricted one does, to close the record, so the name is written later.
         is_plain = not (certainty or patient)
+        reached(
+            say("the coding of some entries"),
+            say("do the same again: what is saved is not repeated"),
+        )
         if keep and (named := await self._name(*same[0], rows, is_plain=is_plain)):
             row, key, is_restricted = named
             if is_restricted and node.codes.can_seal() and self._closes(same, patient):

@@ -179,6 +179,10 @@ class Closing:
         with at_hand(self._node, patient, card):
             raw = await self._resource(patient, record)
             chosen = category or await by_size(len(raw), _secret_of, raw) or NARROWEST
+            reached(
+                say("the restriction of some entries"),
+                say("restrict the earlier entries of this illness, which are still open"),
+            )
             return await self._with_copies(patient, record, raw, chosen)
 
     @act(CARE, example="3f2a 77c0", words=words.refiled, does="Open", reads_to="show")

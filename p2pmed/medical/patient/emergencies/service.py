@@ -530,6 +530,10 @@ class Emergencies:
             raise Invalid.of(
                 "patients", "at least one is needed", hint="or --all: see `p2pmed patient list`"
             )
+        reached(
+            say("the consent of some patients"),
+            say("do the same again: what is saved is not repeated"),
+        )
         for patient in chosen:
             before = kept.get(patient) or EVERY_CATEGORY
             closed = [each for each in EVERY_CATEGORY if each not in before or each in without]

@@ -20,6 +20,7 @@ from p2pmed.errors import DecodeError, Denied, LocalProtocolError, P2pmedError
 from p2pmed.functions.asked import Card, Patient
 from p2pmed.functions.finding import find_one
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.partly_saved import reached
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.roles import ANYBODY, DESK
 from p2pmed.kinds.fields import DAY_MS
@@ -68,6 +69,7 @@ from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.medical.record.shredding import is_erased
 from p2pmed.medical.record.terms import person_of_resource
 from p2pmed.medical.record.visitors import VISITOR
+from p2pmed.sentences import say
 
 if TYPE_CHECKING:
     from p2pmed.medical.patient.timelines.service import TimelineItem
@@ -143,6 +145,7 @@ class Linking:
         holder = card.patient if card else checked_holder(self._node, one)
         with with_card(self._node, card):
             grants = list(sharing(self._node, one, other, card, holder=holder))
+        reached(say("the card's access to the other record"), say("join the records again"))
         if holder in (one, other):
             await open_to_card(self._node, other if holder == one else one, holder)
         drafts = [*grants, Draft(body=body, subject=one, refs=refs)]

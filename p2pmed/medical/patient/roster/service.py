@@ -18,6 +18,7 @@ from p2pmed.functions.function import Says, act
 from p2pmed.functions.importing.choices import SkippedLine, Summary
 from p2pmed.functions.importing.fields import SKIP
 from p2pmed.functions.importing.loads import Choose, Load, Run, begin, going_with, shared
+from p2pmed.functions.partly_saved import reached
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.roles import ADMINISTRATOR, DESK
 from p2pmed.functions.saved_tables import TABLE_BYTES_MAX
@@ -157,6 +158,9 @@ class Roster:
             run.identify()
             read, new, same = await self._read(table, how, run, report)
             found = list(read.lines)
+            reached(
+                say("some of its entries"), say("send the same again: nothing is imported twice")
+            )
             async with run.writing(undo=shared(same)):
                 for at, raw in new.items():
                     report(at, len(found), "lines")

@@ -18,6 +18,7 @@ from p2pmed.functions.finding import find_one, own_place
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.importing.cells import cannot_be
 from p2pmed.functions.importing.publishing import write_table
+from p2pmed.functions.partly_saved import reached
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, CARE
 from p2pmed.functions.table_files import table_lines
 from p2pmed.identity.credentials import covers
@@ -397,6 +398,7 @@ class Outbreaks:
             )
             desk.must_know([body])
             receipt = await self._node.submit(body)
+        reached(say("the alert"), say("send the counts to the county"))
         if self._node.reports.treats:
             with suppress(ConfigError, Denied):  # no county is known: the warning does not wait
                 await self.send()

@@ -18,6 +18,7 @@ from p2pmed.functions.finding import built, by_digits, own_place
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.importing.publishing import write_table
 from p2pmed.functions.local import LocalTable
+from p2pmed.functions.partly_saved import reached
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, CARE
 from p2pmed.functions.sheet_tables import Sheet
 from p2pmed.functions.upkeep import PAUSE_S, Upkeep
@@ -246,6 +247,10 @@ class Sums:
             await self._forget_keys(today)
             if (mine := self._own_offer()) is None:
                 return SumWork(written=())
+            reached(
+                say("some steps of the sums"),
+                say("do the same again: what is saved is not repeated"),
+            )
             if mine.offer.key and abs(today - mine.offer.day) >= RENEW_DAYS:
                 with suppress(ConfigError, Denied):  # it can take part no longer
                     await self.join()

@@ -17,6 +17,7 @@ from p2pmed.functions.asked import Card, DeviceKey, Patient, ReasonCode, Record
 from p2pmed.functions.desk import Receipt
 from p2pmed.functions.finding import built, day_text, own_place
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.partly_saved import reached
 from p2pmed.functions.roles import ANYBODY, COUNTER, STOCK
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.countries import national_pack
@@ -289,6 +290,7 @@ class Drugs:
         units = self._to_ship(gtin, serials)
         kind = Transfer if self._crosses_networks(units, to) else Ship
         body = built(lambda: kind(units=units, to=to))
+        reached(say("the list of what the cartons hold"), say("ship the packs again"))
         if self._desk.knows(CONTENTS, 1) and to != self._desk.key:
             for contents in list(contents_of(self._desk.state(), units)):
                 await self._desk.submit(contents)

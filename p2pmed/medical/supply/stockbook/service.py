@@ -16,6 +16,7 @@ from p2pmed.functions.dated import TextOrDate
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import built, find_one, own_place
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.partly_saved import reached
 from p2pmed.functions.roles import ANYBODY, STOCK
 from p2pmed.identity.credentials import covers
 from p2pmed.identity.persons import Signer
@@ -193,6 +194,7 @@ class Stockbook:
         if doubts and not sure:
             hint = "look at the packs; another lot needs its own number"
             raise ExpiryInDoubt(parts.listed(" ", doubts), hint=hint)
+        reached(say("the item and its pack"), say("enter the delivery again"))
         if pack or goods.code in self._node.medicines.rows():
             goods, assumed = await with_pack(self._desk, goods, quantity, pack)
         source = End(place=place, kind=Kept.WAY if sent else Kept.OUTSIDE)

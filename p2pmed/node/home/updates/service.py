@@ -15,6 +15,7 @@ from p2pmed.aio.threads import in_thread
 from p2pmed.errors import ConfigError, CredentialError, DecodeError, LocalProtocolError, NotFound
 from p2pmed.functions.answers import Written
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.partly_saved import reached
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
 from p2pmed.identity.keys import short_id
 from p2pmed.identity.release import Release, ReleaseSigned, check_release, version_order
@@ -112,6 +113,7 @@ class Updates:
         attached = await self._node.attachments.add(
             source, title=f"p2pmed {says.version}", report=lambda done, _: report(done, says.size)
         )
+        reached(say("the files of the update"), say("offer the update again"))
         body = ProgramRelease(
             manifest=self._node.inner.core.identity.manifest_raw,
             release=release,
