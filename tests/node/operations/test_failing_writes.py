@@ -1,10 +1,11 @@
 """An answer says what is stored, whichever write of an operation fails."""
 
 import re
+from functools import partial
 from pathlib import Path
 
 import pytest
-from failing_writes import FailingPlanter, failing
+from failing_writes import WHOLE_RUN, FailingPlanter, failing
 from homes import PASSPHRASE
 from markers import acts
 from published import DATA
@@ -38,22 +39,22 @@ async def failed_at_a_clinic(node, folder, functions):
     for function, act in acts(writing=True):
         if function.name in functions:
             await planter.drive(node, act.operation)
-    return planter
+    return planter.verdicts
 
 
 @pytest.mark.usefixtures("only_here")
 async def test_each_write_of_a_clinic_fails_in_turn(opened_at, tmp_path):
     functions = ("visits", "episodes", "attach", "certificate")
-    planter = await failed_at_a_clinic(await opened_at("Mu"), tmp_path, functions)
-    assert (planter.untrue, planter.unnamed) == ({}, set())
-    assert planter.failed["episodes.birth"] >= 2 <= planter.failed["attach.add"]
-    assert planter.failed["visits.save"] == 1
+    found = await failed_at_a_clinic(await opened_at("Mu"), tmp_path, functions)
+    assert (found.untrue, found.unnamed) == ({}, set())
+    assert found.failed["episodes.birth"] >= 2 <= found.failed["attach.add"]
+    assert found.failed["visits.save"] == 1
 
 
 async def test_it_finds_an_error_that_forgets_what_was_saved(opened_at, tmp_path, monkeypatch):
     monkeypatch.setattr(submissions, "note_saved", lambda receipts: None)
-    planter = await failed_at_a_clinic(await opened_at("Mu"), tmp_path, ("attach",))
-    assert [*planter.untrue] == ["attach.add"]
+    found = await failed_at_a_clinic(await opened_at("Mu"), tmp_path, ("attach",))
+    assert [*found.untrue] == ["attach.add"]
 
 
 @pytest.mark.slow
@@ -61,14 +62,13 @@ async def test_it_finds_an_error_that_forgets_what_was_saved(opened_at, tmp_path
 @pytest.mark.timeout(1_800)
 @pytest.mark.usefixtures("only_here")
 async def test_each_write_of_a_county_fails_in_turn(opened_at, meet, ask, tmp_path, monkeypatch):
-    monkeypatch.setattr(county, "Planter", FailingPlanter)
+    monkeypatch.setattr(county, "Planter", partial(FailingPlanter, verdicts=WHOLE_RUN))
     nodes = {name: await opened_at(name, *where) for name, where in county.PLACES.items()}
     await running_trial(opened_at, meet, nodes["Mu clinic"])
     await meet(*nodes.values())
-    planter, _ = await county.planted(nodes, ask, lambda: meet(*nodes.values()), tmp_path / "files")
-    print(f"{len(+planter.failed)} operations, {planter.failed.total()} failed writes")
-    assert (planter.untrue, planter.unnamed) == ({}, set())
-    assert len(+planter.failed) > 200
+    await county.planted(nodes, ask, lambda: meet(*nodes.values()), tmp_path / "files")
+    assert (WHOLE_RUN.untrue, WHOLE_RUN.unnamed) == ({}, set())
+    assert len(+WHOLE_RUN.failed) > 200
 
 
 async def test_a_program_is_told_both_sides_and_can_finish(opened):
