@@ -37,6 +37,11 @@ async def visit(node: p2pmed.Node, record: bytes) -> None:
     if temperature := stored.measurements.temperature:
         print(temperature.value, temperature.unit)
         print(temperature.valeu)  # wrong
+    order = stored.orders[0]
+    if order.unit and order.frequency and order.route:
+        print(order.unit.value, order.frequency.value, order.route.snomed)
+        print(order.route.snowed)  # wrong
+    replace(order, dose=1.5, frequency="bd")
     replace(stored.measurements, weight=70.5, pulse=Quantity(value=72.0, unit="/min"))
     MedicationOrder(medicine="Zinc", dose=1, unit=Unit.TABLET)
     MedicationOrder(medicine="Zinc", dosis=1)  # wrong

@@ -84,6 +84,7 @@ CLAUSES = {
     "dolutegravir.*inducteurs": [ASK | {"of": "dolutegravir", "ever_had": RESISTANT}, NOTE],
     # The graver clause is about a substance that does not ship.
     "canaux calciques|autres medicaments sedatifs|cyp3a4.*quinine": [NOTE],
+    "^calcium . digoxine": [NOTE],
     "angio": [ASK],
     "colchicine.*cyp3a4": [STOP],
     "torsades": torsades,

@@ -24,6 +24,7 @@ PARTS = {
 }
 FRENCH = {
     "aspirin": "acide acetylsalicylique",
+    "calcium-carbonate": "calcium",
     "valproate": "acide valproique",
     "folic-acid": "acide folique",
     "ascorbic-acid": "acide ascorbique",

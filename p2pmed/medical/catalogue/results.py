@@ -7,6 +7,7 @@ import unicodedata
 from collections.abc import Mapping
 from decimal import Decimal
 from functools import cache
+from itertools import islice, zip_longest
 from typing import Any, Final
 
 from p2pmed.medical.catalogue.lookup import Catalogue, standard_codes, starter, words_of
@@ -37,10 +38,17 @@ UNIT_MATTERS: Final = frozenset({"creatinine"})
 """The medicine checks compare these, and one number is plausible in several of their units."""
 _COLON: Final = re.compile(r"(?<!\d)[:：]|[:：](?!\d)|(?<![<>])=")
 """1:160 and 12:30 are one thing."""
-_RATIO: Final = re.compile(
-    r"([^:：]{1,80}[:：]\w[^:：]{0,40}?(?: ratio|比值?))(?:[:：=] ?(.*))?", re.IGNORECASE
+_COLONS_MAX: Final = 4
+_FIGURE: Final = re.compile(r"(?<![A-Za-z\d])\d")
+"""The digit of CD8 is none."""
+_LEVELS: Final = frozenset(
+    {
+        *("hi", "lo", "high", "low", "raised", "normal", "abnormal", "haemolysed", "hemolyzed"),
+        *("alto", "alta", "bajo", "baja", "élevé", "élevée", "bas", "basse", "normale"),
+        *("高", "低", "正常", "异常", "مرتفع", "منخفض", "طبيعي"),
+    }
 )
-"""``CD4:CD8 ratio``, perhaps with its result."""
+"""What a report says in place of a number; model-made. Other words there stay part of the name."""
 _CHOICE: Final = re.compile(r"(.*?) ?\(#([a-z0-9._-]+)\)")
 _POWER: Final = re.compile(r"^[×x*]?10[*^e]?(?=\d/)")
 """``×10^9/L`` and ``×10⁹/L`` are UCUM's ``10*9/L``."""
@@ -151,7 +159,9 @@ class Result(Discreet, kw_only=True):
             return {"valueQuantity": self.given.quantity()}
         if self.said:
             return {"valueString": self.said}
-        is_marked = self.row is None and is_line(catalogue, self.words)
+        # Another catalogue may part a name where this one does not.
+        may_be_line = _COLON.search(self.words) or is_line(catalogue, self.words)
+        is_marked = self.row is None and may_be_line
         return {"code": {"extension": [WHOLE_NAME], "text": self.words}} if is_marked else {}
 
 
@@ -216,18 +226,45 @@ def is_line(catalogue: Catalogue, name: str) -> bool:
 
 
 def _apart(catalogue: Catalogue, text: str) -> tuple[str, str]:
-    """The name and the result of a line. A name of the catalogue, or a ratio's, stays whole."""
+    """The name and the result of a line. It is parted only before what can be a result."""
     text = " ".join(text.split())
-    if ratio := _RATIO.fullmatch(text):
-        return ratio[1], ratio[2] or ""
+    if (whole := _listed_name(catalogue, text)) is not None:
+        return whole
+    colons = [*islice(_COLON.finditer(text), _COLONS_MAX)]
+    for colon, following in zip_longest(colons, colons[1:]):
+        name, said = text[: colon.start()].strip(), text[colon.end() :].strip()
+        next_words = text[colon.end() : following.start() if following else None]
+        if not name:
+            return text, ""
+        if not said or _may_be_result(catalogue, name, next_words.strip()):
+            return (name, said) if said else _one_part(catalogue, name)
+    return _one_part(catalogue, text)
+
+
+def _one_part(catalogue: Catalogue, text: str) -> tuple[str, str]:
+    is_name = result_of(catalogue, text).row is not None
+    return (text, "") if is_name else _without_colon(catalogue, text) or (text, "")
+
+
+def _listed_name(catalogue: Catalogue, text: str) -> tuple[str, str] | None:
+    """A name of the catalogue that has a colon itself, and what follows it."""
     for colon in (None, *reversed([*_COLON.finditer(text, 0, NAME_CHARS_MAX)])):
         name, said = (text[: colon.start()], text[colon.end() :]) if colon else (text, "")
         if _COLON.search(name) and result_of(catalogue, name).row:
             return name, said
-    name, said, *_ = (*map(str.strip, _COLON.split(text, maxsplit=1)), "")
-    if said or result_of(catalogue, name or text).row:
-        return (name, said) if name else (text, "")
-    return _without_colon(catalogue, text) or (name or text, "")
+    return None
+
+
+def _may_be_result(catalogue: Catalogue, name: str, said: str) -> bool:
+    """A measured test has a number or a level, and no measured test's name is a result."""
+    test = result_of(catalogue, name).row
+    if _FIGURE.search(said) or answers_in(catalogue, said) or _CHOICE.fullmatch(said):
+        return True
+    if test and test.units:
+        return not _LEVELS.isdisjoint(re.findall(r"[\u3400-\u9fff]常?|[^\W\d]+", said.casefold()))
+    other, ratio = catalogue.named(said, TESTS), starter().rows["ratio"]
+    is_ratio = spelled(said).endswith(tuple(map(spelled, ratio.every_name)))
+    return not (is_ratio or (other and other.units))
 
 
 def _without_colon(catalogue: Catalogue, text: str) -> tuple[str, str] | None:

@@ -13,7 +13,12 @@ from typing import Final
 from p2pmed.medical.fhir.display import Described, describe
 from p2pmed.medical.fhir.display.no_allergy import ALL, none_of
 from p2pmed.medical.patient.chart import BarReason, Item, Listed
-from p2pmed.medical.patient.chart.allergies import ALLERGIES, RESTRICTED, reaction_words
+from p2pmed.medical.patient.chart.allergies import (
+    ALLERGIES,
+    RESTRICTED,
+    reaction_words,
+    standing_denials,
+)
 from p2pmed.values import Discreet, replace
 
 DISAGREES: Final = "The patient disagrees"
@@ -108,7 +113,7 @@ def allergies(
     return Allergies(
         to=tuple(merged.values()),
         over=lines(reversed(found.past)),
-        none=lines(found.denials),
+        none=lines(standing_denials(found)),
         doubted=tuple(each.day for each in found.doubts),
     )
 

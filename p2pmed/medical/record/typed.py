@@ -286,9 +286,11 @@ class Condition(Resource, kw_only=True):
         """Encode it as a FHIR R4 Condition in JSON."""
         clinical = Coding(self.clinical_status, TERMINOLOGY + "condition-clinical")
         certainty = Coding(self.certainty, TERMINOLOGY + "condition-ver-status")
+        # "active" is only the default: a search by that status must not find what was refuted.
+        is_ruled_out = (self.certainty, self.clinical_status) == ("refuted", "active")
         return fhir_json(
             resourceType="Condition",
-            clinicalStatus=concept(clinical),
+            clinicalStatus=None if is_ruled_out else concept(clinical),
             verificationStatus=concept(certainty),
             code=self.spelled("code"),
             subject=reference(self.patient),

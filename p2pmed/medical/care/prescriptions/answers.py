@@ -198,6 +198,8 @@ class Gave(Written, kw_only=True):
     """Of another medicine than prescribed: what nobody has compared with it, and what to ask."""
     dose: str = ""
     """How what was handed over is taken, for the label."""
+    directions: str = ""
+    """The label's further directions."""
 
 
 class Ended(Written, kw_only=True):

@@ -14,7 +14,14 @@ from p2pmed.medical.care.prescriptions.contents import Handed, Prescribed
 from p2pmed.medical.care.prescriptions.finding import Found
 from p2pmed.medical.care.prescriptions.privacy import secret_in
 from p2pmed.medical.care.prescriptions.rows import GivenRow, State
-from p2pmed.medical.care.prescriptions.substitutes import count_in, substitute
+from p2pmed.medical.care.prescriptions.sentences import how_taken
+from p2pmed.medical.care.prescriptions.substitutes import (
+    Substitute,
+    after_doses,
+    begins_with,
+    count_in,
+    substitute,
+)
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.display.parts import listed, objects
 from p2pmed.medical.fhir.instants import instant_of
@@ -83,6 +90,22 @@ def prescribed_order(
         return noted.order
     dose = said.dose, said.times, said.every
     return old_records.read_label(said.medicine, said.unit, dose, said.directions, row)
+
+
+def handed_as(said: Prescribed, medicine: str) -> Substitute:
+    """What a pharmacy hands over, as ``substitute``. It goes by the label, which every one has."""
+    order = old_records.read_steps(said.medicine, said.unit, said.directions)
+    order = order or prescribed_order(said, None)
+    return substitute(said, medicine, order if not said.dose and begins_with(said, order) else None)
+
+
+def label_of(other: Substitute) -> tuple[str, str]:
+    """How what is handed over is taken, and its further directions."""
+    said, order = other.prescribed, other.order
+    if order is None:
+        return how_taken(said), listed(", ", label_words(said, prescribed_order(said, None)))
+    words = _apart(after_doses(said, order), listed(", ", order.remarks()))
+    return listed("; ", order.schedule()), listed(", ", words)
 
 
 def request_json(
@@ -194,7 +217,12 @@ def _extensions(noted: NotedOrder | None) -> list[dict[str, Any]]:
 
 def _given_dosages(said: Prescribed, other: str, noted: NotedOrder | None) -> list[dict[str, Any]]:
     try:
-        return _dosages(substitute(said, other).prescribed, noted)
+        given = handed_as(said, other)
+        if given.order and given.order.steps and given.worth != 1:  # a label's taper has no codes
+            words = after_doses(given.prescribed, given.order)
+            own = _apart(words, listed(", ", given.order.remarks()))[1]
+            return dosages_json(replace(given.order, instruction=own)) or []
+        return _dosages(given.prescribed, noted)
     except ConfigError:  # an earlier release gave it without working the dose out
         told = listed("; ", (each["text"] for each in _dosages(said, None)))
         return [{"text": say("Prescribed was {0}: {1}", said.medicine, told)}]
@@ -214,9 +242,13 @@ def _dosages(said: Prescribed, noted: NotedOrder | None) -> list[dict[str, Any]]
 def label_words(said: Prescribed, order: MedicineOrder) -> tuple[str, str]:
     """What a label's directions say of its order, as a sentence to translate; and the rest."""
     known = listed(", ", order.remarks()) if said.dose else order.directions()
-    if known and f"{said.directions}, ".startswith(f"{known}, "):
-        return known, said.directions[len(known) + len(", ") :]
-    return "", said.directions
+    return _apart(said.directions, known)
+
+
+def _apart(directions: str, known: str) -> tuple[str, str]:
+    if known and f"{directions}, ".startswith(f"{known}, "):
+        return known, directions[len(known) + len(", ") :]
+    return "", directions
 
 
 def _days(days: int) -> dict[str, Any]:

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import Conflict, Invalid
+from p2pmed.functions.function import is_on_page
 from p2pmed.identity.persons import Signer
 from p2pmed.medical.care.prescriptions.renewals import check_prescription, last_prescription
 from p2pmed.medical.care.prescriptions.writing import Wanted, directions_of, terms_of
@@ -18,6 +19,8 @@ from p2pmed.medical.supply.medicines.entry import NOTHING_TO_PRESCRIBE
 from p2pmed.medical.supply.medicines.gate import Judged
 from p2pmed.medical.supply.medicines.order_values import PrescriptionTerms
 from p2pmed.medical.supply.medicines.ordered import Ordered
+from p2pmed.medical.supply.medicines.orders import MedicineOrder
+from p2pmed.medical.supply.medicines.planning import NO_UNIT, not_understood
 from p2pmed.medical.supply.medicines.several import must_be_one
 from p2pmed.sentences import say
 from p2pmed.values import replace
@@ -34,6 +37,7 @@ class VisitOrder:
 
     ``renews``: the patient takes it already, and it is to go on. ``stops``: the FHIR resources
     that will end what it replaces. ``origin``: its visit, and the order that it follows.
+    Words that were not understood are kept, but a page asks for them again unless it ``is_saved``.
     """
 
     def __init__(
@@ -44,14 +48,19 @@ class VisitOrder:
         renews: bool = False,
         stops: Sequence[bytes] = (),
         origin: Origin = NO_ORIGIN,
+        is_saved: bool = False,
     ) -> None:
-        _must_be_prescribable(ordered)
+        if (words := ordered.unread_words) and is_on_page() and not is_saved:
+            lacks_unit = ordered.order.is_unsure and not ordered.unread_line
+            raise Invalid(say(NO_UNIT) if lacks_unit else not_understood(words[0]))
+        name, order = _name_and_order(ordered)
+        _must_be_prescribable(ordered, order)
         self._node, self._ordered = node, ordered
         terms = ordered.terms or PrescriptionTerms()
         self._wanted = Wanted(
-            order=ordered.order,
+            order=order,
             checked=replace(checked_of(ordered), name="", in_name=frozenset(), is_line=False),
-            medicine=ordered.product,
+            medicine=name,
             repeats=terms.repeats,
             controlled=terms.controlled,
             pharmacy=terms.pharmacy,
@@ -61,7 +70,8 @@ class VisitOrder:
             stops=tuple(stops),
             origin=origin,
         )
-        terms_of(self._wanted, node.desk.days.this_day())
+        if order.amount or not words:  # else it waits for a correction, and cannot be signed
+            terms_of(self._wanted, node.desk.days.this_day())
 
     async def check(self, patient: bytes, opened: Opened | None) -> Judged:
         """What ``issue`` would find; nothing is written."""
@@ -100,18 +110,24 @@ class VisitOrder:
         return self._wanted.medicine
 
 
-def _must_be_prescribable(ordered: Ordered) -> None:
-    order = ordered.order
+def _name_and_order(ordered: Ordered) -> tuple[str, MedicineOrder]:
+    """A line's directions that were not understood whole are printed as typed, and only so."""
+    order, words = ordered.order, ordered.unread_line
+    if not words:
+        return ordered.product, order
+    if order.is_unsure:
+        order = replace(order, unread_dose="", is_unsure=False, frequency=None)
+    name = ordered.text.removesuffix(words).strip(", ") or ordered.product
+    return name, replace(order, unread=(*order.unread, words))
+
+
+def _must_be_prescribable(ordered: Ordered, order: MedicineOrder) -> None:
     must_be_one(ordered.product)
     if ordered.added_to:
         raise Invalid("an additive is given here, with its infusion")
     if not order.supplies:
         raise Invalid(NOTHING_TO_PRESCRIBE)
-    is_doubted = order.doubted is not None or order.is_unsure
-    unread = (*order.unread, ordered.unread_line, order.unread_dose * is_doubted)
-    if text := next(filter(None, unread), ""):
-        raise Invalid(say("“{0}” was not understood. Enter it again.", text[:40]))
-    if order.dose and not (order.times or order.frequency):
+    if order.dose and not (order.times or order.frequency or order.unread):
         raise Invalid("choose how many times a day")
     if len(directions_of(order)) > DIRECTIONS_CHARS_MAX:
         raise Invalid.of("directions", say("at most {0}", DIRECTIONS_CHARS_MAX))

@@ -81,13 +81,18 @@ async def _released_press(page: FormPage, rows: Rows) -> web.StreamResponse | No
         return await _one_by_one(page, rows)
     if typed["dose"] and not (typed["times"] or typed["frequency"]):
         raise Invalid("choose how many times a day")
-    if typed["seen"]:
-        found = await check_orders(site, request, rows)
-        if not (was_shown(found, rows) or any(e.against for each in found.orders for e in each)):
-            return None
+    if typed["seen"] and not await _was_checked(site, request, rows):
+        return None
     flags = {name: "yes" for name in FLAGS if name in typed}
     number = await _issue(site, request, typed, flags, typed["words"])
     return await _sheet(site, request, number, typed["rest"])
+
+
+async def _was_checked(site: Site, request: web.Request, rows: Rows) -> bool:
+    """Whether the form has shown its gaps, or has a finding. One with a fault was not checked."""
+    found = await check_orders(site, request, rows)
+    is_against = any(one.against for each in found.orders for one in each)
+    return not found.fault and (was_shown(found, rows) or is_against)
 
 
 async def _one_by_one(page: FormPage, rows: Rows) -> web.StreamResponse:

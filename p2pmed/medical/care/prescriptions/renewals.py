@@ -24,7 +24,7 @@ from p2pmed.medical.record.access.noting import note_drafts
 from p2pmed.medical.supply.medicines.checks import Finding
 from p2pmed.medical.supply.medicines.gate import CONSIDERED, Judged
 from p2pmed.medical.supply.medicines.knowing import known_about, open_for_checks
-from p2pmed.medical.supply.medicines.planning import for_checks, slips
+from p2pmed.medical.supply.medicines.planning import doubting, for_checks, slips, unread_gaps
 from p2pmed.medical.supply.medicines.quantities import spelled
 from p2pmed.medical.supply.medicines.repeats import answered_before, marks_of, with_answers
 from p2pmed.medical.supply.medicines.tables import Level
@@ -63,7 +63,7 @@ async def check_prescription(
     order = for_checks(entered, wanted.medicine, is_new=not wanted.renews, is_direct=False)
     order, screen = replace(order, is_repeat=wanted.renews), node.medicines.screen
     fresh = await screen(patient, order, extra=wanted.stops, found=slips(entered), opened=opened)
-    fresh = replace(fresh, order=entered)
+    fresh = _with_unread(replace(fresh, order=entered))
     if not fresh.against:
         return PrescriptionCheck(judged=fresh)
     last = last_prescription(node, patient, wanted.medicine) if wanted.renews else None
@@ -75,6 +75,14 @@ async def check_prescription(
     answered = [e for e in fresh.whole.found if e not in marked.whole.found]
     fresh, before = replace(fresh, marks=marked.marks), last.prescribed if last else None
     return _carried(fresh, answered, before)
+
+
+def _with_unread(one: Judged) -> Judged:
+    """The pharmacy is told of words that were not understood, and the dose is not clear."""
+    dose = one.order.unread_dose if one.order.doubted else ""
+    gaps = unread_gaps(filter(None, (*one.order.unread, dose)))
+    whole, shared = (doubting(e.plus((), gaps), one) for e in (one.whole, one.shared))
+    return replace(one, whole=whole, shared=shared) if gaps else one
 
 
 def last_prescription(node: Records, patient: bytes, medicine: str) -> Found | None:

@@ -58,7 +58,13 @@ from p2pmed.medical.care.prescriptions.contents import (
     seal_prescribed,
     tell_key,
 )
-from p2pmed.medical.care.prescriptions.fhir import NotedOrder, note_json, prescribed_order
+from p2pmed.medical.care.prescriptions.fhir import (
+    NotedOrder,
+    handed_as,
+    label_of,
+    note_json,
+    prescribed_order,
+)
 from p2pmed.medical.care.prescriptions.finding import (
     Found,
     as_of,
@@ -95,10 +101,10 @@ from p2pmed.medical.care.prescriptions.questions import (
 )
 from p2pmed.medical.care.prescriptions.renewals import check_prescription, keep_note
 from p2pmed.medical.care.prescriptions.rows import Terms
-from p2pmed.medical.care.prescriptions.sentences import counted, how_taken, why_not
+from p2pmed.medical.care.prescriptions.sentences import counted, why_not
 from p2pmed.medical.care.prescriptions.sheet import PREFIX, Sheet, fitted, number_of, print_sheet
 from p2pmed.medical.care.prescriptions.showing import handed_of, line, shown, unfinished
-from p2pmed.medical.care.prescriptions.substitutes import Substitute, substitute
+from p2pmed.medical.care.prescriptions.substitutes import Substitute
 from p2pmed.medical.care.prescriptions.voiding import Voiding, report_given, voiding
 from p2pmed.medical.care.prescriptions.words import NO_ANSWER
 from p2pmed.medical.care.prescriptions.writing import (
@@ -109,6 +115,7 @@ from p2pmed.medical.care.prescriptions.writing import (
     must_be_read,
     never,
     terms_of,
+    unit_doubts,
 )
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.stored import describe_person
@@ -130,6 +137,7 @@ from p2pmed.medical.supply.medicines.asked import (
     IsCourse,
     Lasting,
     Second,
+    SkinTested,
     asked_for,
     with_options,
 )
@@ -140,19 +148,12 @@ from p2pmed.medical.supply.medicines.knowing import open_for_checks
 from p2pmed.medical.supply.medicines.order_values import MedicationOrder
 from p2pmed.medical.supply.medicines.orders import Frequency, MedicineOrder
 from p2pmed.medical.supply.medicines.planning import for_checks
-from p2pmed.medical.supply.medicines.quantities import (
-    Unit,
-    spelled,
-    unit_in,
-)
-from p2pmed.medical.supply.medicines.reading import (
-    counted_in,
-    must_agree,
-    timing_conflict,
-)
+from p2pmed.medical.supply.medicines.quantities import Unit, spelled, unit_in
+from p2pmed.medical.supply.medicines.reading import counted_in, must_agree, timing_conflict
 from p2pmed.medical.supply.medicines.released import part_of
 from p2pmed.medical.supply.medicines.rules import Medicine
 from p2pmed.medical.supply.medicines.several import must_be_one
+from p2pmed.medical.supply.medicines.skin_tests import stop_if_newly_positive
 from p2pmed.medical.supply.medicines.table_file import SHEET, example, read_table, undefined
 from p2pmed.medical.supply.medicines.tables import substances
 from p2pmed.medical.supply.medicines.wishes import Wish
@@ -276,7 +277,7 @@ class Prescriptions:
         self._refuse(found)
         unchecked = (*ask_about(self._desk, found, medicine, reason), *self._cautions(found))
         assert found.prescribed is not None
-        other, left = substitute(found.prescribed, medicine), left_of(self._desk, found)
+        other, left = handed_as(found.prescribed, medicine), left_of(self._desk, found)
         count = quantity or other.count(left)
         if 0 < count - other.count(left) < pack:
             count = other.count(left)  # the last pack is given whole, and nothing is owed
@@ -308,7 +309,8 @@ class Prescriptions:
             due=day_text(after.due) if after.due is not None else None,
             alone=alone,
             unchecked=(*unchecked, *gaps, *more),
-            dose=how_taken(other.prescribed),
+            dose=label_of(other)[0],
+            directions=label_of(other)[1],
         )
 
     def _cautions(self, found: Found) -> tuple[str, ...]:
@@ -379,8 +381,6 @@ class Prescriptions:
     async def close(self, prescription: Prescription, reason: CareReason) -> Ended:
         """Close a prescription: the patient does not want the rest."""
         return await self._end(find_prescription(self._desk, prescription), reason, cancelled=False)
-
-    # --- how ------------------------------------------------------------------------------
 
     def _must_be_known(self) -> None:
         """Raises ``ConfigError`` where the ledger would refuse whatever is written of it."""
@@ -547,6 +547,7 @@ class Prescriptions:
         route: ByRoute = None,
         lasting: Lasting = False,
         course: IsCourse = False,
+        skin_test: SkinTested = None,
         repeats: Annotated[int, Says(help="further supplies", limit=12)] = 0,
         controlled: Annotated[bool, Says(help="a controlled medicine")] = False,
         pharmacy: Pharmacy = None,
@@ -573,7 +574,10 @@ class Prescriptions:
             raise never()
         entered = asked_for(" ".join(medicine.split()), dose, times, days, quantity)
         entered = with_options(entered, frequency, evening, route, lasting=lasting, course=course)
-        order, checked = self._read(replace(entered, every=every), unit, directions.strip())
+        entered = replace(entered, every=every, skin_test=skin_test)
+        order, checked = self._read(entered, unit, directions.strip())
+        with with_card(self._node, card):
+            await stop_if_newly_positive(self._node, patient, entered)
         wanted = Wanted(
             order=order,
             checked=checked,
@@ -587,7 +591,9 @@ class Prescriptions:
             renews=renews,
             stops=tuple(stops),
         )
-        return await self.prescribe(patient, wanted, because, second, card)
+        issued = await self.prescribe(patient, wanted, because, second, card)
+        doubts = unit_doubts(entered, unit, self._node.medicines.row_of)
+        return replace(issued, unchecked=(*doubts, *issued.unchecked))
 
     async def prescribe(
         self,

@@ -15,6 +15,8 @@ import msgspec
 
 from p2pmed.errors import Conflict, Invalid
 from p2pmed.medical.care.prescriptions.contents import Handed, Prescribed
+from p2pmed.medical.supply.medicines.forms import Dose, DoseUnit, MedicineProduct, product_named
+from p2pmed.medical.supply.medicines.orders import MedicineOrder
 from p2pmed.medical.supply.medicines.quantities import (
     NUMBER,
     PARTS,
@@ -25,7 +27,7 @@ from p2pmed.medical.supply.medicines.quantities import (
     unit_in,
 )
 from p2pmed.sentences import say
-from p2pmed.values import Discreet
+from p2pmed.values import Discreet, replace
 
 _FIGURES: Final = re.compile(rf"({NUMBER}) ?(%|(?:mg|mcg|[µμu]g|g|ml|iu|ui)\b)?", re.IGNORECASE)
 _SLOW: Final = re.compile(
@@ -45,6 +47,8 @@ class Substitute(Discreet, kw_only=True):
     """The prescription as it reads for this medicine: its name, unit and dose."""
     worth: Fraction = Fraction(1)
     """How many prescribed units one of its units is."""
+    order: MedicineOrder | None = None
+    """Its doses, where the label's directions say them: as needed, with an evening's, or steps."""
 
     def count(self, prescribed_units: int) -> int:
         """How many of its units stand for so many prescribed ones, rounded up."""
@@ -69,14 +73,15 @@ class Substitute(Discreet, kw_only=True):
         return int(count * self.worth)
 
 
-def substitute(said: Prescribed, medicine: str) -> Substitute:
+def substitute(said: Prescribed, medicine: str, order: MedicineOrder | None = None) -> Substitute:
     """``medicine`` in the place of what is prescribed; an empty one is the prescribed one.
 
+    ``order`` has the doses with which the label's directions begin, if it has no dose of its own.
     Raises ``ConfigError`` where the names do not say how much of it is the same dose, or nobody
     could take that.
     """
     if not medicine:
-        return Substitute(prescribed=said)
+        return Substitute(prescribed=said, order=order)
     cannot = Invalid(
         say("The dose of {0} cannot be worked out for {1}.", said.medicine, medicine),
         hint="write the name with its strength, or ask for a new prescription",
@@ -86,19 +91,72 @@ def substitute(said: Prescribed, medicine: str) -> Substitute:
     named = unit_in(medicine)
     same_form = named in (None, said.unit, unit_in(said.medicine))
     if same_form and _figures(medicine) == _figures(said.medicine):
-        return Substitute(prescribed=msgspec.structs.replace(said, medicine=medicine))
+        return Substitute(prescribed=msgspec.structs.replace(said, medicine=medicine), order=order)
     unit = named or (Unit.TABLET if said.unit is Unit.ML else said.unit)
     old, new = _in_one(said.medicine, said.unit), _in_one(medicine, unit)
     if old is None or new is None:
         raise cannot
-    dose = exact(said.dose, "dose") * old / new if said.dose else Fraction()
-    # Directions that count the prescribed units would stand beside the new dose.
-    counts = not said.dose or re.search(rf"\d|\b{said.unit.value}", said.directions, re.IGNORECASE)
-    parts = 1 if unit in _WHOLE else PARTS[unit is Unit.ML]
-    if (old, said.unit) != (new, unit) and ((counts and old != new) or dose * parts % 1):
+    found = _converted(said, order, product_named(medicine, unit), new / old)
+    if found is None:
         raise cannot
-    changed = {"medicine": medicine, "unit": unit, "dose": spelled(dose) if dose else ""}
-    return Substitute(prescribed=msgspec.structs.replace(said, **changed), worth=new / old)
+    return replace(found, prescribed=msgspec.structs.replace(found.prescribed, medicine=medicine))
+
+
+def after_doses(said: Prescribed, order: MedicineOrder | None) -> str:
+    """A label's directions without the doses of ``order``, with which they begin."""
+    return said.directions[len(_schedule(order)) :].removeprefix(", ") if order else said.directions
+
+
+def begins_with(said: Prescribed, order: MedicineOrder) -> bool:
+    """Whether writing the doses of ``order`` gives the beginning of a label's directions."""
+    has_doses = all(each.dose for each in order.phases)
+    directions = said.directions.replace("\u00a0", " ")
+    return has_doses and f"{directions}, ".startswith(f"{_schedule(order)}, ")
+
+
+def _schedule(order: MedicineOrder) -> str:
+    return "; ".join(order.schedule()).replace("\u00a0", " ")
+
+
+def _converted(
+    said: Prescribed, order: MedicineOrder | None, product: MedicineProduct, worth: Fraction
+) -> Substitute | None:
+    """The label in the units of another product; ``None`` if nobody could take them."""
+    unit, words = product.unit, after_doses(said, order)
+    # Directions that count the prescribed units would stand beside the new dose.
+    counts = re.search(rf"\d|\b{said.unit.value}", words, re.IGNORECASE)
+    if (counts or not (said.dose or order)) and worth != 1:
+        return None
+    if order:
+        other = _in_product(order, product, worth)
+        if other is None:
+            return None
+        directions = ", ".join(filter(None, (_schedule(other), words)))
+        label = msgspec.structs.replace(said, unit=unit, directions=directions)
+        return Substitute(prescribed=label, worth=worth, order=other)
+    dose = exact(said.dose, "dose") / worth if said.dose else Fraction()
+    if (worth, said.unit) != (1, unit) and not _can_take(dose, unit):
+        return None
+    label = msgspec.structs.replace(said, unit=unit, dose=spelled(dose) if dose else "")
+    return Substitute(prescribed=label, worth=worth)
+
+
+def _in_product(
+    order: MedicineOrder, product: MedicineProduct, worth: Fraction
+) -> MedicineOrder | None:
+    """The order with each dose as so much of another product, if each can be taken."""
+    steps = [_in_product(each, product, worth) for each in order.steps]
+    counts = [order.product.units(each) for each in (order.dose, order.evening) if each]
+    doses = [Dose(each / worth, DoseUnit(product.unit.value)) for each in counts if each]
+    if None in (*steps, *counts) or not all(_can_take(e.number, product.unit) for e in doses):
+        return None
+    evening = doses[1] if order.evening else None
+    later = tuple(filter(None, steps))
+    return replace(order, product=product, dose=doses[0], evening=evening, steps=later)
+
+
+def _can_take(dose: Fraction, unit: Unit) -> bool:
+    return not dose * (1 if unit in _WHOLE else PARTS[unit is Unit.ML]) % 1
 
 
 def count_in(handed: Handed) -> tuple[int, Unit] | None:

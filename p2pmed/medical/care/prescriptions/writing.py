@@ -14,8 +14,19 @@ from p2pmed.medical.supply.medicines.checked_product import CheckedProduct
 from p2pmed.medical.supply.medicines.forms import MICROGRAMS
 from p2pmed.medical.supply.medicines.order_values import MedicationOrder
 from p2pmed.medical.supply.medicines.orders import Frequency, MedicineOrder
-from p2pmed.medical.supply.medicines.quantities import Unit, exact, spelled, unit_for
+from p2pmed.medical.supply.medicines.planning import NO_UNIT
+from p2pmed.medical.supply.medicines.quantities import (
+    Unit,
+    exact,
+    generic,
+    says_form,
+    spelled,
+    unit_for,
+    unit_in,
+)
+from p2pmed.medical.supply.medicines.reading import RowOf, read_order
 from p2pmed.medical.supply.medicines.rules import Medicine
+from p2pmed.sentences import say
 from p2pmed.values import Value
 
 VALID_DAYS: Final = 90
@@ -48,16 +59,29 @@ class Wanted(Value, kw_only=True):
 def counting_unit(entered: MedicationOrder, chosen: Unit | None, row: Medicine | None) -> Unit:
     """The chosen unit, or what the name or the list says. Raises ``ConfigError`` if none does."""
     try:
-        return unit_for(entered.medicine, str(entered.dose or "").strip(), chosen)
+        unit = unit_for(entered.medicine, str(entered.dose or "").strip(), chosen)
     except Invalid:
         if chosen or row is None:
             raise
         return row.unit
+    is_injected = row is not None and row.unit is Unit.AMPOULE
+    return Unit.AMPOULE if is_injected and _names_no_form(entered, chosen) else unit
+
+
+def _names_no_form(entered: MedicationOrder, chosen: Unit | None) -> bool:
+    return not (chosen or says_form(generic(entered.medicine)) or unit_in(str(entered.dose)))
+
+
+def unit_doubts(entered: MedicationOrder, chosen: Unit | None, row_of: RowOf) -> list[str]:
+    """Say so if a command counts in tablets, as it always has, although nothing tells the form."""
+    read = read_order(entered, row_of)
+    is_open = read.row is None and read.order.is_unsure
+    return [say(NO_UNIT)] if is_open and _names_no_form(entered, chosen) else []
 
 
 def dose_of(order: MedicineOrder) -> Fraction | None:
     """Units at one time; ``None`` for an order that a prescription's dose and times cannot say."""
-    is_irregular = order.frequency in (Frequency.AS_NEEDED, Frequency.ONCE)
+    is_irregular = order.frequency in (None, Frequency.AS_NEEDED, Frequency.ONCE)
     if not order.dose or order.evening or order.steps or is_irregular:
         return None
     product, units = order.product, order.product.units(order.dose)
@@ -106,9 +130,9 @@ def _how() -> ConfigError:
 def must_be_clear(order: MedicineOrder) -> None:
     """Raises ``ConfigError`` unless a patient can take each dose, or words say how."""
     product = order.product
-    if not (order.schedule() or order.instruction):
+    if not (order.schedule() or order.instruction or order.unread):
         raise _how()
-    for dose in (dose for each in order.phases for dose in each.checked):
+    for dose in filter(None, (*(each.dose for each in order.phases), order.evening)):
         units = product.units(dose)
         if units is None and dose.unit in MICROGRAMS and not order.amount:
             hint = "write how many the patient takes, or the strength in the medicine's name"

@@ -29,7 +29,6 @@ from p2pmed.medical.care.visits.drafting import (
 from p2pmed.medical.care.visits.findings import read_diagnosis, read_test
 from p2pmed.medical.care.visits.handing import Handed, Overrides, Wanted, hand_out, pack_line
 from p2pmed.medical.care.visits.numbers import Reading
-from p2pmed.medical.care.visits.skin_tests import is_positive, tested_in
 from p2pmed.medical.care.visits.standing import Standing, standing_of
 from p2pmed.medical.care.visits.stored import OTHER, VisitParts, diagnosis_of, test_of
 from p2pmed.medical.care.visits.stored_orders import StoredOrder
@@ -51,6 +50,7 @@ from p2pmed.medical.fhir.display.parts import plain
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.reading import status_of
 from p2pmed.medical.patient.chart import Source, origins_of
+from p2pmed.medical.patient.chart.allergies import tested_in
 from p2pmed.medical.patient.chart.medicines import MEDICINE
 from p2pmed.medical.record.origins import Origin, first_record, origin_in
 from p2pmed.medical.record.policy import SENSITIVE
@@ -64,6 +64,7 @@ from p2pmed.medical.supply.medicines.objections import was_given
 from p2pmed.medical.supply.medicines.order_values import PrescriptionTerms
 from p2pmed.medical.supply.medicines.planning import planned
 from p2pmed.medical.supply.medicines.reading import read_orders
+from p2pmed.medical.supply.medicines.skin_tests import is_positive
 from p2pmed.medical.supply.medicines.stored import order_in
 from p2pmed.medical.supply.medicines.undoing import returning
 from p2pmed.sentences import joined, say

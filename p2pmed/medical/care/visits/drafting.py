@@ -37,7 +37,6 @@ from p2pmed.medical.care.visits.numbers import (
     Reading,
     doubt_of_period,
 )
-from p2pmed.medical.care.visits.skin_tests import allergies_of
 from p2pmed.medical.care.visits.standing import Standing, read_typed
 from p2pmed.medical.care.visits.urgency import danger_of, pregnancy_of, unsaid
 from p2pmed.medical.care.visits.value import SHORT_NAMES, ClinicVisit
@@ -52,6 +51,7 @@ from p2pmed.medical.fhir.display.parts import stripped
 from p2pmed.medical.patient.chart import Pregnancy
 from p2pmed.medical.patient.chart.service import Opened
 from p2pmed.medical.supply.medicines.ordered import Ordered
+from p2pmed.medical.supply.medicines.skin_tests import allergies_of
 from p2pmed.sentences import say
 from p2pmed.values import Discreet, replace
 
@@ -171,7 +171,8 @@ async def draft_of(
         await give_way()  # coding a long visit must not hold the loop
         entries.append(raw)
     ordered = tuple(map(tuple, node.medicines.read(visit.orders)))
-    entries += await _answers(node, now, visit, allergies_of(now.about, chain(*ordered)), opened)
+    allergies = allergies_of(chain(*ordered), now.about.patient, now.about.at, now.about.encounter)
+    entries += await _answers(node, now, visit, allergies, opened)
     problems = [*fhir.problems_in(now.about.catalogue, said.reasons), *said.diagnoses]
     day = visit.next_visit
     return VisitDraft(

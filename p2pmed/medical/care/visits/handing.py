@@ -12,7 +12,6 @@ from p2pmed.medical import UnitStatus
 from p2pmed.medical.care.visits.card import stops
 from p2pmed.medical.care.visits.repeating import additives_in
 from p2pmed.medical.care.visits.resources import About
-from p2pmed.medical.care.visits.skin_tests import is_positive
 from p2pmed.medical.fhir.display.parts import one_line
 from p2pmed.medical.fhir.json import spelled
 from p2pmed.medical.patient.chart import Chart, Ended, Item
@@ -29,6 +28,7 @@ from p2pmed.medical.supply.medicines.infusions import (
     with_whole_infusions,
 )
 from p2pmed.medical.supply.medicines.ordered import Ordered
+from p2pmed.medical.supply.medicines.skin_tests import is_positive
 from p2pmed.sentences import error_text, say, say_as
 from p2pmed.values import Discreet, replace
 

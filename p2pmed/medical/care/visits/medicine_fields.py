@@ -254,6 +254,7 @@ def _row(ordered: Ordered, order: MedicineOrder) -> Row:
         "route": order.route.value if order.route and order.is_route_picked else "",
         "lasting": {True: "yes", False: "no", None: ""}[order.lasting],
         "skin": str(order.skin_test or ""),
+        "minutes": str(order.minutes or ""),
         "directions": order.instruction,
         "lot": ordered.entered.lot,
         "instead": ordered.instead,

@@ -24,7 +24,6 @@ from p2pmed.medical.care.visits.medicine_fields import Typed, must_be_complete, 
 from p2pmed.medical.care.visits.pages import overrides, show_new_visit
 from p2pmed.medical.care.visits.resources import About
 from p2pmed.medical.care.visits.sheet import is_public
-from p2pmed.medical.care.visits.skin_tests import allergies_of
 from p2pmed.medical.care.visits.visit_form_pages import (
     FormCheck,
     given_lines,
@@ -33,7 +32,6 @@ from p2pmed.medical.care.visits.visit_form_pages import (
 )
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.fhir.category import Category
-from p2pmed.medical.fhir.display.codes import concept_text
 from p2pmed.medical.fhir.json import parse, spelled
 from p2pmed.medical.pages.person import Person
 from p2pmed.medical.patient.chart import State
@@ -42,6 +40,7 @@ from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.supply.medicines.gate import Judged
 from p2pmed.medical.supply.medicines.knowing import open_for_checks
 from p2pmed.medical.supply.medicines.ordered import Ordered
+from p2pmed.medical.supply.medicines.skin_tests import is_positive, new_allergies
 from p2pmed.medical.supply.stockbook import End, find_end, own_place
 from p2pmed.web.pages.site import Site
 from p2pmed.wire.hashing import digest
@@ -145,24 +144,15 @@ async def _answers(site: Site, patient: bytes, typed: Typed) -> list[bytes]:
 
 async def record_answers(site: Site, patient: bytes, typed: Typed) -> None:
     """Save a form's answers on allergies, skin tests and pregnancy, outside any visit."""
-    node, now = site.node, local_time(site.node.desk.now_ms())
-    products = chain(*node.medicines.read(orders_in(typed, node.medicines.row_of)))
-    allergies = allergies_of(About(patient=patient, visit="", at=now), products)
-    said = {**typed, "allergies": ()} if allergies else typed
-    if answers := [*await _answers(site, patient, said), *await _new(site, patient, allergies)]:
+    node = site.node
+    products = [*chain(*node.medicines.read(orders_in(typed, node.medicines.row_of)))]
+    said = {**typed, "allergies": ()} if any(map(is_positive, products)) else typed
+    allergies = await new_allergies(node, patient, products)
+    if answers := [*await _answers(site, patient, said), *allergies]:
         written = Together(site.node, patient)
         for raw in answers:
             written.add(raw)
         await written.write()
-
-
-async def _new(site: Site, patient: bytes, allergies: Sequence[bytes]) -> list[bytes]:
-    """Those that the chart lacks: the form comes again with the reason for its warning."""
-    if not allergies:
-        return []
-    chart = await site.node.charts.build(await open_for_checks(site.node, patient))
-    known = {each.name for each in chart.must_not_have.items}
-    return [raw for raw in allergies if concept_text(parse(raw, "record")["code"]) not in known]
 
 
 def _seal(judged: Sequence[Judged]) -> str:

@@ -14,11 +14,7 @@ from p2pmed.medical.fhir.display.values import dosage_text
 from p2pmed.medical.fhir.reading import status_of
 from p2pmed.medical.patient.chart import Chart, Item, orders_of
 from p2pmed.medical.patient.chart.medicines import dosages_of
-from p2pmed.medical.supply.medicines.dosage import (
-    figure,
-    inner,
-    is_understood,
-)
+from p2pmed.medical.supply.medicines.dosage import figure, inner
 from p2pmed.medical.supply.medicines.fhir import booking_of, is_deducted, is_handed_out
 from p2pmed.medical.supply.medicines.infusions import stored_infusions
 from p2pmed.medical.supply.medicines.order_values import MedicationOrder
@@ -28,7 +24,13 @@ from p2pmed.medical.supply.medicines.parts import Part
 from p2pmed.medical.supply.medicines.quantities import Unit
 from p2pmed.medical.supply.medicines.reading import RowOf, read_order
 from p2pmed.medical.supply.medicines.repeats import marks_of
-from p2pmed.medical.supply.medicines.stored import entered_in, is_worded, order_in, with_days
+from p2pmed.medical.supply.medicines.stored import (
+    entered_in,
+    is_repeatable,
+    is_worded,
+    order_in,
+    with_days,
+)
 from p2pmed.sentences import say
 from p2pmed.values import replace
 
@@ -141,7 +143,7 @@ def words_only(chart: Chart, name: str, row_of: RowOf = _unlisted) -> str:
     if stored.is_coded:
         is_same = _is_same_product(stored.order, read_order(entered_in(members, name), row_of))
     else:
-        is_same = _is_ours(members) or is_understood(members, stored.order)
+        is_same = _is_ours(members) or is_repeatable(members, stored)
     return "" if is_same else dosage_text(dosages_of(members)) or "?"
 
 

@@ -63,6 +63,7 @@ from p2pmed.medical.supply.medicines.booking import Taken
 from p2pmed.medical.supply.medicines.dosage import STEPS_MAX
 from p2pmed.medical.supply.medicines.entry import NOTHING_TO_PRESCRIBE
 from p2pmed.medical.supply.medicines.gate import Judged
+from p2pmed.medical.supply.medicines.planning import not_understood, unread_gaps
 from p2pmed.medical.supply.medicines.released import wish_of
 from p2pmed.sentences import say
 from p2pmed.values import replace
@@ -71,7 +72,13 @@ if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
 
 
-ORDER_LIMITS: Final = {"times": 24, "days": 366, "every": 366, "amount": 1_000_000}
+ORDER_LIMITS: Final = {
+    "times": 24,
+    "days": 366,
+    "every": 366,
+    "amount": 1_000_000,
+    "minutes": 1_440,
+}
 REPEATS_MAX: Final = 12
 NOTE_CHARS_MAX: Final = 10_000
 DIRECTIONS_CHARS_MAX: Final = 200
@@ -182,7 +189,9 @@ async def prescribe(
         for each in ordered
     ]
     written.local += unsigned.rows(node, about, [*kept, *new])
-    return unsigned.reminders(new)
+    # Without an amount it cannot be signed.
+    unread = (words for each in ordered if not each.order.amount for words in each.unread_words)
+    return [*map(not_understood, unread), *unsigned.reminders(new)]
 
 
 def add_encounter(written: Together, draft: VisitDraft, reason: str) -> None:
@@ -256,7 +265,7 @@ async def answer_of(
         held=tuple(map(wish_of, handed.held)),
         held_orders=tuple(order for order, products in orders if not held.isdisjoint(products)),
         encounter=now.about.visit,
-        unchecked=giving.unchecked,
+        unchecked=(*giving.unchecked, *_unread_to_sign(draft)),
         short=_short(now, giving.given, next_day),
         again=days_until_again(draft.readings) if next_day is None and not now.coming else 0,
         packs=handed.refused,
@@ -272,6 +281,10 @@ async def answer_of(
         note=usual().note,
         to_do=_before_the_stock(node, now, giving.given),
     )
+
+
+def _unread_to_sign(draft: VisitDraft) -> list[str]:
+    return unread_gaps(words for e in draft.products if e.elsewhere for words in e.unread_words)
 
 
 def _short(now: Standing, given: Sequence[Judged], next_day: int | None) -> dict[str, str]:

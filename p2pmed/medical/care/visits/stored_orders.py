@@ -59,7 +59,7 @@ def stored_orders(
     return (
         *(StoredOrder(order=_given(node, each), given=tuple(each)) for each in groups),
         *_signed(node, opened, whole),
-        *(StoredOrder(order=each.entered, to_sign=each) for each in waiting),
+        *(StoredOrder(order=each.as_read(node), to_sign=each) for each in waiting),
     )
 
 

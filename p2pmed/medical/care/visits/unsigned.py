@@ -64,7 +64,13 @@ class Unsigned(Discreet, kw_only=True):
         """To check or to sign."""
         origin = Origin(event=self.encounter, order=self.follows)
         ordered = read_order(self.entered, node.medicines.row_of)
-        return VisitOrder(node, ordered, renews=self.renews, stops=self.stops, origin=origin)
+        return VisitOrder(
+            node, ordered, renews=self.renews, stops=self.stops, origin=origin, is_saved=True
+        )
+
+    def as_read(self, node: Records) -> MedicationOrder:
+        """With numbers and enum values, whichever release has kept it."""
+        return _as_read(read_order(self.entered, node.medicines.row_of))
 
 
 def _prescribed(node: Records, patient: bytes, medicine: str) -> list[Line]:
@@ -124,15 +130,22 @@ async def patients_waiting(node: Records) -> list[bytes]:
 
 
 def order_of(
-    node: Records, about: About, ordered: Ordered, stops: Sequence[bytes] = (), because: str = ""
+    node: Records,
+    about: About,
+    ordered: Ordered,
+    stops: Sequence[bytes] = (),
+    because: str = "",
+    *,
+    is_saved: bool = False,
 ) -> Unsigned:
     """Build the draft of a prescription that a visit orders and a prescriber must sign.
 
     Raises ``ConfigError`` if the order cannot become a prescription.
     """
-    name = VisitOrder(node, ordered).medicine
+    name = VisitOrder(node, ordered, is_saved=is_saved).medicine
     return Unsigned(
-        entered=_as_read(ordered),
+        # Unread words are checked again at the signing, with the numbers beside them.
+        entered=ordered.entered if ordered.unread_words else _as_read(ordered),
         medicine=name,
         renews=ordered.is_repeat,
         encounter=about.visit,
@@ -177,7 +190,10 @@ def move(
     about = About(patient=to, visit=new_visit, at="")
     moved = (each.entered for each in kept(node, patient)[0] if each.encounter == visit)
     orders = (replace(each, replaces="", is_repeat=False) for each in moved)
-    new = [order_of(node, about, read_order(each, node.medicines.row_of)) for each in orders]
+    new = [
+        order_of(node, about, read_order(each, node.medicines.row_of), is_saved=True)
+        for each in orders
+    ]
     written.local += rows(node, about, new) if new else ()
     return reminders(new)
 

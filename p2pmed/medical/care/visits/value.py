@@ -46,9 +46,11 @@ if TYPE_CHECKING:
     from p2pmed.values import Converted
 
     Measured: TypeAlias = Converted[Quantity | Unmeasured | None, Measure]
+    TestResult: TypeAlias = Converted[Quantity | int | Decimal | str, Measure]
 else:
-    Measured = Measure
+    Measured = TestResult = Measure
 _NONE: Final[Any] = None
+_EMPTY: Final[Any] = ""
 
 SHORT_NAMES: Final = {
     "systolic": "upper",
@@ -196,7 +198,7 @@ class LabTest(CheckedValue):
 
     name: str
     """The test's name. Without a ``result`` it may be a line: ``Malaria test: negative``."""
-    result: Measure = ""
+    result: TestResult = _EMPTY
     """Words such as ``negative``, or a ``Quantity``. A bare number has the test's usual unit."""
     restricted: bool = False
     """Other facilities read it only if the patient allows it."""
@@ -205,7 +207,8 @@ class LabTest(CheckedValue):
 
     def __post_init__(self) -> None:
         super().__post_init__()
-        result = "" if self.result is None else self.result
+        given: Any = self.result
+        result = "" if given is None else given
         if isinstance(result, Quantity | Mapping):
             result = _quantity("result", result)
         elif not isinstance(result, str):
@@ -221,7 +224,7 @@ class LabTest(CheckedValue):
         said = self.result
         if isinstance(said, Quantity):
             said = f"{said.comparator}{number_text(said.value)} {said.unit}"
-        elif said is not None and not isinstance(said, str):
+        elif not isinstance(said, str):
             said = number_text(said)
         return f"{self.name}: {said}" if said else self.name
 

@@ -51,6 +51,7 @@ BARRING: Final = frozenset(
 RESTRICTED: Final = say("A restricted entry bars a medicine: ask the prescriber")
 ALLERGIES: Final = (BarReason.ENTRY, BarReason.FINDING)
 """The grounds that say that the patient is allergic."""
+POSITIVE_SKIN_TEST: Final = say("a positive skin test")
 
 
 def must_not_have(
@@ -80,11 +81,26 @@ def must_not_have(
     if partial:
         return listed(items, past, closed=True)
     found = replace(listed(items, past, closed=closed), denials=listed(denials, ()).items)
-    denied = [each.day for each in denials if none_of(each.resource) == ALL]
+    denied = [each.day for each in standing_denials(found) if none_of(each.resource) == ALL]
     allergic = [each.day for each in items if each.ground in ALLERGIES]
     if denied and allergic and max(denied) >= min(allergic):
         return replace(found, state=State.CONFLICT)
     return replace(found, state=State.NONE) if denied and found.state is State.UNKNOWN else found
+
+
+def tested_in(members: Mapping[str, Any]) -> str:
+    """The product whose positive skin test a record is; empty for any other record."""
+    seen = (concept_text(each.get("manifestation")) for each in objects(members.get("reaction")))
+    return concept_text(members.get("code")) if POSITIVE_SKIN_TEST in seen else ""
+
+
+def standing_denials(barred: Listed) -> list[Item]:
+    """The answers "no known allergy" that no positive skin test has outdated.
+
+    They were true when they were given, so such a test contradicts none.
+    """
+    tests = [each for each in barred.items if tested_in(each.resource)]
+    return [e for e in barred.denials if all(t.is_before(e, if_unsure=False) for t in tests)]
 
 
 def with_doubts(

@@ -10,7 +10,7 @@ from p2pmed.functions.function import Says
 from p2pmed.identity.persons import Signer
 from p2pmed.medical.supply.medicines.forms import Route
 from p2pmed.medical.supply.medicines.order_values import MedicationOrder
-from p2pmed.medical.supply.medicines.orders import Frequency
+from p2pmed.medical.supply.medicines.orders import Frequency, SkinTest
 from p2pmed.values import replace
 
 Because: TypeAlias = Annotated[
@@ -28,6 +28,9 @@ Evening: TypeAlias = Annotated[str, Says(help="the evening's dose, if it differs
 ByRoute: TypeAlias = Annotated[Route | None, Says(help="if the form does not say it")]
 Lasting: TypeAlias = Annotated[bool, Says(help="it goes on until a person stops it")]
 IsCourse: TypeAlias = Annotated[bool, Says(help="it ends with its last day")]
+SkinTested: TypeAlias = Annotated[
+    SkinTest | None, Says(help="its result; a positive one is an allergy, and stops it")
+]
 AddedTo: TypeAlias = Annotated[str, Says(help="the infusion into which it is mixed", limit=200)]
 InVisit: TypeAlias = Annotated[
     str, Says(help="the visit on whose sheet it stands, as recording it answered", limit=64)

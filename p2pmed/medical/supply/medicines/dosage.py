@@ -95,6 +95,7 @@ def _dosage(
     step: int | None,
 ) -> dict[str, Any]:
     repeat = _bounds(phase, is_step=bool(step)) | _repeat(phase, when)
+    repeat |= {"duration": order.minutes, "durationUnit": "min"} if order.minutes else {}
     return filled(
         extension=[*_extensions(order, phase)],
         sequence=step,
@@ -102,8 +103,15 @@ def _dosage(
         timing={"repeat": repeat} if repeat else None,
         asNeededBoolean=order.frequency is Frequency.AS_NEEDED or None,
         route=_route(order),
-        doseAndRate=[{"doseQuantity": dose_json(dose)}] if dose else None,
+        doseAndRate=[{"doseQuantity": dose_json(dose), **_rate(order, dose)}] if dose else None,
     )
+
+
+def _rate(order: MedicineOrder, dose: Dose) -> dict[str, Any]:
+    """One dose in its minutes, as FHIR's Ratio: it needs no rounding."""
+    minutes = {"value": order.minutes, "unit": "min", "system": UCUM, "code": "min"}
+    ratio = {"numerator": dose_json(dose), "denominator": minutes}
+    return {"rateRatio": ratio} if order.minutes else {}
 
 
 def _extensions(order: MedicineOrder, phase: MedicineOrder) -> Iterator[dict[str, Any]]:
@@ -196,6 +204,7 @@ def _phase(dosage: Mapping[str, Any], product: MedicineProduct) -> MedicineOrder
         added_to=texts.get(ADDED_TO, ""),
         unread_dose=texts.get(UNSURE, texts.get(WORDS, "")),
         skin_test=_RESULTS.get(texts.get(SKIN_TEST, "")),
+        minutes=int(figure(repeat.get("duration"))),
         is_unsure=UNSURE in texts,
         doubted=dose_in(inner(dict(more).get(DOUBTED, {}), "valueQuantity")),
         unread=tuple(plain(each.get("valueString")) for url, each in more if url == UNREAD),

@@ -17,13 +17,13 @@ from p2pmed.sentences import say
 
 FIELDS: Final = (
     *("medicine", "dose", "unit", "frequency", "times", "days", "quantity"),
-    *("route", "evening", "lasting", "elsewhere", "skin"),
+    *("route", "evening", "lasting", "elsewhere", "skin", "minutes"),
 )
 ADDITIVE: Final = "additive"
 """In place of a route: it is mixed into the infusion above it."""
 NOTHING_TO_PRESCRIBE: Final = say("With the amount 0 there is nothing to prescribe.")
 _SKIN: Final = {each.value: each for each in SkinTest}
-_MOST: Final = {"times": 24, "days": 366, "quantity": 1_000_000}
+_MOST: Final = {"times": 24, "days": 366, "quantity": 1_000_000, "minutes": 1_440}
 
 
 def order_of_row(typed: Mapping[str, str], infusion: str = "") -> MedicationOrder:
@@ -56,6 +56,7 @@ def _numbers(said: Mapping[str, str]) -> dict[str, Any]:
         "frequency": frequency,
         "times": counts["times"] or 0,
         "days": counts["days"] or 0,
+        "minutes": counts["minutes"] or 0,
         "amount": counts["quantity"] if said["quantity"] else None,
         "unread": tuple(unread),
     }

@@ -1,41 +1,32 @@
-"""The one adapter for records that do not say their product: it reads their words. Pure.
+"""The one adapter for what a record says only in words. Pure.
 
-Those are all records of 0.1.0 to 0.6.0, other programs', and a prescription's label alone.
-Only ``stored.py`` and ``prescriptions/fhir.py`` ask it. Nothing stored is rewritten.
+That is a dose without a code, as 0.1.0 to 0.6.0 and other programs write some, and a prescription's
+label. Only ``stored.py`` and ``prescriptions/fhir.py`` ask it. Nothing stored is rewritten.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping, Sequence
-from math import ceil
+from collections.abc import Mapping
 from typing import Any, Final
 
-from p2pmed.medical.catalogue.medicines import codes_of
-from p2pmed.medical.fhir.display.codes import codes_in, concept_text
 from p2pmed.medical.fhir.display.parts import objects, one_line, plain, worded
-from p2pmed.medical.patient.chart.medicines import MEDICINE, ORDERED, dosages_of
-from p2pmed.medical.patient.chart.treatments import says_lasting, start_of, supply_days
-from p2pmed.medical.record.access.recall_contacts import MEDICINE as LIST
-from p2pmed.medical.supply.medicines import starter
-from p2pmed.medical.supply.medicines.dosage import ADDED_TO, DAYS_IN, STEPS_MAX, figure, inner
+from p2pmed.medical.patient.chart.medicines import ORDERED, dosages_of
+from p2pmed.medical.supply.medicines.coded_doses import given_dosages, timing_in, without_doses
 from p2pmed.medical.supply.medicines.forms import Route
 from p2pmed.medical.supply.medicines.ordered import Ordered
 from p2pmed.medical.supply.medicines.orders import (
     ONE_COURSE,
     UNTIL_STOPPED,
-    Frequency,
     MedicineOrder,
-    interval_of,
 )
-from p2pmed.medical.supply.medicines.quantities import Unit, spelled
-from p2pmed.medical.supply.medicines.reading import RowOf, counted_in, read_name, read_part
+from p2pmed.medical.supply.medicines.quantities import Unit
+from p2pmed.medical.supply.medicines.reading import RowOf, counted_in, read_part
 from p2pmed.medical.supply.medicines.released import part_of
 from p2pmed.medical.supply.medicines.rules import Medicine
 from p2pmed.medical.supply.medicines.wishes import (
     ANY_DOSE,
     DIRECTIONS,
-    LaterDose,
     Wish,
     read_line,
     read_schedule,
@@ -43,41 +34,28 @@ from p2pmed.medical.supply.medicines.wishes import (
 from p2pmed.sentences import Sentence
 from p2pmed.values import replace
 
-NAME_CHARS_MAX: Final = 200
 ADDED_IN_WORDS: Final = re.compile(r", added to (.+?)(?:,| for \d+ days|$)")
 """The same in the record of a scanned pack, which has its dose in words."""
 _START: Final = re.compile(r"from (\d{4}-\d\d-\d\d)")
+_STEP: Final = re.compile(r"(?:^(?:from [\d-]{10}, )?|; then )([^;]+?) for (\d{1,3}) days?")
 
 
-def read_record(members: Mapping[str, Any], name: str, row_of: RowOf | None) -> Ordered:
-    """The order of a record called ``name``; ``row_of`` finds what the starter list lacks."""
-    rows, short = starter.medicines_by_code(), " ".join(name[:NAME_CHARS_MAX].split())
-    coded = next(filter(None, map(rows.get, codes_of(members.get(MEDICINE), LIST))), None)
-
-    def listed(text: str, unit: Unit | None) -> Medicine | None:
-        if coded is None:
-            return row_of(text, unit) if row_of else None
-        is_line = text == short and read_line(Wish(medicine=text)).medicine != text
-        return None if is_line and text != coded.name else coded
-
-    read = _read(wish_in(members, short), listed)
-    in_line = {"quantity"} - members.keys()
-    if read.is_line and not dosages_of(members):
-        has_own_days = read_name(short, listed).order.supply_days == read.order.supply_days
-        in_line |= {"dosage", "days"} if has_own_days else {"dosage"}
-    order = replace(read.order, start=start_of(members))
-    return replace(read, order=order, in_line=frozenset(in_line))
-
-
-def _read(wish: Wish, row_of: RowOf) -> Ordered:
-    """Its directions are no dose here: ``wish_in`` has looked for one in them."""
-    read = read_part(part_of(replace(wish, directions="")), row_of)
+def read_record(members: Mapping[str, Any], name: str, row_of: RowOf) -> Ordered:
+    """The order of a record called ``name`` whose doses are not coded."""
+    wish = wish_in(members, name)
+    # Its directions are no dose here: ``wish_in`` has looked for one in them.
+    read = read_part(part_of(replace(wish, directions="")), row_of, is_old=True)
     return replace(read, order=replace(read.order, instruction=one_line(wish.directions)))
 
 
-def read_doses(members: Mapping[str, Any], name: str, row_of: RowOf) -> list[Ordered]:
-    """The doses of a resource as orders, each to be checked; none if it has no dose."""
-    return [_read(each, row_of) for each in wishes_in(members, name)]
+def is_line(name: str) -> bool:
+    """Whether a record's name has the figures of a typed line."""
+    return read_line(Wish(medicine=name)).medicine != name
+
+
+def days_in(name: str, row_of: RowOf) -> int:
+    """For how many days a typed line alone supplies; 0 if it does not say."""
+    return read_part(part_of(Wish(medicine=name)), row_of, is_old=True).order.supply_days
 
 
 def as_written(members: Mapping[str, Any], order: MedicineOrder) -> MedicineOrder:
@@ -107,78 +85,43 @@ def read_label(
     return counted_in(part_of(with_directions(wish, directions)).order, unit, row)
 
 
-def wish_in(members: Mapping[str, Any], name: str = "") -> Wish:
-    """The fields of the order that a FHIR resource records, whichever program wrote it."""
-    name = name or concept_text(members.get("medicationCodeableConcept"))
-    given = members.get("dosageInstruction") or members.get("dosage")
-    dosages = objects(given if isinstance(given, list) else [given])
-    wish = Wish(medicine=name, days=supply_days(members) or 0, lasting=says_lasting(members))
-    if not dosages:
-        bag = ADDED_IN_WORDS.search(name)
-        return replace(wish, added_to=bag[1]) if bag else wish
-    first = dosages[0]
-    routes = (each for each in Route if each.snomed in codes_in(first.get("route")))
-    mixed = (e for e in objects(first.get("extension")) if e.get("url") == ADDED_TO)
-    wish = replace(wish, route=next(routes, ""), added_to=plain(next(mixed, {}).get("valueString")))
-    wish = replace(wish, directions=plain(dosages[-1].get("patientInstruction")))
-    return _with_doses(wish, dosages)
+def read_steps(medicine: str, unit: Unit, directions: str) -> MedicineOrder | None:
+    """The taper with which a label's directions begin, if they have one."""
+    text = directions.replace("\u00a0", " ")
+    phases = [
+        replace(read_label(medicine, unit, ("", 0, 1), said, None), days=int(days))
+        for said, days in _STEP.findall(text)
+    ]
+    if not phases[1:]:
+        return None
+    whole, days = read_label(medicine, unit, ("", 0, 1), text, None), sum(e.days for e in phases)
+    rest: Any = {"route": whole.route, "lasting": whole.lasting, "start": _start_in(text)}
+    return replace(phases[0], steps=tuple(phases[1:]), days=days, **rest)
 
 
-def _with_doses(wish: Wish, dosages: Sequence[Mapping[str, Any]]) -> Wish:
-    first, doses = dosages[0], [_dose_in(each) for each in dosages]
-    repeats = [inner(inner(each, "timing"), "repeat") for each in dosages]
-    if [each.get("when") for each in repeats] == [["MORN"], ["EVE"]] and all(doses):
-        return replace(wish, dose=doses[0], evening=doses[1])
-    wish = replace(wish, steps=_steps(dosages, wish.days))
-    if len(dosages) > 1 and not wish.steps:  # another program's steps, or more parts of a day
-        return wish
-    if not doses[0]:
-        return _in_words(wish, worded(first, "text"), repeats[0])
-    return _with_timing(replace(wish, dose=doses[0]), first, repeats[0])
+def wish_in(members: Mapping[str, Any], name: str) -> Wish:
+    """The fields of a record's order, with the dose that its only Dosage says in words."""
+    said, dosages = without_doses(members, name), given_dosages(members)
+    bag = None if dosages else ADDED_IN_WORDS.search(name)
+    wish = Wish(
+        medicine=name,
+        days=said.days,
+        lasting=said.lasting,
+        route=said.route,
+        added_to=bag[1] if bag else said.added_to,
+        directions=said.directions,
+    )
+    return _in_words(wish, dosages[0]) if len(dosages) == 1 else wish
 
 
-def _with_timing(wish: Wish, first: Mapping[str, Any], repeat: Mapping[str, Any]) -> Wish:
-    times, every = _timing(repeat)
-    is_once = figure(repeat.get("count")) == 1 or "dose" in first
-    needed = first.get("asNeededBoolean") is True or "asNeededCodeableConcept" in first
-    frequency = Frequency.AS_NEEDED if needed else Frequency.ONCE if is_once else _picked(every)
-    return replace(wish, times=times, every=every, frequency=frequency)
-
-
-def _in_words(wish: Wish, text: str, repeat: Mapping[str, Any]) -> Wish:
+def _in_words(wish: Wish, dosage: Mapping[str, Any]) -> Wish:
     """An order whose dose is no number. Only our own sentence shows which words are the dose."""
+    text = worded(dosage, "text")
     if not isinstance(text, Sentence) or DIRECTIONS.match(text):
         return with_directions(wish, text)
     wish = with_directions(wish, text, ANY_DOSE)
-    times, every = _timing(repeat)
+    times, every = timing_in(dosage)
     return wish if wish.dose else replace(wish, times=times, every=every)
-
-
-def _steps(dosages: Sequence[Mapping[str, Any]], days: int) -> tuple[LaterDose, ...]:
-    """The later doses, if they are numbered, and have days that fit into the supply's."""
-    repeats = [inner(inner(each, "timing"), "repeat") for each in dosages]
-    steps = tuple(
-        LaterDose(_dose_in(each), supply_days({"daysSupply": r.get("boundsDuration")}) or 0, times)
-        for each, r in zip(dosages[1:], repeats[1:], strict=True)
-        for times, every in [_timing(r)]
-        if every == _timing(repeats[0])[1]
-    )
-    is_numbered = _sequences(dosages) == [*map(str, range(1, len(steps) + 2))]
-    is_whole = all(each.dose and each.days for each in steps) and bool(_dose_in(dosages[0]))
-    return steps if is_numbered and is_whole and sum(e.days for e in steps) < days else ()
-
-
-def _sequences(dosages: Sequence[Mapping[str, Any]]) -> list[str]:
-    return [str(each.get("sequence")) for each in dosages]
-
-
-def wishes_in(members: Mapping[str, Any], name: str) -> list[Wish]:
-    """The doses of a resource as orders; of several steps each by itself, and none without any."""
-    if (wish := wish_in(members, name)).dose:
-        return [wish]
-    steps = objects(members.get("dosageInstruction"))[:STEPS_MAX]
-    wishes = (wish_in({**members, "dosageInstruction": [each]}, name) for each in steps)
-    return [each for each in dict.fromkeys(wishes) if each.dose]
 
 
 def with_directions(wish: Wish, text: str, form: re.Pattern[str] = DIRECTIONS) -> Wish:
@@ -205,27 +148,3 @@ def further_directions(members: Mapping[str, Any]) -> str:
 def _start_in(text: str) -> str:
     """The ISO date of the first dose in a prescription's directions; empty if they have none."""
     return next((said[1] for e in text.split(", ") if (said := _START.fullmatch(e))), "")
-
-
-def _picked(every: int) -> str:
-    return interval_of(every) or ""
-
-
-def _dose_in(dosage: Mapping[str, Any]) -> str:
-    """Of a range, its upper end."""
-    rate = next(iter(objects(dosage.get("doseAndRate"))), {})
-    dose = inner(rate, "doseQuantity") or inner(inner(rate, "doseRange"), "high")
-    dose = dose or inner(dosage, "dose")
-    number, unit = figure(dose.get("value")), plain(dose.get("unit") or dose.get("code"))
-    # Three decimals could be read as thousands.
-    text = f"{spelled(number)}0" if re.search(r"\.\d{3}$", spelled(number)) else spelled(number)
-    return f"{text} {unit}".strip() if number else ""
-
-
-def _timing(repeat: Mapping[str, Any]) -> tuple[int, int]:
-    """The most doses on a day, and the days from one such day to the next."""
-    count = figure(repeat.get("frequencyMax")) or figure(repeat.get("frequency")) or 1
-    days = figure(repeat.get("period")) * DAYS_IN.get(plain(repeat.get("periodUnit")), 0)
-    if not days:
-        return 0, 1
-    return (ceil(count / days), 1) if days < 1 else (ceil(count), int(days))

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from datetime import date
 from decimal import Decimal
-from typing import Final, TypeAlias
+from typing import TYPE_CHECKING, Any, Final, Literal, TypeAlias
 
 from msgspec.structs import force_setattr
 
@@ -19,6 +19,19 @@ from p2pmed.medical.supply.medicines.orders import Frequency, SkinTest
 from p2pmed.sentences import say
 
 Amount: TypeAlias = int | float | Decimal | str | None
+if TYPE_CHECKING:
+    from p2pmed.values import Converted
+
+    # Saving reads the words, so an order that was read back has none in a field for a choice.
+    DoseField: TypeAlias = Converted[int | Decimal | str | None, Amount]
+    UnitField: TypeAlias = Converted[DoseUnit | Literal[""], DoseUnit | str]
+    FrequencyField: TypeAlias = Converted[Frequency | Literal[""], Frequency | str]
+    RouteField: TypeAlias = Converted[Route | Literal[""], Route | str]
+else:
+    DoseField, UnitField = Amount, DoseUnit | str
+    FrequencyField, RouteField = Frequency | str, Route | str
+_NONE: Final[Any] = None
+_EMPTY: Final[Any] = ""
 _DIGITS_MAX: Final = 12
 _CHOICES: Final[dict[str, dict[str, str]]] = {
     "unit": {each.value: each for each in DoseUnit},
@@ -66,7 +79,7 @@ def _check_dosing(value: CheckedValue, doses: tuple[str, ...], counts: tuple[str
 class DoseStep(CheckedValue, kw_only=True):
     """A later stage of a medicine order with a different dose, as when tapering a steroid."""
 
-    dose: Amount
+    dose: DoseField
     """In the order's unit."""
     days: int
     """For how many days."""
@@ -85,21 +98,21 @@ class OrderedProduct(CheckedValue, kw_only=True):
 
     medicine: str
     """A name or code of the list, or a whole line as it was typed."""
-    dose: Amount = None
+    dose: DoseField = _NONE
     """At one time; the morning's, if there is an ``evening_dose``."""
-    unit: DoseUnit | str = ""
+    unit: UnitField = _EMPTY
     """Of the doses; empty for the product's usual one."""
-    evening_dose: Amount = None
+    evening_dose: DoseField = _NONE
     """The dose in the evening, where it is another."""
     times: int = 0
     """A day; of a medicine that is taken as needed, the most."""
-    frequency: Frequency | str = ""
+    frequency: FrequencyField = _EMPTY
     """Empty for every day."""
     every: int = 1
     """Days from one dose to the next, where no ``frequency`` says it."""
     days: int = 0
     """For how many days."""
-    route: Route | str = ""
+    route: RouteField = _EMPTY
     """Empty for the route of the product's form."""
     lasting: bool | None = None
     """Whether it goes on until a person stops it, or is a course; ``None`` does not say."""
@@ -114,6 +127,8 @@ class OrderedProduct(CheckedValue, kw_only=True):
     """One line for the patient, such as ``before meals``."""
     skin_test: SkinTest | None = None
     """The result of a skin test with it. A positive one stops it, and is recorded as an allergy."""
+    minutes: int = 0
+    """How long one infusion runs."""
     replaces: str = ""
     """A medicine of the chart that stops when this one is given. It is read back as ``stopped``."""
     is_repeat: bool = False
@@ -125,7 +140,8 @@ class OrderedProduct(CheckedValue, kw_only=True):
 
     def __post_init__(self) -> None:
         super().__post_init__()
-        _check_dosing(self, ("dose", "evening_dose"), ("times", "every", "days", "amount"))
+        counts = ("times", "every", "days", "amount", "minutes")
+        _check_dosing(self, ("dose", "evening_dose"), counts)
         for name, choices in _CHOICES.items():
             if not isinstance(given := getattr(self, name), str | None):
                 raise wrong_type(name, say("a text is needed"), given)

@@ -80,6 +80,13 @@ class Ordered(Discreet, kw_only=True):
         return self.entered.formula
 
     @property
+    def unread_words(self) -> tuple[str, ...]:
+        """What was not understood of it. Words without a number, as "thin layer", are a dose."""
+        order = self.order
+        dose = order.unread_dose * (order.doubted is not None or order.is_unsure)
+        return tuple(filter(None, (*order.unread, self.unread_line or dose)))
+
+    @property
     def is_in_words(self) -> bool:
         """Whether its line holds directions that were not understood whole."""
         return self.is_line and bool(self.unread_line or self.order.doubted)

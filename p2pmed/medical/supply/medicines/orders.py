@@ -118,6 +118,8 @@ class MedicineOrder(Discreet, kw_only=True):
     steps: tuple[MedicineOrder, ...] = ()
     """The doses that follow the first, each with its own days, which are part of ``days``."""
     skin_test: SkinTest | None = None
+    minutes: int = 0
+    """How long one infusion runs."""
     instruction: str = ""
     """The prescriber's own line, such as ``before meals``."""
 
@@ -279,15 +281,16 @@ class MedicineOrder(Discreet, kw_only=True):
     def remarks(self) -> tuple[str, ...]:
         """List a medication order's directions other than its dose and frequency.
 
-        They are unread words, the route unless the form implies it, the infusion, its skin test,
-        whether it is lasting, its start, and the prescriber's line.
+        They are unread words, the route unless the form implies it, the infusion and its minutes,
+        its skin test, whether it is lasting, its start, and the prescriber's line.
         """
         route = self.route.words() if self.route and self.is_route_picked else ""
         mixed = say("added to {0}", say_as("medicine", self.added_to)) if self.added_to else ""
         is_course = self.lasting is False and not self.is_single
         ends = UNTIL_STOPPED if self.lasting else ONE_COURSE if is_course else ""
         start = "" if self.steps else self._from  # there it stands before the first dose
-        said = (*self.unread, route, mixed, self.tested, ends, start, self.instruction)
+        runs = say("over {0} min", self.minutes) if self.minutes else ""
+        said = (*self.unread, route, runs, mixed, self.tested, ends, start, self.instruction)
         return tuple(filter(None, said))
 
     @property

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from fractions import Fraction
 from typing import Final
 
@@ -174,7 +174,7 @@ def incomplete(
     ``is_known`` that could check a number.
     """
     order, product, gaps = one.order, one.order.product, list[str]()
-    asks, doubts = [_not_understood(each) for each in order.unread], list[str]()
+    asks, doubts = [not_understood(each) for each in order.unread], list[str]()
     words = order.unread_dose
     is_local = order.likely_route in (Route.SKIN, Route.EYE)
     if order.is_unsure and not one.is_typed:
@@ -189,11 +189,11 @@ def incomplete(
     if one.unread_line:
         gaps.append(say("dose: “{0}” was not understood", one.text[:120]))
         gaps += [NO_AMOUNT] * (one.row is None)
-        asks += [_not_understood(one.unread_line)] * (not is_local)
+        asks += [not_understood(one.unread_line)] * (not is_local)
     if is_on_page:
         asked = (Finding(level=Level.ASK, text=text) for text in (*doubts, *asks))
         return [*slips(order), *asked], [*dict.fromkeys(gaps)]
-    gaps += (say("dose: “{0}” was not understood", each[:120]) for each in order.unread)
+    gaps += unread_gaps(order.unread)
     found = [*map(_as_note, slips(order))] if order.doubted else slips(order)
     return [*found, *(Finding(level=Level.NOTE, text=e) for e in doubts)], [*dict.fromkeys(gaps)]
 
@@ -203,7 +203,13 @@ def _as_note(slip: Finding) -> Finding:
     return replace(slip, level=Level.NOTE) if slip.level is Level.ASK else slip
 
 
-def _not_understood(words: str) -> str:
+def unread_gaps(words: Iterable[str]) -> list[str]:
+    """The lines that say which words no check could read."""
+    return [say("dose: “{0}” was not understood", each[:120]) for each in words]
+
+
+def not_understood(words: str) -> str:
+    """The sentence that asks a person to enter some words again."""
     return say("“{0}” was not understood. Enter it again.", words[:40])
 
 

@@ -10,6 +10,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
+from decimal import Decimal
 from fractions import Fraction
 from math import ceil
 from typing import Final, TypeAlias
@@ -43,6 +44,7 @@ from p2pmed.medical.supply.medicines.quantities import (
     Unit,
     exact,
     fraction,
+    generic,
     in_symbols,
     is_formless,
     says_form,
@@ -51,6 +53,7 @@ from p2pmed.medical.supply.medicines.quantities import (
     unit_in,
 )
 from p2pmed.medical.supply.medicines.rules import Medicine
+from p2pmed.medical.supply.medicines.unlisted import unit_of_unlisted
 from p2pmed.medical.supply.medicines.wishes import (
     DIRECTIONS,
     UNSAID,
@@ -84,7 +87,7 @@ _UNIT_WORDS: Final = {
     DoseUnit.IU: "iu|ui|u|units?|单位",
 }
 _LITRES: Final = "l|lit(?:re|er|ro)s?|升|لتر"
-_NUMBER_WORDS: Final = {
+NUMBER_WORDS: Final = {
     **{word: str(at) for at, word in enumerate("一二三四五六七八九十", 1)},
     **{word: str(at) for at, word in enumerate(("one", "two", "three", "four", "five"), 1)},
     **{word: str(at) for at, word in enumerate(("six", "seven", "eight", "nine", "ten"), 6)},
@@ -92,7 +95,7 @@ _NUMBER_WORDS: Final = {
     "半": "½",
     "half": "½",
 }
-_NUMBER_WORD: Final = re.compile(rf"^({'|'.join(_NUMBER_WORDS)})(?![a-z一二三四五六七八九十])")
+_NUMBER_WORD: Final = re.compile(rf"^({'|'.join(NUMBER_WORDS)})(?![a-z一二三四五六七八九十])")
 _FIGURE: Final = re.compile(r"([\d¼-¾⅐-⅞](?:[\d¼-¾⅐-⅞.,/⁄．／ ]*[\d¼-¾⅐-⅞])?) ?(万)?")
 _FREQUENCY_WORDS: Final = {
     **dict.fromkeys(("prn", "sos", "as needed", "必要时"), Frequency.AS_NEEDED),
@@ -138,8 +141,11 @@ def read_name(text: str, row_of: RowOf) -> Ordered:
     return read_order(MedicationOrder(medicine=text), row_of)
 
 
-def read_part(part: Part, row_of: RowOf) -> Ordered:
-    """Read one product. A whole name of the list is never a line."""
+def read_part(part: Part, row_of: RowOf, *, is_old: bool = False) -> Ordered:
+    """Read one product. A whole name of the list is never a line.
+
+    ``is_old``: an earlier release has recorded it, which counted any ``Name 5 mg`` in tablets.
+    """
     entered, typed = part.order, " ".join(part.order.medicine.split())
     read = Ordered(
         entered=entered,
@@ -152,7 +158,7 @@ def read_part(part: Part, row_of: RowOf) -> Ordered:
     if entered.formula:
         return _ingredient(read)
     if (row := row_of(typed, unit_in(typed))) is None:
-        return _line(read, row_of)
+        return _line(read, row_of, is_old=is_old)
     # "Amoxicillin 125" is short for its row, as a code is.
     is_code = typed[-1:].isdecimal() or typed.casefold() == row.code.casefold()
     read = replace(read, row=row, text=row.name if is_code else typed)
@@ -193,7 +199,7 @@ def _ingredient(read: Ordered) -> Ordered:
     return replace(read, text=read.medicine, order=order, portion=Dose(much, DoseUnit(unit.value)))
 
 
-def _line(read: Ordered, row_of: RowOf) -> Ordered:
+def _line(read: Ordered, row_of: RowOf, *, is_old: bool) -> Ordered:
     """A name that the list lacks may be a line: its figures fill the fields that are empty."""
     entered, typed = read.entered, read.text
     has_dose, amount = "1" * bool(entered.dose), entered.amount or 0
@@ -211,7 +217,8 @@ def _line(read: Ordered, row_of: RowOf) -> Ordered:
     said = _with_line(entered, line, is_unsure=bool(unread))
     name = line.medicine if is_line else typed
     read = replace(read, product=name, row=row, is_line=is_line, unread_line=unread)
-    return _with_order(replace(read, in_line=_in_line(read)), said, _product(row, typed, said))
+    product = _product(row, typed, said, is_old=is_old)
+    return _with_order(replace(read, in_line=_in_line(read)), said, product)
 
 
 def _with_line(entered: MedicationOrder, line: Wish, *, is_unsure: bool) -> MedicationOrder:
@@ -237,6 +244,7 @@ def _in_line(read: Ordered) -> frozenset[str]:
         given.added_to,
         given.unread,
         given.skin_test,
+        given.minutes,
     )
     own = {
         "dosage": any((*dosing, *more)),
@@ -246,17 +254,31 @@ def _in_line(read: Ordered) -> frozenset[str]:
     return frozenset(name for name, is_own in own.items() if read.is_line and not is_own)
 
 
-def _product(row: Medicine | None, name: str, said: MedicationOrder) -> MedicineProduct:
+def _product(
+    row: Medicine | None, name: str, said: MedicationOrder, *, is_old: bool
+) -> MedicineProduct:
     is_in_words = isinstance(said.dose, str) and not said.dose.strip()[-1:].isnumeric()
-    return product_of(row, name, str(said.dose if is_in_words else said.unit))
+    words = str(said.dose if is_in_words else said.unit)
+    product = product_of(row, name, words)
+    if row or is_old or is_formless(name) or says_form(generic(name)) or product.form is INSULIN:
+        return product
+    return product_of(None, name, unit=unit_of_unlisted(name, words, said.route.strip().lower()))
 
 
 def _with_order(read: Ordered, said: MedicationOrder, product: MedicineProduct) -> Ordered:
     said = said if read.is_line else _with_directions(said, product)
-    is_open = read.row is None and is_formless(read.text) and product.unit is Unit.PIECE
+    is_open = read.row is None and product.unit is Unit.PIECE and not says_form(generic(read.text))
     is_known = read.row is not None or says_form(read.text)
     conflict = timing_conflict(said) or (_unit_conflict(read.entered, product) if is_known else ())
-    return replace(read, order=_order(said, product, is_open=is_open), conflict=conflict)
+    order = _order(said, product, is_open=is_open)
+    return replace(read, order=order, conflict=conflict or _minutes_conflict(order))
+
+
+def _minutes_conflict(order: MedicineOrder) -> tuple[str, ...]:
+    """Only what goes through a needle runs for some minutes."""
+    routes = {order.route} if order.route else {*order.product.routes}
+    is_wrong = order.minutes and routes and routes.isdisjoint((Route.IV, Route.IM, Route.SC))
+    return ("minutes", "route" if order.is_route_picked else "medicine") if is_wrong else ()
 
 
 def _with_directions(said: MedicationOrder, product: MedicineProduct) -> MedicationOrder:
@@ -311,6 +333,7 @@ def _order(
         unread=(*said.unread, *[str(said.route)] * bool(said.route and not route)),
         start=str(said.start or ""),
         skin_test=said.skin_test,
+        minutes=said.minutes,
         instruction=one_line(said.directions),
     )
     needs_unit = is_open or product.form is INSULIN
@@ -322,9 +345,9 @@ def _as_taken(order: MedicineOrder) -> MedicineOrder:
     return replace(order, dose=dose, evening=evening, steps=tuple(map(_as_taken, order.steps)))
 
 
-def _frequency(said: MedicationOrder) -> tuple[Frequency | None, int]:
-    """What the order's word for it means, and the doses a day that the word itself says."""
-    words = " ".join(said.frequency.casefold().replace("_", " ").split())
+def frequency_in(text: str) -> tuple[Frequency | None, int]:
+    """What a word for a frequency means, and the doses a day that the word itself says."""
+    words = " ".join(text.casefold().replace("_", " ").split())
     named = _FREQUENCY_WORDS.get(words) or _FREQUENCY_WORDS.get(words.replace(" ", "-"))
     if named or not words:
         return named, 0
@@ -333,7 +356,7 @@ def _frequency(said: MedicationOrder) -> tuple[Frequency | None, int]:
 
 def timing_conflict(said: MedicationOrder) -> tuple[str, ...]:
     """The frequency and the field that contradicts it, if there is one."""
-    frequency, times = _frequency(said)
+    frequency, times = frequency_in(said.frequency)
     every, is_once = said.every or 1, frequency is Frequency.ONCE
     is_pair = _is_pair(said, frequency)
     usual = _intervals(said)
@@ -389,7 +412,7 @@ def _unit_behind(dose: Amount) -> str:
 
 def _with_timing(order: MedicineOrder, said: MedicationOrder) -> MedicineOrder:
     """A frequency that is not understood, or is contradicted, stays words."""
-    frequency, times = _frequency(said)
+    frequency, times = frequency_in(said.frequency)
     times, is_once = said.times or times, frequency is Frequency.ONCE
     days = (said.days or int(is_once)) + sum(each.days for each in said.steps)
     if (said.frequency.strip() and not frequency) or timing_conflict(said):
@@ -422,13 +445,13 @@ def _with_doses(order: MedicineOrder, said: MedicationOrder, *, needs_unit: bool
         first = replace(first, unread=(*first.unread, word))
     word = first.dose.unit.value if first.dose else word
     if _is_given(said.evening_dose):
-        return _with_evening(first, _dosed(order, said.evening_dose, word, needs_unit=needs_unit))
+        return with_evening(first, _dosed(order, said.evening_dose, word, needs_unit=needs_unit))
     if order.frequency is Frequency.MORNING_AND_EVENING:
         return replace(first, evening=first.dose)
     return _with_steps(first, said.steps, word)
 
 
-def _with_evening(order: MedicineOrder, late: MedicineOrder) -> MedicineOrder:
+def with_evening(order: MedicineOrder, late: MedicineOrder) -> MedicineOrder:
     """Unless both doses and their days were understood, the evening's stays words."""
     if late.dose and order.frequency:
         return replace(order, evening=late.dose)
@@ -440,6 +463,11 @@ def _with_evening(order: MedicineOrder, late: MedicineOrder) -> MedicineOrder:
         doubted=max(doubts, key=lambda each: each.number, default=None),
         unread=(*order.unread, say("{0} in the evening", late.dose_words)),
     )
+
+
+def with_dose(order: MedicineOrder, number: int | Decimal, unit: str) -> MedicineOrder:
+    """The same order with another dose, which has its own unit."""
+    return _as_taken(_dosed(order, number, unit))
 
 
 def _with_steps(order: MedicineOrder, later: Sequence[DoseStep], word: str) -> MedicineOrder:
@@ -493,7 +521,7 @@ def _copied(order: MedicineOrder, number: Fraction, word: str, *, is_unsure: boo
     product, usual = order.product, order.product.dose_units[0]
     if not is_unsure and (dose := _in_unit(number, in_symbols(f"1{word}")[1:] or usual, product)):
         return _as_read(order, dose, None, "")
-    doubted = Dose(number, usual) if number and _may_be_usual(word, product) else None
+    doubted = _doubted(number, word, usual, product)
     return _as_read(order, None, doubted, f"{spelled(number)} {word}".strip() + UNSAID * is_unsure)
 
 
@@ -506,6 +534,8 @@ def _may_be_usual(words: str, product: MedicineProduct) -> bool:
 def _in_unit(number: Fraction, word: str, product: MedicineProduct) -> Dose | None:
     if re.fullmatch(_LITRES, word := word.strip(" .。").casefold()):
         number, word = number * 1_000, DoseUnit.ML.value
+    elif word.startswith("万"):
+        number, word = number * 10_000, word[1:].strip()
     return Dose(number, unit) if (unit := dose_unit(word, product)) else None
 
 
@@ -529,7 +559,7 @@ def _is_bare(dose: Amount) -> bool:
     """Whether a dose is a number, in figures or in words, that has no unit of its own."""
     if not isinstance(dose, str):
         return dose is not None
-    return dose.strip()[-1:].isnumeric() or dose.strip().casefold() in _NUMBER_WORDS
+    return dose.strip()[-1:].isnumeric() or dose.strip().casefold() in NUMBER_WORDS
 
 
 def _named_unit(word: str) -> DoseUnit | None:
@@ -541,7 +571,7 @@ def _dose(
 ) -> tuple[Dose | None, Dose | None]:
     """The dose, or else the largest that the words may mean."""
     text = " ".join(in_symbols(words).casefold().split())
-    text = _NUMBER_WORD.sub(lambda word: _NUMBER_WORDS[word[1]], text)
+    text = _NUMBER_WORD.sub(lambda word: NUMBER_WORDS[word[1]], text)
     usual, figure = picked or product.dose_units[0], _FIGURE.match(text)
     if figure and (number := _number(figure[1])):
         rest = text[figure.end() :].strip(" .。")
@@ -549,10 +579,17 @@ def _dose(
             return dose, None
     figures = [e[1] for e in _FIGURE.finditer(text)] + re.findall(r"\d+(?:\.\d+)?", text)
     number = max(filter(None, map(_number, dict.fromkeys(figures))), default=None)
-    if not number or not _may_be_usual(text, product):
-        return None, None
-    named = (dose_unit(word, product) for word in dict.fromkeys(_WORD.findall(text)))
-    return None, Dose(number, next(filter(None, named), None) or usual)
+    return None, _doubted(number, text, usual, product)
+
+
+def _doubted(
+    number: Fraction | None, words: str, usual: DoseUnit, product: MedicineProduct
+) -> Dose | None:
+    """What a number beside unread words may mean: in a unit among them, or else the usual one."""
+    if not number or not _may_be_usual(words, product):
+        return None
+    named = (dose_unit(word, product) for word in dict.fromkeys(_WORD.findall(words)))
+    return Dose(number, next(filter(None, named), None) or usual)
 
 
 def _number(text: str) -> Fraction | None:

@@ -76,24 +76,14 @@ from p2pmed.medical.supply.medicines.asked import (
     IsCourse,
     Lasting,
     Second,
+    SkinTested,
     asked_for,
     with_options,
 )
 from p2pmed.medical.supply.medicines.booking import NUMBER_BYTES, LooseGoods, Lots, lowers_stock
 from p2pmed.medical.supply.medicines.booking import Taken as Shelved
-from p2pmed.medical.supply.medicines.checks import (
-    Checked,
-    Finding,
-    Order,
-    check,
-)
-from p2pmed.medical.supply.medicines.gate import (
-    Giving,
-    Judged,
-    check_of,
-    for_others,
-    is_delicate,
-)
+from p2pmed.medical.supply.medicines.checks import Checked, Finding, Order, check
+from p2pmed.medical.supply.medicines.gate import Giving, Judged, check_of, for_others, is_delicate
 from p2pmed.medical.supply.medicines.incoming import agreeing, products_in
 from p2pmed.medical.supply.medicines.infusions import (
     running_with,
@@ -117,31 +107,18 @@ from p2pmed.medical.supply.medicines.planning import (
     planned,
     taken_beside,
 )
-from p2pmed.medical.supply.medicines.quantities import (
-    Unit,
-)
-from p2pmed.medical.supply.medicines.reading import (
-    product_of,
-    read_name,
-    read_orders,
-)
+from p2pmed.medical.supply.medicines.quantities import Unit
+from p2pmed.medical.supply.medicines.reading import product_of, read_name, read_orders
 from p2pmed.medical.supply.medicines.recalls import recall_lot
 from p2pmed.medical.supply.medicines.repeats import with_answers
 from p2pmed.medical.supply.medicines.rulebook.book import RuleBook
-from p2pmed.medical.supply.medicines.rulebook.in_force import (
-    known_substances,
-    rules_at,
-)
+from p2pmed.medical.supply.medicines.rulebook.in_force import known_substances, rules_at
 from p2pmed.medical.supply.medicines.rulebook.rule import RULES_MAX, RuleKind
 from p2pmed.medical.supply.medicines.rulebook.service import CHARS_MAX, RULE_OWNERS, RuleKeeper
 from p2pmed.medical.supply.medicines.rulebook.sheet import SHEET
-from p2pmed.medical.supply.medicines.rules import (
-    Medicine,
-    MedicineList,
-    StarterAdopt,
-    rows_of,
-)
+from p2pmed.medical.supply.medicines.rules import Medicine, MedicineList, StarterAdopt, rows_of
 from p2pmed.medical.supply.medicines.several import must_be_one
+from p2pmed.medical.supply.medicines.skin_tests import record_if_positive
 from p2pmed.medical.supply.medicines.starter import StarterPart
 from p2pmed.medical.supply.medicines.stored import doses_in
 from p2pmed.medical.supply.medicines.tables import Level
@@ -405,13 +382,14 @@ class Medicines:
         lasting: Lasting = False,
         course: IsCourse = False,
         added_to: AddedTo = "",
+        skin_test: SkinTested = None,
     ) -> MedicineCheck:
         """Run a medicine's safety checks for a patient, such as for allergies and dose.
 
         The answer also names what cannot be checked. ``times`` is doses per day; ``quantity`` is
         the total to hand out, such as 20 tablets.
         """
-        order = asked_for(medicine, dose, times, days, quantity, lot)
+        order = replace(asked_for(medicine, dose, times, days, quantity, lot), skin_test=skin_test)
         order = with_options(
             order, frequency, evening, route, lasting=lasting, course=course, added_to=added_to
         )
@@ -447,6 +425,7 @@ class Medicines:
         lasting: Lasting = False,
         course: IsCourse = False,
         added_to: AddedTo = "",
+        skin_test: SkinTested = None,
         because: Because = "",
         second: Second = (),
         happened: Happened = False,
@@ -462,7 +441,7 @@ class Medicines:
         """
         if card is not None and card.patient != patient:
             raise Invalid("that card is another patient's")
-        order = asked_for(medicine, dose, times, days, quantity, lot)
+        order = replace(asked_for(medicine, dose, times, days, quantity, lot), skin_test=skin_test)
         order = with_options(
             order, frequency, evening, route, lasting=lasting, course=course, added_to=added_to
         )
@@ -470,6 +449,7 @@ class Medicines:
         with with_card(self._node, card):
             if encounter:
                 await self._must_have_visit(patient, encounter)
+            await record_if_positive(self._node, patient, order)
             receipt, judged = await self.give_one(
                 patient, order, at=at, because=because, second=second, happened=happened, **more
             )

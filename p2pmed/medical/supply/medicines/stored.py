@@ -1,8 +1,8 @@
 """Reads the product, order and amount from a stored FHIR medication resource. Pure.
 
 The visit's sheet, the claim and the safety checks all ask here. A record that says its product is
-read by its codes and numbers; any other goes to ``old_records.py``. An amount that a record does
-not say is unknown.
+read by its codes and numbers. Of any other, ``coded_doses.py`` copies the doses, and
+``old_records.py`` reads those that are only words. An amount that a record does not say is unknown.
 """
 
 from __future__ import annotations
@@ -10,31 +10,39 @@ from __future__ import annotations
 from collections.abc import Mapping
 from decimal import Decimal
 from fractions import Fraction
+from itertools import cycle
 from typing import Any, Final
 
+from p2pmed.medical.catalogue.medicines import codes_of
 from p2pmed.medical.fhir.display.codes import concept_text, concept_words
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.values import dosage_text, quantity_text
 from p2pmed.medical.fhir.json import decimal_of
 from p2pmed.medical.fhir.repeats import remembered
-from p2pmed.medical.patient.chart.medicines import MEDICINE, ordered_days
+from p2pmed.medical.patient.chart.medicines import MEDICINE, dosages_of, ordered_days
 from p2pmed.medical.patient.chart.sources import first_day
+from p2pmed.medical.patient.chart.treatments import start_of
+from p2pmed.medical.record.access.recall_contacts import MEDICINE as LIST
 from p2pmed.medical.stored_english import value_in
-from p2pmed.medical.supply.medicines import old_records
+from p2pmed.medical.supply.medicines import old_records, starter
 from p2pmed.medical.supply.medicines.checked_product import checked_of, product_in
-from p2pmed.medical.supply.medicines.dosage import days_json, order_from
+from p2pmed.medical.supply.medicines.coded_doses import copied_order, each_dosage
+from p2pmed.medical.supply.medicines.dosage import days_json, is_understood, order_from
+from p2pmed.medical.supply.medicines.dosage_texts import says_no_more
 from p2pmed.medical.supply.medicines.forms import Dose, Route
 from p2pmed.medical.supply.medicines.order_values import DoseStep, MedicationOrder
 from p2pmed.medical.supply.medicines.ordered import Ordered
 from p2pmed.medical.supply.medicines.orders import INTERVALS, Frequency, Intake, MedicineOrder
 from p2pmed.medical.supply.medicines.quantities import Unit, decimal
 from p2pmed.medical.supply.medicines.reading import RowOf
+from p2pmed.medical.supply.medicines.rules import Medicine
 from p2pmed.sentences import term_of
 from p2pmed.values import Discreet, replace
 
 PACK_SYSTEM: Final = "urn:p2pmed:pack"
 """Of a pack that a visit gave: its GTIN, a slash, and its serial."""
 COUNT_MAX: Final = 10**9
+NAME_CHARS_MAX: Final = 200
 _OF_AN_ORDER: Final = (
     *(MEDICINE, "dosage", "dosageInstruction", "daysSupply", "quantity"),
     *("extension", "courseOfTherapyType", "dispenseRequest"),
@@ -102,7 +110,7 @@ def _order_in(
     if coded := product_in(members):
         checked, order, typed = coded, order_from(members, coded.product), coded.count
     else:
-        read = old_records.read_record(members, name, row_of)
+        read = _without_product(members, name, row_of)
         checked, order = checked_of(read), read.order
         is_read = read.is_line and not read.is_in_words
         typed = order.amount if is_read and not gtin else order.quantity
@@ -125,7 +133,54 @@ def _order_in(
 
 def doses_in(members: Mapping[str, Any], name: str, row_of: RowOf) -> list[Ordered]:
     """Each dose that another program's resource says was given, to be checked."""
-    return old_records.read_doses(members, name, row_of)
+    whole = _read(members, name, row_of)
+    each = [whole] if _has_dose(whole) else (_read(e, name, row_of) for e in each_dosage(members))
+    return [*dict.fromkeys(filter(_has_dose, each))]
+
+
+def _has_dose(read: Ordered) -> bool:
+    return read.entered.dose is not None
+
+
+def _read(members: Mapping[str, Any], name: str, row_of: RowOf) -> Ordered:
+    """Coded doses are copied. Only a record that has none goes to the adapter."""
+    copied = copied_order(members, name, row_of, is_old=old_records.is_worded(members))
+    return copied or old_records.read_record(members, name, row_of)
+
+
+def _without_product(members: Mapping[str, Any], name: str, row_of: RowOf | None) -> Ordered:
+    """The order of a record whose product is known only by its code or its name."""
+    short = " ".join(name[:NAME_CHARS_MAX].split())
+    listed = _rows_for(members, short, row_of)
+    read, in_line = _read(members, short, listed), {"quantity"} - members.keys()
+    if read.is_line and not dosages_of(members):
+        has_own_days = old_records.days_in(short, listed) == read.order.supply_days
+        in_line |= {"dosage", "days"} if has_own_days else {"dosage"}
+    order = replace(read.order, start=start_of(members))
+    return replace(read, order=order, in_line=frozenset(in_line))
+
+
+def _rows_for(members: Mapping[str, Any], name: str, row_of: RowOf | None) -> RowOf:
+    """Finds a record's row by its code in the starter list, or else with ``row_of``."""
+    rows = starter.medicines_by_code()
+    coded = next(filter(None, map(rows.get, codes_of(members.get(MEDICINE), LIST))), None)
+
+    def listed(text: str, unit: Unit | None) -> Medicine | None:
+        if coded is None:
+            return row_of(text, unit) if row_of else None
+        return None if text == name != coded.name and old_records.is_line(text) else coded
+
+    return listed
+
+
+def is_repeatable(members: Mapping[str, Any], stored: StoredMedicine) -> bool:
+    """Whether an order says all that another program's dosage does, in its codes and its text."""
+    order, texts = stored.order, [plain(each.get("text")) for each in dosages_of(members)]
+    # Morning and evening are one phase, and the last Dosage has the order's directions.
+    phases = (replace(each, instruction=order.instruction) for each in cycle(order.phases))
+    return is_understood(members, order) and all(
+        says_no_more(text, phase, stored.name) for text, phase in zip(texts, phases, strict=False)
+    )
 
 
 def is_worded(members: Mapping[str, Any]) -> bool:
@@ -145,7 +200,8 @@ def entered_in(
     """The order that makes a record again, and says no more: a proposed amount is left open."""
     members = with_days(members)
     stored = order_in(members, name, row_of)
-    order = stored.order if stored.is_coded else old_records.as_written(members, stored.order)
+    is_whole = stored.is_coded or (not is_worded(members) and is_repeatable(members, stored))
+    order = stored.order if is_whole else old_records.as_written(members, stored.order)
     count = None if "quantity" in stored.in_name else stored.quantity
     if stored.is_line and "dosage" in stored.in_name:  # a typed line says its dose itself
         days = 0 if "days" in stored.in_name else order.days
@@ -180,6 +236,7 @@ def as_entered(medicine: str, order: MedicineOrder) -> MedicationOrder:
         added_to=order.added_to,
         directions=order.instruction,
         skin_test=order.skin_test,
+        minutes=order.minutes,
         unread=order.unread,
         steps=tuple(later),
         **_timing(first),

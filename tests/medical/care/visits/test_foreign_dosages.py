@@ -7,6 +7,7 @@ import pytest
 from p2pmed.errors import ConfigError
 from p2pmed.medical.care.visits.repeating import repeated, words_only
 from p2pmed.medical.clinic_time import today
+from p2pmed.medical.supply.medicines.stored import order_in
 
 WARFARIN = "Warfarin 5 mg"
 DAILY = {"frequency": 1, "period": 1, "periodUnit": "d"}
@@ -87,6 +88,36 @@ async def test_a_dosage_that_is_read_in_part_has_no_same(opened_at):
         repeated(chart, WARFARIN)
 
 
-async def test_the_senders_own_words_go_along(opened_at):
-    chart = await chart_with(await opened_at("Mu"), [dosage(text="never with aspirin")])
-    assert repeated(chart, WARFARIN).directions == "never with aspirin"
+async def test_a_text_that_says_more_than_its_codes_has_no_same(opened_at):
+    node, twice = await opened_at("Mu"), DAILY | {"frequency": 2}
+    same = (
+        "Take one tablet by mouth twice daily.",
+        "1 tab p.o. b.i.d.",
+        "每次5毫克，每日两次，口服",
+    )
+    same += ("Warfarin 5 mg every 12 hours for 28 days", "1 comprimé 2 fois par jour")
+    more = ("1 tablet twice daily except Sundays", "1 tablet tds", "1-2 tablets bd", "3 tablets bd")
+    more += ("1 tablet twice weekly", "1 tablet bd prn", "1 tablet bd im", "每周两次，每次1片")
+    for text in (*same, *more):
+        chart = await chart_with(node, [dosage(twice, text=text)])
+        assert bool(words_only(chart, WARFARIN)) is (text in more), text
+    told = dosage(text="1 tablet daily, with food", patientInstruction="with food")
+    again = repeated(await chart_with(node, [told]), WARFARIN)
+    assert (again.dose, again.times, again.directions) == (1, 1, "with food")
+
+
+def test_numbers_are_copied_each_with_its_own_unit():
+    def read(*dosages):
+        members = {"dosageInstruction": [*dosages], "daysSupply": days(28)}
+        return order_in(members, "Quorbex 5 mg").order
+
+    assert read(dosage(dose=much(1.125, "mg"))).dose_words == "1.125 mg"
+    assert read(dosage(dose=much(5, "mg"))).dose_words == "5 mg"  # and no tablet
+    assert read(dosage(dose=much(80, "万单位"))).dose_words == "800000 IU"
+    assert read(dosage(dose=much(5, "mg per dose"))).at_once() == 5_000
+    first, second = taper(21, 7)
+    steps = read(first, second | {"doseAndRate": [{"doseQuantity": much(2.5, "mg")}]}).phases
+    assert [(e.dose_words, e.days) for e in steps] == [("2 tablets", 21), ("½ tablet", 7)]
+    assert read(second, first).dose is None
+    pair = read(dosage({"when": ["MORN"]}, much(2)), dosage({"when": ["EVE"]}, much(5, "mg")))
+    assert pair.directions() == "2 tablets in the morning; 1 tablet in the evening"

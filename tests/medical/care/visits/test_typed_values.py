@@ -4,10 +4,12 @@ The model knows each product's strength from its own table, and works out what i
 """
 
 import random
+import re
 from collections import Counter
 from datetime import timedelta
 from decimal import Decimal
 from fractions import Fraction
+from functools import partial
 
 import pytest
 
@@ -15,19 +17,27 @@ from p2pmed.errors import ConfigError
 from p2pmed.medical import (
     ClinicVisit,
     DoseStep,
+    Frequency,
     LabTest,
     MedicationOrder,
     Quantity,
+    Route,
     Unit,
     VisitDiagnosis,
 )
+from p2pmed.medical.care.prescriptions.fhir import handed_as, label_of
+from p2pmed.medical.care.prescriptions.finding import find_prescription
 from p2pmed.medical.care.visits import unsigned
+from p2pmed.medical.care.visits.medicine_fields import fields_of, orders_in
 from p2pmed.medical.care.visits.repeating import repeated, words_only
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.supply.medicines import dosage, reading
+from p2pmed.medical.supply.medicines.quantities import spelled
+from p2pmed.medical.supply.medicines.stored import order_in
 from p2pmed.values import replace
 
 GTIN = "09506000134352"
+HALF = "Prednisolone 2.5 mg tablet"
 BRAND = {"name": "Feverex caplet", "code": "feverex", "ingredients": ["paracetamol"]}
 BRAND |= {"strength": "500 mg", "form": "tablet", "unit": "tablet"}
 PRODUCTS = {  # the unit that is counted, and the milligrams in one
@@ -37,6 +47,7 @@ PRODUCTS = {  # the unit that is counted, and the milligrams in one
     "Calmex OD tablet": ("tablet", None),
     "Amoxicillin 125 mg/5 ml suspension": ("ml", 25),
     "Zorbalin 40 mg tablet (Mu: new)": ("tablet", 40),
+    "Quorbex 5 mg": (None, 5),  # nothing says its form
 }
 UNITS = {"mg": 1, "milligram": 1, "g": 1_000}
 EVERY = {"": 1, "daily": 1, "every-other-day": 2, "every other day": 2, "weekly": 7, "bd": 1}
@@ -70,7 +81,8 @@ def any_order(dice, day, number):
         return dice.choice(values) if dice.random() < 0.25 else usual
 
     name, dose = dice.choice([*PRODUCTS]), Decimal(dice.choice(("1", "2", "0.5", "1.75", "1.125")))
-    unit = seldom("ml", "tablet", "spoon", *UNITS, usual=PRODUCTS[name][0])
+    usual = PRODUCTS[name][0]
+    unit = seldom("ml", "tablet", "spoon", *UNITS, usual=usual) if usual else seldom("mg", "spoon")
     dose *= Decimal(PRODUCTS[name][1] or 1) / UNITS[unit] if unit in UNITS else 1
     way = dice.choice(({}, {}, {"at_pharmacy": True}, {"pack": f"(01){GTIN}(21)A{number:04}"}))
     later = seldom({"evening_dose": dose * 2}, {"steps": (DoseStep(dose=dose / 2, days=4),)})
@@ -119,12 +131,23 @@ def said(order):
     return taken(order), route, order.directions, {each for each in UNKNOWN if each in words}
 
 
+async def comes_back_equal(node, saved, order):
+    [back] = (await node.visits.read(saved.receipt.id)).visit.orders
+    assert (back.medicine, back.start, said(back)) == (order.medicine, order.start, said(order))
+    for chosen, choices in ((back.unit, Unit), (back.frequency, Frequency), (back.route, Route)):
+        assert chosen == "" or isinstance(chosen, choices)
+    assert order.unit or not back.unit, "a unit was made up"
+
+
 async def outcome_of(node, order):
     patient = await person(node)
     try:
         saved = await node.visits.save(patient, ClinicVisit(orders=(order,)), because="It is right")
-    except ConfigError:
+    except ConfigError as error:
+        assert "understood" not in str(error), "an unknown word has refused the visit"  # noqa: PT017
         return "refused"
+    if order.at_pharmacy:
+        await comes_back_equal(node, saved, order)
     try:
         for each in unsigned.kept(node, patient)[0]:
             await each.order(node).issue(patient, "It is right", (), extended=False)
@@ -133,14 +156,29 @@ async def outcome_of(node, order):
         return "held"
     if saved.stopped:
         return "held"
-    [back] = (await node.visits.read(saved.receipt.id)).visit.orders
-    assert (back.medicine, back.start, said(back)) == (order.medicine, order.start, said(order))
+    await comes_back_equal(node, saved, order)
     chart = await node.charts.read(patient)
     [item] = (*chart.medicines.items, *chart.medicines.past)
     again = repeated(chart, item.name, node.medicines.row_of)
     assert (again.medicine, said(again)) == (order.medicine, said(order))
     assert taken(order) or "quantity" not in item.resource, "an amount was made up"
+    if order.at_pharmacy:
+        await label_is_right(node, patient, order)
     return "packed" if order.pack else "prescribed" if order.at_pharmacy else "loose"
+
+
+async def label_is_right(node, patient, order):
+    """The label has every word, and tablets of half the strength are twice as many."""
+    [line] = node.prescriptions.unfinished(patient=patient).prescriptions
+    found = find_prescription(node.desk, line.prescription.hex())
+    dose, directions = label_of(handed_as(found.prescribed, ""))
+    assert all(each in dose + directions for each in (*said(order)[3], order.directions))
+    assert dose or not taken(order)
+    if order.medicine.startswith("Prednisolone") and taken(order) and not order.directions:
+        other = handed_as(found.prescribed, HALF)
+        later = (order.evening_dose, *(each.dose for each in order.steps))
+        doses = [spelled(one_dose(order, each) * 2) for each in (order.dose, *later) if each]
+        assert re.findall(r"(\S+)\stablet", label_of(other)[0])[: len(doses)] == doses
 
 
 async def try_orders(node, seed, count):
@@ -166,7 +204,8 @@ async def test_many_more_orders(mu, seed):
     [
         (reading, "timing_conflict", lambda said: ()),
         (dosage, "_days_in", lambda repeat: 1),
-        (reading, "_frequency", lambda said: (None, 0) if not said.frequency else ("daily", 0)),
+        (reading, "frequency_in", lambda text: ("daily", 0) if text else (None, 0)),
+        (reading, "unit_of_unlisted", lambda *_: reading.Unit.TABLET),
     ],
 )
 async def test_the_property_finds_a_planted_fault(mu, monkeypatch, module, name, planted):
@@ -185,6 +224,7 @@ async def test_the_property_finds_a_planted_fault(mu, monkeypatch, module, name,
         ({"days": 2, "steps": (DoseStep(dose="1 ml", days=2),)}, "steps"),
         ({"frequency": "weekly", "evening_dose": 1}, "frequency"),
         ({"frequency": "bd", "times": 3}, "frequency"),
+        ({"minutes": 30}, "minutes"),
         ({"frequency": "once", "days": 5}, "frequency"),
         ({"frequency": "weekly", "every": 3}, "frequency"),
         ({"frequency": "daily", "every": 3}, "frequency"),
@@ -246,3 +286,137 @@ async def test_a_test_or_a_diagnosis_comes_back_equal(mu):
         assert [(e.name, e.result) for e in back.tests] == [(e.name, e.result) for e in visit.tests]
         assert [(e.name, e.code) for e in back.diagnoses] == [(name, "S22.0"), (name, "")]
         assert not (await mu.visits.amend(saved.receipt.id, back)).removed
+
+
+WHOLE = ("ALT:AST", "BUN:creatinine", "Glucose: fasting", "CD4:CD8", "Albumin:globulin ratio")
+WHOLE += ("白蛋白:球蛋白比值", "血糖：空腹", "Widal titre 1:160", "Sodium:potassium", ":x")
+LINES = {
+    "Hb: 9.1": "Hb",
+    "Hb: low": "Hb",
+    "血红蛋白：偏低": "血红蛋白",
+    "Glucose: not done": "Glucose",
+}
+LINES |= {"Urine:cloudy": "Urine", "Smear: malaria": "Smear", "Malaria test: Pf": "Malaria test"}
+LINES |= {"CD4:CD8 ratio: 0.8": "CD4:CD8 ratio", "X-ray: lungs: clear": "X-ray", "Hb 9.1:": "Hb"}
+
+
+async def test_a_name_alone_is_parted_only_before_what_can_be_its_result(mu):
+    visit = ClinicVisit(tests=tuple(map(LabTest, (*WHOLE, *LINES))))
+    saved = await mu.visits.save(await person(mu), visit)
+    back = (await mu.visits.read(saved.receipt.id)).visit
+    assert {e.name for e in back.tests if not e.result} == {*WHOLE}
+    assert sorted(e.name for e in back.tests if e.result) == sorted(LINES.values())
+    assert not (await mu.visits.amend(saved.receipt.id, back)).removed
+
+
+@pytest.mark.parametrize(
+    ("name", "fields", "words", "amount"),
+    [
+        ("Quorbex 5 mg", {}, "2 (?)", 0),
+        ("Quorbex 5 mg", {"dose": "5 mg"}, "5 mg", 0),
+        ("Quorbex 5 mg", {"unit": "capsule"}, "2 capsules", 6),
+        ("Quorbex 5 mg", {"route": "oral"}, "2 (?)", 0),
+        ("Metoclopramide 10 mg", {"route": "oral"}, "2 tablets", 6),
+        ("Ceftriaxone 1 g", {}, "2 (?)", 0),
+        ("Metoclopramide 10 mg", {}, "2 (?)", 0),
+        ("Metoclopramide 5 mg", {}, "2 tablets", 6),
+        ("Paracetamol 650 mg", {}, "2 tablets", 6),
+        ("Paracetamol 650 mg", {"route": "rectal"}, "2 (?)", 0),
+        ("Warfarin 5 mg", {}, "2 tablets", 6),
+        ("Morphine 10 mg", {}, "2 (?)", 0),
+    ],
+)
+def test_a_strength_alone_makes_no_tablets(name, fields, words, amount):
+    given = MedicationOrder(medicine=name, times=1, days=3, **{"dose": 2} | fields)
+    order = reading.read_order(given, lambda *_: None).order
+    assert (order.dose_words, order.amount) == (words, amount)
+    assert order.a_day(), "it is still checked"
+
+
+async def test_a_command_that_prescribes_says_when_it_takes_tablets_for_granted(mu):
+    issue = partial(mu.prescriptions.issue, await person(mu), dose="1", days=1, because="right")
+    for name, unit, counted, is_doubted in (
+        ("Quorbex 5 mg", None, "tablet", True),
+        ("Quorbex 5 mg", "capsule", "capsule", False),
+        ("Zinc 20 mg", None, "tablet", False),
+        ("Ceftriaxone 1 g", None, "ampoule", False),
+    ):
+        issued = await issue(name, unit=unit)
+        assert issued.quantity.endswith(counted)
+        assert ("names no unit" in " ".join(issued.unchecked)) is is_doubted
+
+
+def test_an_earlier_releases_line_keeps_its_tablets():
+    line = {"medicationCodeableConcept": {"text": "Quorbex 5 mg, 2 twice a day for 3 days"}}
+    assert order_in(line).quantity == 12
+
+
+async def test_an_unknown_word_is_kept_on_a_prescription(mu):
+    """Without an amount it waits; with one it is signed, and prints no frequency of our making."""
+    order = MedicationOrder(
+        medicine="Zinc 20 mg tablet", dose=1, times=1, frequency="twice weekly", at_pharmacy=True
+    )
+    line = MedicationOrder(medicine="Quorbex 5 mg tablet, 2 daily then less", at_pharmacy=True)
+    patient = await person(mu)
+    saved = await mu.visits.save(patient, ClinicVisit(orders=(order,)))
+    assert ["twice weekly" in " ".join(e) for e in (saved.to_do, saved.unchecked)] == [True, True]
+    with pytest.raises(ConfigError, match="how much"):
+        await unsigned.kept(mu, patient)[0][0].order(mu).issue(patient, "", (), extended=False)
+    both = tuple(replace(each, amount=8) for each in (order, line))
+    amended = await mu.visits.amend(saved.receipt.id, ClinicVisit(orders=both))
+    assert "understood" not in " ".join(amended.to_do)
+    for each in unsigned.kept(mu, patient)[0]:
+        await each.order(mu).issue(patient, "", (), extended=False)
+    lines = mu.prescriptions.unfinished(patient=patient).prescriptions
+    shown = [await mu.prescriptions.look_up(each.number) for each in lines]
+    assert {(e.medicine, e.dose, e.directions) for e in shown} == {
+        (order.medicine, "", "1 tablet at one time, twice weekly"),
+        ("Quorbex 5 mg tablet", "", "2 daily then less"),
+    }
+    assert all("not understood" in " ".join(e.unchecked) and "dose" not in e.checked for e in shown)
+
+
+@pytest.mark.parametrize(
+    ("fields", "label", "gave"),
+    [
+        ({"evening_dose": 1}, "4 tablets in the morning; 2 tablets in the evening", "18 tablets"),
+        (
+            {"frequency": "as-needed", "times": 2},
+            "4 tablets as needed, at most 2 times a day",
+            "24 tablets",
+        ),
+        (
+            {"times": 1, "steps": (DoseStep(dose=0.5, days=2),)},
+            "4 tablets once a day for 3 days; then 1 tablet once a day for 2 days",
+            "14 tablets",
+        ),
+    ],
+)
+async def test_a_pharmacy_converts_every_dose_for_another_strength(mu, fields, label, gave):
+    order = MedicationOrder(
+        medicine="Prednisolone 5 mg tablet", dose=2, days=3, directions="with food", **fields
+    )
+    patient = await person(mu)
+    await mu.visits.save(patient, ClinicVisit(orders=(replace(order, at_pharmacy=True),)))
+    await unsigned.kept(mu, patient)[0][0].order(mu).issue(patient, "", (), extended=False)
+    [line] = mu.prescriptions.unfinished(patient=patient).prescriptions
+    with pytest.raises(ConfigError, match="cannot be worked out"):
+        await mu.prescriptions.give(line.number, medicine="Prednisolone 30 mg tablet", reason="out")
+    done = await mu.prescriptions.give(line.number, medicine=HALF, reason="out", box_empty=True)
+    assert (done.dose, done.directions, " ".join(done.gave.split())) == (label, "with food", gave)
+    [given] = (e for e in (await mu.charts.read(patient)).medicines.items if e.name == HALF)
+    assert order_in(given.resource).order.directions().startswith(label)
+
+
+async def test_an_infusion_has_its_duration_and_rate(mu):
+    order = MedicationOrder(
+        medicine="Saline 500 ml infusion", dose=500, unit="ml", frequency="once", minutes=90
+    )
+    saved = await mu.visits.save(patient := await person(mu), ClinicVisit(orders=(order,)))
+    assert (await mu.visits.read(saved.receipt.id)).visit.orders == (order,)
+    assert orders_in(fields_of([order], mu.medicines.row_of), mu.medicines.row_of)[0].minutes == 90
+    [members] = (e for _, e in (await mu.charts.open(patient)).records if "dosageInstruction" in e)
+    [coded] = members["dosageInstruction"]
+    rate = [str(each["value"]) for each in coded["doseAndRate"][0]["rateRatio"].values()]
+    assert (rate, str(coded["timing"]["repeat"]["duration"])) == (["500", "90"], "90")
+    assert "over 90 min" in coded["text"]

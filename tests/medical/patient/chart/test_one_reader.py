@@ -26,7 +26,8 @@ RAW = {
 }
 """By fact, the types, members and readers by which code would work it out for itself."""
 READER = {
-    f"supply/medicines/{each}" for each in ("dosage", "old_records", "reading", "stored", "wishes")
+    f"supply/medicines/{each}"
+    for each in ("coded_doses", "dosage", "old_records", "reading", "stored", "wishes")
 }
 """These are the one reader of a stored medicine."""
 CHART = "patient/chart/"

@@ -10,7 +10,15 @@ import typed_lines
 
 from p2pmed.errors import Invalid
 from p2pmed.medical.countries import countries
-from p2pmed.medical.supply.medicines import dosage, gate, old_records, orders, planning, starter
+from p2pmed.medical.supply.medicines import (
+    dosage,
+    gate,
+    old_records,
+    orders,
+    planning,
+    starter,
+    stored,
+)
 from p2pmed.medical.supply.medicines.checks import Checked, Finding, Order, check, doses
 from p2pmed.medical.supply.medicines.checks.findings import Entered, rounded, unread
 from p2pmed.medical.supply.medicines.checks.portions import portions_of
@@ -256,9 +264,8 @@ def step(value):
 
 def test_a_stored_dosage_is_read_by_its_figures_or_else_by_its_words():
     def doses_in(*steps):
-        return [
-            each.dose for each in old_records.wishes_in({"dosageInstruction": [*steps]}, "Zinc")
-        ]
+        read = stored.doses_in({"dosageInstruction": [*steps]}, "Zinc", lambda *_: None)
+        return [each.order.dose_words for each in read]
 
     assert doses_in(step(40), step(20)) == ["40 mg", "20 mg"]
     assert doses_in(step(0), step(10**10), step("many")) == []
@@ -276,8 +283,8 @@ def test_a_stored_dosage_is_read_by_its_figures_or_else_by_its_words():
     ],
 )
 def test_a_dosages_timing_is_read_as_times_and_days(given, wanted):
-    wish = old_records.wish_in({"dosageInstruction": [step(20) | given]}, "Zinc")
-    assert (wish.frequency, wish.times, wish.every) == wanted
+    said = stored.doses_in({"dosageInstruction": [step(20) | given]}, "Zinc", lambda *_: None)
+    assert [(e.entered.frequency, e.entered.times, e.entered.every) for e in said] == [wanted]
 
 
 def test_directions_say_whether_a_treatment_lasts():

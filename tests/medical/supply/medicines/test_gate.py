@@ -337,6 +337,9 @@ async def test_the_first_morning_on_pages(clinic: Any) -> None:
     assert left(node)[0] == 80
     order = {"medicine": "Niclosamide 500 mg", "dose": "1", "times": "1", "days": "3"}
     _, _, page = await clinic.post(f"{path}/prescribe", seen="nothing", **order)
+    assert "it names no unit" in page
+    order["unit"] = "tablet"
+    _, _, page = await clinic.post(f"{path}/prescribe", seen="nothing", **order)
     assert ("in no table here" in page, node.prescriptions.unfinished().prescriptions) == (True, ())
     seen = re.search(r'name="seen" value="(\w+)"', page)[1]
     await clinic.post(f"{path}/prescribe", seen=seen, **order)
@@ -401,6 +404,8 @@ async def test_several_medicines_are_prescribed_one_after_another(clinic: Any) -
     _, _, page = await clinic.post(at, act="next", medicine=rest)
     assert ('value="ORS"' in page, 'name="rest" value="Paracetamol 500 mg"' in page) == (True, True)
     assert len(node.prescriptions.unfinished().prescriptions) == 1
-    status, _, page = await clinic.post(at, act="save", medicine="Niacin 5 mg", rest="ORS", **dose)
+    status, _, page = await clinic.post(
+        at, act="save", medicine="Niacin tablet", rest="ORS", **dose
+    )
     assert (status, 'value="ORS"' in page, 'name="rest"' in page) == (200, True, False)
     assert len(node.prescriptions.unfinished().prescriptions) == 2

@@ -30,7 +30,7 @@ from p2pmed.medical.supply.medicines.fhir import dispense_json
 from p2pmed.medical.supply.medicines.forms import Route
 from p2pmed.medical.supply.medicines.gate import Against
 from p2pmed.medical.supply.medicines.known import Taken, known_of
-from p2pmed.medical.supply.medicines.old_records import wish_in, with_directions
+from p2pmed.medical.supply.medicines.old_records import with_directions
 from p2pmed.medical.supply.medicines.orders import Frequency
 from p2pmed.medical.supply.medicines.planning import NO_AMOUNT, for_checks, incomplete, slips
 from p2pmed.medical.supply.medicines.reading import product_of
@@ -85,7 +85,8 @@ def test_every_product_has_an_amount_and_comes_back_from_fhir(frequency: Frequen
         raw = dispense_json(one, bytes(16), codes, at="2027-03-01T09:00:00Z")
         stored = parse(raw, "record")
         assert order_in(stored).order == order, row.name
-        assert order_of(wish_in(stored), order.product) == order, row.name  # as 0.6.0 reads it
+        earlier = {**stored, "extension": stored["extension"][:-1]}  # without its product
+        assert order_in(earlier, row_of=lambda *_, row=row: row).order == order, row.name
         words = with_directions(Wish(medicine="", days=order.days), order.directions())
         assert replace(order_of(words, order.product), lasting=order.lasting) == order, row.name
         late = chart_of({}, [(b"1", stored)], date(2027, 9, 1), codes=codes).medicines
@@ -318,8 +319,8 @@ async def test_a_prescription_carries_the_order_to_the_pharmacy_and_its_stock(mu
         await mu.prescriptions.give(issued.number)
         assert mu.medicines.find(name).medicines[0].stock == 8
     items = (await mu.charts.read(patient)).medicines.items
-    wish = wish_in(next(each.resource for each in items if each.name == INSULIN))
-    assert (wish.dose, wish.evening, wish.lasting) == ("24 IU", "12 IU", True)
+    order = order_in(next(each.resource for each in items if each.name == INSULIN)).order
+    assert (order.dose.words(), order.evening.words(), order.lasting) == ("24 IU", "12 IU", True)
 
 
 async def test_goods_come_in_packs_and_leave_in_units(mu: Any) -> None:

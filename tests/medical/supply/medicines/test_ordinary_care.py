@@ -2,6 +2,8 @@
 
 from datetime import timedelta
 from fractions import Fraction
+from functools import partial
+from operator import attrgetter
 
 import pytest
 from typed_lines import read
@@ -10,9 +12,13 @@ from p2pmed.medical import ClinicVisit, LabTest, MedicationOrder, Wish, replace
 from p2pmed.medical.care.visits.repeating import repeated
 from p2pmed.medical.care.visits.sheet import visit_sheet
 from p2pmed.medical.clinic_time import today
+from p2pmed.medical.fhir.display import describe
+from p2pmed.medical.pages.allergies import allergies
 from p2pmed.medical.patient.chart import Age
 from p2pmed.medical.supply.medicines import starter
+from p2pmed.medical.supply.medicines.gate import Against
 from p2pmed.medical.supply.medicines.regimens import by_rule, suits
+from p2pmed.medical.supply.medicines.stored import order_in
 from tests.medical.supply.medicines.guideline_doses import patient
 from tests.medical.supply.medicines.measure import checked, is_held
 
@@ -98,11 +104,41 @@ async def test_an_uncoded_result_that_names_the_medicine_is_a_question(cun, line
 
 async def test_antenatal_medicines_have_their_rows(cun):
     names = ("iron", "artemether-lumefantrine", "sulfadoxine-pyrimethamine", "琥珀酸亚铁片 0.1g")
+    names += ("维生素B6片 10mg", "Calcium carbonate 1250 mg tablet", "Magnesium sulfate injection")
     for weeks, held in ((20, []), (8, [names[2]])):
         who, _ = await after(cun, "female", last_period=today(cun) - timedelta(weeks=weeks))
         found = {e: await verdict(cun, who, MedicationOrder(medicine=e)) for e in names}
         assert [name for name, each in found.items() if each.against] == held
         assert not any("says nothing" in " ".join(e.parts[0].unchecked) for e in found.values())
+
+
+async def test_only_a_low_dose_of_aspirin_passes_in_a_pregnancy(cun):
+    who, _ = await after(cun, "female", last_period=today(cun) - timedelta(weeks=20))
+    low = MedicationOrder(medicine="Aspirin 100 mg tablet", dose=1, times=1, days=28)
+    calcium = replace(low, medicine="Calcium carbonate 1250 mg tablet", times=3)
+    for order in (low, calcium):
+        [one] = (await verdict(cun, who, order)).parts
+        assert (one.against, one.to_check) == ((), ())
+    assert "unborn" in " ".join((await verdict(cun, who, replace(low, times=2))).against)
+
+
+@pytest.mark.parametrize("service", ["medicines.give", "prescriptions.issue"])
+async def test_a_command_takes_a_skin_test(cun, service):
+    """ "No known allergy" was true when it was asked, so the test contradicts nothing."""
+    who, _ = await after(cun)
+    call = partial(attrgetter(service)(cun), who, CEFTRIAXONE.medicine, "1", times=1, days=1)
+    await call(skin_test="negative")
+    records = (members for _, members in (await cun.charts.open(who)).records)
+    assert [order_in(e).order.skin_test for e in records if "dosageInstruction" in e] == [
+        "negative"
+    ]
+    for _ in range(2):
+        with pytest.raises(Against, match="skin test is positive"):
+            await call(skin_test="positive")
+    barred = (await cun.charts.read(who)).must_not_have
+    assert (len(barred.items), barred.state) == (1, "known")
+    assert not allergies(barred, lambda item: describe(item.resource)).none
+    assert (await verdict(cun, who, RELATIVE)).grave
 
 
 @pytest.mark.parametrize(

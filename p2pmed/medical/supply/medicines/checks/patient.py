@@ -9,6 +9,7 @@ from typing import Final
 from p2pmed.medical.catalogue import starter as starter_catalogue
 from p2pmed.medical.catalogue.results import unit_of
 from p2pmed.medical.fhir.display.parts import listed
+from p2pmed.medical.supply.medicines.checks.conditions import meets
 from p2pmed.medical.supply.medicines.checks.findings import (
     AN_ENTRY,
     NO_SOURCE,
@@ -29,6 +30,7 @@ from p2pmed.medical.supply.medicines.checks.findings import (
 from p2pmed.medical.supply.medicines.known import UNNAMED, Known
 from p2pmed.medical.supply.medicines.rulebook.book import RuleBook
 from p2pmed.medical.supply.medicines.rulebook.rule import Rule, RuleKind
+from p2pmed.medical.supply.medicines.rulebook.sheet import decimal_of, unit_of_doses
 from p2pmed.medical.supply.medicines.rulebook.wording import age_words
 from p2pmed.medical.supply.medicines.tables import Level
 from p2pmed.sentences import joined, say, say_as
@@ -131,7 +133,7 @@ def check_pregnancy(rules: Rules, known: Known) -> Look:
             fact=say("not pregnant, by sex, age or the record"), rule=say("only in a pregnancy")
         )
     rows, found = rules.of(RuleKind.PREGNANCY), []
-    for row in rows:
+    for row in _by_dose(rows, rules.order, known):
         if known.pregnant and 0 < row.weeks_to <= (known.weeks or 0):
             continue
         weeks = say(" from week {0} on", row.weeks_from) if row.weeks_from else ""
@@ -143,13 +145,25 @@ def check_pregnancy(rules: Rules, known: Known) -> Look:
         if known.pregnant or level > Level.NOTE:
             text = then(harm, "" if known.pregnant else COULD_BE, row.advice)
             found.append(Finding(level=level, text=text, asks_pregnancy=not known.pregnant))
-    until = max((each.weeks_to for each in rows), default=0)
-    rule = say("ending before week {0}", until) if until else rules.none("pregnancy")
+    rule = _harms_only(rows) or rules.none("pregnancy")
     gaps = [] if found or rule else [gap("pregnancy", "its table says nothing. Ask")]
     fact = say("week {0}", known.weeks) if known.weeks is not None else say("during a pregnancy")
     fact = fact if known.pregnant else say("whether or not she is pregnant")
     uncovered = rules.uncovered("pregnancy", RuleKind.PREGNANCY)
     return Look(found, gaps, fact, rule, uncovered, to_check=gaps * known.likely_pregnant)
+
+
+def _by_dose(rows: Sequence[Rule], order: Order, known: Known) -> list[Rule]:
+    """Without the rules about a higher dose than that of the order."""
+    return [each for each in rows if meets(each, order, known) is not False]
+
+
+def _harms_only(rows: Sequence[Rule]) -> str:
+    """The weeks, or else the dose, to which the pregnancy rules are limited."""
+    if until := max((each.weeks_to for each in rows), default=0):
+        return say("ending before week {0}", until)
+    over = [f"{decimal_of(each.day_over)} {unit_of_doses(each)}" for each in rows if each.day_over]
+    return say("with more than {0} in a day", over[0]) if over else ""
 
 
 def check_kidneys(rules: Rules, known: Known) -> Look:

@@ -87,7 +87,7 @@ CELLS: Final[Mapping[RuleKind, tuple[tuple[str, ...], tuple[str, ...]]]] = {
     RuleKind.WEEKLY: ((), ()),
     RuleKind.AGE: (_AGES, _WARNING),
     RuleKind.KIDNEYS: (("egfr_under",), _WARNING),
-    RuleKind.PREGNANCY: ((), (*_WARNING, "weeks_from", "weeks_to")),
+    RuleKind.PREGNANCY: ((), (*_WARNING, "weeks_from", "weeks_to", "unit", "day_over")),
     RuleKind.ILLNESS: (("with",), _WARNING),
     RuleKind.RESULT: (("under", "over"), ("with", *_WARNING, *_AGES)),
     RuleKind.QUESTION: (("advice",), ()),

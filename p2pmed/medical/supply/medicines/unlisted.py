@@ -1,0 +1,51 @@
+"""In what a medicine is counted that no list has, and whose name says a strength but no form. Pure.
+
+Rule: a strength alone does not make tablets. The order, or the starter set, must tell the form.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from typing import Final
+
+from p2pmed.errors import ConfigError
+from p2pmed.medical.countries import countries
+from p2pmed.medical.supply.medicines import starter
+from p2pmed.medical.supply.medicines.forms import Route
+from p2pmed.medical.supply.medicines.names import named_in
+from p2pmed.medical.supply.medicines.quantities import SWALLOWED, Unit, strength_of, unit_in
+
+USUALLY_SWALLOWED: Final = frozenset(
+    {
+        *("atenolol", "calcium-carbonate", "chloroquine", "codeine", "dihydrocodeine"),
+        *("griseofulvin", "lisinopril", "loperamide", "methotrexate", "naproxen", "phenytoin"),
+        *("primaquine", "quinine", "tramadol", "valproate", "warfarin"),
+    }
+)
+"""Of the starter set's substances that have no product there; model-made."""
+_BY_MOUTH: Final = (Route.ORAL, Route.SUBLINGUAL)
+
+
+def unit_of_unlisted(name: str, dose_words: str, route: str) -> Unit:
+    """Tablets if it is known to be swallowed, else the unit of its dose, else pieces."""
+    named = unit_in(dose_words)
+    if named is not None and named in SWALLOWED:
+        return named
+    if route in [*Route] and route not in _BY_MOUTH:
+        return named or Unit.PIECE
+    is_swallowed = _ships_as_tablets(name, is_by_mouth=route in _BY_MOUTH)
+    return Unit.TABLET if is_swallowed else named or Unit.PIECE
+
+
+def _ships_as_tablets(name: str, *, is_by_mouth: bool) -> bool:
+    """Whether the starter set has it to swallow, and not also to inject; best in that strength."""
+    named = (named_in(name, starter.substances("", country)) for country in countries())
+    codes = {each.code for each in next(filter(None, named), ())}
+    rows = [e for e in starter.medicines_by_code().values() if {*e.ingredients} == codes]
+    with suppress(ConfigError):  # a number that can be read in two ways
+        strength = strength_of(name)
+        rows = [each for each in rows if strength_of(each.strength) == strength] or rows
+    units = {each.unit for each in rows}
+    if not units:
+        return bool(codes) and codes <= USUALLY_SWALLOWED
+    return (is_by_mouth or Unit.AMPOULE not in units) and not units.isdisjoint(SWALLOWED)
