@@ -12,15 +12,20 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.functions.desk import Receipt
 from p2pmed.functions.purposes import reads_to
+from p2pmed.functions.references import references
 from p2pmed.identity.persons import Countersignature
+from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.care.prescriptions.contents import Prescribed
+from p2pmed.medical.care.prescriptions.fhir import NotedOrder, note_json
 from p2pmed.medical.care.prescriptions.finding import Found
 from p2pmed.medical.care.prescriptions.in_records import prescriptions_of
 from p2pmed.medical.care.prescriptions.questions import SECONDED_BEFORE
 from p2pmed.medical.care.prescriptions.writing import Wanted, directions_of, dose_of, terms_of
 from p2pmed.medical.clinic_time import today
+from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.resources import read_resource
-from p2pmed.medical.record.access.noting import note_drafts
+from p2pmed.medical.record.access.noting import aside_drafts
+from p2pmed.medical.record.origins import Origin, with_origin
 from p2pmed.medical.supply.medicines.checks import Finding
 from p2pmed.medical.supply.medicines.gate import CONSIDERED, Judged
 from p2pmed.medical.supply.medicines.knowing import known_about, open_for_checks
@@ -29,6 +34,7 @@ from p2pmed.medical.supply.medicines.quantities import spelled
 from p2pmed.medical.supply.medicines.repeats import answered_before, marks_of, with_answers
 from p2pmed.medical.supply.medicines.tables import Level
 from p2pmed.values import Discreet, replace
+from p2pmed.wire.codec import Wire
 
 if TYPE_CHECKING:
     from p2pmed.medical.patient.chart.service import Opened
@@ -93,12 +99,22 @@ def last_prescription(node: Records, patient: bytes, medicine: str) -> Found | N
     return max(reversed(same), key=lambda each: each.terms.written, default=None)
 
 
-async def keep_note(node: Records, patient: bytes, issued: Receipt, note: bytes) -> None:
-    """Write the note with a prescription's order, its origin and its answered warnings."""
-    if issued.verdict.applied:
-        drafts = await note_drafts(node, patient, issued.id, [read_resource(note)], aside=True)
-        if drafts:
-            await node.submit_drafts(drafts)
+class NoteAside(Discreet):
+    """What a prescription's fixed format cannot hold: its order, answered warnings and origin."""
+
+    order: NotedOrder | None
+    marks: tuple[str, ...]
+    origin: Origin
+
+    async def write_with(
+        self, node: Records, patient: bytes, name: bytes, issue: Wire, secret: Category | None
+    ) -> Receipt:
+        """Write it with its prescription, which is sealed under the category ``secret``, if any."""
+        raw = with_origin(note_json(patient, self.order, self.marks, secret), self.origin)
+        refs = await references(node, issue, name, ())
+        aside = await aside_drafts(node, patient, name, read_resource(raw))
+        drafts = [Draft(body=issue, subject=name, refs=tuple(refs)), *aside]
+        return (await node.submit_drafts(drafts))[0]
 
 
 def _is_unchanged(last: Found, wanted: Wanted) -> bool:

@@ -62,7 +62,6 @@ from p2pmed.medical.care.prescriptions.fhir import (
     NotedOrder,
     handed_as,
     label_of,
-    note_json,
     prescribed_order,
 )
 from p2pmed.medical.care.prescriptions.finding import (
@@ -99,7 +98,7 @@ from p2pmed.medical.care.prescriptions.questions import (
     refuse_alone,
     unanswered,
 )
-from p2pmed.medical.care.prescriptions.renewals import check_prescription, keep_note
+from p2pmed.medical.care.prescriptions.renewals import NoteAside, check_prescription
 from p2pmed.medical.care.prescriptions.rows import Terms
 from p2pmed.medical.care.prescriptions.sentences import counted, why_not
 from p2pmed.medical.care.prescriptions.sheet import PREFIX, Sheet, fitted, number_of, print_sheet
@@ -125,7 +124,6 @@ from p2pmed.medical.record.access.closed_places import closed_places, taken_over
 from p2pmed.medical.record.access.medicine_names import free_name, medicine_keys, with_card
 from p2pmed.medical.record.access.restricting import decide_entry
 from p2pmed.medical.record.keyring import Category, Wrapped
-from p2pmed.medical.record.origins import with_origin
 from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.medical.record.sealed import Place
 from p2pmed.medical.stored_english import read
@@ -607,11 +605,10 @@ class Prescriptions:
         terms = terms_of(wanted, self._desk.days.this_day())
         with with_card(self._node, card), self._node.reader.nameless():
             prescribed, judged, record = await self._checked(patient, wanted, because, second)
-            issued, secret = await self._issue(patient, terms, prescribed)
             noted = NotedOrder(wanted.order, wanted.checked) if wanted.checked else None
             origin = wanted.origin if wanted.origin.event else outside_a_visit(self._node, record)
-            note = with_origin(note_json(patient, noted, judged.marks, secret), origin)
-            await keep_note(self._node, patient, issued.receipt, note)
+            note = NoteAside(noted, judged.marks, origin)
+            issued = await self._issue(patient, terms, prescribed, note)
             return replace(issued, unchecked=_fitting(judged.whole.unchecked))
 
     def order_of(self, wish: Wish, unit: Unit | None = None) -> MedicineOrder:
@@ -713,9 +710,8 @@ class Prescriptions:
         )
 
     async def _issue(
-        self, patient: bytes, terms: Terms, prescribed: Prescribed
-    ) -> tuple[Issued, Category | None]:
-        """Also returns the restricted category under whose key it is sealed."""
+        self, patient: bytes, terms: Terms, prescribed: Prescribed, note: NoteAside
+    ) -> Issued:
         decided = await decide_entry(
             self._node,
             patient,
@@ -750,8 +746,10 @@ class Prescriptions:
             told=tell_key(key, readers, network=desk.network, name=name),
             sealed=seal_prescribed(decided, usual=medicines, place=place, entropy=desk.entropy),
         )
-        receipt = await self._write(name, body)
-        issued = Issued(
+        self._must_be_known()
+        secret = decided.category if decided.key else None
+        receipt = await note.write_with(self._node, patient, name, body, secret)
+        return Issued(
             receipt=receipt,
             number=number_of(receipt.id),
             medicine=prescribed.medicine,
@@ -765,7 +763,6 @@ class Prescriptions:
             left_open=decided.key is None and hints_at(prescribed.medicine) is not None,
             code=self._code(msgspec.structs.replace(sheet, prescription=receipt.id)),
         )
-        return issued, decided.category if decided.key else None
 
     def _code(self, sheet: Sheet) -> str:
         return print_sheet(fitted(sheet), seed=self._node.keys.signing_seed, signer=self._desk.key)

@@ -39,27 +39,38 @@ if TYPE_CHECKING:
 
 
 async def note_drafts(
-    node: Records,
-    patient: bytes,
-    prescription: bytes,
-    resources: Sequence[Resource],
-    *,
-    aside: bool = False,
+    node: Records, patient: bytes, prescription: bytes, resources: Sequence[Resource]
 ) -> list[Draft]:
     """``resources`` under the name of a prescription, each as closed as its category.
 
-    Empty under older rules, or if a key is missing here. A note ``aside`` is no entry of the
-    record: only ``notes_aside`` finds it.
+    Empty under older rules, or if a key is missing here.
     """
-    about, drafts = node.find(prescription), []
-    if about is None or not node.desk.knows(NOTE, 1):
+    if (about := node.find(prescription)) is None:
         return []
-    name: bytes | None = about.envelope.subject
-    refs: tuple[bytes, ...] = (prescription,)
-    if aside:
-        name, refs = next(_names_aside(node, patient, about), None), ()
-    if name is None:
+    return await _drafts(node, patient, about.envelope.subject, (prescription,), resources)
+
+
+async def aside_drafts(
+    node: Records, patient: bytes, subject: bytes, note: Resource
+) -> list[Draft]:
+    """The same for a prescription that is about to be written under the name ``subject``.
+
+    A note aside is no entry of the record: only ``notes_aside`` finds it.
+    """
+    name = next(_names_aside(node, patient, subject), None)
+    return await _drafts(node, patient, name, (), [note]) if name else []
+
+
+async def _drafts(
+    node: Records,
+    patient: bytes,
+    name: bytes,
+    refs: tuple[bytes, ...],
+    resources: Sequence[Resource],
+) -> list[Draft]:
+    if not node.desk.knows(NOTE, 1):
         return []
+    drafts = []
     for each in await decide(node, patient, resources):
         keys, raw = medicine_keys(node, patient), each.raw
         if each.category in SENSITIVE:
@@ -73,17 +84,17 @@ async def note_drafts(
 
 
 def notes_aside(node: Records, patient: bytes, prescription: bytes) -> list[Result]:
-    """The notes that were written ``aside`` of a prescription, as far as they open here."""
+    """The notes that were written aside of a prescription, as far as they open here."""
     about = node.find(prescription)
-    names = _names_aside(node, patient, about) if about else ()
+    names = _names_aside(node, patient, about.envelope.subject) if about else ()
     notes = (each for name in names for each in node.desk.about(name) if each.kind == NOTE)
     return [*filter(None, (read_note(node, patient, each) for each in notes))]
 
 
-def _names_aside(node: Records, patient: bytes, prescription: Entry) -> Iterator[bytes]:
+def _names_aside(node: Records, patient: bytes, subject: bytes) -> Iterator[bytes]:
     """Under the prescription's own name, version 0.6 would take the note for a closed entry."""
     for key in medicine_keys(node, patient):
-        yield name_of(secret_aside(key, prescription.envelope.subject))
+        yield name_of(secret_aside(key, subject))
 
 
 def read_note(node: Records, patient: bytes, entry: Entry) -> Result | None:
