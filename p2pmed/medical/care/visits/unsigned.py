@@ -26,7 +26,8 @@ from p2pmed.medical.care.visits.signed import signed_row
 from p2pmed.medical.record.origins import Origin
 from p2pmed.medical.supply.medicines.order_values import MedicationOrder
 from p2pmed.medical.supply.medicines.ordered import Ordered
-from p2pmed.medical.supply.medicines.reading import read_order
+from p2pmed.medical.supply.medicines.parts import Part
+from p2pmed.medical.supply.medicines.reading import read_order, read_part
 from p2pmed.medical.supply.medicines.released import order_in_json
 from p2pmed.medical.supply.medicines.stored import as_entered
 from p2pmed.sentences import say
@@ -59,18 +60,23 @@ class Unsigned(Discreet, kw_only=True):
     """The reason that the visit's form gave for its warnings."""
     follows: bytes = b""
     """The record of the order that it repeats or replaces."""
+    is_old: bool = False
+    """0.6.0 has kept it, and counted any ``Name 5 mg`` in tablets."""
+
+    def _read(self, node: Records) -> Ordered:
+        return read_part(Part(self.entered), node.medicines.row_of, is_old=self.is_old)
 
     def order(self, node: Records) -> VisitOrder:
         """To check or to sign."""
         origin = Origin(event=self.encounter, order=self.follows)
-        ordered = read_order(self.entered, node.medicines.row_of)
+        ordered = self._read(node)
         return VisitOrder(
             node, ordered, renews=self.renews, stops=self.stops, origin=origin, is_saved=True
         )
 
     def as_read(self, node: Records) -> MedicationOrder:
         """With numbers and enum values, whichever release has kept it."""
-        return _as_read(read_order(self.entered, node.medicines.row_of))
+        return _as_read(self._read(node))
 
 
 def _prescribed(node: Records, patient: bytes, medicine: str) -> list[Line]:
@@ -218,6 +224,7 @@ def _fields(orders: Sequence[Unsigned]) -> dict[str, list[str]]:
 
 def _decoded(row: str) -> Unsigned:
     said = _DECODER.decode(row)
+    said.setdefault("is_old", "wish" in said)
     entered = said.pop("entered", None) or order_in_json(said.pop("wish"))  # as 0.6.0 kept it
     said["entered"] = MedicationOrder.from_argument("entered", entered)
     for name in ("before", "stops"):

@@ -7,12 +7,14 @@ the codes make, so "except Sundays", or any word that is unknown here, is more.
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 from contextlib import suppress
 from fractions import Fraction
+from itertools import pairwise
 from typing import Final
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.supply.medicines.forms import MICROGRAMS, Route
+from p2pmed.medical.supply.medicines.forms import MICROGRAMS, Dose, Route
 from p2pmed.medical.supply.medicines.orders import Frequency, MedicineOrder
 from p2pmed.medical.supply.medicines.quantities import exact, in_symbols
 from p2pmed.medical.supply.medicines.reading import NUMBER_WORDS, dose_unit, frequency_in
@@ -57,12 +59,26 @@ def says_no_more(text: str, order: MedicineOrder, name: str) -> bool:
     """Whether a text has only the numbers and words of ``order``, of the medicine ``name``."""
     route = order.likely_route
     others = (route, route.words(), *_OF_ROUTES.get(route, ())) if route else ()
-    own = {*_tokens(" ".join((order.directions(), name, *others))), *_NEUTRAL}
-    words = {each for each in own if _number(each) is None}
+    own = _tokens(" ".join((order.directions(), name, *others)))
+    words = {each for each in own if _number(each) is None} | _NEUTRAL
     numbers = {*_figures(order), *filter(None, map(_number, _tokens(name)))}
-    return all(
-        each in words or _number(each) in numbers or _is_of(each, order) for each in _tokens(text)
+    said, named = _tokens(text), _doses(_tokens(name), order)
+    # The 2 of "twice a day" does not make "2 tablets" right.
+    is_dosed_so = all(each in named or _is_dose(each, order) for each in _doses(said, order))
+    return is_dosed_so and all(
+        e in words or _number(e) in numbers or _is_of(e, order) for e in said
     )
+
+
+def _doses(tokens: Sequence[str], order: MedicineOrder) -> list[Dose]:
+    pairs = ((_number(much), dose_unit(word, order.product)) for much, word in pairwise(tokens))
+    return [Dose(number, unit) for number, unit in pairs if number and unit]
+
+
+def _is_dose(dose: Dose, order: MedicineOrder) -> bool:
+    units = order.product.units
+    own = [*filter(None, (order.dose, order.evening))]
+    return dose in own or (units(dose) is not None and units(dose) in map(units, own))
 
 
 def _tokens(text: str) -> list[str]:

@@ -20,12 +20,11 @@ from p2pmed.medical.supply.medicines.objections import sentences, was_given
 from p2pmed.medical.supply.medicines.ordered import Ordered
 from p2pmed.medical.supply.medicines.orders import MedicineOrder
 from p2pmed.medical.supply.medicines.quantities import Unit
-from p2pmed.medical.supply.medicines.released import wish_of
+from p2pmed.medical.supply.medicines.released import wish_by_product, wish_of
 from p2pmed.medical.supply.medicines.rules import Medicine
 from p2pmed.medical.supply.medicines.tables import Level
-from p2pmed.medical.supply.medicines.wishes import Wish
 from p2pmed.sentences import Sentence, error_text, joined, say_check, say_stop
-from p2pmed.values import Discreet, replace
+from p2pmed.values import Discreet
 
 CONSIDERED: Final = "Something else in the record was considered."
 REASON: Final = " Reason: "
@@ -78,15 +77,9 @@ class Judged(Discreet, kw_only=True):
     marks: tuple[str, ...] = ()
     """The marks of the findings that a repeat need not raise once it is given (``repeats.py``)."""
 
-    @property
-    def asked(self) -> Wish:
-        """The request as it came, in the form of earlier releases."""
-        return wish_of(self.ordered)
-
-    @property
-    def wish(self) -> Wish:
-        """The same under its product's name."""
-        return replace(self.asked, medicine=self.ordered.product, lot=self.ordered.lot)
+    # Earlier releases offered these two, and nothing here reads them.
+    asked = property(lambda self: wish_of(self.ordered))
+    wish = property(lambda self: wish_by_product(self.ordered))
 
     @property
     def is_typed(self) -> bool:

@@ -102,5 +102,10 @@ def wish_of(ordered: Ordered) -> Wish:
     )
 
 
+def wish_by_product(ordered: Ordered) -> Wish:
+    """The same under its product's name."""
+    return replace(wish_of(ordered), medicine=ordered.product, lot=ordered.lot)
+
+
 def _text(dose: Amount) -> str:
     return dose if isinstance(dose, str) else "" if dose is None else number_text(dose)

@@ -98,6 +98,7 @@ async def test_a_text_that_says_more_than_its_codes_has_no_same(opened_at):
     same += ("Warfarin 5 mg every 12 hours for 28 days", "1 comprimé 2 fois par jour")
     more = ("1 tablet twice daily except Sundays", "1 tablet tds", "1-2 tablets bd", "3 tablets bd")
     more += ("1 tablet twice weekly", "1 tablet bd prn", "1 tablet bd im", "每周两次，每次1片")
+    more += ("2 tablets bd",)
     for text in (*same, *more):
         chart = await chart_with(node, [dosage(twice, text=text)])
         assert bool(words_only(chart, WARFARIN)) is (text in more), text
@@ -119,5 +120,6 @@ def test_numbers_are_copied_each_with_its_own_unit():
     steps = read(first, second | {"doseAndRate": [{"doseQuantity": much(2.5, "mg")}]}).phases
     assert [(e.dose_words, e.days) for e in steps] == [("2 tablets", 21), ("½ tablet", 7)]
     assert read(second, first).dose is None
+    assert read(dosage(patientInstruction="x\x00" * 50_000)).dose_words == "1 tablet"
     pair = read(dosage({"when": ["MORN"]}, much(2)), dosage({"when": ["EVE"]}, much(5, "mg")))
     assert pair.directions() == "2 tablets in the morning; 1 tablet in the evening"

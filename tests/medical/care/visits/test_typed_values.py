@@ -3,6 +3,7 @@
 The model knows each product's strength from its own table, and works out what is taken on each day.
 """
 
+import json
 import random
 import re
 from collections import Counter
@@ -200,18 +201,19 @@ async def test_many_more_orders(mu, seed):
 
 
 @pytest.mark.parametrize(
-    ("module", "name", "planted"),
+    ("module", "name", "planted", "seed"),
     [
-        (reading, "timing_conflict", lambda said: ()),
-        (dosage, "_days_in", lambda repeat: 1),
-        (reading, "frequency_in", lambda text: ("daily", 0) if text else (None, 0)),
-        (reading, "unit_of_unlisted", lambda *_: reading.Unit.TABLET),
+        (reading, "timing_conflict", lambda said: (), 15),
+        (dosage, "_days_in", lambda repeat: 1, 57),
+        (reading, "frequency_in", lambda text: ("daily", 0) if text else (None, 0), 26),
+        (reading, "unit_of_unlisted", lambda *_: reading.Unit.TABLET, 23),
     ],
 )
-async def test_the_property_finds_a_planted_fault(mu, monkeypatch, module, name, planted):
+async def test_the_property_finds_a_planted_fault(mu, monkeypatch, module, name, planted, seed):
+    """Each seed's first order meets its fault."""
     monkeypatch.setattr(module, name, planted)
     with pytest.raises(AssertionError):
-        await try_orders(mu, 1, 60)
+        await try_orders(mu, seed, 1)
 
 
 @pytest.mark.parametrize(
@@ -344,6 +346,15 @@ async def test_a_command_that_prescribes_says_when_it_takes_tablets_for_granted(
         issued = await issue(name, unit=unit)
         assert issued.quantity.endswith(counted)
         assert ("names no unit" in " ".join(issued.unchecked)) is is_doubted
+
+
+async def test_an_earlier_releases_unsigned_order_is_read_as_values_and_keeps_its_tablets(mu):
+    wish = {"medicine": "Quorbex 5 mg", "dose": "1/2", "frequency": "bd", "days": 3}
+    row = {"wish": wish | {"elsewhere": True}, "medicine": "", "renews": False, "encounter": ""}
+    kept = unsigned._decoded(json.dumps(row))
+    for each in (kept, unsigned._decoded(unsigned._fields([kept])["order"][0])):
+        order = each.as_read(mu)
+        assert (order.dose, order.unit, order.times) == (Decimal("0.5"), Unit.TABLET, 2)
 
 
 def test_an_earlier_releases_line_keeps_its_tablets():
