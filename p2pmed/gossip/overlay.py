@@ -228,6 +228,11 @@ class Overlay:
 
     def _neighbor(self, peer: bytes, message: Neighbor, now: Instant) -> list[GossipEffect]:
         views = self.views
+        if peer in self._near and peer not in views.links and message.wish is not Wish.AGREE:
+            # It takes this node for far, by a name or a proxy, and would hang up if refused.
+            del self._near[peer]
+            self._told.pop(peer, None)
+            return self._use(peer, now) + self._neighbor(peer, message, now)
         if peer not in views.links or not self._serves():
             if message.wish is Wish.AGREE:
                 return [SendMessage(peer, Disconnect(Parting.LEAVING), control=True)]
