@@ -14,6 +14,7 @@ from p2pmed.node.admin.progress import Report, silent, tell
 from p2pmed.node.health.reporting import report_health
 from p2pmed.node.stick import words
 from p2pmed.node.stick.contents import NOTHING, describe_known, read_known
+from p2pmed.node.stick.county_blocks import note_county_blocks
 from p2pmed.node.stick.exchanging import home_for
 from p2pmed.node.stick.parcel import is_parcel
 from p2pmed.node.stick.reading import import_bundle
@@ -99,6 +100,7 @@ class Bundles:
         told = await import_bundle(home, file, report=lambda told: tell(report, told))
         if not told["complete"] and await in_thread(is_parcel, file):
             raise ConfigError("this file is a parcel", hint="use `p2pmed courier take`")
+        await note_county_blocks(home)
         left_out = told["refusals"] or told["waiting"] or told["halted"]
         return BundleImported(told, whole=told["complete"] and not left_out)
 

@@ -53,7 +53,9 @@ from p2pmed.node.core.anchors.rounds import Anchoring
 from p2pmed.node.core.anchors.tracking import COUNTY_ROLES
 from p2pmed.node.core.partial.scope import EVERYWHERE, is_for_all
 from p2pmed.node.core.partial.shared_logs import SharedLogs
+from p2pmed.node.core.partial.sync_times import SyncTimes
 from p2pmed.node.stick.contents import NOTHING, Known, known_here
+from p2pmed.node.stick.county_blocks import note_county_blocks
 from p2pmed.node.stick.parcel import READERS_MAX, NotOurs, Packer, Parcel
 from p2pmed.node.stick.reading import import_bundle
 from p2pmed.node.stick.words import imported
@@ -314,6 +316,7 @@ class Couriers:
         unfit: list[bytes] = []
         told = await import_bundle(node, path, unseal=lambda file: Parcel(node, file), unfit=unfit)
         await read_ahead(node.desk.disk, sender.place)
+        await note_county_blocks(node, _left_out(node, label, sender))
         lacking = self._lacking(label)
         whole = told["complete"] and not told["refusals"] and not lacking
         route = route_to(node.desk.disk, sender.place)
@@ -421,6 +424,15 @@ class Couriers:
         seats = (desk.describe(seat).place for each in epochs if each for seat in nodes_of(each))
         last = (desk.logs.entry(each.lane, each.end - 1) for each in parcel.own)
         return place in seats and all(each and node.is_anchored(each) for each in last)
+
+
+def _left_out(node: Operator, label: Label, sender: Member) -> dict[LaneKey, int]:
+    """The ends of the logs that a parcel leaves out, if a device of this place's county chose."""
+    counties = node.inner.core.component(SyncTimes).counties()
+    if COUNTY_ROLES.isdisjoint(sender.roles) or label.ledger not in counties:
+        return {}
+    carried = set(label.carried)
+    return {each.lane: each.end for at, each in enumerate(label.logs) if at not in carried}
 
 
 def _new_path(named: Path, number: str) -> Path:

@@ -1,0 +1,49 @@
+"""Move ``received_ms`` by the county's blocks that a bundle or a parcel has brought.
+
+Such a file does not say whether it is all that its writer had, or whether its writer was current.
+But the county's certified blocks say what the county had, and when (``spec/questions.md``, 8).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from functools import partial
+from types import MappingProxyType
+from typing import TYPE_CHECKING
+
+from p2pmed.gossip.messages import mark
+from p2pmed.ledger.transaction import LaneKey
+from p2pmed.node.core.events import FromDrive
+from p2pmed.node.core.partial.sync_times import SyncTimes
+
+if TYPE_CHECKING:
+    from p2pmed.node.ports import Operator
+
+
+async def note_county_blocks(
+    node: Operator, left_out: Mapping[LaneKey, int] = MappingProxyType({})
+) -> None:
+    """Take the time of the county's newest block, if all is here that its blocks order.
+
+    ``left_out`` has the ends of the logs that the county found not to concern this place.
+    """
+    times = node.inner.core.component(SyncTimes)
+    for county in times.counties():
+        if time_ms := await _proven_ms(node, county, left_out):
+            await node.inner.ask(partial(FromDrive, take=partial(times.note, time_ms=time_ms)))
+
+
+async def _proven_ms(node: Operator, county: bytes, left_out: Mapping[LaneKey, int]) -> int:
+    """The newest block's time; 0 if an entry is missing, or the node has a later time already."""
+    core = node.inner.core
+    times, newest_ms = core.component(SyncTimes), 0
+    async for height in node.desk.paced(range(core.chains.height(county), 0, -1), 64):
+        if (body := core.villages.body(county, height)) is None:
+            return 0
+        if body.summary.time < times.received_ms:  # what earlier blocks order has arrived
+            break
+        due = (tip for tip in body.tips if tip.seq >= left_out.get(tip.lane, 0))
+        if not times.has_reached(mark(tip.lane, tip.seq + 1) for tip in due):
+            return 0
+        newest_ms = newest_ms or body.summary.time
+    return newest_ms
