@@ -28,6 +28,7 @@ from p2pmed.cli.doctor_peers import (
     Patient,
     check_multicast,
     check_peers,
+    without_repeats,
 )
 from p2pmed.cli.session import (
     PASSPHRASE_VARIABLE,
@@ -87,7 +88,7 @@ def _doctor(parsed: argparse.Namespace) -> int:
         "ok": not failed,
         "checks": [
             {name: getattr(line, name) for name in ("check", "code", "level", "says", "do")}
-            for line in lines
+            for line in without_repeats(lines)
         ],
     }
     show(parsed, answer, lines=lambda _: finding_lines(answer["checks"]))
@@ -261,9 +262,11 @@ def _memory(patient: Patient) -> Iterator[Line]:
 
 
 def _addresses(patient: Patient) -> Iterator[Line]:
-    from p2pmed.aio.interfaces import machine_addresses, machine_interfaces
+    from p2pmed.aio.interfaces import machine_addresses, machine_interfaces, routed_ipv6
 
     found = machine_addresses() or [e for link in machine_interfaces() for e in link.addresses]
+    is_county = not {"county", "hospital"}.isdisjoint(patient.roles)
+    found = [*found, *routed_ipv6(patient.config.host, is_public=is_county)]
     if patient.config.loopback:
         yield Line("addresses", OK, "this machine only (loopback = true in p2pmed.toml)")
     elif found:

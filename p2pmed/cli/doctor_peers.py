@@ -9,7 +9,8 @@ from __future__ import annotations
 
 import argparse
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import filterfalse
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
@@ -39,6 +40,8 @@ class Line(Value):
     do: str = ""
     code: str = ""
     """Of a finding of the node itself."""
+    repeats: str = ""
+    """The code of a finding that is about the same thing."""
 
 
 class Patient(Mutable):
@@ -95,6 +98,21 @@ def check_peers(patient: Patient) -> Iterator[Line]:
     yield from _probe(patient, addresses[:PROBES_MAX], frozenset(asked))
     if not rows and not heard and not addresses:
         yield from _nobody(patient)
+
+
+def without_repeats(lines: Sequence[Line]) -> Iterator[Line]:
+    """A dead line has a finding and a failed dial; they make one line.
+
+    Where the finding knows no cause, the dial's cause and advice are shown.
+    """
+    codes = {each.code for each in lines} - {""}
+    for line in (each for each in lines if each.repeats not in codes):
+        dials = [each for each in lines if line.code and each.repeats == line.code]
+        if dials and line.code == "line_fails":
+            says = "; ".join(each.says for each in (line, *dials))
+            yield replace(line, says=says, do=dials[0].do)
+        else:
+            yield line
 
 
 def _interfaces(patient: Patient) -> tuple[Any, ...]:
@@ -212,9 +230,15 @@ def _doubtful(patient: Patient, told: Mapping[str, Any], heard: list[Any]) -> li
     ]
     if told["peers"]:
         return list(dict.fromkeys([*_asked(patient), *missing]))
-    found = [each[0] for each in announced if each and {*each}.isdisjoint(missing)]
-    typed = map(_spelled, patient.config.peers)
+    named = {*missing, *_other_addresses(told)}
+    found = [each[0] for each in announced if each and named.isdisjoint(each)]
+    typed = filterfalse(named.__contains__, map(_spelled, patient.config.peers))
     return list(dict.fromkeys([*_asked(patient), *typed, *missing, *found]))
+
+
+def _other_addresses(told: Mapping[str, Any]) -> list[str]:
+    """Of the missing devices, beside the one that is shown for each."""
+    return [each for row in told["trying"] for each in row.get("also", "").split()]
 
 
 def _probe(patient: Patient, addresses: list[str], heard: frozenset[str]) -> Iterator[Line]:
@@ -226,12 +250,16 @@ def _probe(patient: Patient, addresses: list[str], heard: frozenset[str]) -> Ite
     async def probe_all() -> list[Probe]:
         return await asyncio.gather(*(_look_at(patient, each) for each in addresses))
 
-    names = {row["address"]: row.get("name") for row in patient.told["trying"]}
+    rows = {row["address"]: row for row in patient.told["trying"]}
     for found in run_async(probe_all()) if addresses else ():
         diagnosis = diagnose(_dialled(patient, replace(found, heard=found.address in heard)))
         level = OK if diagnosis.cause is Cause.NONE else WARN
-        who = f" ({name})" if (name := names.get(found.address)) else ""
-        yield Line("peer", level, f"{found.address}{who}: {diagnosis.says}", diagnosis.do)
+        row = rows.get(found.address, {})
+        who = f" ({row['name']})" if row.get("name") else ""
+        is_apart = level == OK or found.address in _asked(patient)
+        repeats = "" if is_apart else row.get("finding", "")
+        says = f"{found.address}{who}: {diagnosis.says}"
+        yield Line("peer", level, says, diagnosis.do, repeats=repeats)
 
 
 async def _look_at(patient: Patient, address: str) -> Probe:
@@ -259,7 +287,8 @@ def _dialled(patient: Patient, found: Probe) -> Probe:
     if patient.status is None or found.handshake or not (may_answer and found.routed):
         return found
     told = ask_node(patient.parsed, "general.attempt", {"address": found.address})
-    is_silent = told["why"] in ("timeout", "unreachable") and told.get("cause") != "stalls"
+    has_answered = told.get("cause") in ("stalls", "turned away")
+    is_silent = told["why"] in ("timeout", "unreachable") and not has_answered
     return _with_dial(found if is_silent else replace(found, port=Port.OPEN), told)
 
 

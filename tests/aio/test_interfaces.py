@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import socket
 
-from p2pmed.aio.interfaces import loopback, machine_addresses, reachable, spell_host
+import ifaddr
+
+from p2pmed.aio.interfaces import loopback, machine_addresses, reachable, routed_ipv6, spell_host
 
 
 def test_a_node_announces_only_where_it_listens() -> None:
@@ -25,3 +27,14 @@ def test_hosts_are_spelled_with_the_interface_they_need() -> None:
     assert spell_host(("::1", 7420, 0, 0)) == "::1"
     assert spell_host(("10.0.0.7", 7420)) == "10.0.0.7"
     assert spell_host(None) == ""
+
+
+def test_a_global_ipv6_address_is_told_only_by_a_node_that_takes_callers_there(monkeypatch) -> None:
+    hosts = ("2a0f:fff0:2::2", "fd00::2", "fe80::2")
+    ips = [*(ifaddr.IP((each, 0, 0), 64, "wan") for each in hosts), ifaddr.IP("10.0.0.2", 8, "wan")]
+    monkeypatch.setattr(ifaddr, "get_adapters", lambda: [ifaddr.Adapter("wan", "wan", ips)])
+    told = routed_ipv6
+    assert told("0.0.0.0", is_public=True) == told("::", is_public=False) == hosts[:2]
+    assert told("0.0.0.0", is_public=False) == hosts[1:2]
+    assert told(hosts[0], is_public=False) == hosts[:1]
+    assert told("10.0.0.2", is_public=True) == ()

@@ -10,6 +10,7 @@ from pathlib import Path
 from p2pmed.aio.probe import Heard
 from p2pmed.cli import doctor_peers as seeing
 from p2pmed.cli.doctor_peers import Patient
+from p2pmed.discovery.diagnosis import Port, Probe, diagnose
 from p2pmed.node.admin.near_words import names_of
 from p2pmed.node.home.config import Config
 
@@ -61,3 +62,12 @@ def test_another_node_of_this_machine_is_not_this_one() -> None:
             )
             (line,) = seeing._probe(patient, [f"127.0.0.1:{port}"], frozenset())
             assert ("own address" in line.says) is bool(check), line
+
+
+def test_a_node_that_resets_ipv6_callers_is_not_taken_for_a_dead_line(monkeypatch) -> None:
+    monkeypatch.setattr(
+        seeing, "ask_node", lambda *_: {"why": "unreachable", "cause": "turned away"}
+    )
+    patient = Patient(argparse.Namespace(), Path(), status={})
+    far = Probe(address="[2a0f:fff0:1::2]:7420", port=Port.SILENT, on_our_lan=False, is_line=True)
+    assert 'host = "::"' in diagnose(seeing._dialled(patient, far)).do

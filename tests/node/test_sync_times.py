@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import socket
 import time
 from contextlib import asynccontextmanager, closing, suppress
 from types import SimpleNamespace
@@ -11,6 +12,7 @@ import pytest
 import skipping_time
 
 from p2pmed import MeshPolicy
+from p2pmed.cli.doctor_peers import WARN, Line, without_repeats
 from p2pmed.functions.as_of import OWN
 from p2pmed.medical.supply.drugs.packs import Recall
 from p2pmed.node.core.partial.sync_times import SyncTimes
@@ -183,6 +185,104 @@ def test_a_county_before_0_7_0_moves_the_time_too(monkeypatch):
     skipping_time.run(story, 1)
 
 
+def test_a_link_stays_when_only_the_end_that_dials_takes_it_for_far(monkeypatch):
+    """As with a name that leads to the same LAN, or a proxy beside the county."""
+    monkeypatch.setattr("p2pmed.node.life.shell.is_near", lambda host, _: host != "localhost")
+
+    async def story(move_wall):
+        async with local_network("county", place="shan") as network:
+            [county], home = network.nodes, network.home("clinic", place="shan/mu")
+            mu = await network.open(home, connect=False)
+            mu.dial(f"localhost:{county.port}")
+            await asyncio.sleep(100)
+            assert [each.up_ms > 90_000 for each in mu.neighbours.now()] == [True]
+
+    skipping_time.run(story, 1)
+
+
+async def carried(sender, receiver, file, **more):
+    await ask(sender, "bundle.export", file=str(file), **more)
+    await ask(receiver, "bundle.import", file=str(file))
+    await asyncio.sleep(10)
+
+
+async def allergic(county):
+    await ask(county, "patient.register", family="Sai", given=["Ko"], birth_date="1970-01-05")
+    await asyncio.sleep(10)
+    return now_ms()
+
+
+def test_a_plain_bundle_moves_the_time_only_if_it_leaves_nothing_missing(tmp_path):
+    async def story(move_wall):
+        async with village_and_county(by_line=False) as (network, county, mu):
+            await carried(mu, county, tmp_path / "up")
+            await carried(county, mu, tmp_path / "first")
+            first = mu.sync.now().received_ms
+            assert now_ms() - 30_000 < first < now_ms()
+            move_wall(HOUR_MS)
+            van = await network.open(network.home("hospital", place="shan/h"), connect=False)
+            await allergic(van)
+            await carried(van, county, tmp_path / "van")
+            written = now_ms()
+            await ask(van, "bundle.export", file=str(tmp_path / "of the van"))
+            await carried(county, mu, tmp_path / "rest", since=str(tmp_path / "of the van"))
+            assert mu.sync.now().received_ms == first
+            await ask(county, "bundle.export", file=str(tmp_path / "all"))
+            move_wall(30 * HOUR_MS)
+            await ask(mu, "bundle.import", file=str(tmp_path / "all"))
+            assert written - 30_000 < mu.sync.now().received_ms <= written
+
+    skipping_time.run(story, 1)
+
+
+def test_a_parcel_moves_the_time_though_it_leaves_other_villages_out(tmp_path):
+    async def story(move_wall):
+        async with village_and_county(by_line=False) as (network, county, mu):
+            tam = await network.open(network.home("clinic", place="shan/tam"), connect=False)
+            await carried(county, mu, tmp_path / "first")
+            move_wall(HOUR_MS)
+            await allergic(tam)
+            await carried(tam, county, tmp_path / "tam")
+            for sender, receiver, place in ((mu, county, "shan"), (county, mu, "shan/mu")):
+                packed = await ask(sender, "courier.pack", to=place, file=str(tmp_path))
+                await ask(receiver, "courier.take", file=packed["file"])
+            assert [log.next_seq for log in mu.desk.logs.of_author(tam.key)] == [1]
+            assert now_ms() - 30_000 < mu.sync.now().received_ms <= now_ms()
+
+    skipping_time.run(story, 1)
+
+
+def test_doctor_has_one_line_for_a_county_that_was_given_two_addresses():
+    async def story(move_wall):
+        async with village_and_county() as (_, county, mu):
+            await mu.sync.anchored()
+            await ask(mu, "general.dial", address=f"localhost:{county.port}")
+            await asyncio.sleep(5)
+            await county.inner.shell.links.close()
+            move_wall(4 * HOUR_MS)
+            with socket.socket() as held:  # so that no other program takes the port
+                held.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+                held.bind(("127.0.0.1", county.port))
+                await asyncio.sleep(100)
+            [row] = (await ask(mu, "general.peers"))["trying"]
+            assert [row["finding"]] == codes(mu) == ["county_off"]
+            assert {row["address"], row["also"]} == {
+                f"{host}:{county.port}" for host in ("localhost", "127.0.0.1")
+            }
+
+    skipping_time.run(story, 1)
+
+
+@pytest.mark.parametrize(
+    ("code", "says", "do"), [("line_down", "since", "router"), ("line_fails", "since; why", "dial")]
+)
+def test_doctor_joins_a_lines_finding_and_its_failed_dial(code, says, do):
+    dial, other = Line("peer", WARN, "why", "dial", repeats=code), Line("peer", WARN, "a laptop")
+    lines = [Line("county", WARN, "since", "router", code), dial, other]
+    assert list(without_repeats(lines)) == [Line("county", WARN, says, do, code), other]
+    assert list(without_repeats([dial, other])) == [dial, other]
+
+
 @pytest.fixture
 def _far(monkeypatch):
     monkeypatch.setattr("p2pmed.aio.dialling.is_on_lan", lambda host: False)
@@ -267,6 +367,7 @@ def test_a_laptop_follows_another_place_only_when_told_and_leaves_with_all_it_di
                 await desk.found_mesh()
                 await asyncio.sleep(5)
                 await ask(tam, "mesh.follow", ledger=desk.ledger.hex())
+            assert not tam.desk.is_judged_elsewhere(tam.key)
             for node in (county, mu):
                 await ask(node, "general.online", on=True)
             await asyncio.sleep(60)

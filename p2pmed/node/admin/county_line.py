@@ -102,7 +102,7 @@ def _stuck_since(node: Machine) -> int | None:
 def _own_code(node: Machine) -> str:
     """Why this computer's line fails; empty if nobody gave it an address of the county."""
     core, shell = node.inner.core, node.inner.shell
-    lines = [each for each in shell.finder.listed() if each.is_typed and _may_be_county(node, each)]
+    lines = [each for each in shell.finder.listed() if is_county_line(node, each)]
     causes = [shell.links.cause_at(each.address) for each in lines]
     connected = [each.peer for each in lines if each.peer in core.links]
     if connected and Cause.STALLS not in causes:
@@ -113,9 +113,12 @@ def _own_code(node: Machine) -> str:
     return next(known, "line_fails" if lines else "")
 
 
-def _may_be_county(node: Machine, listed: Listed) -> bool:
+def is_county_line(node: Machine, listed: Listed) -> bool:
+    """Whether a person gave this address, and it leads to the county or may do so."""
     known = member(node.state(), listed.peer) if listed.peer else None
-    return not COUNTY_ROLES.isdisjoint(known.roles) if known else listed.is_far
+    return listed.is_typed and (
+        not COUNTY_ROLES.isdisjoint(known.roles) if known else listed.is_far
+    )
 
 
 def _reported_code(node: Machine, devices: Iterable[bytes], since: int) -> str:

@@ -6,7 +6,8 @@ A change is one transaction: one that is refused stands in the log like any othe
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import AsyncIterator, Callable
+from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING, Annotated, Final, Protocol, TypeAlias
 
 from p2pmed.aio.receipts import Receipt
@@ -52,8 +53,10 @@ from p2pmed.node.core.anchors.rounds import Anchoring
 from p2pmed.node.core.events import FollowLedger, Leave, MoveToLedger
 from p2pmed.node.core.membership.bootstrap import Bootstrap
 from p2pmed.node.core.membership.migration import Migration
+from p2pmed.node.core.membership.restart import Restart
 from p2pmed.node.core.ordering.rule_outlines import RuleOutlines
 from p2pmed.node.core.ordering.rule_upgrades import RuleUpgrades
+from p2pmed.node.health.reporting import report_health
 from p2pmed.node.home.config import read_config, with_own_part
 from p2pmed.node.joining.obstacles import has_quorum
 from p2pmed.node.joining.settling import keep_settled
@@ -152,13 +155,14 @@ class Meshes:
         devices = [self.connected(text) for text in members]
         telling = asyncio.create_task(self._tell_signed(report))
         try:
-            ledger = await self._node.found_mesh(
-                devices,
-                engine=engine.value,
-                name=name,
-                patience_s=patience_s,
-                successor=self._succeeds(successor_of),
-            )
+            async with self._telling_if_it_leaves():
+                ledger = await self._node.found_mesh(
+                    devices,
+                    engine=engine.value,
+                    name=name,
+                    patience_s=patience_s,
+                    successor=self._succeeds(successor_of),
+                )
         finally:
             telling.cancel()
         return Founded(ledger=ledger, members=len(devices) + 1, engine=engine)
@@ -178,6 +182,14 @@ class Meshes:
         another device has done so already, this one follows it.
         """
         return await recover(self._node, self._home(), patience_s, rewind=rewind)
+
+    @asynccontextmanager
+    async def _telling_if_it_leaves(self) -> AsyncIterator[None]:
+        """Others know a device's ledger from its last entry, so one that has left writes one."""
+        leaves = self._node.inner.core.component(Restart).is_in_strangers()
+        yield
+        if leaves:
+            await report_health(self._node, is_due=True)
 
     async def _tell_signed(self, report: Report) -> None:
         """Say how many have accepted: nothing happens until somebody does at each of the others."""
@@ -249,7 +261,8 @@ class Meshes:
     async def follow(self, ledger: LedgerDigits) -> HomeLedgerNow:
         """Follow a ledger without voting."""
         known = self._known(ledger, hint="see `p2pmed status`")
-        await self._node.follow(known)
+        async with self._telling_if_it_leaves():
+            await self._node.follow(known)
         return HomeLedgerNow(known)
 
     @act(ADMINISTRATOR, example="own", words=words.held, does="Save")

@@ -15,6 +15,7 @@ from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
 from p2pmed.identity.keys import short_id
 from p2pmed.mesh.seats import nodes_of
 from p2pmed.node.admin import near_words as words
+from p2pmed.node.admin.county_line import is_county_line, line_findings
 from p2pmed.node.admin.progress import progress_text
 from p2pmed.node.core.network.gossip import GossipDriver
 from p2pmed.node.home.config import DEFAULT_PORT
@@ -26,6 +27,8 @@ if TYPE_CHECKING:
     from p2pmed.node.ports import Operator
 
 ALARMS_MAX = 8
+ROUTED_MAX = 2
+"""IPv6 addresses in an invitation, beside link-local ones: a machine may have a dozen."""
 
 
 class Text(Value):
@@ -49,7 +52,8 @@ class Peers(Value, kw_only=True):
     trying: tuple[Mapping[str, str], ...]
     """Each device that is dialled in vain, once: its newest ``address``, ``why``, and if they are
     known the ``cause`` and its ``name``. Its ``kind`` is ``line`` for a far address that a person
-    gave, ``own`` for a near one or a device that this one works with, and else ``other``."""
+    gave, ``own`` for a near one or a device that this one works with, and else ``other``. ``also``
+    has its other addresses, and ``finding`` the code of the finding that is about this line."""
     alarms: tuple[Mapping[str, Any], ...]
     """The newest alarms about a shared identity or address, each with ``kind``, ``text`` and
     ``ms_ago``."""
@@ -124,18 +128,23 @@ class Nearby:
         )
 
     def _missing(self) -> Iterator[dict[str, str]]:
-        shell = self._node.inner.shell
-        failures = shell.finder.failures
+        node, shell = self._node, self._node.inner.shell
+        failures, devices = shell.finder.failures, dict[object, list["Listed"]]()
         for each in shell.finder.listed():
             if each.address in failures:
-                name = self._node.desk.describe(each.peer).name if each.peer else ""
-                yield {
-                    "address": each.address,
-                    "why": failures[each.address],
-                    "cause": shell.links.cause_at(each.address) or "",
-                    "name": name or "",
-                    "kind": self._kind_of(each),
-                }
+                devices.setdefault(each.peer or each.address, []).append(each)
+        finding = next((each.code for each in line_findings(node) if each.check == "county"), "")
+        for addresses in devices.values():
+            *others, shown = sorted(addresses, key=lambda each: each.is_typed)
+            yield {
+                "address": shown.address,
+                "also": " ".join(each.address for each in others),
+                "why": failures[shown.address],
+                "cause": shell.links.cause_at(shown.address) or "",
+                "name": node.desk.describe(shown.peer or b"").name or "",
+                "kind": self._kind_of(shown),
+                "finding": finding if is_county_line(node, shown) else "",
+            }
 
     def _kind_of(self, listed: Listed) -> str:
         node, core = self._node, self._node.inner.core
@@ -149,11 +158,14 @@ class Nearby:
 
     def _invitation(self) -> Text:
         """Where this node is, for another node of its network."""
-        from p2pmed.aio.interfaces import reachable
+        from p2pmed.aio.interfaces import reachable, routed_ipv6
 
         config = self._node.inner.shell.config
         links = reachable(config.host, nearby=config.loopback)
-        hosts = [address for link in links for address in link.addresses]
+        is_county = self._node.desk.scope.is_county
+        routed = () if config.loopback else routed_ipv6(config.host, is_public=is_county)
+        hosts = [*routed[:ROUTED_MAX], *(address for link in links for address in link.addresses)]
+        hosts.sort(key=lambda each: ":" in each)  # the first is tried first
         port = self._node.port or config.port
         if not hosts or not port:
             raise ConfigError(

@@ -12,7 +12,15 @@ import p2pmed
 from p2pmed.errors import LocalProtocolError, StorageError
 from p2pmed.identity.roles import Role
 from p2pmed.kinds.fields import DAY_MS
-from p2pmed.mesh.health import FINDINGS_MAX, HEALTH, REPORTS, DeviceHealth, Trouble, is_code
+from p2pmed.mesh.health import (
+    FINDINGS_MAX,
+    HEALTH,
+    REPORTS,
+    DeviceHealth,
+    Reported,
+    Trouble,
+    is_code,
+)
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.node.core.maintenance.findings import Finding, judge
 from p2pmed.node.core.partial.sync_times import SyncTimes
@@ -44,8 +52,8 @@ async def keep_reporting(node: Machine) -> None:
         pause_s = min(2 * pause_s, LOOK_S)
 
 
-async def report_health(node: Machine) -> bool:
-    """Write a report, unless today's says the same; whether one was written.
+async def report_health(node: Machine, *, is_due: bool = False) -> bool:
+    """Write a report if it ``is_due``, or today's says something else; whether one was written.
 
     A mesh with older rules, or a full disk, writes none: the county then shows the last one's date.
     """
@@ -67,7 +75,7 @@ async def report_health(node: Machine) -> bool:
             line_ms=line_ms,
             findings=troubles(judge(facts)),
         )
-        if last is None or _gist(last.health, last.written_ms) != _gist(health, facts.now_ms):
+        if is_due or _is_new(health, last, facts.now_ms):
             await node.submit(health)
             return True
     return False
@@ -81,6 +89,10 @@ def troubles(findings: Iterable[Finding]) -> tuple[Trouble, ...]:
         code = each.code if is_code(each.code) and check != "security" else check
         found.append(Trouble(check, code, each.level == "fail"))
     return tuple(dict.fromkeys(found))[:FINDINGS_MAX]
+
+
+def _is_new(health: DeviceHealth, last: Reported | None, now_ms: int) -> bool:
+    return last is None or _gist(last.health, last.written_ms) != _gist(health, now_ms)
 
 
 def _gist(health: DeviceHealth, at_ms: int) -> tuple[object, ...]:
