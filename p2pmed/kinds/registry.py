@@ -71,7 +71,8 @@ class Refusal(Value, kw_only=True):
 class Opening(Value):
     """That a patient's record was opened by somebody to somebody, at another place perhaps.
 
-    Each is a place, or a key: a device's, or the ``box_id`` of one that reads.
+    Each is a place, or a key: a device's, or the ``box_id`` of one that reads. A request to
+    open it has the asker as ``by``, and an empty ``to``.
     """
 
     patient: bytes
@@ -79,11 +80,16 @@ class Opening(Value):
     to: str | bytes
     holds: bool
     """Whether it may be read by that now."""
+    may_answer: bool = False
+    """Whether that reader may write about the patient. Some entries, such as a prescription, do not
+    name her, so whoever reads the record needs that reader's logs."""
 
 
 Opens = Callable[[Readable, bytes, int | None], Iterable[Opening]]
 """From the state: what stands there of patients that begin with these bytes, and whether it holds
 at a moment (``None``: nobody asks)."""
+PlacePairs = Callable[[Readable, int], Iterable[tuple[str, str]]]
+"""From the state: pairs of places that an entry concerns which was written after a moment."""
 
 
 def always(_: Wire) -> bool:
@@ -131,6 +137,9 @@ class Kind(Value, Generic[BodyT], kw_only=True):
     """It is a step of a matter between several places, such as a dispute. Each place that wrote, or
     is addressed by, an entry that it refers to gets the logs that it rests on. From edition 10 a
     village's ledger lets it wait for them, as a county's does (``mesh/postponing.py``)."""
+    links: PlacePairs | None = None
+    """Where only the state shows which two places it concerns, such as a pack that is seen at one
+    and held at another. They get each other's logs for a year."""
     extract: Callable[[str, bytes, int, bytes, bytes], Wire] | None = None
     """If set, it goes into its author's accounts log; this is the body in which a village without
     that log copies it (``mesh/extracts.py``)."""
@@ -323,6 +332,15 @@ class Registry:
     @cached_property
     def _opens(self) -> tuple[Callable[[Readable, bytes, int | None], Iterable[Opening]], ...]:
         return tuple(dict.fromkeys(kind.opens for kind in self if kind.opens))
+
+    def linked_places(self, state: Readable, since_ms: int) -> Iterator[tuple[str, str]]:
+        """The pairs of all types' ``links``."""
+        for links in self._links:
+            yield from links(state, since_ms)
+
+    @cached_property
+    def _links(self) -> tuple[PlacePairs, ...]:
+        return tuple(dict.fromkeys(kind.links for kind in self if kind.links))
 
     @cached_property
     def prunable(self) -> frozenset[str]:

@@ -1,4 +1,9 @@
-"""Real homes, opened without network: two that know each other, and a way to carry entries."""
+"""Real homes, opened without network, and a way to carry entries between them.
+
+In a test that carries entries, a clinic or pharmacy holds only its own part, as ``init`` makes it.
+One that must hold everything, as after ``mesh hold all``, is opened with ``holds_all=True``; the
+mark ``holds_all(reason)`` does that for all of a test's.
+"""
 
 from __future__ import annotations
 
@@ -8,32 +13,63 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from county_post import CountyPost
 
+from p2pmed import Config, MeshPolicy
+from p2pmed.node.core.partial.scope import VILLAGE_ROLES
 from p2pmed.node.home.setup import create_network, init_home, self_enrol
 from p2pmed.node.node import Node, open_node
 from p2pmed.node.operations import Arguments, operations
 
 PASSPHRASE = "for these tests only"
 Open = Callable[..., Awaitable[Node]]
+Meet = Callable[..., Awaitable[None]]
+_AUTHORITIES: dict[bytes, Path] = {}
+"""By network."""
+
+
+def _new_network(folder: Path) -> Path:
+    _AUTHORITIES[create_network(folder, "Shan", PASSPHRASE, cheap=True)] = folder
+    return folder
+
+
+def _enrol(
+    authority: Path, home: Path, name: str, roles: list[str], place: str, *, holds_all: bool
+) -> Path:
+    config = Config(mesh=MeshPolicy(own_part=VILLAGE_ROLES.issuperset(roles) and not holds_all))
+    init_home(
+        home, name=name, roles=roles, place=place, passphrase=PASSPHRASE, config=config, cheap=True
+    )
+    self_enrol(authority, PASSPHRASE, home, PASSPHRASE)
+    return home
+
+
+def _all_hold_all(request: pytest.FixtureRequest) -> bool:
+    return "meet" not in request.fixturenames or bool(request.node.get_closest_marker("holds_all"))
 
 
 @pytest.fixture(scope="session")
 def authority(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """One network for all tests: making its keys costs the most."""
-    folder = tmp_path_factory.mktemp("network") / "authority"
-    create_network(folder, "Shan", PASSPHRASE, cheap=True)
-    return folder
+    return _new_network(tmp_path_factory.mktemp("network") / "authority")
 
 
 @pytest.fixture
-def make_home(authority: Path, tmp_path: Path) -> Callable[..., Path]:
+def make_home(
+    authority: Path, tmp_path: Path, request: pytest.FixtureRequest
+) -> Callable[..., Path]:
     """Make an enrolled home."""
 
-    def make(name: str = "Mu clinic", role: str = "clinic", place: str = "shan/mu") -> Path:
+    def make(
+        name: str = "Mu clinic",
+        role: str = "clinic",
+        place: str = "shan/mu",
+        *,
+        holds_all: bool = False,
+    ) -> Path:
         home = tmp_path / name.replace(" ", "-")
-        init_home(home, name=name, roles=[role], place=place, passphrase=PASSPHRASE, cheap=True)
-        self_enrol(authority, PASSPHRASE, home, PASSPHRASE)
-        return home
+        holds_all = holds_all or _all_hold_all(request)
+        return _enrol(authority, home, name, [role], place, holds_all=holds_all)
 
     return make
 
@@ -43,7 +79,7 @@ async def opened(make_home: Callable[..., Path]) -> AsyncIterator[Open]:
     """Open a new home's node; all are closed at the end."""
     async with AsyncExitStack() as stack:
 
-        async def make(*which: str, **more: str) -> Node:
+        async def make(*which: str, **more: Any) -> Node:
             home = make_home(*which, **more)
             return await stack.enter_async_context(
                 open_node(home, passphrase=PASSPHRASE, network=False)
@@ -62,39 +98,25 @@ def ask() -> Callable[..., Awaitable[dict[str, Any]]]:
     return call
 
 
-@pytest.fixture
-def carry() -> Callable[..., Awaitable[None]]:
-    """Take everything that some nodes have to all of them, as sticks would."""
-
-    async def exchange(*nodes: Node) -> None:
-        for source in nodes:
-            for lane, next_seq in source.inner.replica.logs.frontier():
-                for target in nodes:
-                    have = target.inner.replica.logs.next_seq(lane)
-                    raws = source.inner.replica.logs.read(lane, have, next_seq, bytes_max=2**30)
-                    if target is not source and raws:
-                        await target.import_entries(raws)
-
-    return exchange
-
-
 @pytest.fixture(scope="session")
 def care_authority(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """One network for all tests: making its keys costs the most."""
-    folder = tmp_path_factory.mktemp("care") / "authority"
-    create_network(folder, "Shan", PASSPHRASE, cheap=True)
-    return folder
+    return _new_network(tmp_path_factory.mktemp("care") / "authority")
 
 
 @pytest.fixture
-async def opened_at(care_authority: Path, tmp_path: Path) -> AsyncIterator[Any]:
+async def opened_at(
+    care_authority: Path, tmp_path: Path, request: pytest.FixtureRequest
+) -> AsyncIterator[Any]:
     """Open a new home of ``name``, role and place; all are closed at the end."""
     async with AsyncExitStack() as stack:
 
-        async def make(name: str, role: Any = "clinic", place: str = "shan/mu") -> Node:
+        async def make(
+            name: str, role: Any = "clinic", place: str = "shan/mu", *, holds_all: bool = False
+        ) -> Node:
             home, roles = tmp_path / name, [role] if isinstance(role, str) else list(role)
-            init_home(home, name=name, roles=roles, place=place, passphrase=PASSPHRASE, cheap=True)
-            self_enrol(care_authority, PASSPHRASE, home, PASSPHRASE)
+            holds_all = holds_all or _all_hold_all(request)
+            _enrol(care_authority, home, name, roles, place, holds_all=holds_all)
             return await stack.enter_async_context(
                 open_node(home, passphrase=PASSPHRASE, network=False)
             )
@@ -103,18 +125,23 @@ async def opened_at(care_authority: Path, tmp_path: Path) -> AsyncIterator[Any]:
 
 
 @pytest.fixture
-def meet() -> Callable[..., Awaitable[None]]:
-    """Take everything that some nodes have to all of them, as sticks would."""
+async def meet(tmp_path_factory: pytest.TempPathFactory) -> AsyncIterator[Meet]:
+    """Bring each of some nodes what concerns it of all that they have (``county_post.py``)."""
+    folder = tmp_path_factory.mktemp("post")
+    async with AsyncExitStack() as stack:
 
-    async def exchange(*nodes: Node) -> None:
-        for source in nodes:
-            for lane, next_seq in source.inner.replica.logs.frontier():
-                for target in nodes:
-                    have = target.inner.replica.logs.next_seq(lane)
-                    raws = source.inner.replica.logs.read(lane, have, next_seq, bytes_max=2**30)
-                    if target is not source and raws:
-                        await target.import_entries(raws)
-        for node in nodes:
-            await node.catch_up()
+        async def open_county(village: Node) -> Node:
+            authority = _AUTHORITIES[village.network]
+            home = _enrol(authority, folder / "county", "Post", ["county"], "post", holds_all=True)
+            opening = open_node(home, passphrase=PASSPHRASE, network=False)
+            county = await stack.enter_async_context(opening)
+            await county.found_mesh(engine="raft")
+            return county
 
-    return exchange
+        yield CountyPost(open_county, folder).meet
+
+
+@pytest.fixture
+def carry(meet: Meet) -> Meet:
+    """Another name of ``meet``."""
+    return meet

@@ -133,6 +133,7 @@ async def test_an_approved_gift_is_not_asked_for(places: Any, ask: Any) -> None:
     assert moved.warnings == ("Whether the quota counts is decided at shan.",)
 
 
+@pytest.mark.holds_all("it judges by its own replay, which it does only without a county")
 async def test_packs_that_were_handed_out_are_not_denied(places: Any) -> None:
     """The village has each in the patient's record, and never says that nobody got it."""
     theatre, village, settle = places

@@ -197,8 +197,12 @@ async def test_anchors_and_the_countys_refusal_come_without_its_blocks(county):
     assert not any(is_anchor_log(log.key) for log in mu.desk.logs)
 
 
-async def test_an_erasure_and_a_lost_card_reach_a_village_that_holds_them_by_chance(county):
+async def test_an_erasure_and_a_lost_card_reach_a_village_that_holds_them_by_chance(
+    county, monkeypatch
+):
     """It got the whole log for another patient, whose referral is long closed."""
+    # A log that takes over a second to come stays named until the county's next round.
+    monkeypatch.setattr("p2pmed.node.core.partial.shared_logs.RETELL_MS", 3_000)
     mu, tam = await county.villages("mu", "tam")
     made, other, lost = [await enrolled(tam) for _ in range(3)]
     await county.comes([], [tam], lambda: "shan/mu" in tam.desk.places())
@@ -211,7 +215,9 @@ async def test_an_erasure_and_a_lost_card_reach_a_village_that_holds_them_by_cha
     lane = mu.find(made.receipt.id).lane
     await county.comes([mu], [], lambda: not mu.desk.scope.holds(lane))
     await tam.cards.report_lost(lost.patient, lost.card.card, reason="lost")
-    await county.comes([tam], [mu], lambda: mu.cards.scan(lost.card.text).revoked)
+    end = tam.desk.logs.next_seq(lane)
+    await county.comes([tam], [mu], lambda: mu.desk.logs.next_seq(lane) >= end)
+    assert mu.cards.scan(lost.card.text).revoked
     await county.comes([mu], [], lambda: not mu.desk.scope.holds(lane))
     hand = await tam.cards.open(made.card.text)
     await tam.erasure.shred(made.patient, reason=ShredReason.PATIENT_WISH, by=hand)

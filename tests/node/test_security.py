@@ -7,7 +7,7 @@ import re
 
 import aiohttp
 import pytest
-from homes import authority, carry, make_home, opened  # noqa: F401
+from homes import authority, carry, make_home, meet, opened  # noqa: F401
 from served_pages import PASSPHRASE, Clinic, clinic  # noqa: F401
 
 from p2pmed.errors import ConfigError, Denied, Invalid, Locked

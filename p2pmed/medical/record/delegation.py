@@ -10,6 +10,7 @@ the keys cannot make itself a guardian. A *request* gives nothing; a grant that 
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Annotated, Any, Final
 
 import msgspec
@@ -18,7 +19,7 @@ from p2pmed.identity.sealing import WRAP_BYTES, box_id
 from p2pmed.kinds.declaring import Family
 from p2pmed.kinds.fields import period_fault
 from p2pmed.kinds.reasons import Rejection
-from p2pmed.kinds.registry import Act, Kind
+from p2pmed.kinds.registry import Act, Kind, Opening
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable, View
 from p2pmed.ledger.transaction import Entry
@@ -246,7 +247,13 @@ def _check_request(act: Act[AccessRequest], view: View) -> Rejection | None:
     return about_patient(act, view) or wraps_fault(act.body.wraps)
 
 
-@_transaction("access.request", AccessRequest, _check_request)
+def _requesting(state: Readable, first: bytes, at_ms: int | None) -> Iterator[Opening]:
+    """A request opens nothing, but the patient's own clinic must get it."""
+    rows = REQUESTS.scan(state, first)
+    return (Opening((first + rest)[:16], row.author, "", False) for rest, row in rows)
+
+
+@_transaction("access.request", AccessRequest, _check_request, opens=_requesting)
 def _request(act: Act[AccessRequest], view: View) -> None:
     """Refused unless the patient is registered."""
     body, entry = act.body, act.entry

@@ -9,6 +9,7 @@ Implements ``spec/emergency.md``, clauses 12 to 16.
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Annotated, Any, Final
 
 import msgspec
@@ -18,7 +19,7 @@ from p2pmed.identity.persons import Countersignature, check_countersignature
 from p2pmed.identity.sealing import WRAP_BYTES
 from p2pmed.kinds.declaring import Family
 from p2pmed.kinds.reasons import Rejection
-from p2pmed.kinds.registry import Act, Kind
+from p2pmed.kinds.registry import Act, Kind, Opening
 from p2pmed.kinds.roles import CARERS
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable, View
@@ -121,7 +122,14 @@ def _check_ask(act: Act[EmergencyAsk], view: View) -> Rejection | None:
     return _fault(act, view, body.first, message)
 
 
-@_transaction("emergency.ask", EmergencyAsk, _check_ask)
+def _asking(state: Readable, first: bytes, at_ms: int | None) -> Iterator[Opening]:
+    """A request opens nothing, but the patient's own clinic must get it."""
+    return (
+        Opening((first + rest)[:16], row.place, "", False) for rest, row in ASKS.scan(state, first)
+    )
+
+
+@_transaction("emergency.ask", EmergencyAsk, _check_ask, opens=_asking)
 def _ask(act: Act[EmergencyAsk], view: View) -> None:
     """Refused unless a person signed it who is qualified for emergencies then, and it ends within
     four hours.

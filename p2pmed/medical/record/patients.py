@@ -213,7 +213,7 @@ def granted(state: Readable, first: bytes, at_ms: int | None) -> Iterator[Openin
     holding = {e.id for e in readers(state, first, at_ms, inherited=keys)} if whole else frozenset()
     for rest, row in GRANTS.scan(state, first):
         key = first + rest
-        yield Opening(key[:16], row.author, row.grantee, key[16:] in holding)
+        yield Opening(key[:16], row.author, row.grantee, key[16:] in holding, may_answer=True)
 
 
 def _drop_stand_in(view: View, patient: bytes) -> None:

@@ -79,8 +79,18 @@ def find_device(desk: Desk, text: str, *, working_first: bool = False) -> bytes:
         )
     digits = read_hex(wanted)
     if len(digits) < DIGITS_MIN or not set(digits) <= set("0123456789abcdef"):
-        raise NotFound(say("no member is called {0}", repr(wanted[:64])), hint="see `p2pmed peers`")
+        raise _no_member(desk, wanted)
     return find_one((key for key, _ in members), wanted, "device", "see `p2pmed peers`")
+
+
+def _no_member(desk: Desk, name: str) -> NotFound:
+    """A village knows most places only from its county's list, which has no devices."""
+    if (place := find_place(desk, name)) in desk.listed_places():
+        return NotFound(
+            say("the devices of {0} are not known here", place),
+            hint=say("fetch its entries first: `p2pmed mesh fetch {0}`", place),
+        )
+    return NotFound(say("no member is called {0}", repr(name[:64])), hint="see `p2pmed peers`")
 
 
 def find_any_device(desk: Desk, text: str) -> bytes:

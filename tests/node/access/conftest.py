@@ -1,5 +1,5 @@
 import pytest
-from homes import ask, authority, carry, make_home, opened  # noqa: F401
+from homes import ask, authority, carry, make_home, meet, opened  # noqa: F401
 
 from tests.node.access.staffed import with_aye
 

@@ -194,7 +194,7 @@ def _asked(state: Readable, first: bytes, at_ms: int | None) -> Iterator[Opening
     for rest, row in CONSULTS.scan(state, first):
         whole = first + rest
         for to in asked_of(state, whole[16:], row):
-            yield Opening(whole[:16], row.place, to, not row.closed)
+            yield Opening(whole[:16], row.place, to, not row.closed, may_answer=True)
 
 
 @_transaction(
@@ -298,6 +298,7 @@ def _close(act: Act[ConsultClose], view: View) -> None:
     "consult.teach",
     ConsultTeach,
     _check_teach,
+    ends=True,
     rules=_ABOUT + ", `proof_invalid` without the patient's own signature.",
 )
 def _teach(act: Act[ConsultTeach], view: View) -> None:

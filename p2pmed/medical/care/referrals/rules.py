@@ -110,7 +110,7 @@ def _referred(state: Readable, first: bytes, at_ms: int | None) -> Iterator[Open
     """The places to which patients that begin with ``first`` were referred."""
     for rest, row in REFERRALS.scan(state, first):
         over = bool(row.closed) or (row.until and at_ms is not None and at_ms >= row.until)
-        yield Opening((first + rest)[:16], row.place, row.to, not over)
+        yield Opening((first + rest)[:16], row.place, row.to, not over, may_answer=True)
 
 
 @_transaction(

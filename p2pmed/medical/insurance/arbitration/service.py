@@ -214,13 +214,21 @@ class Arbitration:
                     await self._decided(asked, patient), key, name, then=shared,
                 )  # fmt: skip
 
+    def _unopened(self, claim: bytes) -> Denied:
+        if self._desk.scope.held and self._node.find(claim) is None:
+            return Denied(
+                "this claim is not known here",
+                hint="dispute it where it was made, or at the county's office",
+            )
+        return Denied("this claim does not open here, or is another patient's")
+
     def _of_claim(
         self, claim: bytes, card: Hand | None, amount: str, against: Side | None,
         statement: Statement, given: dict[str, bytes],
     ) -> tuple[Matter, Complaint]:  # fmt: skip
         judged, is_patient = matters.read_claim(self._node, claim, card), card is not None
         if judged is None:
-            raise Denied("this claim does not open here, or is another patient's")
+            raise self._unopened(claim)
         claimant = Side.INSURER if judged.insurer == self._desk.key else Side.PROVIDER
         claimant = Side.PATIENT if is_patient else claimant
         respondent = against or (Side.PROVIDER if claimant is Side.INSURER else Side.INSURER)

@@ -55,6 +55,9 @@ class Readership:
             if device not in leaving and not row.revoked and not set(CLINICS).isdisjoint(row.roles)
         ]
         self._ours, self._others = keys_of(desk, leaving), keys_of(desk, staying)
+        # A village may know another clinic only from its county's list.
+        listed = (e for e in desk.listed_places().values() if not set(CLINICS).isdisjoint(e.roles))
+        self._others |= {box_id(key) for each in listed for key in each.keys}
 
     async def patients(self) -> AsyncIterator[tuple[bytes, list[Grant], list[Grant]]]:
         """Each patient whom those who leave read for good, with all grants, and with the lasting

@@ -668,9 +668,15 @@ class Consent:
             requests=tuple(map(self._asking, asked)),
         )
 
+    def _listed(self, grantee: bytes) -> tuple[str | None, str | None]:
+        """Name and place of a reader that a village knows only from its county's list."""
+        rows = self._node.desk.listed_places().values()
+        found = ((row.name, row.place) for row in rows if grantee in map(box_id, row.keys))
+        return next(found, (None, None))
+
     def _reader(self, held: Reader, device: bytes | None) -> ReaderRow:
         known = self._node.desk.describe(device) if device else None
-        name, place = (known.name, known.place) if known else (None, None)
+        name, place = (known.name, known.place) if known else self._listed(held.grantee)
         if held.purpose == DELEGATION_PURPOSE:
             device, name, place = None, "a guardian", None
         elif held.facility:

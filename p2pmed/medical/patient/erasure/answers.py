@@ -45,6 +45,8 @@ class ErasureRow(NotedAnswer, kw_only=True):
     """The devices that have signed a receipt for the erasure."""
     waiting: tuple[ReplicaRow, ...]
     """The devices that may have a copy and have not signed a receipt yet."""
+    others_unknown: bool = False
+    """Whether this village holds only its own part, and so does not know every device."""
 
 
 class AllErasures(NotedAnswer):

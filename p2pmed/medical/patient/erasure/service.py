@@ -97,6 +97,7 @@ class Erasing(Discreet, kw_only=True):
     patient: bytes
     row: ShredRow
     replicas: tuple[Replica, ...]
+    others_unknown: bool = False
 
     @property
     def waiting(self) -> list[Replica]:
@@ -388,7 +389,13 @@ class Erasure:
                 for device, who in members
             )
             found.append(
-                Erasing(shred=shred, patient=entry.envelope.subject, row=row, replicas=replicas)
+                Erasing(
+                    shred=shred,
+                    patient=entry.envelope.subject,
+                    row=row,
+                    replicas=replicas,
+                    others_unknown=bool(self._node.desk.scope.held),
+                )
             )
         return sorted(found, key=lambda erasing: (-erasing.row.at, erasing.shred))
 
@@ -417,6 +424,7 @@ def _row(erasing: Erasing) -> ErasureRow:
         by_patient=not row.people,
         answered=tuple(_replica(each) for each in erasing.replicas if each.receipt is not None),
         waiting=tuple(map(_replica, erasing.waiting)),
+        others_unknown=erasing.others_unknown,
     )
 
 

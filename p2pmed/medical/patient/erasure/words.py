@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from typing import Any
 
 from p2pmed.functions.columns import Line, line_for_each, moment
@@ -23,9 +23,12 @@ def erased(answer: Mapping[str, Any]) -> list[str]:
     return lines
 
 
-def _done(answered: Sequence[Mapping[str, Any]]) -> str:
-    names = [each["name"] for each in answered if each["left"]]
-    return say("copies are left on {0}", joined(", ", names)) if names else say("done everywhere")
+def _done(erasure: Mapping[str, Any]) -> str:
+    if names := [each["name"] for each in erasure["answered"] if each["left"]]:
+        return say("copies are left on {0}", joined(", ", names))
+    if erasure.get("others_unknown"):
+        return say("done on the devices that are known here; the county lists all")
+    return say("done everywhere")
 
 
 @line_for_each("erasures", empty=say("nothing was erased"))
@@ -42,5 +45,5 @@ def listed(each: Mapping[str, Any]) -> Line:
         say("{0} answered", len(each["answered"])),
         say("waiting for ") + joined(", ", (one["name"] for one in each["waiting"]))
         if each["waiting"]
-        else _done(each["answered"]),
+        else _done(each),
     )

@@ -187,7 +187,15 @@ def _before_seen(body: SeenPack, state: Readable) -> Iterator[bytes]:
     yield from last_moves(state, (Pack(gtin=body.gtin, serial=body.serial),))
 
 
-@_transaction("drug.seen", SeenPack, follows=_before_seen, roles=STOCKISTS)
+def _seen_and_held(state: Readable, since_ms: int) -> Iterator[tuple[str, str]]:
+    """Where a pack was seen, and where the ledger has it: both places are to be alerted."""
+    for _, seen in SEEN.scan(state):
+        row = UNITS.get(state, unit_key(seen.pack, seen.serial)) if seen.at >= since_ms else None
+        if holder := row and member(state, row.holder):
+            yield seen.place, holder.place
+
+
+@_transaction("drug.seen", SeenPack, follows=_before_seen, roles=STOCKISTS, links=_seen_and_held)
 def _seen(act: Act[SeenPack], view: View) -> None:
     """Never refused: news of the pack may come later."""
     seen = SeenRow(

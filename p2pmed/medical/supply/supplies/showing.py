@@ -35,11 +35,12 @@ from p2pmed.sentences import joined, say
 
 
 def gifts_here(desk: Desk) -> Iterator[Gift]:
-    """Those for this place, and those that it has some of."""
+    """Those for this place, and those of which it has some, or a quota."""
     place, state = own_place(desk), desk.state()
     near = {each.gift for each in held_in(state, place)}
     for gift, row in GIFTS.scan(state):
-        if row.pledge.place == place or gift in near or row.by == desk.key:
+        is_ours = row.pledge.place == place or gift in near or row.by == desk.key
+        if is_ours or any(each.to.place == place for each in allocations(desk, gift)):
             yield gift_of(desk, gift, row)
 
 

@@ -7,8 +7,9 @@ and knows from the ledger whose the grantee's key is. So it tells the peer: foll
 =====================================  ======================================================
 about a patient                        a peer is told
 =====================================  ======================================================
-somebody at its place may read         the logs of all places that wrote about the patient:
-                                       also their keys and staff are what a grant stands on;
+somebody at its place may read         the logs of all places that wrote about the patient, or
+                                       were given her record to treat her: also their keys and
+                                       staff are what a grant stands on;
                                        none if she is its visitor (``questions.py``)
 its place asked for logs about it, or  the logs of all places that wrote about it, signed it or
 a sheet or pack (``mesh/asks.py``)     moved it, as far as they go
@@ -26,8 +27,9 @@ than the clear part of the grant always said; and nobody is told but who leaves 
 Two places also get each other's logs for a year after one addressed an entry to the other
 (``Kind.calls``), such as a prescription or a delivery; so does each place whose entries that one
 rests on, such as a pack's earlier holders. So do two whose entries contradict each other, and all
-that have a part in a dispute (``Kind.joint``). That is noted on the disk when it comes.
- A hold on a prescription goes one way (``Kind.one_way``).
+that have a part in a dispute (``Kind.joint``). That is noted on the disk when it comes. A hold on a
+prescription goes one way (``Kind.one_way``). A pack that is seen at one place and held at another
+connects them too (``Kind.links``).
 
 A mark says how far a log speaks of such patients. Those of the peer's own logs rise only in a page
 that lacks nothing, so a village knows when a record that it asked for is whole (``Scope.settle``).
@@ -406,6 +408,13 @@ class SharedLogs(Component):
                     if prefix == CALLED:
                         yield by.place, to
 
+    def _linked(self) -> Iterator[tuple[str, str]]:
+        """The same for the places that only the state connects (``Kind.links``)."""
+        state, since_ms = self._node.overlay.state(), self._now - CALLED_DAYS * DAY_MS
+        for one, other in self._node.registry.linked_places(state, since_ms):
+            if _apart(one, other):
+                yield from ((one, other), (other, one))
+
     # --- one patient ------------------------------------------------------------------------
 
     def _strangers(self, state: Readable, first: bytes) -> Iterator[bytes]:
@@ -455,17 +464,22 @@ class SharedLogs(Component):
             for lane in self._logs_of([*(each.author for each in written), *self._rests_on(asked)]):
                 if end := self._node.logs.next_seq(lane):
                     written[lane] = end
-        lost = (
-            self.place_of(state, key) for key in self._node.records.lost_readers(state, patient)
-        )
+        others = self._other_writers(state, patient)
         return _Opened(
             tuple(sorted(to)),
             tuple(sorted(once - to)),
-            tuple(sorted({*(self.home(lane.author) for lane in written), *lost} - {""})),
+            tuple(sorted({*(self.home(lane.author) for lane in written), *others} - {""})),
             tuple(written.items()),
             tuple(ended.items()),
             tuple(begun.items()) if any(self._node.records.withdrawn(state, patient)) else (),
         )
+
+    def _other_writers(self, state: Readable, patient: bytes) -> Iterator[str]:
+        """Places whose logs a reader needs, though no entry there may name the patient."""
+        node = self._node
+        answering = (e.to for e in node.registry.openings(state, patient, None) if e.may_answer)
+        for each in (*answering, *node.records.lost_readers(state, patient)):
+            yield self.place_of(state, each)
 
     def _asking(self, state: Readable, patient: bytes) -> set[str]:
         """The places that get a patient's record as an answer, and have not asked for logs."""
@@ -524,7 +538,7 @@ class SharedLogs(Component):
                 _extend(found.ended_in.setdefault(place, {}), each.ended_in)
             if each.withdrawn_from:
                 found.withdrawn.append(each)
-        for place, other in self._calls(places):
+        for place, other in (*self._calls(places), *self._linked()):
             found.written_at.setdefault(place, set()).add(other)
         return found
 

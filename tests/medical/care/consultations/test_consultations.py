@@ -34,7 +34,8 @@ async def specialist(opened_at: Any) -> Node:
 
 @pytest.fixture
 async def other(opened_at: Any) -> Node:
-    node: Node = await opened_at("other", "clinic", "shan/other")
+    """It holds everything, so what it cannot read is sealed and not merely absent."""
+    node: Node = await opened_at("other", "clinic", "shan/other", holds_all=True)
     return node
 
 

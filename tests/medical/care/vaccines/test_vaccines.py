@@ -258,7 +258,8 @@ async def test_a_neighbours_disk_says_nothing_of_who_got_what(
     opened_at: Any, meet: Any, tmp_path: Path
 ) -> None:
     """Vials, stock and an adverse event name no patient, and a neighbour's keys open no dose."""
-    clinic, north = await opened_at("clinic"), await opened_at("north", place="shan/north")
+    clinic = await opened_at("clinic")
+    north = await opened_at("north", place="shan/north", holds_all=True)
     office = await opened_at("office", "county", "shan")
     await office.vaccines.publish(since=0)
     await meet(office, clinic, north)

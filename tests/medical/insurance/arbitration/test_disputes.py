@@ -246,7 +246,10 @@ async def test_a_patient_withdraws_and_the_insurer_has_a_claim_reversed(made):
     """A claim has one dispute at a time, and an award of nothing reverses it."""
     it = await made(1)
     asked = {"claim": it.claim, "office": it.office.key, "words": "Look again"}
-    card, there = await it.north.cards.open(it.card), it.north.arbitration
+    card = await it.north.cards.open(it.card)
+    with pytest.raises(Denied, match="not known here"):  # another village holds only its part
+        await it.north.arbitration.open(**asked, amount="75.00", card=card)
+    card, there = await it.clinic.cards.open(it.card), it.clinic.arbitration
     hers = (await there.open(**asked, amount="75.00", card=card)).id
     await it.meet()
     with pytest.raises(ConfigError, match="already a dispute"):

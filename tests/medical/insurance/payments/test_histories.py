@@ -315,5 +315,6 @@ async def test_nodes_that_were_cut_off_end_with_the_same_books(
         assert not own or (await node.payments.attest(insurer.key, quarter)).agrees
     await village.meet()
     assert (await insurer.payments.check(insurer.key, quarter)).findings == ()
-    rows = [[*node.state().scan(b"M"), *node.state().scan(b"I")] for node in village.nodes]
+    whole = (insurer, village.hospital)  # the clinic has only what concerns it
+    rows = [[*node.state().scan(b"M"), *node.state().scan(b"I")] for node in whole]
     assert rows[1:] == rows[:-1]

@@ -123,7 +123,7 @@ async def test_from_a_settled_claim_to_a_checked_quarter(
         [repr(tuple(map(e.__getattribute__, e.__struct_fields__))) for _, e in journal.postings]
     )
     assert not any(e in inside for e in ("Wang", "xray", json.dumps(repr(first[:16]))[3:-2]))
-    rows = [list(node.state().scan(b"M")) for node in everybody]
+    rows = [list(node.state().scan(b"M")) for node in everybody if not node.desk.scope.limited]
     assert rows[1:] == rows[:-1]
     assert not any(e in b"".join(v for _, v in rows[0]) for e in (first, b"CNY", b"Wang", b"PM3"))
     part = JournalPart(quarter_of(today), "", bytes(16), (), b"")

@@ -28,6 +28,9 @@ class Chain:
         self.today = self.maker.desk.days.this_day()
         await self.maker.drugs.commission(GTIN, "L1", "2099-01", tuple("ABCDEFGHIJ"))
         await self.meet()
+        for place in ("shan/county", "shan/other"):  # a pharmacy does so before it sends packs
+            await self.dealer.mesh.fetch(place)
+        await self.meet()
         return self
 
     async def meet(self) -> None:

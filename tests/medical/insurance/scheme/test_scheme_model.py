@@ -153,8 +153,8 @@ async def test_no_cent_is_wrong_and_all_end_with_the_same_bytes(
     history.compare()
     await village.meet()
 
-    states = [list(node.state().scan(b"I")) for node in village.nodes]
-    assert states[0] == states[1] == states[2]
+    states = [list(node.state().scan(b"I")) for node in (village.insurer, village.hospital)]
+    assert states[0] == states[1]  # the clinic has only what concerns it
     claims = {each.claim: each for each in village.insurer.scheme.book.claims()}
     assert claims.keys() == history.model.bills.keys()
     assert {key: e.insurer_pays for key, e in claims.items() if e.movements} == history.owed

@@ -22,7 +22,7 @@ async def test_a_claim_makes_itself_and_only_its_parties_read_it(
     """Consultation and medicine come from the record; a neighbour holds no item and no amount."""
     village = await Village.of(opened, meet)
     clinic, insurer = village.clinic, village.insurer
-    neighbour = await opened("Other clinic", "clinic", "shan/other")
+    neighbour = await opened("Other clinic", "clinic", "shan/other", holds_all=True)
     await clinic.medicines.adopt()
     mother, child = await village.family(2)
     await village.seen(

@@ -40,6 +40,13 @@ async def diagnosed(clinic: Any, patient: bytes, text: str) -> None:
     await clinic.visits.record(patient, diagnoses=(text,))
 
 
+async def introduced(meet: Any, mu: Any, *others: Any) -> None:
+    """A village fetches the entries of the place that is to take over, as the manual says."""
+    await meet(mu, *others)
+    await mu.mesh.fetch("shan/tam")
+    await meet(mu, *others)
+
+
 def categories(node: Any, patient: bytes) -> set[Category]:
     try:
         return {key.category for key in node.opener.ring(patient)}
@@ -53,7 +60,8 @@ async def test_patients_go_without_their_closed_entries_unless_they_object(
     """A referral's grant is neither a lasting reader nor, once ended, an objection."""
     mu, tam = await opened_at("mu", "clinic", "shan/mu"), await opened_at("tam", place="shan/tam")
     hospital = await opened_at("hospital", "hospital", "shan/county")
-    await meet(mu, tam, hospital)
+    await introduced(meet, mu, tam, hospital)
+    await tam.mesh.fetch("shan/county")
     secret, withheld, ended, shared, referred, back = [await registered(mu, n) for n in "ABCDEF"]
     await diagnosed(mu, secret, "HIV infection")
     await diagnosed(mu, secret, "Malaria")
@@ -96,7 +104,7 @@ async def test_two_laptops_of_one_clinic_do_not_count_on_each_other(
     mu, desk = await opened_at("mu"), await opened_at("desk")
     tam = await opened_at("tam", place="shan/tam")
     pharmacy = await opened_at("pharmacy", "pharmacy", "shan/south")
-    await meet(mu, desk, tam, pharmacy)
+    await introduced(meet, mu, desk, tam, pharmacy)
     await mu.consent.renew()
     await registered(mu)
     await mu.drugs.commission(GTIN, "L1", "2090-03", count=2, prefix="A")
@@ -115,7 +123,7 @@ async def test_the_plan_lists_what_a_function_has_not_finished(opened_at: Any, m
     mu, tam = await opened_at("mu"), await opened_at("tam", place="shan/tam")
     if not hasattr(mu, "waste"):
         pytest.skip("this program keeps no waste")
-    await meet(mu, tam)
+    await introduced(meet, mu, tam)
     await mu.waste.seal("0010", "sharps", "2.1")
     assert "hand over the bags of waste: 0010" in (await mu.closure.plan(tam.key)).to_do
 
@@ -125,7 +133,7 @@ async def test_a_run_that_was_cut_off_anywhere_is_finished_by_the_next(
 ) -> None:
     """Each run here dies after one write; nothing is sent twice, and stock adds up."""
     mu, tam = await opened_at("mu"), await opened_at("tam", place="shan/tam")
-    await meet(mu, tam)
+    await introduced(meet, mu, tam)
     patient = await registered(mu)
     await mu.drugs.commission(GTIN, "L1", "2090-03", count=3, prefix="A")
     await mu.drugs.commission(GTIN, "L0", "2020-03", count=2, prefix="B")
@@ -183,11 +191,11 @@ async def test_the_sheet_of_a_stolen_device_counts_only_if_it_was_known_before(
     forged = await mu.prescriptions.issue(await registered(mu), "Zinc 20 mg", "1", days=5)
     await county.service("itself").revoke(mu.key)
     await meet(county, tam)
-    assert "revoked" in tam.prescriptions.show(issued.code).caution
+    assert "revoked" in (await tam.prescriptions.look_up(issued.code)).caution
     with pytest.raises(ConfigError, match="may have been stolen"):
         await tam.prescriptions.give(strong.code, box_empty=True)
     with pytest.raises(ConfigError, match="device that signed it was revoked"):
-        tam.prescriptions.show(forged.code)
+        await tam.prescriptions.look_up(forged.code)
 
 
 async def test_it_leaves_its_seat_and_waits_for_the_county(ask: Any) -> None:
@@ -300,8 +308,8 @@ async def test_the_successor_goes_on_with_the_care_of_a_clinic_that_has_closed(
     none of that, and nothing is sent to the closed clinic.
     """
     mu, tam = await opened_at("mu", place="shan/mu"), await opened_at("tam", place="shan/tam")
-    nan = await opened_at("nan", place="shan/nan")
-    await meet(mu, tam, nan)
+    nan = await opened_at("nan", place="shan/nan", holds_all=True)
+    await introduced(meet, mu, tam, nan)
     patient, today = await registered(mu), mu.desk.days.this_day()
     then = mu.desk.days.begins_ms(today - 60)
     await mu.visits.record(patient, pulse="80", at=then, next_visit=today - 53)
@@ -347,7 +355,7 @@ async def test_an_open_pack_that_goes_to_another_mesh_is_named(opened_at: Any, m
     """That mesh's ledger does not know what was taken out of it."""
     mu, tam = await opened_at("mu"), await opened_at("tam", place="shan/tam")
     await mu.found_mesh()
-    await meet(mu, tam)
+    await introduced(meet, mu, tam)
     await mu.drugs.commission(GTIN, "L1", "2090-03", count=2, prefix="A")
     await mu.drugs.dispense(GTIN, "A0001", await registered(mu), quantity=21, full=100)
     assert any(each.endswith("A0001 (79/100)") for each in (await mu.closure.plan(tam.key)).notes)

@@ -55,6 +55,7 @@ async def test_the_county_adds_counts_and_not_rates(places, meet):
     assert [each.cells["tested"] for each in totals.places] == [2, 6]
 
 
+@pytest.mark.holds_all("the neighbour carries the report")
 async def test_only_the_county_and_the_signer_open_the_sums(places, meet):
     """A neighbour carries them and reads nothing; nor can it pass them off as its own."""
     county, mu, north = places

@@ -113,7 +113,7 @@ async def test_nobody_but_the_patient_disputes_and_nobody_but_the_author_answers
 
 async def test_the_words_are_read_by_the_records_readers_only(opened_at: Any, meet: Any) -> None:
     """A node without a grant sees an open dispute, its age and its record, and no word."""
-    one, other = await opened_at("one"), await opened_at("other", place="shan/bei")
+    one, other = await opened_at("one"), await opened_at("other", place="shan/bei", holds_all=True)
     await meet(one, other)
     patient, card = await enrolled(one)
     record = await one.patients.add(visit(patient))

@@ -396,7 +396,7 @@ async def test_a_hospital_that_never_saw_the_patient_asks_where_she_is_at_home(
     """
     desk, _, staff, patient, note, _ = ward
     hospital = await opened_at("hospital", "hospital", "shan/county")
-    other = await opened_at("other", "clinic", "shan/other")
+    other = await opened_at("other", "clinic", "shan/other", holds_all=True)
     theirs = people(hospital, 2)
     await hospital.emergency.publish(holders(theirs))
     await meet(desk, hospital, other)

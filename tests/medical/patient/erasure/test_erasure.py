@@ -22,6 +22,7 @@ from p2pmed.kinds.editions import editions_of
 from p2pmed.medical import Demographics, PatientName, kinds
 from p2pmed.medical.fhir.resources import read_resource
 from p2pmed.medical.patient.erasure.service import Erasing
+from p2pmed.medical.patient.erasure.words import listed
 from p2pmed.medical.record.blind_index import IndexEntry, IndexUse, query_tokens, split_tokens
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.matching import MatchEntry, open_encoding
@@ -96,6 +97,7 @@ def guessed(node: Node, patient: bytes) -> set[str]:
 @pytest.mark.promise("threats.md", "keys that were kept, or left out")
 @pytest.mark.promise("threats.md", "one person, or one card")
 @pytest.mark.promise("privacy.md", "Modified software could still")
+@pytest.mark.holds_all("every disk has a copy to be erased")
 async def test_erased_opens_to_nobody_with_every_key_and_every_byte(
     opened_at: Any, meet: Meet, tmp_path: Path
 ) -> None:
@@ -266,6 +268,7 @@ async def test_the_words_of_who_asked_to_read_go_too(opened_at: Any) -> None:
 
 @pytest.mark.promise("privacy.md", "Modified software could still")
 @pytest.mark.promise("threats.md", "keys that were kept, or left out")
+@pytest.mark.holds_all("the erasure is there before the old copy comes")
 async def test_a_backup_and_a_stick_from_before_erase_when_they_come_back(
     opened_at: Any, meet: Meet, tmp_path: Path
 ) -> None:
@@ -437,3 +440,14 @@ async def test_neither_a_replaced_card_nor_signatures_for_another_patient_erase(
     again = [SimpleNamespace(countersign=lambda *_, word=word: word) for word in signed.words]
     with pytest.raises(Denied, match="signature_wrong"):
         await node.erasure.shred(made.patient, reason=reason, staff=again)
+
+
+async def test_a_village_does_not_say_done_of_devices_that_it_does_not_know(opened_at, meet, ask):
+    clinic = await opened_at("clinic")
+    van = await opened_at("van", "pharmacy", "shan/li", holds_all=True)
+    patient, _ = await clinic.patients.register(person(clinic, FAMILY))
+    await meet(clinic, van)
+    await clinic.erasure.shred(patient, reason=ShredReason.PATIENT_WISH, staff=two(clinic))
+    await answered(clinic, patient)
+    [row] = (await ask(clinic, "erase.list"))["erasures"]
+    assert "known here" in "".join(listed({"erasures": [row | {"waiting": []}]}))

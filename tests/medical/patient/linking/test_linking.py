@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from p2pmed.errors import Denied, LocalProtocolError
+from p2pmed.errors import Denied, LocalProtocolError, NotFound
 from p2pmed.medical import Demographics, Encounter, PatientName
 from p2pmed.medical.record.blind_index import IndexUse
 from p2pmed.medical.record.consent import Purpose
@@ -93,6 +93,8 @@ async def test_a_village_that_began_its_own_index_finds_the_county_s_duplicates_
     there = await register(county, "Wang", "Mei", "1985-03-12")
     assert await village.linking.encode() == 1
     await meet(village, county)
+    await village.mesh.fetch("shan")  # this hospital has no seat in the county's ledger
+    await meet(village, county)
     assert village.linking.waiting() == 1  # whom the county registered
     await county.search.keys.begin(IndexUse.LINKAGE, readers=[village.keys.box_public])
     await meet(village, county)
@@ -110,6 +112,10 @@ async def test_a_village_beside_is_not_admitted_in_vain(opened_at: Any, meet: An
     """It could not use the key: who asks is told which place begins an index for both."""
     mu = await opened_at("Mu", "clinic", "shan/mu")
     nan = await opened_at("Nan", "clinic", "shan/nan")
+    await meet(mu, nan)
+    with pytest.raises(NotFound, match="devices of shan/nan are not known here"):
+        mu.desk.reader("Nan")
+    await mu.mesh.fetch("shan/nan")
     await meet(mu, nan)
     await mu.search.keys.begin(IndexUse.LINKAGE)
     before = mu.status()["entries"]

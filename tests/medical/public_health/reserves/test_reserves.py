@@ -61,7 +61,8 @@ async def test_salts_go_from_a_proposal_to_the_other_store(opened_at, meet):
     """Each step is done once, by its own party, and expired salts are neither stock nor sent."""
     county = await opened_at("Office", "county", "shan")
     mu, north = await opened_at("Mu"), await opened_at("North", "clinic", "shan/north")
-    await mu.stock.item("ors", "Salts", unit="sachet")
+    for village in (mu, north):
+        await village.stock.item("ors", "Salts", unit="sachet")
     await meet(county, mu, north)
     await mu.stock.receive("ors", "50")
     await mu.stock.count("ors", "30", reason=Why.USED)

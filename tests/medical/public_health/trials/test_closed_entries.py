@@ -13,6 +13,7 @@ from tests.medical.patient.closing.test_copies import standing
 from tests.medical.public_health.trials.test_trials import person
 
 
+@pytest.mark.holds_all("a trial's site must, and the neighbour is to hold what it cannot read")
 async def test_entries_follow_their_diagnosis_and_corrections_their_form(opened_at, meet, ask):
     """A neighbour with an ordinary grant reads only what is open."""
     clinic, north = await opened_at("clinic"), await opened_at("north", place="shan/north")

@@ -76,8 +76,10 @@ def later(monkeypatch):
 
 
 @pytest.fixture
-async def net(opened_at, meet):
-    nodes = [await opened_at(*each) for each in PLACES]
+async def net(opened_at, meet, request):
+    """Sites and holders have run ``mesh hold all``, as the manual asks; a parameter undoes that."""
+    holds_all = getattr(request, "param", True)
+    nodes = [await opened_at(*each, holds_all=holds_all) for each in PLACES]
     sponsor, board, mu, north, *_ = nodes
     await meet(*nodes)
 
@@ -193,6 +195,13 @@ async def test_three_holders_open_a_silent_sponsor_s_trial(net, meet, later, tmp
     assert '"version":1,"visit":1' in form.content
     assert "Quetzal" in (tmp_path / "all.json").read_text()
     assert patient.hex() not in (tmp_path / "all.json").read_text()
+
+
+@pytest.mark.parametrize("net", [False], indirect=True)
+async def test_a_site_with_only_its_own_part_says_what_is_not_known_and_what_to_do(net):
+    trial, patient = await net.begin(), await person(net.mu)
+    with pytest.raises(ConfigError, match=r"not known here.*`p2pmed mesh hold all`"):
+        await net.mu.trials.consent(patient, trial, 1, ConsentBy.PATIENT)
 
 
 async def test_consent_is_by_version_and_safety_never_waits(net, meet, later):
@@ -647,7 +656,11 @@ async def test_one_person_at_two_sites(net, meet):
 
 async def test_two_laptops_of_a_site_out_of_touch(net, opened_at, meet, later):
     """What both wrote is marked, and an older paper does not undo a withdrawal."""
-    trial, mu, other = await net.begin(), net.mu, await opened_at("Mu 2", "clinic", "shan/mu")
+    trial, mu, other = (
+        await net.begin(),
+        net.mu,
+        await opened_at("Mu 2", "clinic", "shan/mu", holds_all=True),
+    )
     another = await net.begin("Honey for wounds")
     await meet(other, *net.nodes)
     mei, li = await person(mu), await person(mu, "Li Na")

@@ -366,6 +366,8 @@ async def test_a_refusal_names_the_pack_and_what_is_known_of_it(
     clinic, other = await opened("Mu clinic"), await opened("Nan clinic", place="shan/nan")
     await _taken_in(ask, clinic, prefix="A")
     await carry(clinic, other)
+    await other.mesh.fetch("shan/mu")
+    await carry(clinic, other)
     later = await ask(clinic, "drugs.commission", **{**PACK, "expiry": "2090-06-30"}, serials=["B"])
     assert later["known"]["expiry"] == "2090-03-31"
     assert "expiry date 2090-03-31, not 2090-06-30" in words.written(later)[0]

@@ -36,6 +36,8 @@ async def places(opened, ask, carry):
 async def test_a_box_is_packed_sent_and_received_by_one_scan(places, ask, carry):
     """Both sides have signed the hand-over, and it says so."""
     clinic, other, _ = places
+    await clinic.mesh.fetch("shan/bo")
+    await carry(clinic, other)
     packed = await ask(clinic, "drugs.pack", box=BOX, scans=[scan("A1"), scan("A2")])
     assert packed["packs"] == 2
     sent = await ask(clinic, "drugs.ship", to="Bo clinic", gtin=BOX)

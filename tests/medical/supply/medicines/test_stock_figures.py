@@ -39,6 +39,7 @@ async def test_packs_that_are_counted_shipped_or_destroyed_are_one_figure(opened
     county = await opened("County", "county", place="shan")
     await carry(clinic, other, county)
     await ask(county, "product.publish", table=f"gtin,name,unit,units\n{GTIN},Zinc,tablet,100\n")
+    await clinic.mesh.fetch("shan/bo")
     await carry(county, clinic, other)
     scans = [f"(01){GTIN}(17)900331(10)L1(21)A{at}" for at in range(4)]
     for scan in scans:

@@ -62,7 +62,7 @@ async def test_a_week_in_the_store(opened_at: Any) -> None:
 async def test_who_got_it_is_known_to_the_place_alone(opened_at: Any, meet: Any) -> None:
     """Another place sees that a patient got a net, and can open no name."""
     clinic = await opened_at("clinic")
-    other = await opened_at("other", place="shan/north")
+    other = await opened_at("other", place="shan/north", holds_all=True)
     patient = await registered(clinic)
     await clinic.stock.item("net", "Bed net")
     await clinic.stock.receive("net", "5")

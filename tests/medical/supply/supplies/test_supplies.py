@@ -64,3 +64,17 @@ async def test_a_gift_reaches_the_ward_and_its_giver_hears_of_it(opened_at: Any,
     [used] = told.used
     assert (used.ward, used.place, used.quantity) == ("", "", "2\u00a0pieces")
     assert told.lost == "5\u00a0pieces"
+
+
+async def test_a_village_with_a_quota_finds_the_gift_in_its_list(opened_at: Any, meet: Any) -> None:
+    clinic, north = await opened_at("clinic"), await opened_at("north", place="shan/north")
+    await meet(clinic, north)
+    await clinic.stock.item("net", "Bed net")
+    gift = (await clinic.supplies.pledge("Rotary Kengtung", ("net=100",))).receipt.id
+    await clinic.supplies.accept(gift, reason="the rains have come")
+    await clinic.supplies.receive(gift, "net", "100")
+    await meet(clinic, north)
+    assert north.supplies.gifts().gifts == ()
+    await clinic.supplies.quota(gift, "net", "50", "shan/north")
+    await meet(clinic, north)
+    assert [each.id for each in north.supplies.gifts().gifts] == [gift]

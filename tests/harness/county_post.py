@@ -1,0 +1,140 @@
+"""Carry entries between nodes without a network, so that a village gets only its own part.
+
+A real county with a ledger stands between the places, and the product decides what each village
+gets: the county writes its list of parts, as for a drive, and answers the village's questions.
+Every other node takes everything.
+
+Entries still travel only between nodes that meet, so a test can keep two places apart. For that, a
+village passes on what it was offered and did not take.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Iterable, Sequence
+from functools import partial
+from pathlib import Path
+from unittest.mock import patch
+
+from p2pmed.ledger.lane import is_side_log
+from p2pmed.ledger.transaction import LaneKey
+from p2pmed.node.core.events import FromDrive
+from p2pmed.node.core.partial import extracts
+from p2pmed.node.core.partial.kept_answers import Kept
+from p2pmed.node.core.partial.shared_logs import SharedLogs
+from p2pmed.node.core.step import Turn
+from p2pmed.node.node import Node
+from p2pmed.node.stick import notes, parts
+from p2pmed.node.stick.quota import Quota
+from p2pmed.wire import codec
+
+Logs = dict[LaneKey, Sequence[bytes]]
+WAIT_S = 60
+
+
+class CountyPost:
+    """``open_county`` is called once, when a village first meets another place."""
+
+    def __init__(self, open_county: Callable[[Node], Awaitable[Node]], folder: Path) -> None:
+        self._open_county, self._bundle = open_county, folder / "county.bundle"
+        self._county: Node | None = None
+        self._offered: dict[bytes, Logs] = {}
+        """By village."""
+
+    async def meet(self, *nodes: Node) -> None:
+        """Bring each node what concerns it of all that these nodes have."""
+        for node in nodes:
+            await _in_turn(node, lambda turn: None)  # a new node's first entry becomes durable
+        logs = _longest(
+            [*map(_logs_of, nodes), *(self._offered.get(each.key, {}) for each in nodes)]
+        )
+        villages = [each for each in nodes if notes.part_wanted(each)]
+        if villages and (self._county or len({each.desk.scope.own_place for each in nodes}) > 1):
+            self._county = self._county or await self._open_county(villages[0])
+            logs |= await self._at_county(self._county, nodes, logs)
+            await self._to_villages(self._county, villages, logs)
+            nodes = tuple(each for each in nodes if each not in villages)
+        for node in nodes:
+            await _take(node, logs)
+
+    async def _at_county(self, county: Node, nodes: Sequence[Node], logs: Logs) -> Logs:
+        """The county executes these logs, and lists its places. Returns its own log."""
+        core = county.inner.core
+        await _take(county, logs)
+
+        def note(turn: Turn) -> None:
+            for each in nodes:
+                core.news.note_stated(turn, each.key, each.desk.now_ms())
+            places = [each.desk.scope.own_place for each in nodes]
+            core.component(SharedLogs).note_for_drive(turn, places)
+
+        await _in_turn(county, note)
+        await county.inner.changes.until(lambda: not county.status()["pending"], WAIT_S)
+        own = (log.key for log in core.logs.of_author(county.key) if not is_side_log(log.key))
+        return {lane: _read(county, lane) for lane in own}
+
+    async def _to_villages(self, county: Node, villages: Sequence[Node], logs: Logs) -> None:
+        listed = parts.PartList(county, [_visitor(each) for each in villages], Quota(2**30))
+        self._bundle.with_suffix(parts.SUFFIX).write_bytes(await listed.make())
+        for village in villages:
+            await _meet_county(village, county)
+            part = await parts.own_part(village, self._bundle, None)
+            due, is_needed = part.lanes, village.desk.scope.is_needed
+            self._offered[village.key] = logs
+            await _take(village, {e: raws for e, raws in logs.items() if e in due or is_needed(e)})
+            # Most tests found no ledger, and only a ledger's rules say that extracts are known.
+            with patch.object(extracts, "knows_extracts", lambda node: True):
+                await part.finish()
+            times = village.inner.core.sync_times
+            await _in_turn(village, partial(times.note, time_ms=village.desk.now_ms()))
+            await village.catch_up()
+
+
+async def _meet_county(village: Node, county: Node) -> None:
+    """From now on the county answers the village's questions at once; earlier ones it renews."""
+    here, there = village.inner.core, county.inner.core
+
+    def send(turn: Turn, kept: Kept, tries: int = 1) -> None:
+        question = here.answers.question(kept, village.desk.now_ms())
+        if answer := there.questions.answering.answer(question):
+            here.questions.take(turn, answer)
+
+    if county.ledger not in here.watches:
+        founding = codec.encode(there.chains.founding(county.ledger))
+        await village.import_chain(county.ledger, founding, [])
+        await _in_turn(village, here.questions.note_county)
+    here.questions._send = send
+    for kept in list(here.answers.kept.values()):
+        await _in_turn(village, partial(send, kept=kept))
+
+
+def _visitor(village: Node) -> notes.Visitor:
+    note = notes.own_note(village, None)
+    held = {each.series: each.count for each in note.held}
+    return notes.Visitor(village.key, village.desk.scope.own_place, note, held, note.place)
+
+
+def _read(node: Node, lane: LaneKey) -> Sequence[bytes]:
+    logs = node.inner.core.logs
+    return logs.read(lane, 0, logs.next_seq(lane), bytes_max=2**30)
+
+
+def _logs_of(node: Node) -> Logs:
+    return {lane: _read(node, lane) for lane, _ in node.inner.core.logs.frontier()}
+
+
+def _longest(copies: Iterable[Logs]) -> Logs:
+    found: Logs = {}
+    for lane, raws in (each for copy in copies for each in copy.items()):
+        found[lane] = max(found.get(lane, ()), raws, key=len)
+    return found
+
+
+async def _take(node: Node, logs: Logs) -> None:
+    for lane, raws in logs.items():
+        if new := raws[node.inner.core.logs.next_seq(lane) :]:
+            await node.import_entries(new)
+    await node.catch_up()
+
+
+async def _in_turn(node: Node, take: Callable[[Turn], None]) -> None:
+    await node.inner.ask(partial(FromDrive, take=take))
