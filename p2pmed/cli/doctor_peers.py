@@ -256,8 +256,8 @@ def _probe(patient: Patient, addresses: list[str], heard: frozenset[str]) -> Ite
         level = OK if diagnosis.cause is Cause.NONE else WARN
         row = rows.get(found.address, {})
         who = f" ({row['name']})" if row.get("name") else ""
-        is_apart = level == OK or found.address in _asked(patient)
-        repeats = "" if is_apart else row.get("finding", "")
+        is_repeat = level == WARN and row.get("finding") and found.address not in _asked(patient)
+        repeats = row["finding"] if is_repeat else ""
         says = f"{found.address}{who}: {diagnosis.says}"
         yield Line("peer", level, says, diagnosis.do, repeats=repeats)
 

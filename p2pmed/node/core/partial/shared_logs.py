@@ -113,6 +113,8 @@ class _Opened(Value):
     """Logs, with the seq after the last word that ends something."""
     withdrawn_from: tuple[tuple[LaneKey, int], ...]
     """After an erasure or a lost card: logs, with the seq of their first such entry."""
+    answering: tuple[str, ...]
+    """Places that were given the record, and may have written without naming the patient."""
 
     @property
     def places(self) -> tuple[str, ...]:
@@ -464,22 +466,22 @@ class SharedLogs(Component):
             for lane in self._logs_of([*(each.author for each in written), *self._rests_on(asked)]):
                 if end := self._node.logs.next_seq(lane):
                     written[lane] = end
-        others = self._other_writers(state, patient)
+        lost = (
+            self.place_of(state, key) for key in self._node.records.lost_readers(state, patient)
+        )
         return _Opened(
             tuple(sorted(to)),
             tuple(sorted(once - to)),
-            tuple(sorted({*(self.home(lane.author) for lane in written), *others} - {""})),
+            tuple(sorted({*(self.home(lane.author) for lane in written), *lost} - {""})),
             tuple(written.items()),
             tuple(ended.items()),
             tuple(begun.items()) if any(self._node.records.withdrawn(state, patient)) else (),
+            self._answering(state, patient),
         )
 
-    def _other_writers(self, state: Readable, patient: bytes) -> Iterator[str]:
-        """Places whose logs a reader needs, though no entry there may name the patient."""
-        node = self._node
-        answering = (e.to for e in node.registry.openings(state, patient, None) if e.may_answer)
-        for each in (*answering, *node.records.lost_readers(state, patient)):
-            yield self.place_of(state, each)
+    def _answering(self, state: Readable, patient: bytes) -> tuple[str, ...]:
+        openings = self._node.registry.openings(state, patient, None)
+        return tuple(sorted({self.place_of(state, e.to) for e in openings if e.may_answer} - {""}))
 
     def _asking(self, state: Readable, patient: bytes) -> set[str]:
         """The places that get a patient's record as an answer, and have not asked for logs."""
@@ -532,7 +534,8 @@ class SharedLogs(Component):
         found = Concerns(knows_all and len(self._opened) < PATIENTS_MAX)
         for each in map(self._opened.__getitem__, patients):
             for place in each.to:
-                found.written_at.setdefault(place, set()).update(each.written_at)
+                others = {*each.answering} - {place}
+                found.written_at.setdefault(place, set()).update(each.written_at, others)
                 _extend(found.written_in.setdefault(place, {}), each.written_in)
             for place in each.once:
                 _extend(found.ended_in.setdefault(place, {}), each.ended_in)
