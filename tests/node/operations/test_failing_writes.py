@@ -61,6 +61,7 @@ async def test_it_finds_an_error_that_forgets_what_was_saved(opened_at, tmp_path
 @pytest.mark.skipif(not DATA.is_dir(), reason="no sample files; set P2PMED_DATA")
 @pytest.mark.timeout(1_800)
 @pytest.mark.usefixtures("only_here")
+@pytest.mark.holds_all("it runs trials and sums")
 async def test_each_write_of_a_county_fails_in_turn(opened_at, meet, ask, tmp_path, monkeypatch):
     monkeypatch.setattr(county, "Planter", partial(FailingPlanter, verdicts=WHOLE_RUN))
     nodes = {name: await opened_at(name, *where) for name, where in county.PLACES.items()}

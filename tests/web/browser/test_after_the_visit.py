@@ -116,6 +116,7 @@ async def test_a_nurse_asks_after_an_operation_and_reports_a_side_effect(desks):
 
 
 @needs("trials")
+@pytest.mark.holds_all("a trial's site must")
 async def test_a_trial_from_its_registration_to_the_check_of_its_file(desks, tmp_path):
     """Sponsor, board, holders and nurse each work at their own computer."""
     from tests.medical.public_health.trials.test_trials import (

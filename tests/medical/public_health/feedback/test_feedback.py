@@ -147,6 +147,7 @@ def guesses(clinic, box, since, visits):
 
 @pytest.mark.slow
 @pytest.mark.timeout(1_800)
+@pytest.mark.holds_all("the clinic is to have all that it could guess from")
 async def test_the_clinic_does_no_better_than_guessing(three, meet, tmp_path):
     """200 visits and 40 answers, where guessing finds 0.2 writers.
 

@@ -74,6 +74,7 @@ async def test_keys_are_renewed_and_deleted(opened_at, monkeypatch):
 
 
 @pytest.mark.slow
+@pytest.mark.holds_all("the manual asks for that before a sum")
 async def test_twenty_one_clinics_that_meet_only_the_county(opened_at, meet):
     """Each has a ledger of its own; one never gives, and four more fall silent. A clinic that
     starts again agrees to no second list, and nobody answers twice for the month."""
