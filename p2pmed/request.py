@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
+from enum import Enum, auto
 from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.values import Discreet, Mutable, Value, field, replace
@@ -71,6 +72,18 @@ BACKGROUND: Final = WayIn(name="HL7 port, folder", without_hooks=("everything",)
 WAYS: Final = (PYTHON, COMMAND, PAGE, PATIENTS_PAGE, FHIR, BACKGROUND)
 
 
+class Shown(Enum):
+    """How much of a record an application's code opens for a role that reads no records.
+
+    Built-in pages and operations choose for themselves what each role sees.
+    """
+
+    IDENTITY = auto()
+    """It names no roles: only who the patient is."""
+    ORDINARY = auto()
+    """It names this role: everything but restricted entries."""
+
+
 class OpenRequest(Mutable, kw_only=True, eq=False):
     """A request in progress, such as one command or one page load, with all its operations."""
 
@@ -115,6 +128,8 @@ class RequestContext(Discreet, kw_only=True):
     acting: bytes | None = None
     """The person in whose name a program works; empty for the device."""
     token: Token | None = None
+    shown: Shown | None = None
+    """What an application's page or operation may decrypt for a person who treats nobody."""
     limit: Any = None
     """The one patient whose resources a FHIR client may read."""
 

@@ -24,8 +24,19 @@ from p2pmed.errors import Invalid, InvalidArgument, LocalProtocolError, NotFound
 from p2pmed.functions.notes import has_field, with_notes
 from p2pmed.functions.parameters import Says
 from p2pmed.functions.program_arguments import CheckedSignature, mark_checked
+from p2pmed.functions.roles import CARE, StaffRoles
 from p2pmed.ledger.partly import is_partial, partly
-from p2pmed.request import PYTHON, OperationCall, calling, open_request, running_call, way_in
+from p2pmed.request import (
+    PYTHON,
+    OperationCall,
+    Shown,
+    calling,
+    changed,
+    current,
+    open_request,
+    running_call,
+    way_in,
+)
 from p2pmed.values import Discreet, replace
 
 if TYPE_CHECKING:
@@ -51,6 +62,9 @@ class OperationHost(Protocol):
 
     def refuse_anothers(self, argument: str, record: bytes, patient: bytes) -> None:
         """Raise ``InvalidArgument`` if ``record`` belongs to a patient other than ``patient``."""
+
+    def has_role(self, roles: StaffRoles) -> bool:
+        """Whether the person for whom this task works has one of these roles, or is not limited."""
 
     def adopt(self, part: object) -> None:
         """Run the same hooks around the operations of ``part``, a helper object of the service."""
@@ -129,7 +143,7 @@ class _CheckedMethod:
         if host and call and not own and not self.is_built_in:
             call.must_flush |= host.must_flush(self._marked)
         try:
-            with _reaching(self._goes_on), asked.within:
+            with _reaching(self._goes_on), self._showing(host), asked.within:
                 yield
                 if own is not None and is_partial():
                     own.notes |= {"record_incomplete": True, "out_of_reach": True}
@@ -138,6 +152,19 @@ class _CheckedMethod:
             raise
         if own is not None and (request := open_request()) and self._counts_as_done(request.way):
             request.note_change()
+
+    def _showing(self, host: OperationHost | None) -> AbstractContextManager[object]:
+        """Limit what an application's operation decrypts; lift that for a built-in one's roles."""
+        if self.is_built_in:
+            is_lifted = current().shown and host and host.has_role(self._declared.roles)
+            return changed(shown=None) if is_lifted else nullcontext()
+        if host is None or not way_in().checks_roles or host.has_role(CARE):
+            return nullcontext()
+        # The roles of a change may be its function's, and were checked before.
+        names_role = (
+            host.has_role(self._marked.roles) if self._marked.roles else self._declared.changes
+        )
+        return changed(shown=Shown.ORDINARY if names_role else Shown.IDENTITY)
 
     def _counts_as_done(self, way: object) -> bool:
         """Whether it is a change without a transaction. A built-in page keeps track itself."""

@@ -151,14 +151,27 @@ def answer_lines(answer: Mapping[str, Any], words: Callable[[Any], list[str]]) -
     found += as_of_lines(as_of)
     warnings = ("weak_secret", "no_match")
     found += (say_check("CAREFUL: {0}", answer[each]) for each in warnings if answer.get(each))
+    found += _restriction_lines(answer)
+    notes = ("found", "record_incomplete", "out_of_reach", *_RESTRICTION_NOTES, *warnings)
+    return [*found, *words({name: each for name, each in answer.items() if name not in notes})]
+
+
+_RESTRICTION_NOTES: Final = ("restriction_unchecked", "restricted_granted")
+
+
+def _restriction_lines(answer: Mapping[str, Any]) -> list[str]:
+    found = []
     if answer.get("restriction_unchecked"):
         unchecked = say(
             "this device cannot read all restricted entries, so a word of theirs may stay open: "
             "run `p2pmed patient exposed` on a device that can"
         )
         found.append(say_check("CAREFUL: {0}", unchecked))
-    notes = ("found", "record_incomplete", "out_of_reach", "restriction_unchecked", *warnings)
-    return [*found, *words({name: each for name, each in answer.items() if name not in notes})]
+    if granted := answer.get("restricted_granted"):
+        found.append(
+            say("This also opens closed entries: {0}", joined(", ", map(say_code, granted)))
+        )
+    return found
 
 
 def people_lines(people: Sequence[Mapping[str, Any]]) -> list[str]:

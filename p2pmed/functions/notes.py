@@ -34,6 +34,8 @@ class RequestNotes(Mutable, kw_only=True):
     """Arguments whose values a command would refuse as too long or too large."""
     restriction_unchecked: bool = False
     """What was written may repeat a restricted diagnosis that this device cannot read."""
+    restricted_granted: tuple[str, ...] = ()
+    """The restricted categories that a grant, or a guardian, was given."""
     others: dict[str, Any] = field(default_factory=dict)
     """What applications have added in ``Application.operation``."""
 
@@ -46,6 +48,7 @@ class RequestNotes(Mutable, kw_only=True):
         self.record_incomplete |= bool(notes.pop("record_incomplete", False))
         self.out_of_reach |= bool(notes.pop("out_of_reach", False))
         self.restriction_unchecked |= bool(notes.pop("restriction_unchecked", False))
+        self.restricted_granted += tuple(notes.pop("restricted_granted", ()))
         self.weak_secret = notes.pop("weak_secret", self.weak_secret)
         self.no_match = notes.pop("no_match", self.no_match)
         self.over_limit += tuple(notes.pop("over_limit", ()))

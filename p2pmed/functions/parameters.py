@@ -74,6 +74,8 @@ class Says(Value, kw_only=True):
     check: Callable[[Any], object] | None = None
     """Raises for a value that nobody may give. Unlike ``find``, it also holds for a program that
     calls the method. It must stand in a type alias, such as ``CareReason``."""
+    begins: Callable[[Desk], str | Sequence[str]] | None = None
+    """What its field on a form begins with, where leaving it out would give too much."""
 
     def __hash__(self) -> int:
         """Of what is text: ``choices`` have no hash, and ``X | None`` asks each type for one."""

@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.catalogue.medicines import MedicineCodes
     from p2pmed.medical.fhir.category import Category
     from p2pmed.medical.fhir.resources import Resource
+    from p2pmed.medical.fhir.secrecy import RestrictedWords
     from p2pmed.medical.patient.closing.answers import StillRead
     from p2pmed.medical.patient.closing.findings import Arriving
     from p2pmed.medical.record.access.patient_keys import Hand
@@ -95,6 +96,22 @@ class Hooks(Protocol):
 
     async def with_record(self, patient: bytes, arriving: Sequence[Arriving]) -> list[Resource]:
         """A file's resources, each as restricted as its source in the patient's record."""
+
+    async def inherited_by(
+        self, patient: bytes, new: Sequence[Resource], referral: bytes
+    ) -> list[Category | None]:
+        """For each resource that is about to be written, the restriction of its origin, if it has
+        none of its own. They answer ``referral``, if that is not empty.
+        """
+
+    async def diagnosed_elsewhere(self, patient: bytes) -> RestrictedWords:
+        """The diagnoses that are restricted as a referral's answer, or for this facility alone."""
+
+    async def restriction_among(self, patient: bytes, records: Iterable[bytes]) -> Category | None:
+        """The category of the first restricted one among these entries of a patient."""
+
+    def referral_restriction(self, patient: bytes, referral: bytes) -> Category | None:
+        """The category of a restricted referral; ``None`` also if this device is no party to it."""
 
     def collecting(self) -> AbstractContextManager[list[StillRead]]:
         """Collect what ``close_pregnancies`` could not restrict within the block."""

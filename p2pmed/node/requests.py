@@ -26,7 +26,8 @@ from p2pmed.functions.calls import HOSTS
 from p2pmed.functions.function import Act, Function, act, mark_of
 from p2pmed.functions.notes import RequestNotes
 from p2pmed.functions.partly_saved import naming_what_is_saved
-from p2pmed.node.access.staff_roles import built_in_act
+from p2pmed.functions.roles import StaffRoles
+from p2pmed.node.access.staff_roles import built_in_act, has_role
 from p2pmed.node.writing.repeats import Repeats, note_change
 from p2pmed.request import PYTHON, OpenRequest, OperationCall, calling, opening, running_call
 from p2pmed.values import replace
@@ -118,6 +119,9 @@ class ServiceHost:
         self._hosted: list[object] = []
         self._flushes: set[asyncio.Task[None]] = set()
         self.adopt(service)
+
+    def has_role(self, roles: StaffRoles) -> bool:
+        return not self._node.has_medicine or has_role(self._node.sessions, roles)
 
     def adopt(self, part: object) -> None:
         if id(part) not in HOSTS:

@@ -50,7 +50,9 @@ class Clinic:
 
 
 @asynccontextmanager
-async def pages_of(node: Node, passphrase: str = PASSPHRASE) -> AsyncIterator[Clinic]:
+async def pages_of(
+    node: Node, passphrase: str = PASSPHRASE, person: str = "keeper"
+) -> AsyncIterator[Clinic]:
     """Serve the pages of an open node, and sign in."""
     jar = aiohttp.CookieJar(unsafe=True)  # it keeps cookies of an IP address, as browsers do
     async with (
@@ -58,7 +60,7 @@ async def pages_of(node: Node, passphrase: str = PASSPHRASE) -> AsyncIterator[Cl
         aiohttp.ClientSession(f"http://127.0.0.1:{port}", cookie_jar=jar) as client,
     ):
         found = Clinic(node, client, f"http://127.0.0.1:{port}")
-        status, _, text = await found.post("/signin", person="keeper", words=passphrase, to="/find")
+        status, _, text = await found.post("/signin", person=person, words=passphrase, to="/find")
         assert status == 200, text
         yield found
 

@@ -50,7 +50,7 @@ def as_closed_as_sources(
         if not is_linked(each):
             continue
         members = parse(each.raw, "record")
-        order = () if _is_common(members) else ("basedOn",)
+        order = () if is_common(members) else ("basedOn",)
         for reference in _references(members, "derivedFrom", "result", "hasMember", *order):
             source = find(reference, at)
             if isinstance(source, Category):
@@ -77,10 +77,11 @@ def _references(members: Mapping[str, Any], *names: str) -> Iterator[str]:
 
 
 def _is_unnamed_finding(resource: Resource) -> bool:
-    return resource.type in FINDINGS and not _is_common(parse(resource.raw, "record"))
+    return resource.type in FINDINGS and not is_common(parse(resource.raw, "record"))
 
 
-def _is_common(members: Mapping[str, Any]) -> bool:
+def is_common(members: Mapping[str, Any]) -> bool:
+    """Whether a finding is a vital sign or a common test, by its codes."""
     concepts = [*objects([members.get("code")]), *objects(members.get("category"))]
     codes = {str(each.get("code")) for one in concepts for each in objects(one.get("coding"))}
     return "vital-signs" in codes or not codes.isdisjoint(LABORATORY_TESTS)

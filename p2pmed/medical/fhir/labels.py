@@ -20,7 +20,7 @@ LEVELS: Final = "ULMNRV"
 """HL7's confidentiality codes, from unrestricted to very restricted."""
 NORMAL: Final = "N"
 NARROWEST: Final = Category.MENTAL_HEALTH
-"""Open to the device that writes and to whom the patient names it for. All sensitive categories
+"""Open to the registering facility, and to whom the patient names. All sensitive categories
 are; this is the one that HL7 names first for what is restricted."""
 KEPT: Final = {
     Category.HIV_STI: "HIV",

@@ -94,6 +94,8 @@ class _Choices:
         self.earlier: list[str] = []
         """Words that were closed in this record before; the writer may leave them open."""
         self.earlier_codes: tuple[str, ...] = ()
+        self.matched: set[str] = set()
+        """Those of ``closed`` that some text had."""
 
 
 def _choices() -> _Choices | None:
@@ -144,6 +146,7 @@ class RestrictedWords(Discreet):
                 choices.earlier_codes = self.codes
                 choices.closed += outer.closed
                 choices.opened += outer.opened
+                choices.matched = outer.matched
             yield
 
     def secret_of(self, text: str) -> Category | None:
@@ -183,6 +186,12 @@ def choose(*, close: Iterable[str] = (), leave_open: Iterable[str] = ()) -> None
         choices.opened += filter(None, (" ".join(_plain(each).split()) for each in leave_open))
 
 
+def has_matched(text: str) -> bool:
+    """Whether a text that the running ``choosing`` block closes was found in anything judged."""
+    choices = _choices()
+    return bool(choices and _sought(text) in choices.matched)
+
+
 def has_choices() -> bool:
     """Whether a writer's choices change what is judged a secret just now."""
     choices = _choices()
@@ -215,6 +224,12 @@ def codes_in(concept: object) -> tuple[str, ...]:
         return tuple(each.upper().replace(".", "") for each in _said({"code": concept})[2])
 
 
+def is_danger_sign(members: Mapping[str, Any]) -> bool:
+    """Whether a resource is a visit's danger sign, or the mark that every reader sees of one."""
+    is_one = members.get("resourceType") in ("Flag", "Observation")
+    return is_one and any(each in str(members.get("code")) for each in _DANGER_SYSTEMS)
+
+
 def secret_in(members: Mapping[str, Any]) -> Category | None:
     """The closed category in which a FHIR resource belongs by its codes and texts."""
     kind, code = str(members.get("resourceType")), members.get("code")
@@ -224,7 +239,7 @@ def secret_in(members: Mapping[str, Any]) -> Category | None:
         members = {**members, "content": None}  # its signed code can spell a word by chance
     elif kind in STAY_OPEN or kind in _PEOPLE_AND_PLACES:
         return None
-    if kind in ("Flag", "Observation") and any(each in str(code) for each in _DANGER_SYSTEMS):
+    if is_danger_sign(members):
         return None
     name = code.get("text") if isinstance(code, dict) else None
     texts, embedded, codes = _said({**members, "": _services(kind, members)})
@@ -331,7 +346,8 @@ def _is_shut(words: str) -> bool:
     words = _stems(words)
     earlier = (each for each in choices.earlier if each in words)
     kept = (e for e in earlier if not any(e in _stems(_words(text)) for text in choices.opened))
-    return any(each in words for each in choices.closed) or any(kept)
+    choices.matched.update(found := [each for each in choices.closed if each in words])
+    return bool(found) or any(kept)
 
 
 def _stems(words: str) -> str:

@@ -24,19 +24,19 @@ from p2pmed.medical.care.referrals.pages import places_of
 from p2pmed.medical.insurance.scheme.answers import Covered
 from p2pmed.medical.insurance.scheme.pages import helpers as insurance_helpers
 from p2pmed.medical.pages.now import now
-from p2pmed.medical.pages.person import Person, person_of
+from p2pmed.medical.pages.person import person_of
 from p2pmed.medical.pages.photos import posted
 from p2pmed.medical.pages.recalls import recalled_for
-from p2pmed.medical.pages.story import is_aside, story, told
+from p2pmed.medical.pages.story import SHOWN, history, is_aside, left_after, told
 from p2pmed.medical.pages.treat import opened_card
 from p2pmed.medical.patient.audit.answers import CardMade, RightChanged
 from p2pmed.medical.patient.audit.changes import rights_changed
 from p2pmed.medical.patient.audit.service import ReadEvent
-from p2pmed.medical.patient.chart import GONE
 from p2pmed.medical.record.access.case_texts import facility_parties
 from p2pmed.medical.record.access.patient_keys import Hand
 from p2pmed.medical.record.cards import card_row
 from p2pmed.medical.record.consent import Purpose
+from p2pmed.medical.record.delegation import DELEGATION_PURPOSE
 from p2pmed.medical.record.emergency import emergency_of
 from p2pmed.medical.record.keyring import EVERY_CATEGORY, Category
 from p2pmed.medical.record.policy import SENSITIVE
@@ -57,7 +57,6 @@ IDLE_S: Final = 180.0
 PARTS: Final = tuple(each for each in EVERY_CATEGORY if each is not Category.DEMOGRAPHICS)
 """What a patient opens one by one; who it is goes with each of them."""
 DAYS: Final = {"7": 7, "365": 365}
-ENTRIES: Final = 30
 ON_A_PHONE: Final = "phone"
 """In place of a purpose: a phone fetched a list with the patient."""
 MADE_CARD: Final = "card"
@@ -87,6 +86,7 @@ class Allowed(Discreet, kw_only=True):
     until_ms: int
     parts: tuple[Category, ...]
     """Empty for the whole record, and where that is not known here."""
+    is_guardian: bool
     is_emergency: bool
     is_here: bool
     """It is this clinic, which could write nothing more."""
@@ -163,6 +163,7 @@ def add_own(site: Site) -> None:
             elif act == "open":
                 table.put(browser, await opened_card(site.node, scanned, form.get("pin", "")))
             elif act == "pack" and hand is not None:
+                await site.node.drugs.ask_county(scanned, "", None, hand)
                 checked = site.node.drugs.verify(scanned, card=hand)
                 return await _record(site, request, hand, checked=checked, scanned=scanned)
             elif "drop" in form and hand is not None:
@@ -211,18 +212,16 @@ async def _do(site: Site, hand: Hand, form: dict[str, str]) -> None:
             if "some" in form and not parts:
                 raise Invalid("what may they see?", hint="tick at least one part")
             chosen = (Category.DEMOGRAPHICS, *parts) if "some" in form else EVERY_CATEGORY
-            days = DAYS.get(form.get("days", ""), 0)
+            days = DAYS.get(form.get("days", "365"), 0)
             until = node.desk.days.begins_ms(node.desk.days.this_day() + days + 1) if days else 0
             for key in facility_parties(node.desk, form["place"]):
                 await node.consent.grant(patient, key, by=hand, categories=chosen, until_ms=until)
 
 
-async def _code(node: Node, person: Person, *, with_closed: bool) -> str:
+def _square(code: str) -> Markup:
     """The summary's QR code, as SVG."""
-    items = person.items if with_closed else await node.timelines.without_closed(person.items)
-    printed = await node.summaries.printed(person.patient, items=items)
     # Packed data looks random under any mask, and trying all eight takes a tenth of a second.
-    return segno.make_qr(printed.code, error="l", mask=0).svg_inline(omitsize=True)
+    return Markup(segno.make_qr(code, error="l", mask=0).svg_inline(omitsize=True))  # noqa: S704
 
 
 async def _record(
@@ -234,14 +233,11 @@ async def _record(
     scanned: str = "",
 ) -> web.StreamResponse:
     node, insured = site.node, Covered(policies=(), claims=())
+    with_closed = "closed" in request.query
     with node.opener.lent(hand.patient, hand.secrets), node.reader.by_patient():
         person = await person_of(node, hand.patient, "")
-        items = [
-            item
-            for item in told(person)
-            if not is_aside(item) and not GONE.intersection(item.marks)
-        ]
-        happened = story(node, person, items[:ENTRIES])
+        items = [item for item in told(person) if not is_aside(item)]
+        days = await history(node, person, items, None if "show" in request.query else SHOWN)
         is_whole = "all" in request.query
         events = await node.reads.readers(hand.patient, searches=0 if is_whole else SEARCHES)
         cards = node.reads.cards_made(hand.patient)
@@ -249,7 +245,7 @@ async def _record(
         opened = list(_readers(node, events, cards, changes))
         allowed = list(_allowed(node, hand.patient))
         disputes = {each.record: each for each in await node.disputes.of(hand.patient)}
-        code = await _code(node, person, with_closed="closed" in request.query)
+        sheet, _, left_out = await node.takehome.sheet(hand.patient, with_closed, lambda line: line)
         cover = node.claims.cover(hand.patient)
         with suppress(Denied):  # a passphrase may close the category
             insured = node.scheme.cover(hand.patient)
@@ -260,10 +256,11 @@ async def _record(
         400 if fault else 200,
         me=person,
         is_linked=len(node.linking.person(hand.patient)) > 1,
-        with_closed="closed" in request.query,
+        with_closed=with_closed,
         author=hand.patient + OWN,
         now=await by_count(len(person.items), now, person.current(person.records()), person.chart),
-        happened=happened,
+        days=days,
+        left=left_after(days, items),
         disputes=disputes,
         opened=opened if is_whole else opened[:READERS],
         is_whole=is_whole,
@@ -276,7 +273,9 @@ async def _record(
         parts=PARTS,
         sensitive=SENSITIVE,
         part_named=lambda each: ALIKE.get(each, each.replace("_", " ")),
-        code=Markup(code),  # noqa: S704
+        sheet=sheet,
+        left_out=left_out,
+        code=_square(sheet.code),
         cover=cover,
         insured=insured,
         **insurance_helpers(site),
@@ -327,6 +326,7 @@ def _allowed(node: Node, patient: bytes) -> Iterator[Allowed]:
         yield Allowed(
             grant=each.grant,
             who=member.name if member else place,
+            is_guardian=each.purpose == DELEGATION_PURPOSE,
             place=place,
             until_ms=each.until_ms,
             parts=() if set(each.categories or PARTS) >= set(PARTS) else each.categories or (),

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from functools import partial
-from typing import Final
 
 from aiohttp import web
 
@@ -35,7 +34,7 @@ from p2pmed.medical.pages.people import Row, rows_of
 from p2pmed.medical.pages.person import Person
 from p2pmed.medical.pages.pictures import pictures
 from p2pmed.medical.pages.recalls import recalled_implants
-from p2pmed.medical.pages.story import history, is_aside, moment_of, story, told
+from p2pmed.medical.pages.story import SHOWN, history, is_aside, left_after, moment_of, story, told
 from p2pmed.medical.pages.treat import ask_for_card, card_shown, is_stranger
 from p2pmed.medical.patient.attachments.pages import send_file, xrays_of
 from p2pmed.medical.patient.chart import Ended
@@ -45,9 +44,6 @@ from p2pmed.sentences import say
 from p2pmed.web.pages.rights import is_of_here, may_write, place_named
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.square_codes import drawn
-
-SHOWN: Final = 40
-"""Entries on the first page, which ends with a whole visit; a tap shows all."""
 
 
 def add_record(site: Site) -> None:
@@ -102,7 +98,7 @@ async def _page(site: Site, request: web.Request, person: Person) -> web.StreamR
         relatives=await _relatives(site, person),
         days=days,
         sheets={each.id for each in own_visits(site.node, person.opened)},
-        left=len(items) - sum(len(each.entries) + bool(each.visit) for each in days),
+        left=left_after(days, items),
         asides=asides,
         recalled_implants=await recalled_implants(site.node, person.items),
         wanted=wanted,

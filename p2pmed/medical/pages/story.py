@@ -8,7 +8,7 @@ date.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sized
 from itertools import groupby
 from typing import Final
 
@@ -47,6 +47,8 @@ ORDER: Final = {
     )
 }
 """In which a visit is told; other types follow."""
+SHOWN: Final = 40
+"""Entries on the first page, which ends with a whole visit; a tap shows all."""
 AT_ONCE_MS: Final = 60_000
 SETTLED: Final = {"final": 3, "anchored": 4}
 """Marks of how safe an entry is, by its receipt's level; one or two of what is not final yet."""
@@ -139,6 +141,11 @@ async def history(
     happened = [each async for each in node.desk.paced(_happenings(node, person, chosen), 200)]
     rows = groupby(happened, lambda each: visits.get(each.record) or _day_of(each))
     return [_row(person, key, list(some)) for key, some in rows]
+
+
+def left_after(days: Iterable[Day], items: Sized) -> int:
+    """How many of ``items`` a history that was cut short does not show."""
+    return len(items) - sum(len(each.entries) + bool(each.visit) for each in days)
 
 
 def _row(person: Person, key: bytes | str, some: list[Happening]) -> Day:

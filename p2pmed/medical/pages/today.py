@@ -115,13 +115,14 @@ def add_today(site: Site, saved: Saved) -> None:
             unfinished=await _unfinished(site),
             withheld=[(people.get(patient), site.handles.handle(patient)) for patient in withheld],
             unsigned=await _unsigned(site),
-            to_review=await _to_review(site),
             numbers=_numbers(saved.visit(news)) if news else (),
             copies=own.copies(),
             has_neighbours=_has_neighbours(site),
             is_count_cut=own.is_cut(),
             provisional=own.provisional(),
             objections=await objections_here(site),
+            has_unshared=site.may("patient.share")
+            and site.node.consent.restricted_keys.may_be_unshared(),
             late_vaccines=await site.node.vaccines.late(),
             due_forms=await _due_forms(site),
             starter=site.node.medicines.starter()
@@ -326,20 +327,6 @@ async def _unsigned(site: Site) -> list[tuple[str, str]]:
     is_carer = node.desk.reads_records() and has_role(node.sessions, CARE)
     people = await node.visits.people(await patients_waiting(node)) if is_carer else {}
     return [(each.name, site.handles.handle(who)) for who, each in people.items()]
-
-
-async def _to_review(site: Site) -> list[tuple[str, str]]:
-    """The patient's name and the address of each open entry that may need to be restricted."""
-    node, handle = site.node, site.handles.handle
-    if not (node.desk.reads_records() and site.may("patient.exposed")):
-        return []
-    found = await node.closing.review.waiting(node.visits.agenda.restricted_diagnoses())
-    people = await node.visits.people(who for who, _ in found) if found else {}
-    return [
-        (people[who].name, f"/p/{handle(who)}/e/{handle(record)}")
-        for who, record in found
-        if who in people
-    ]
 
 
 async def _wrong_answers(site: Site) -> list[tuple[str, str]]:

@@ -1,9 +1,10 @@
 """What a registration hands out without being asked: a table by category.
 
 Rule of this file: least surprise. Whoever registers must be able to write every category; the
-rest of the facility and the readers named at the desk get what any nurse needs, and nothing of
-the four categories that people hide from their neighbours, unless the patient says so
-(``access.grant``). A facility may publish another table (``facility.policy``); a category that
+facility's other devices must be able to treat the patient, so they get every category too. The
+readers named at the desk get what any nurse needs, and nothing of the four categories that people
+hide from their neighbours, unless the patient says so (``access.grant``).
+A facility may publish another table (``facility.policy``); a category that
 it does not name keeps the default.
 """
 
@@ -13,7 +14,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from enum import StrEnum
 from typing import Final
 
-from p2pmed.medical.record.keyring import Category
+from p2pmed.medical.record.keyring import EVERY_CATEGORY, Category
 
 
 class Audience(StrEnum):
@@ -37,10 +38,12 @@ SENSITIVE: Final = frozenset(
         Category.SUBSTANCE_USE,
     }
 )
-"""HL7's labels of what is hidden most: never handed out unasked except to its author."""
+"""HL7's labels of what is hidden most: never handed out unasked beyond the facility."""
+ORDINARY: Final = tuple(each for each in EVERY_CATEGORY if each not in SENSITIVE)
+"""The other categories of a record, with which every form for a grant begins."""
 
 _OPEN: Final = (Audience.DEVICE, Audience.FACILITY, Audience.READERS, Audience.EMERGENCY)
-_CLOSED: Final = (Audience.DEVICE, Audience.EMERGENCY)
+_CLOSED: Final = (Audience.DEVICE, Audience.FACILITY, Audience.EMERGENCY)
 
 DEFAULT_POLICY: Final[Mapping[Category, tuple[Audience, ...]]] = {
     category: (

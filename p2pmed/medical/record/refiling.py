@@ -3,6 +3,7 @@
 These have no versions, and name no patient. So this entry stands under the same name, and says in
 which category they are from now on, to those whose key finds that name. Beside other entries of the
 patient it stands under the pseudonym instead, and only those readers learn which entry it is about.
+A facility also says so how it files another facility's entry for itself (``OwnFiling``).
 Implements ``spec/records.md``.
 """
 
@@ -21,9 +22,10 @@ from p2pmed.kinds.roles import CARERS
 from p2pmed.ledger.state import View
 from p2pmed.medical.record.category_keys import Category, CategoryKey
 from p2pmed.wire import codec
-from p2pmed.wire.codec import ERASABLE, Wire
+from p2pmed.wire.codec import ERASABLE, Bytes32, Wire
 
 REFILE: Final = "record.refile"
+OWN_VIEW: Final = b"own view"
 PAD: Final = 64
 """Every category takes the same room."""
 
@@ -43,11 +45,21 @@ class Filing(Wire):
     """Its own key, if it was sealed as a secret and is open now."""
 
 
+class OwnFiling(Wire):
+    """Where a facility files another facility's entry, for its own pages and papers."""
+
+    category: Category
+    record: Bytes32
+    """The entry's first version."""
+
+
 def _key_of(key: CategoryKey, name: bytes) -> bytes:
     return key.derive(salt=name, info=b"p2pmed/1 refile")[: sealing.KEY_BYTES]
 
 
-def seal_filing(filing: Filing, key: CategoryKey, name: bytes, entropy: Entropy) -> RecordRefile:
+def seal_filing(
+    filing: Filing | OwnFiling, key: CategoryKey, name: bytes, entropy: Entropy
+) -> RecordRefile:
     """``filing`` for whoever has ``key``, the patient's key of which ``name`` was made."""
     nonce, padded = entropy.token(sealing.NONCE_BYTES), sealing.pad(codec.encode(filing), PAD)
     return RecordRefile(nonce + sealing.seal(_key_of(key, name), nonce, padded, name))
@@ -55,9 +67,17 @@ def seal_filing(filing: Filing, key: CategoryKey, name: bytes, entropy: Entropy)
 
 def open_filing(body: RecordRefile, key: CategoryKey, name: bytes) -> Filing:
     """Inverse of ``seal_filing``. Raises ``DecodeError``."""
+    return codec.decode(_opened(body, key, name), Filing)
+
+
+def open_own_filing(body: RecordRefile, key: CategoryKey, patient: bytes) -> OwnFiling:
+    """Inverse of ``seal_filing`` under the name ``OWN_VIEW + patient``. Raises ``DecodeError``."""
+    return codec.decode(_opened(body, key, OWN_VIEW + patient), OwnFiling)
+
+
+def _opened(body: RecordRefile, key: CategoryKey, name: bytes) -> bytes:
     nonce, sealed = body.sealed[: sealing.NONCE_BYTES], body.sealed[sealing.NONCE_BYTES :]
-    padded = sealing.open_sealed(_key_of(key, name), nonce, sealed, name)
-    return codec.decode(sealing.unpad(padded), Filing)
+    return sealing.unpad(sealing.open_sealed(_key_of(key, name), nonce, sealed, name))
 
 
 def _check(act: Act[RecordRefile], view: View) -> Rejection | None:

@@ -60,6 +60,7 @@ def add_acts(site: Site) -> None:
             for each in act.parameters
             if each.usual is not None and not asked(act, each)
         }
+        usual |= {e.name: e.says.begins(site.node.desk) for e in act.parameters if e.says.begins}
         for each in islice(filter(is_patient, act.parameters), 1):
             usual[CHOSEN.format(each.name)] = request.query.get("for", "")
         return await _form(site, request, function, act, usual, "")

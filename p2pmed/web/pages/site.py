@@ -10,7 +10,7 @@ import logging
 import re
 import sys
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, contextmanager
+from contextlib import contextmanager
 from functools import cache, partial
 from importlib import import_module
 from importlib.util import find_spec
@@ -40,7 +40,7 @@ from p2pmed.node.home.envelope import use_envelope
 from p2pmed.node.home.staff_files import ENVELOPE
 from p2pmed.node.node import Node
 from p2pmed.node.writing.repeats import note_change
-from p2pmed.request import PATIENTS_PAGE, OpenRequest, opening
+from p2pmed.request import PATIENTS_PAGE, OpenRequest, Shown, changed, opening
 from p2pmed.values import Value
 from p2pmed.web.guard import is_ours
 from p2pmed.web.pages.drafts import HEADER, Drafts, texts_sent
@@ -70,6 +70,7 @@ Shared = Callable[[web.Request], bytes]
 PROGRAMS: Final = "/smart/"
 """Below it, an address has a question of a program's."""
 T = TypeVar("T")
+PageT = TypeVar("PageT", Page, Page | None)
 SAVED: Final = web.RequestKey[SavedEntries]("saved")
 MAIN: Final = '<main id="main">'
 OWN_SECRETS: Final = "/me"
@@ -338,7 +339,10 @@ class Site:
         buttons: Mapping[str, StaffRoles | str] = (
             does if isinstance(does, Mapping) else {} if does == "" else {"": does or CARE}
         )
-        readers = readers or (does if isinstance(does, str) else "") or self._earlier_default(path)
+        readers = readers or (does if isinstance(does, str) else "")
+        page, changes = self._limited(page, readers), self._limited(changes, readers)
+        otherwise = self._limited(otherwise, readers)
+        readers = readers or self._earlier_default(path)
         opened_by: Any = " ".join(readers) if _names_several(readers) else readers
         access = Access(opened_by, buttons if changes else {})
         page = self._for_staff(self._admitted(access, page, otherwise), of=of)
@@ -346,6 +350,18 @@ class Site:
             changes = self._admitted(access, changes, otherwise)
             changes = self._for_staff(changes, shared, of=of, keeps=bool(buttons))
         self._route(path, AddedPage(page, changes, access))
+
+    def _limited(self, page: PageT, readers: object) -> PageT:
+        """An application's page, which decrypts less for a person who treats nobody."""
+        if page is None or not self._adding:
+            return page
+
+        async def limited(request: web.Request) -> web.StreamResponse:
+            shown = Shown.ORDINARY if readers else Shown.IDENTITY
+            with changed(shown=None if self.may(CARE) else shown):
+                return await page(request)
+
+        return cast("PageT", limited)
 
     def _earlier_default(self, path: str) -> StaffRoles:
         """The roles that may open a page which names no operation.
@@ -540,8 +556,11 @@ class Site:
         pressed = None if button is None else access.buttons.get(button, access.buttons.get(""))
         return all(roles & self.roles(each) for each in (access.readers, pressed) if each)
 
-    def _serving(self, request: web.Request) -> AbstractContextManager[None]:
-        return self.node.sessions.serving(self.visitors.who(request))
+    @contextmanager
+    def _serving(self, request: web.Request) -> Iterator[None]:
+        """The frame is p2pmed's own, also around an application's page, and knows the roles."""
+        with self.node.sessions.serving(self.visitors.who(request)), changed(shown=None):
+            yield
 
     async def person(self, request: web.Request, *, strip: bool = False) -> Person:
         """The patient whom the address names, ``{handle}``. Raises ``UnknownHandle``.

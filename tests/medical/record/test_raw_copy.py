@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from one_device import keep_on_one_device
 from raw_copy import Loot, RawCopy, box_of
 
 from p2pmed.errors import Denied, LocalProtocolError
@@ -246,7 +247,6 @@ async def test_two_custodians_together_read_and_one_alone_does_not(village: Vill
 @pytest.mark.promise("privacy.md", "A grant gives chosen keys")
 @pytest.mark.promise("privacy.md", "Topics are detected")
 @pytest.mark.promise("privacy.md", "The registering clinic gets access")
-@pytest.mark.promise("privacy.md", "By default only the registering device")
 async def test_staff_that_left_get_no_new_epoch(opened_at: Any, meet: Meet, tmp_path: Path) -> None:
     """A facility's key opens on each device of its staff; one that is left out of a renewal, and
     whose patients' keys turned, opens nothing written afterwards; one that joins opens all.
@@ -255,6 +255,7 @@ async def test_staff_that_left_get_no_new_epoch(opened_at: Any, meet: Meet, tmp_
     other = await opened_at("other", "clinic", "shan/li")
     await meet(desk, nurse, other)
     await desk.consent.facility.publish([desk.key, nurse.key])
+    await keep_on_one_device(desk)
     await meet(desk, nurse, other)
     with pytest.raises(LocalProtocolError):
         await other.consent.facility.publish([nurse.key])

@@ -4,6 +4,7 @@ import json
 
 import pytest
 from markers import MARKER, Planter, acts
+from one_device import keep_on_one_device
 from ways_in import by_python, http_way
 
 from p2pmed.errors import ConfigError
@@ -201,6 +202,7 @@ async def test_readers_of_a_case_go_by_the_writers_decision_and_not_by_the_words
     hospital = await opened_at("town", "hospital", "shan/town")
     await meet(clinic, colleague, hospital)
     await clinic.consent.renew()
+    await keep_on_one_device(clinic)
     who = Demographics(patient=clinic.patients.new_pseudonym(), names=(PatientName(text="Htun"),))
     patient, _ = await clinic.patients.register(who)
     texts = [f"{word} {way}" for word in ("Zebra", "HIV") for way in ("reply", "result", "note")]
@@ -264,7 +266,6 @@ async def test_a_laptop_without_the_key_is_told_that_it_cannot_check(places, ope
     assert [await is_told(*each) for each in asked] == [True, False, False, False]
     issued = await laptop.prescriptions.issue(patient, "Zinc", "1", days=3)
     assert issued.request_notes.restriction_unchecked
-    assert await laptop.restricted.may_be_unknown(patient)  # the form asks this
     [line] = answer_lines({"restriction_unchecked": True}, list)
     assert "patient exposed" in line
 
@@ -380,4 +381,6 @@ async def test_a_panels_lines_come_back_from_a_hospital_restricted(opened_at, me
         monkeypatch.setattr(case_texts, "with_category", lambda each: each.raw)
         await send(client, "Uni-Gold")
     [found] = (await clinic.closing.exposed()).entries
-    assert (found.kind, "ask the hospital" in found.why_not) == ("Observation", True)
+    assert (found.kind, "close it" in found.why_not) == ("Observation", True)
+    await clinic.closing.close(patient, found.record)
+    assert (await clinic.closing.exposed()).entries == ()

@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from one_device import keep_on_one_device
 
 from p2pmed.errors import Denied
 from p2pmed.medical import Demographics, PatientName
@@ -118,6 +119,7 @@ async def test_secret_letters_and_answers_stay_with_the_device_that_asked(
     north = await opened_at("north", place="shan/north")
     await meet(clinic, second, north)
     await clinic.consent.renew()
+    await keep_on_one_device(clinic)
     who = Demographics(patient=clinic.patients.new_pseudonym(), names=(PatientName(family="Htun"),))
     patient, _ = await clinic.patients.register(who)
     closed = (await clinic.referrals.send(patient, "shan/north", reason="B20")).receipt.id
@@ -157,6 +159,7 @@ async def test_a_colleague_with_a_letters_key_reads_none_of_its_secrets(
     north = await opened_at("north", place="shan/north")
     await meet(clinic, second, north)
     await clinic.consent.renew()
+    await keep_on_one_device(clinic)
     patient = (await clinic.patients.receive(family="Htun", age="40")).patient
     await clinic.visits.record(patient, diagnoses=("Leprosy", "Syphilis", "Eczema"))
     found = (each for each in await clinic.timelines.of(patient) if each.kind == "Condition")

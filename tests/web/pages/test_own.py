@@ -278,7 +278,7 @@ async def test_a_patient_asks_whether_a_medicine_is_genuine(clinic: Any) -> None
     for serial, answer in (
         ("A", "This is the pack that you were given."),
         ("B", "nobody was given this pack. Do not take it."),
-        ("Z", "We cannot confirm this pack. Do not take it."),
+        ("Z", "This pack cannot be checked here."),
     ):
         _, _, page = await clinic.post("/mine", act="pack", pack=f"(01){gtin}(21){serial}")
         assert answer in page

@@ -43,7 +43,6 @@ from p2pmed.medical.record.access.dates import check_dates
 from p2pmed.medical.record.access.opening import parsed
 from p2pmed.medical.record.cards import fallback_number
 from p2pmed.medical.record.person import Correction
-from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.records import record_row
 from p2pmed.medical.record.timeline import rivals_of
 from p2pmed.medical.record.typed_fields import fhir_json, record_named, reference
@@ -243,8 +242,7 @@ class Certificates:
             content=[{"attachment": paper}],
             context={"related": [*map(record_named, of)]} if of else None,
         )
-        kept = (node.patients.category_of(node.find(each)) for each in of)
-        secret = next((each for each in kept if each in SENSITIVE), None)
+        secret = await node.hooks.restriction_among(patient, of)
         receipt = await node.patients.add(record, patient=patient, category=secret)
         return Issued(receipt=receipt, number=number, code=code, title=title, lines=lines)
 

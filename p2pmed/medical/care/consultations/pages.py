@@ -30,7 +30,6 @@ from p2pmed.medical.patient.attachments.photographs import opened_photo
 from p2pmed.medical.record.access.files import FHIR_TYPE, SHORT_BYTES_MAX
 from p2pmed.medical.record.access.opening import parsed
 from p2pmed.medical.record.case_keys import Attachment
-from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.node.node import Node
 from p2pmed.sentences import say
@@ -123,12 +122,12 @@ async def _ask(page: FormPage) -> web.StreamResponse:
         async for record, members in node.desk.paced(person.opened.records)
         if (titles := [each.title or each.shows for each in pictures(members) if each.shows])
     ]
+    unrestricted = person.opened.unrestricted
     return page.show(
         "consult.html",
         person=person,
         files=[
-            (name, line, node.patients.category_of(node.find(record)) in SENSITIVE)
-            for name, line, record in files[-LISTED_MAX:]
+            (name, line, record not in unrestricted) for name, line, record in files[-LISTED_MAX:]
         ],
         specialists=_specialists(page.node),
     )

@@ -202,7 +202,7 @@ class Consultations:
         case = CaseKeys(key=new_case_key(node.desk.entropy), records=())
         wraps = wrap_case(
             case,
-            [specialist, *self._island.own_parties(patient, closed=bool(decided.category))],
+            [specialist, *self._island.own_parties(patient, secret=decided.category)],
             network=node.network,
             patient=patient,
             purpose=CONSULT_PURPOSE,

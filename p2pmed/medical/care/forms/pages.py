@@ -24,7 +24,6 @@ from p2pmed.medical.care.forms.questionnaire import Questionnaire
 from p2pmed.medical.care.forms.reading import shown
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.pages.person import Person
-from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.sentences import say
 from p2pmed.web.pages.drafts import texts_sent
 from p2pmed.web.pages.filling import Typed
@@ -174,11 +173,12 @@ async def _earlier(site: Site, person: Person, form: Questionnaire) -> AnsweredT
     for url in urls if form.url in urls else ():
         with suppress(NotFound):
             others.append(await node.forms.form(url))
+    unrestricted = person.opened.unrestricted
     responses = (
         members
         for record, members in person.opened.records
         if others and members.get("resourceType") == "QuestionnaireResponse"
-        if node.patients.category_of(node.find(record)) not in SENSITIVE
+        if record in unrestricted
     )
     return answered_today(form, others, responses, today(node).isoformat())
 

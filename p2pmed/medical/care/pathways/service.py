@@ -65,7 +65,6 @@ from p2pmed.medical.fhir.rest.questions import Question
 from p2pmed.medical.fhir.secrecy import hints_at
 from p2pmed.medical.record.access.opening import parsed
 from p2pmed.medical.record.links import person_of
-from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.typed_fields import record_named, reference
 from p2pmed.sentences import say
 from p2pmed.system.paths import basename
@@ -309,8 +308,7 @@ class Pathways:
             "subject": reference(patient),
             "performedDateTime": day_text(self._node.desk.days.this_day()),
         }
-        kept = (self._node.patients.category_of(self._node.find(each)) for each in begun)
-        secret = next((each for each in kept if each in SENSITIVE), hints_at(plan.title))
+        secret = await self._node.hooks.restriction_among(patient, begun) or hints_at(plan.title)
         raw = spelled(procedure)
         return Written(receipt=await self._node.patients.add(raw, patient=patient, category=secret))
 

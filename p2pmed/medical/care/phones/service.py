@@ -163,9 +163,7 @@ class Phones:
         node = self._node
         opened = await node.charts.open(patient)
         # A closed illness stays at the clinic.
-        kept = (
-            e for e in opened.items if e.kind != "Condition" or not node.closing.is_closed(e.id)
-        )
+        kept = (e for e in opened.items if e.kind != "Condition" or not e.is_restricted)
         chart = await node.charts.build(replace(opened, items=tuple(kept)))
         before = await node.visits.known_before(patient, (), chart=chart)
         known = parse(await self._node.people.details(patient) or b"{}", "Patient")

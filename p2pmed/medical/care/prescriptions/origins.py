@@ -5,10 +5,14 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from p2pmed.medical.clinic_time import today
+from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.fhir.resources import read_resource
 from p2pmed.medical.patient.chart.day_visit import last_event_of
 from p2pmed.medical.record.access.noting import notes_aside
-from p2pmed.medical.record.origins import NO_ORIGIN, Origin, origin_in
+from p2pmed.medical.record.origins import NO_ORIGIN, Origin, origin_in, with_origin
+from p2pmed.medical.record.typed_fields import fhir_json, reference
+from p2pmed.values import replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.patient.chart.service import Opened
@@ -30,3 +34,21 @@ def origin_of(node: Records, patient: bytes, prescription: bytes) -> Origin:
         origin_in(parse(e.resource, "record")) for e in notes_aside(node, patient, prescription)
     )
     return next((each for each in found if each != NO_ORIGIN), NO_ORIGIN)
+
+
+async def restriction_of(
+    node: Records, patient: bytes, medicine: str, origin: Origin
+) -> Category | None:
+    """The category that a new prescription inherits from today's visits, an order or a referral."""
+    raw = fhir_json(
+        resourceType="MedicationRequest",
+        status="active",
+        intent="order",
+        subject=reference(patient),
+        medicationCodeableConcept={"text": medicine},
+        authoredOn=str(today(node)),
+    )
+    request = replace(read_resource(with_origin(raw, origin)), category=Category.MEDICATION)
+    of_today = await node.closing.restricted_today(patient)
+    referral = node.opener.lent_records.way_back(patient)
+    return of_today or (await node.hooks.inherited_by(patient, [request], referral))[0]

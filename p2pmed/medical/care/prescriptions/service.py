@@ -85,7 +85,7 @@ from p2pmed.medical.care.prescriptions.in_records import (
     revoked,
 )
 from p2pmed.medical.care.prescriptions.loose import booking_of, loose_rows
-from p2pmed.medical.care.prescriptions.origins import outside_a_visit
+from p2pmed.medical.care.prescriptions.origins import outside_a_visit, restriction_of
 from p2pmed.medical.care.prescriptions.packs import hand_out, take_back
 from p2pmed.medical.care.prescriptions.prescribers import prescriber_faults
 from p2pmed.medical.care.prescriptions.privacy import own_words, secret_in
@@ -718,7 +718,7 @@ class Prescriptions:
             prescribed,
             typed=lambda each: secret_of(own_words(each)),
             given=secret_in,
-            inherited=lambda: self._node.closing.restricted_today(patient),
+            inherited=lambda: restriction_of(self._node, patient, prescribed.medicine, note.origin),
         )
         medicines = next(iter(medicine_keys(self._node, patient)), None)
         if medicines is None:

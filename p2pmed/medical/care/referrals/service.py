@@ -74,7 +74,7 @@ from p2pmed.medical.fhir.display import Described
 from p2pmed.medical.fhir.display.sections import SECTIONS, section_of
 from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.fhir.resources import occurred_day, read_resource, reread_resource
-from p2pmed.medical.fhir.secrecy import hints_at
+from p2pmed.medical.fhir.secrecy import RestrictedWords, choosing, hints_at
 from p2pmed.medical.patient.chart import BarReason
 from p2pmed.medical.patient.chart.assembling import grounds_in
 from p2pmed.medical.patient.importing.subjects import Sure, check_record
@@ -90,7 +90,7 @@ from p2pmed.medical.record.access.lent_records import person_keys, record_keys
 from p2pmed.medical.record.access.lookups import category_of, facility_refs, log_ref
 from p2pmed.medical.record.access.people import entries_in
 from p2pmed.medical.record.access.pieces import must_be_whole
-from p2pmed.medical.record.access.refiled import is_closed_now
+from p2pmed.medical.record.access.refiled import is_closed_now, kept_in, refilings
 from p2pmed.medical.record.access.restricting import carried_category, decide
 from p2pmed.medical.record.access.sent_back import standing, with_withdrawals
 from p2pmed.medical.record.access.writing import Together
@@ -106,6 +106,7 @@ from p2pmed.medical.record.decided_entries import sealed_category
 from p2pmed.medical.record.grant_sources import within
 from p2pmed.medical.record.keyring import Category, Wrapped
 from p2pmed.medical.record.patients import PatientRegister
+from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.medical.record.records import RecordAdd, RecordAmend
 from p2pmed.medical.record.referrals import (
@@ -250,6 +251,33 @@ class Referrals:
         """Open a letter; return it and its sealed type."""
         opened = self._island.open(entry, body.sealed, case.key)
         return codec.decode(opened.resource, Letter, limit=LETTER_BYTES_MAX), opened.type
+
+    def referral_restriction(self, patient: bytes, referral: bytes) -> Category | None:
+        """Hook: the category of a restricted referral. Nothing of its letter leaves this method.
+
+        At the sender it also counts if its reason or one of its records was restricted later.
+        """
+        node, entry = self._node, self._node.find(referral) if referral else None
+        body = node.body(entry) if entry and entry.envelope.subject == patient else None
+        key = node.opener.lent_records.case_key(patient, referral) if body else None
+        if not (entry and key and isinstance(body, ReferralSend)):
+            return None
+        try:
+            with reads_to("select"):
+                letter, kind = self._letter(entry, body, CaseKeys(key=key, records=()))
+        except (Denied, DecodeError, LocalProtocolError):  # erased, or not whole yet
+            return None
+        words = f"{letter.reason}; {letter.text}"
+        return sealed_category(kind, partial(hints_at, words)) or self._since(patient, letter)
+
+    def _since(self, patient: bytes, letter: Letter) -> Category | None:
+        """The category of an open letter's reason or record, if one was restricted by hand."""
+        node = self._node
+        refiled = (kept_in(node, each) for each in letter.records if refilings(node, [each]))
+        with choosing():  # a reason that is sensitive by itself was left open on purpose
+            words = RestrictedWords() if hints_at(letter.reason) else node.restricted.known(patient)
+            named = words.hints_at(letter.reason) if words.words else None
+        return named or next((each for each in refiled if each in SENSITIVE), None)
 
     async def records(self, referral: bytes) -> list[Result]:
         """Decrypt the records that were attached to a referral; those that have not arrived are
@@ -427,7 +455,7 @@ class Referrals:
         person = person_keys(node, patient, room=RECORDS_MAX - len(lent))
         case = self._new_case(patient, (*lent, *person))
         decided = await self._island.decide(patient, letter, f"{reason}; {text}", along)
-        wraps = self._wrapped(case, parties, patient, closed=bool(decided.category))
+        wraps = self._wrapped(case, parties, patient, secret=decided.category)
         refs, until = self._sources(patient, along, chosen, until_ms)
         given = [
             node.consent.grant_draft(patient, key, categories=chosen, period=(0, until_ms))
@@ -465,11 +493,16 @@ class Referrals:
         return refs, within((0, until_ms), rows)[1]
 
     def _wrapped(
-        self, case: CaseKeys, parties: Iterable[bytes], patient: bytes, *, closed: bool = False
+        self,
+        case: CaseKeys,
+        parties: Iterable[bytes],
+        patient: bytes,
+        *,
+        secret: Category | None = None,
     ) -> tuple[Wrapped, ...]:
         return wrap_case(
             case,
-            [*parties, *self._island.own_parties(patient, closed=closed)],
+            [*parties, *self._island.own_parties(patient, secret=secret)],
             network=self._node.network,
             patient=patient,
             purpose=REFERRAL_PURPOSE,
@@ -642,7 +675,7 @@ class Referrals:
         patient = entry.envelope.subject
         await check_record(self._node, patient, resource, sure)
         case = self._island.keys(patient, body.wraps)
-        [resource] = await decide(self._node, patient, [resource])
+        [resource] = await decide(self._node, patient, [resource], goes_back=referral)
         seal = partial(self._island.seal_result, key=case.key, patient=patient)
         drafts = sealed_drafts(
             await by_size(len(raw), seal, resource),

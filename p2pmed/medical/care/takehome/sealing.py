@@ -18,13 +18,12 @@ GROUP: Final = 4
 
 
 def new_code(entropy: Entropy) -> str:
-    """As the slip shows it: four groups of four digits."""
-    digits = f"{int.from_bytes(entropy.token(32)) % 10**DIGITS:0{DIGITS}}"
-    return " ".join(digits[at : at + GROUP] for at in range(0, DIGITS, GROUP))
+    """Digits without spaces: some PDF readers try only the first of a file's two passwords."""
+    return f"{int.from_bytes(entropy.token(32)) % 10**DIGITS:0{DIGITS}}"
 
 
 def seal(document: bytes, code: str) -> bytes:
-    """The PDF that opens by ``code``, with or without its spaces. Raises ``ConfigError``."""
+    """The PDF that opens by ``code``, also in groups of four digits. Raises ``ConfigError``."""
     try:
         from pypdf import PdfWriter
     except ImportError:
@@ -32,6 +31,8 @@ def seal(document: bytes, code: str) -> bytes:
     writer, sealed = PdfWriter(clone_from=BytesIO(document)), BytesIO()
     writer.pdf_header = "%PDF-2.0"
     # A PDF has two passwords, and either opens it.
-    writer.encrypt(code.replace(" ", ""), owner_password=code, algorithm="AES-256")
+    digits = code.replace(" ", "")
+    grouped = " ".join(digits[at : at + GROUP] for at in range(0, len(digits), GROUP))
+    writer.encrypt(digits, owner_password=grouped, algorithm="AES-256")
     writer.write(sealed)
     return sealed.getvalue()

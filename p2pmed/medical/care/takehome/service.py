@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncIterator, Callable
+from itertools import filterfalse
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Final
 
@@ -23,6 +24,7 @@ from p2pmed.medical.care.visits.lists import last_plan
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.fhir.secrecy import hints_at
 from p2pmed.medical.patient.summaries.words import notes, shown
+from p2pmed.medical.patient.timelines.service import for_paper
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.record.typed_fields import concept, fhir_json, reference
 from p2pmed.medical.runtime.printing.sheets import (
@@ -72,7 +74,7 @@ class TakeHome:
         if file is not None:
             refuse_existing(Path(file), force=False)
         await node.people.must_live(patient)
-        sheet, delicate, left_out = await self._sheet(patient, with_closed, translate)
+        sheet, delicate, left_out = await self.sheet(patient, with_closed, translate)
         code = new_code(node.desk.entropy)
         document, doubtful = await asyncio.to_thread(
             lambda: (seal(print_sheet(sheet, paper=PAPER), code), marked_lines(sheet))
@@ -92,13 +94,17 @@ class TakeHome:
             left_out=left_out,
         )
 
-    async def _sheet(
+    async def sheet(
         self, patient: bytes, with_closed: bool, translate: Callable[[str], str]
     ) -> tuple[Sheet, tuple[str, ...], tuple[str, ...]]:
-        """What is printed, its lines that hint at a secret, and closed medicines and allergies."""
+        """Internal: the sheet, its lines that hint at a secret, and closed medicines and allergies.
+
+        The patient's own page prints it too.
+        """
         node = self._node
         every = await node.timelines.of(patient, person=True, bundles=True)
-        items = every if with_closed else await node.timelines.without_closed(every)
+        chosen = for_paper(every, with_closed=with_closed)
+        items = [*chosen.items]
         printed = await node.summaries.printed(patient, items=items)
         opened = await node.charts.open(patient, every)  # advice must fit all of the chart
         part = await node.charts.open(patient, items) if items != every else None
@@ -113,7 +119,7 @@ class TakeHome:
             )
         delicate = tuple(str(line) for _, lines in headings for line in lines if hints_at(line))
         headings.append((say("Advice"), [*advice_lines(_plain(advice)), ASK_FIRST]))
-        left_out = {"closed": printed.summary.closed, "without_closed": not with_closed}
+        left_out = {"closed": printed.summary.closed, "without_closed": chosen.without_closed}
         remarks = notes({**left_out, "is_practice": node.is_practice})
         maker = ", ".join(filter(None, (printed.maker.name, printed.maker.place)))
         intro = (*introduction(printed.person, printed.summary.made_ms, maker), SCAN)
@@ -132,7 +138,8 @@ class TakeHome:
     async def _dates(self, patient: bytes) -> AsyncIterator[str]:
         """Without their reasons."""
         node, days = self._node, self._node.desk.days
-        names = dict.fromkeys((patient, *node.linking.person(patient)))
+        linked = filterfalse(node.opener.is_beyond_card, node.linking.person(patient))
+        names = dict.fromkeys((patient, *linked))
         facts = [fact for each in names for fact in await node.visits.agenda.of(each)]
         elsewhere = (each for each in facts if each.what is What.PLANNED and not each.mine)
         other = max(elsewhere, key=lambda each: each.told, default=None)

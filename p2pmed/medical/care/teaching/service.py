@@ -305,7 +305,7 @@ class Teaching:
         patient, key = found.patient, new_case_key(node.desk.entropy)
         wraps = wrap_case(
             CaseKeys(key=key, records=()),
-            [*readers, *self._island.own_parties(patient, closed=is_closed)],
+            [*readers, *self._island.own_parties(patient, is_alone=is_closed)],
             network=node.network,
             patient=patient,
             purpose=PURPOSE,

@@ -11,7 +11,6 @@ from contextlib import AbstractContextManager, suppress
 from datetime import timedelta
 from functools import partial
 from hashlib import blake2b
-from itertools import groupby
 from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
@@ -43,10 +42,8 @@ from p2pmed.medical.fhir.display.parts import plain
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.patient.chart.pregnancy import OVERDUE_WEEKS
 from p2pmed.medical.record.access.refiled import written_ms
-from p2pmed.medical.record.access.restricted_diagnoses import may_restrict_others
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.origins import VISIT_ID
-from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.mesh.membership import member
 from p2pmed.values import Discreet
 
@@ -88,8 +85,6 @@ def _facts(record: OpenedRecord) -> Iterator[tuple[Any, ...]]:
                 yield "day_visit", fact.day, name
                 if VISIT_ID.fullmatch(name):
                     yield from corrected_apart.view_rows(record, fact.day)
-    if record.category in SENSITIVE and may_restrict_others(record.type, record.raw):
-        yield "day_restricted", record.written_ms
 
 
 def _days(rows: Mapping[str, Sequence[Any]]) -> Iterator[tuple[Any, ...]]:
@@ -115,7 +110,7 @@ def _days(rows: Mapping[str, Sequence[Any]]) -> Iterator[tuple[Any, ...]]:
 
 DAYS: Final = View(
     name="days",
-    version=10,
+    version=11,
     tables={
         "day_fact": "fact BLOB",
         "day_listed": "first INT, last INT, version BLOB",
@@ -125,7 +120,6 @@ DAYS: Final = View(
         **corrected_apart.TABLES,
         **overdue_births.TABLES,
         **barred_refills.TABLES,
-        "day_restricted": "written INT",
     },
     indexes=(
         "day_listed (last, first)",
@@ -258,12 +252,6 @@ class Agenda:
     def newest_diagnoses(self) -> list[tuple[Any, ...]]:
         """List this clinic's latest diagnoses with the patients' ages, as indexed so far."""
         return self._node.views.query(DAYS, common_diagnoses.NEWEST)
-
-    def restricted_diagnoses(self) -> dict[bytes, tuple[bytes, ...]]:
-        """Map each patient to the ids of current diagnoses that a user marked confidential."""
-        sql = "SELECT patient, record FROM day_restricted ORDER BY patient, record"
-        rows = groupby(self._node.views.query(DAYS, sql), key=lambda row: row[0])
-        return {patient: tuple(record for _, record in some) for patient, some in rows}
 
     def expected(self, day: int) -> dict[bytes, str]:
         """Who is to come on a day, and why."""

@@ -53,7 +53,6 @@ from p2pmed.medical.patient.chart import Source, origins_of
 from p2pmed.medical.patient.chart.allergies import tested_in
 from p2pmed.medical.patient.chart.medicines import MEDICINE
 from p2pmed.medical.record.origins import Origin, first_record, origin_in
-from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.records import own_versions
 from p2pmed.medical.record.retracting import retraction
 from p2pmed.medical.supply.drugs import read_code
@@ -400,8 +399,8 @@ class VisitCorrection:
         yield from on_other_devices(self._node, stored.opened, stored.whole)
 
     def _category_among(self, parts: Sequence[Source]) -> Category | None:
-        kept = (self._node.patients.category_of(self._node.find(record)) for record, _ in parts)
-        return next((each for each in kept if each in SENSITIVE), None)
+        items = (each for each in self._stored.opened.items if each.id in dict(parts))
+        return next((each.restriction for each in items if each.restriction), None)
 
     def _restrict(self, written: VisitRecords, staying: set[bytes]) -> None:
         """New notes and medicines are restricted by a diagnosis that is new, or that stays."""

@@ -115,6 +115,8 @@ class ChargedVisit(Discreet, kw_only=True):
     """Whether there was no encounter; ``record`` is then the first thing that was given."""
     is_later: bool = False
     """Whether it is a later treatment whose visit was withdrawn. It has no fee."""
+    restricted: frozenset[bytes] = frozenset()
+    """Those of its ``parts`` that are restricted."""
 
 
 def charges_of(
@@ -238,7 +240,12 @@ def charged_visits(
             days: dict[str, Any] = {"first_day": day, "last_day": day, "emergency": False}
             alone.append(ChargedVisit(record=given[0], parts=tuple(some), at_counter=True, **days))
     found = [replace(each, parts=tuple(parts[each.record])) for each in visits.values()]
-    return sorted((*found, *alone), key=lambda each: each.first_day)[::-1]
+    return _with_restricted(opened, sorted((*found, *alone), key=lambda each: each.first_day)[::-1])
+
+
+def _with_restricted(opened: Opened, visits: Iterable[ChargedVisit]) -> list[ChargedVisit]:
+    known = opened.unrestricted
+    return [replace(e, restricted=frozenset(dict(e.parts).keys() - known)) for e in visits]
 
 
 def _sorted_out(

@@ -219,7 +219,7 @@ def _entries(
         (fhir.taken, visit.takes),
         (fhir.last_period, (said.period,)),
         (fhir.sign, signs),
-        (fhir.secret_reason, filter(about.secret_of, said.reasons)),
+        (fhir.secret_reason, filter(about.is_secret_reason, said.reasons)),
     ):
         yield from (make(about, text) for text in filter(None, map(stripped, texts)))
 

@@ -12,11 +12,9 @@ from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.patient.chart import origins_of
 from p2pmed.medical.patient.closing import diagnosed_on
 from p2pmed.medical.record.origins import event_in
-from p2pmed.medical.record.policy import SENSITIVE
 
 if TYPE_CHECKING:
     from p2pmed.medical.patient.chart.service import Opened
-    from p2pmed.medical.ports import Records
 
 
 def visit_followed(opened: Opened, record: bytes) -> str:
@@ -24,12 +22,7 @@ def visit_followed(opened: Opened, record: bytes) -> str:
     return event_in(opened.said.members[origins_of(opened).visit[record]])
 
 
-def restriction_of(node: Records, opened: Opened, visit: str) -> Category | None:
+def restriction_of(opened: Opened, visit: str) -> Category | None:
     """The category of a restricted diagnosis of the visit with this id; ``None`` if it has none."""
-    ill = (
-        record
-        for record, members in opened.records
-        if event_in(members) == visit and diagnosed_on(members) is not None
-    )
-    kept = (node.patients.category_of(node.find(record)) for record in ill)
-    return next((each for each in kept if each in SENSITIVE), None)
+    ill = {at for at, e in opened.records if event_in(e) == visit and diagnosed_on(e) is not None}
+    return next((e.restriction for e in opened.items if e.id in ill and e.restriction), None)

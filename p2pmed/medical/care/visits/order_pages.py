@@ -23,7 +23,6 @@ from p2pmed.medical.care.visits.form_pages import OpenForms
 from p2pmed.medical.care.visits.medicine_fields import Typed, must_be_complete, orders_in
 from p2pmed.medical.care.visits.pages import overrides, show_new_visit
 from p2pmed.medical.care.visits.resources import About
-from p2pmed.medical.care.visits.sheet import is_public
 from p2pmed.medical.care.visits.visit_form_pages import (
     FormCheck,
     given_lines,
@@ -97,7 +96,8 @@ async def show_orders_alone(
 
 async def _open_of_today(site: Site, person: Person) -> list[tuple[str, PaperLine]]:
     """What was given today, without restricted medicines. The strip's audit does not name these."""
-    given = [each for each in person.chart.given_today if is_public(site.node, each.record)]
+    unrestricted = person.opened.unrestricted
+    given = [each for each in person.chart.given_today if each.record in unrestricted]
     if given:
         await site.node.reader.reading(lines=[(person.patient, Category.MEDICATION)])
     return given_lines(site, given)

@@ -70,6 +70,8 @@ class About(Discreet, kw_only=True):
     """By which its medicines are."""
     restricted: RestrictedWords = field(default_factory=RestrictedWords)
     """The patient's restricted words, which are kept out of the entries that must stay open."""
+    is_answer: bool = False
+    """Whether it answers a restricted referral, so that no reason of it is public."""
 
     @property
     def encounter(self) -> dict[str, str]:
@@ -80,6 +82,10 @@ class About(Discreet, kw_only=True):
         """HL7's code for the kind of secret that an entry is, by its words or its row; or empty."""
         with self.restricted.in_force():
             return usual().secret_of(text, self.catalogue)
+
+    def is_secret_reason(self, text: str | Diagnosis) -> bool:
+        """Whether a reason is an entry of its own, and stays out of the visit and its next date."""
+        return self.is_answer or bool(self.secret_of(text))
 
 
 class Next(Value, kw_only=True):
@@ -112,7 +118,7 @@ def problems_in(catalogue: Catalogue, reasons: Iterable[str]) -> list[Diagnosis]
 
 def _public_reasons(about: About, reasons: Sequence[str]) -> list[dict[str, Any]]:
     """The reasons that every reader may see; each of the others is a ``secret_reason``."""
-    public = (each for each in reasons if not about.secret_of(each))
+    public = (each for each in reasons if not about.is_secret_reason(each))
     return [_reason(about, each) for each in problems_in(about.catalogue, public)]
 
 
@@ -379,7 +385,7 @@ def appointment(about: About, planned: Next) -> bytes:
             *(concept(Coding(each.code, LOINC, each.label)) for each in due),
         ],
         reasonCode=[
-            _reason(about, e) for e in _each_once(planned.reasons) if not about.secret_of(e)
+            _reason(about, e) for e in _each_once(planned.reasons) if not about.is_secret_reason(e)
         ],
         priority=1 if planned.urgent else None,
         start=planned.start,

@@ -56,9 +56,13 @@ from p2pmed.medical.care.visits.value import ClinicVisit
 from p2pmed.medical.care.visits.withheld import VisitRecords
 from p2pmed.medical.catalogue.choices import Meaning, as_written, meaning_in
 from p2pmed.medical.catalogue.suitability import Who
+from p2pmed.medical.fhir.display.codes import concept_text
+from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.patient.chart.medicines import MEDICINE
 from p2pmed.medical.patient.chart.treatments import may_last
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.record.origins import Origin, with_origin
+from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.supply.medicines.booking import Taken
 from p2pmed.medical.supply.medicines.dosage import STEPS_MAX
 from p2pmed.medical.supply.medicines.entry import NOTHING_TO_PRESCRIBE
@@ -151,7 +155,7 @@ async def restrict_as_followed(node: Records, written: Together, draft: VisitDra
     """Restrict a later treatment's note and medicines as those of the visit that it follows."""
     if (visit := draft.now.origin.follows) and not written.restricted:
         opened = draft.opened or await node.charts.open(draft.now.about.patient)
-        written.restricted = restriction_of(node, opened, visit)
+        written.restricted = restriction_of(opened, visit)
 
 
 async def stops_in(node: Records, draft: VisitDraft) -> tuple[Sequence[bytes], list[str]]:
@@ -249,7 +253,8 @@ async def answer_of(
     now, said, giving, next_day = draft.now, draft.said, handed.giving, draft.next_day
     saved = [e for e in draft.readings if any(e.name in of for of in measured.values())]
     medicines = (*handed.given, *draft.visit.takes)
-    follow = (draft.visit.note.strip(), *medicines) if written.restricted else ()
+    note = draft.visit.note.strip()
+    follow = (note, *medicines) if written.restricted else _inherited(written, note, giving.given)
     texts = draft.told, draft.signs, medicines, [*map(as_written, said.closed)]
     secret, left_open = closed_and_open(*texts, now.about.catalogue, now.about.restricted)
     held = {each.ordered for each in giving.stopped}
@@ -285,6 +290,15 @@ async def answer_of(
 
 def _unread_to_sign(draft: VisitDraft) -> list[str]:
     return unread_gaps(words for e in draft.products if e.elsewhere for words in e.unread_words)
+
+
+def _inherited(written: VisitRecords, note: str, given: Sequence[Judged]) -> tuple[str, ...]:
+    """The note and the medicines that are restricted by an earlier order, or by a referral."""
+    filed = [parse(each.raw, "record") for each in written.filed if each.category in SENSITIVE]
+    names = {concept_text(each.get(MEDICINE)) for each in filed}
+    found = [each.ordered.medicine for each in given if each.text in names]
+    has_note = any(each["resourceType"] == "ClinicalImpression" for each in filed)
+    return (note, *found) if has_note else tuple(found)
 
 
 def _short(now: Standing, given: Sequence[Judged], next_day: int | None) -> dict[str, str]:

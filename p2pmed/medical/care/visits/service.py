@@ -365,7 +365,9 @@ class Visits:
         written = VisitRecords(self._node, patient)
         mark(written, now, danger)
         written.offer_words(now.about, fhir.sign, unsaid(now, signs, danger, pregnant=pregnant))
-        written.offer_words(now.about, fhir.secret_reason, filter(now.about.secret_of, reasons))
+        written.offer_words(
+            now.about, fhir.secret_reason, filter(now.about.is_secret_reason, reasons)
+        )
         start = now.start or now.about.at
         raw = fhir.encounter(now.about, status="arrived", start=start, reasons=reasons)
         written.add(raw, instead=now.arrived, reason="came-again")

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from datetime import timedelta
-from functools import cache, partial
+from functools import cache
 from typing import TYPE_CHECKING, Any
 
 from p2pmed.functions.calendars import EPOCH
@@ -25,7 +25,6 @@ from p2pmed.medical.patient.chart import GONE, Item, Pregnancy, Source, State, m
 from p2pmed.medical.patient.chart.medicines import MEDICINE, is_stop
 from p2pmed.medical.patient.chart.problems import diagnoses_in
 from p2pmed.medical.record.origins import VISIT_ID, event_in
-from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.stored_english import read
 from p2pmed.medical.supply.medicines.fhir import is_handed_out
 from p2pmed.medical.supply.medicines.infusions import stored_infusions
@@ -105,10 +104,13 @@ def last_visit(node: Records, opened: Opened) -> VisitSheet | None:
     return visit_sheet(node, opened)
 
 
-def visit_sheet(node: Records, opened: Opened, record: bytes = b"") -> VisitSheet | None:
+def visit_sheet(
+    node: Records, opened: Opened, record: bytes = b"", *, with_closed: bool = False
+) -> VisitSheet | None:
     """Build the summary sheet of this facility's visit ``record``, by default the last visit.
 
     ``record`` may be any version of the visit, or of a later treatment that follows it.
+    ``with_closed`` is for the screen: it names restricted diagnoses too.
     """
     visit_of, visits = origins_of(opened).visit, [each.id for each in own_visits(node, opened)]
     record = record or next(reversed(visits), b"")
@@ -116,7 +118,7 @@ def visit_sheet(node: Records, opened: Opened, record: bytes = b"") -> VisitShee
         return None
     visit = opened.said.members[record]
     parts = [each for each in opened.records if visit_of.get(each[0]) == record]
-    is_open = partial(is_public, node)
+    is_open = _named_on(opened, with_closed=with_closed).__contains__
     public = diagnoses_in((each for each in parts if is_open(each[0])), node.codes.catalogue())
     reasons = (say_as("complaint", concept_text(e)) for e in objects(visit.get("reasonCode")))
     resources = [members for _, members in parts]
@@ -140,6 +142,10 @@ def visit_sheet(node: Records, opened: Opened, record: bytes = b"") -> VisitShee
         formulas=tuple(_formulas([members for at, members in parts if is_open(at)])),
         stopped=tuple(dict.fromkeys(concept_text(e[MEDICINE]) for e in resources if is_stop(e))),
     )
+
+
+def _named_on(opened: Opened, *, with_closed: bool) -> Container[bytes]:
+    return opened.said if with_closed else opened.unrestricted
 
 
 def _at_home(parts: Iterable[Source]) -> tuple[bytes, ...]:
@@ -166,12 +172,7 @@ async def pregnancy_at(node: Records, opened: Opened, sheet: VisitSheet) -> Preg
         return None
     visit_of = origins_of(opened).visit
     is_its_matter = any(visit_of.get(each, each) == sheet.record for each in found.records)
-    return found if is_its_matter and all(is_public(node, e) for e in found.records) else None
-
-
-def is_public(node: Records, record: bytes) -> bool:
-    """Whether a record may be named on paper."""
-    return node.patients.category_of(node.find(record)) not in SENSITIVE
+    return found if is_its_matter and opened.unrestricted.issuperset(found.records) else None
 
 
 def _diagnoses(diagnoses: Sequence[tuple[Item, Diagnosis]]) -> Iterator[str]:

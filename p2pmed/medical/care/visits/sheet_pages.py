@@ -24,7 +24,6 @@ from p2pmed.medical.care.visits.answers import Recorded
 from p2pmed.medical.care.visits.form_pages import OpenForms, named_visit
 from p2pmed.medical.care.visits.sheet import (
     VisitSheet,
-    is_public,
     own_visits,
     pregnancy_at,
     visit_sheet,
@@ -134,10 +133,7 @@ def _stopped(
     site: Site, person: Person, visit: VisitSheet, to_stop: Sequence[unsigned.Unsigned]
 ) -> dict[str, Stop]:
     """What the sheet lists under *No longer take*."""
-
-    def may_print(record: bytes) -> bool:
-        return is_public(site.node, record) or any(e.record == record for e in visit.given)
-
+    may_print = (person.opened.unrestricted | {each.record for each in visit.given}).__contains__
     found = no_longer_taken(person.chart.medicines, visit.stopped, may_print)
     replaced = (e.entered.replaces for e in to_stop if e.entered.replaces != e.medicine)
     return dict.fromkeys(replaced, Stop.STOPPED) | found

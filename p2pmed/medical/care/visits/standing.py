@@ -36,6 +36,7 @@ from p2pmed.medical.patient.chart import (
     age_of,
 )
 from p2pmed.medical.record.access import lookups
+from p2pmed.medical.record.access.restricting import answers_restricted
 from p2pmed.medical.record.origins import NO_ORIGIN, Origin
 from p2pmed.values import Discreet
 
@@ -140,7 +141,7 @@ async def standing_of(
     plans = [f for f in mine if f.what is What.PLANNED and abs(f.day - day) <= EARLY_DAYS]
     known = [f for f in facts if f.what is What.MEASURED and f.value is not None]
     known.sort(key=when)
-    restricted = await node.restricted.words(patient)
+    restricted = await node.restricted.with_others(patient)
     age = age_of(person.birth_date, EPOCH + timedelta(days=day))
     return Standing(
         person=person,
@@ -153,6 +154,7 @@ async def standing_of(
             catalogue=catalogue,
             codes=_CodesOnDemand(node),
             restricted=restricted,
+            is_answer=answers_restricted(node, patient),
         ),
         day=day,
         facts=facts,

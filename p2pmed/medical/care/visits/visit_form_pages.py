@@ -267,7 +267,7 @@ async def _taken(
 
     @cache
     def reasons(visit: bytes) -> tuple[str, ...]:
-        sheet = visit_sheet(site.node, person.opened, visit) if visit else None
+        sheet = visit_sheet(site.node, person.opened, visit, with_closed=True) if visit else None
         named = {words.usual_words(each) for each in (sheet.diagnoses if sheet else ())}
         return tuple(str(each) for each in before.problems if words.usual_words(each) in named)
 

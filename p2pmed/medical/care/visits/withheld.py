@@ -23,12 +23,14 @@ from p2pmed.medical.fhir.display import describe
 from p2pmed.medical.fhir.display.parts import stripped
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.resources import occurred_day, read_resource
+from p2pmed.medical.patient.chart import follows_visit
 from p2pmed.medical.patient.closing.answers import StillRead
 from p2pmed.medical.record.access.ended import has_ended
 from p2pmed.medical.record.access.patient_keys import at_hand
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.record.origins import NO_ORIGIN, with_origin
 from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.mesh.membership import is_distrusted
 from p2pmed.sentences import say
 from p2pmed.values import replace
 
@@ -64,6 +66,7 @@ class VisitRecords(Together):
         if (origin := earlier.pop("origin", NO_ORIGIN)) != NO_ORIGIN:
             raw = with_origin(raw, replace(origin, order=self._origin.order or origin.order))
         try:
+            self._must_have_key(raw)
             with self.following(NO_ORIGIN):  # it is in ``raw`` already
                 number = self.add(raw, **earlier)
         except Denied:
@@ -72,6 +75,13 @@ class VisitRecords(Together):
             return None
         self.replaced.add(earlier.get("instead", b""))
         return number
+
+    def _must_have_key(self, raw: bytes) -> None:
+        """Raise ``Denied`` for a test or a procedure that must wait with its visit's diagnosis."""
+        is_waiting = self.restricted and not self.can_write(self.restricted)
+        if is_waiting and follows_visit(parse(raw, "record")):
+            self.resources.append(raw)  # as ``add`` does: the checks of medicines need it
+            raise Denied("no key of this patient for that category")
 
     def restrict_by(self, findings: Iterable[bytes]) -> None:
         """Restrict the note and the medicines if a Condition among ``findings`` is restricted."""
@@ -125,10 +135,11 @@ class WithheldEntries:
         They could not be saved because this device lacks their category's key.
         """
         self._node.sessions.must_be_open()
-        entries: list[Withheld] = []
+        desk, entries = self._node.desk, list[Withheld]()
+        is_stolen = is_distrusted(desk.state(), desk.key)
         for owner, form in self.unfinished.forms(WITHHELD, patient or b""):
             found = _described(owner, self._kept(owner, form))
-            is_closed = has_ended(self._node.desk, owner)  # the card can still save them
+            is_closed = is_stolen or has_ended(desk, owner)  # the card can still save them
             entries += (replace(each, text=say("closed")) if is_closed else each for each in found)
         return AllWithheld(entries=tuple(entries))
 

@@ -185,7 +185,9 @@ def _family(members: Members) -> Iterator[str]:
 
 
 def _impression(members: Members) -> Iterator[str]:
-    yield worded(members, "summary")
+    lines = summary.splitlines() if isinstance(summary := members.get("summary"), str) else ()
+    # On one line, "Stop metformin" and "no fever" would read as one sentence.
+    yield "; ".join(filter(None, map(plain, lines))) if lines[1:] else worded(members, "summary")
     for each in objects(members.get("finding")):
         yield concept_text(each.get("itemCodeableConcept"))
 

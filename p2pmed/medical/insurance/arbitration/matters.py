@@ -34,7 +34,6 @@ from p2pmed.medical.record.access.medicine_names import free_name, open_keys
 from p2pmed.medical.record.access.patient_keys import Hand, at_hand
 from p2pmed.medical.record.access.pieces import is_erased
 from p2pmed.medical.record.access.refiled import refilings
-from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.records import later_versions, record_row
 from p2pmed.medical.record.sealed import Sealed, commitment
 from p2pmed.medical.record.telling import Use, names_for
@@ -105,10 +104,10 @@ async def record_copies(
         entry, row = node.find(name), record_row(node.state(), name)
         if entry is None or row is None or row.subject != patient:
             raise Invalid(say("entry {0} is not of this dispute's patient", name.hex()[:12]))
-        if not has_card and node.patients.category_of(entry) in SENSITIVE:
-            raise Invalid("only the patient can hand in a closed entry, with the card")
         entries.append(entry)
     with node.reader.nameless():
+        if not has_card and await node.hooks.restriction_among(patient, (e.id for e in entries)):
+            raise Invalid("only the patient can hand in a closed entry, with the card")
         async with node.reader.reading(entries):
             opened = {each.id: await node.reader.must_open(each) for each in entries}
     opened |= {e.id: await node.surgery.read(e) for e in entries if surgery_row(node.state(), e.id)}

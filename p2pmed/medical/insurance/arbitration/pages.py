@@ -27,7 +27,6 @@ from p2pmed.medical.pages.own import cards_on
 from p2pmed.medical.pages.storeroom import Told
 from p2pmed.medical.patient.attachments.photographs import opened_photo
 from p2pmed.medical.record.access.patient_keys import Hand, at_hand
-from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.records import record_row
 from p2pmed.sentences import say
 from p2pmed.web.pages.site import Site
@@ -155,7 +154,7 @@ class _Pages:
                 for each in reversed(await node.timelines.of(patient))
                 if each.resource and each.kind != "Patient" and record_row(node.state(), each.id)
                 if not (each.retracted or each.superseded)
-                if card or node.patients.category_of(node.find(each.id)) not in SENSITIVE
+                if card or not each.is_restricted
             ][:ENTRIES_MAX]
 
     async def pressed(self, shown: Any, request: web.Request) -> web.StreamResponse:

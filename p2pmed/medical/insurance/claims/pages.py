@@ -28,7 +28,6 @@ from p2pmed.medical.pages.person import Person
 from p2pmed.medical.pages.story import moment_of
 from p2pmed.medical.patient.chart import GONE
 from p2pmed.medical.record.origins import origin_in
-from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.supply.medicines.fhir import LIST
 from p2pmed.node.node import Node
 from p2pmed.sentences import say
@@ -148,8 +147,7 @@ def _given(node: Node, person: Person) -> list[tuple[str, str]]:
     opened = person.opened
     standing = opened.records if node.desk.reads_records() else []
     visits = [each for each in charged_visits(opened, standing) if not each.at_counter]
-    parts = visits[0].parts if visits else ()
-    restricted = {e for e, _ in parts if node.patients.category_of(node.find(e)) in SENSITIVE}
+    parts, restricted = (visits[0].parts, visits[0].restricted) if visits else ((), frozenset())
     return [
         (plain(coding.get("code")), str(charge.quantity))
         for charge in charges_in(parts, node.codes.catalogue(), restricted)

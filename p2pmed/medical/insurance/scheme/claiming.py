@@ -55,7 +55,6 @@ from p2pmed.medical.patient.chart.sources import Source, days_of
 from p2pmed.medical.ports import Records
 from p2pmed.medical.record.access.refiled import written_ms
 from p2pmed.medical.record.keyring import Category
-from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.records import first_version
 from p2pmed.medical.supply.drugs.dispensed import HANDED, KIND, PACK_SYSTEM
 from p2pmed.medical.supply.drugs.ending import ReturnPack
@@ -275,7 +274,7 @@ class Claiming:
             return known.units if known else 0
 
         catalogue = self._node.codes.catalogue()
-        charges = charges_of(visit, catalogue, self._closed(visit))
+        charges = charges_of(visit, catalogue, visit.restricted)
         return list(in_product(product, charges, in_pack, catalogue))
 
     def _has_lines(self, patient: bytes, visit: ChargedVisit) -> bool:
@@ -468,10 +467,6 @@ class Claiming:
         return Draft(
             family=family, keys=keys, case=case, verdict=verdict, quote=quote, closed=closed
         )
-
-    def _closed(self, visit: ChargedVisit) -> set[bytes]:
-        entries = ((record, self._desk.find(record)) for record, _ in visit.parts)
-        return {r for r, e in entries if e and self._node.patients.category_of(e) in SENSITIVE}
 
     def _lines(
         self, product: Product, day: int, found: Sequence[ListedCharge], items: Sequence[str]

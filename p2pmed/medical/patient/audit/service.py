@@ -25,7 +25,7 @@ from p2pmed.kinds.roles import OVERSEERS
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.parts import delegate
 from p2pmed.medical.patient.audit.answers import CardMade, ReadRow, ReadsOf
-from p2pmed.medical.patient.audit.words import reads
+from p2pmed.medical.patient.audit.words import reads_of_device
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.medicine_names import case_keys
 from p2pmed.medical.record.access.reader import Reader
@@ -108,7 +108,7 @@ class Audit:
     unnamed_drafts = delegate("_reader", Reader._nameless_drafts)
     unseen = delegate("_reader", Reader.deciding)
 
-    @act(ADMINISTRATOR, name="reads", example="'Ward 1'", words=reads)
+    @act(ADMINISTRATOR, name="reads", example="'Ward 1'", words=reads_of_device)
     async def of_device(self, device: DeviceKey) -> ReadsOf:
         """List a device's audit entries for a supervisor, without the records' contents.
 

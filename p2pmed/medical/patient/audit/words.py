@@ -22,7 +22,12 @@ _DID: Final = {
 }
 
 
-def reads(answer: Mapping[str, Any]) -> list[str]:
+def reads_of_device(answer: Mapping[str, Any]) -> list[str]:
+    """As ``reads``, with the first digits of each row's patient."""
+    return reads(answer, with_patient=True)
+
+
+def reads(answer: Mapping[str, Any], *, with_patient: bool = False) -> list[str]:
     """Readings as a table; one row for what a person read at one device within an hour."""
     visits: dict[tuple[Any, ...], list[Mapping[str, Any]]] = {}
     for each in answer["reads"]:
@@ -40,7 +45,8 @@ def reads(answer: Mapping[str, Any]) -> list[str]:
         )
         for e in answer.get("cards", ())
     ]
-    read = columns(list(map(_visit, visits.values())), empty=say("nobody but who wrote them"))
+    rows = [(*[e[0]["patient"][:12] or "-"] * with_patient, *_visit(e)) for e in visits.values()]
+    read = columns(rows, empty=say("nobody but who wrote them"))
     return [*read, *cards, *map(_change, answer.get("changes", ()))]
 
 

@@ -19,6 +19,14 @@ if TYPE_CHECKING:  # what other functions may import
     from p2pmed.medical.patient.chart.allergies import ALLERGY
     from p2pmed.medical.patient.chart.assembling import GONE, Chart, chart_of
     from p2pmed.medical.patient.chart.family import Relative
+    from p2pmed.medical.patient.chart.inheritance import (
+        Heir,
+        follows_visit,
+        inherited,
+        names_illness,
+        with_restriction,
+        with_warnings,
+    )
     from p2pmed.medical.patient.chart.medicines import HANDED_OUT, MEDICINES, orders_of
     from p2pmed.medical.patient.chart.origins import Origins, origins_of
     from p2pmed.medical.patient.chart.pregnancy import LONGEST_DAYS, Pregnancy, could_bear
@@ -50,6 +58,7 @@ __all__ = [
     "BarReason",
     "Chart",
     "Ended",
+    "Heir",
     "Item",
     "Listed",
     "Origins",
@@ -62,11 +71,16 @@ __all__ = [
     "chart_of",
     "could_bear",
     "days_of",
+    "follows_visit",
+    "inherited",
     "moment_of",
+    "names_illness",
     "orders_of",
     "origins_of",
     "problems_of",
     "spoken_age",
+    "with_restriction",
+    "with_warnings",
 ]
 if not TYPE_CHECKING:
     __getattr__ = on_demand(globals())

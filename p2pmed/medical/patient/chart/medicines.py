@@ -58,10 +58,17 @@ _value_in: Final = remembered(value_in)
 
 def product_of(item: Item, codes: MedicineCodes) -> ProductCode:
     """Of a medicine, or of what must not be given."""
-    is_medicine = item.resource.get("resourceType") in MEDICINES
+    is_medicine = item.resource.get("resourceType") in (*MEDICINES, ADMINISTERED)
     concept = item.resource.get(MEDICINE if is_medicine else "code")
     read = codes.medicine if is_medicine else codes.allergen
     return read({"coding": codings_of(concept), "text": item.name})
+
+
+def medicine_item(record: bytes, members: Mapping[str, Any], codes: MedicineCodes) -> Item:
+    """A medicine's record with its name and its product."""
+    item = item_of(record, members)
+    item = item if (name := _without_pack(item)) == item.name else replace(item, name=name)
+    return replace(item, product=product_of(item, codes))
 
 
 def bars(barred: ProductCode, medicine: ProductCode) -> bool:
@@ -90,12 +97,10 @@ def medicines_of(
     Two strengths of one day both stand: together they may be the dose.
     """
     found = [
-        item_of(record, members)
+        medicine_item(record, members, codes)
         for record, members in records
         if members.get("resourceType") in MEDICINES and members.get("doNotPerform") is not True
     ]
-    found = [e if (name := _without_pack(e)) == e.name else replace(e, name=name) for e in found]
-    found = [replace(each, product=product_of(each, codes)) for each in found]
     barred = [replace(each, product=product_of(each, codes)) for each in barred if found]
     orders = {
         number: each

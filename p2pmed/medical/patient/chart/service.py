@@ -91,6 +91,11 @@ class Opened(Discreet, kw_only=True):
         return any(Mark.ERASED not in each.marks for each in self.items if each.resource is None)
 
     @property
+    def unrestricted(self) -> frozenset[bytes]:
+        """The ids of the entries that papers and lists may name; any other counts as restricted."""
+        return frozenset(each.id for each in self.items if not each.is_restricted)
+
+    @property
     def records(self) -> list[Source]:
         """Those that stand."""
         members = self.said.members

@@ -83,6 +83,8 @@ class Refiled(Written, kw_only=True):
     """Entries that repeat it, and stay open, such as those of other places."""
     still_read: tuple[StillRead, ...] = ()
     """Those that stay open, and the closed prescriptions and bookings that another place has."""
+    only_here: bool = False
+    """Another facility wrote it: only this facility's own pages and papers heed the change."""
 
 
 class ExposedEntry(Discreet, kw_only=True):

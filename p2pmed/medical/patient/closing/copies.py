@@ -7,15 +7,15 @@ and a planned visit only lose the reason that repeats a diagnosis: other places 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, Final
 
-from p2pmed.medical.catalogue.diagnoses import REASON
 from p2pmed.medical.fhir.display.codes import concept_text
 from p2pmed.medical.fhir.display.parts import objects, plain
-from p2pmed.medical.fhir.reading import own_codes
-from p2pmed.medical.fhir.secrecy import STAY_OPEN, choosing, secret_in
-from p2pmed.medical.patient.chart import LONGEST_DAYS
+from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.fhir.resources import occurred_day
+from p2pmed.medical.fhir.secrecy import STAY_OPEN, RestrictedWords, choosing, secret_in
+from p2pmed.medical.patient.chart import LONGEST_DAYS, Heir, names_illness
 from p2pmed.medical.patient.chart.pregnancy_clues import Says, clues_in
 
 VISITS: Final = ("Encounter", "Appointment")
@@ -104,9 +104,30 @@ def visits_of(members: Members) -> set[str]:
 
 def diagnosed_on(members: Members) -> str | None:
     """The day of a visit's diagnosis or reason, empty without one; ``None`` for other entries."""
-    is_one = members.get("resourceType") == "Condition" or REASON in own_codes(members)
+    if _is_own_visit(members):
+        return occurred_day(members) if "reasonCode" in members else None
     day = plain(members.get("recordedDate") or members.get("effectiveDateTime"))[:10]
-    return day if is_one and visits_of(members) else None
+    return day if names_illness(members) and visits_of(members) else None
+
+
+def prescribed_before(entries: Sequence[Heir]) -> list[bytes]:
+    """This facility's prescriptions on the day of a restricted diagnosis.
+
+    One that was written before its visit cannot name it.
+    """
+    days = {diagnosed_on(each.members) for each in entries if each.restriction}
+    orders = (e for e in entries if e.members.get("resourceType") == "MedicationRequest")
+    own = (each for each in orders if not (each.is_foreign or each.is_settled))
+    return [e.names[0] for e in own if not visits_of(e.members) and occurred_day(e.members) in days]
+
+
+def resembles(words: RestrictedWords, raw: bytes) -> bool:
+    """Whether a resource has a word that begins like a restricted diagnosis, and no secret."""
+    members = parse(raw, "record")
+    with choosing(), words.in_force():
+        if secret_in(members):
+            return False
+    return words.resemble(members)
 
 
 def end_days(members: Members) -> list[int]:

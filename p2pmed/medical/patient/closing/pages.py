@@ -32,7 +32,7 @@ def add_closing(site: Site) -> None:
             for text in (str(value).splitlines() if name == "diagnoses" else [str(value)])
             if name not in (CLOSE, LEAVE_OPEN, "ingredients") and re.search(r"[^\W\d]", text)
         }
-        await site.node.restricted.words(patient)
+        await site.node.restricted.with_others(patient)
         with choosing():  # by the words alone: the ticks show what the writer chose
             found = site.node.closing.audience(
                 patient,
@@ -40,7 +40,6 @@ def add_closing(site: Site) -> None:
                 medicines=tuple(text for text, name in typed.items() if name in MEDICINES),
             )
         chosen: dict[str, Any] = {name: form.getall(name, []) for name in (CLOSE, LEAVE_OPEN)}
-        chosen["is_unchecked"] = await site.node.restricted.may_be_unknown(patient)
         return site.show(request, "audience_texts.html", texts=found.texts, **chosen)
 
     async def refile(request: web.Request) -> web.StreamResponse:

@@ -8,10 +8,6 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from p2pmed.functions.purposes import reads_to
-from p2pmed.medical.fhir.category import Category
-from p2pmed.medical.fhir.json import parse
-from p2pmed.medical.fhir.labels import is_left_open
-from p2pmed.medical.fhir.secrecy import secret_in
 from p2pmed.medical.patient.closing.answers import ExposedEntry
 from p2pmed.medical.patient.closing.findings import derived_from
 from p2pmed.medical.record.access.sent_back import SENT_BACK
@@ -25,7 +21,7 @@ if TYPE_CHECKING:
 async def exposed_results(node: Records, patient: bytes) -> list[ExposedEntry]:
     """Find a patient's test results from referrals that should be confidential but lack the label.
 
-    They are of a restricted panel, or repeat a restricted diagnosis.
+    They are of a restricted panel.
     Only the two facilities read them, but lists and printed summaries show them.
     """
     entries = {each.id: each for each in node.desk.about(patient) if each.kind == SENT_BACK}
@@ -33,18 +29,9 @@ async def exposed_results(node: Records, patient: bytes) -> list[ExposedEntry]:
         return []
     with reads_to("select"):
         items = await node.timelines.of(patient, only=set(entries), purpose=Purpose.UPKEEP)
-    restricted, closed, found = await node.restricted.words(patient), {}, {}
-    for item in items:
-        if not item.resource or item.retracted or item.id not in entries:
-            continue
-        if category := await node.timelines.apart.category_of(entries[item.id], item.resource):
-            closed[item.id] = category
-            continue
-        with restricted.in_force():
-            if category := await node.desk.by_size(len(item.resource), _secret_in, item.resource):
-                found[item.id] = category
-    found |= await derived_from(node, items, closed | found)
-    advice = say("ask the hospital to withdraw it, and to send it again as restricted")
+    closed = {each.id: each.restriction for each in items if each.resource and each.restriction}
+    found = await derived_from(node, items, closed)
+    advice = say("close it, to keep it off this clinic’s lists and papers")
     return [
         ExposedEntry(
             patient=patient,
@@ -57,8 +44,3 @@ async def exposed_results(node: Records, patient: bytes) -> list[ExposedEntry]:
         for item in items
         if item.id in found
     ]
-
-
-def _secret_in(raw: bytes) -> Category | None:
-    members = parse(raw, "record")
-    return None if is_left_open(members) else secret_in(members)

@@ -7,12 +7,12 @@ prescription, a booking or a pack has no versions: ``nameless.py``.
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import partial
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
-from p2pmed.aio.threads import by_size
+from p2pmed.aio.threads import by_count, by_size
 from p2pmed.aio.turns import give_way
 from p2pmed.errors import ConfigError, Denied, Invalid
 from p2pmed.functions.asked import Card, Patient, PatientRecord
@@ -29,9 +29,9 @@ from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.categories import FINDINGS, category_of
 from p2pmed.medical.fhir.json import parse, spelled
 from p2pmed.medical.fhir.labels import NARROWEST, without_secrecy
-from p2pmed.medical.fhir.resources import Resource, occurred_day, reread_resource
+from p2pmed.medical.fhir.resources import Resource, reread_resource
 from p2pmed.medical.fhir.secrecy import RestrictedWords, choosing, hints_at, secret_in, secret_of
-from p2pmed.medical.patient.chart import LONGEST_DAYS, TOLD_IN
+from p2pmed.medical.patient.chart import LONGEST_DAYS, TOLD_IN, inherited, with_restriction
 from p2pmed.medical.patient.closing import words
 from p2pmed.medical.patient.closing.answers import (
     Audiences,
@@ -49,8 +49,9 @@ from p2pmed.medical.patient.closing.copies import (
     diagnosed_on,
     end_days,
     pregnancy_ended_by,
+    prescribed_before,
+    resembles,
     sent_to,
-    visits_of,
     without_pregnancy,
 )
 from p2pmed.medical.patient.closing.findings import SOURCES, Arriving, derived_from
@@ -58,19 +59,18 @@ from p2pmed.medical.patient.closing.letters import letters_with
 from p2pmed.medical.patient.closing.nameless import NamelessEntries
 from p2pmed.medical.patient.closing.reasons import exposed_reasons
 from p2pmed.medical.patient.closing.returned import exposed_results
-from p2pmed.medical.patient.closing.review import Likeness, RestrictionReview, likeness_of
+from p2pmed.medical.patient.timelines import heirs_of
 from p2pmed.medical.record.access.case_texts import is_of_this_place
-from p2pmed.medical.record.access.medicine_names import open_keys
+from p2pmed.medical.record.access.medicine_names import closed_keys, open_keys
 from p2pmed.medical.record.access.open_details import open_secrets
 from p2pmed.medical.record.access.opening import REFILED, parsed
 from p2pmed.medical.record.access.patient_keys import at_hand
 from p2pmed.medical.record.access.pieces import must_be_whole
+from p2pmed.medical.record.access.refiled import file_for_this_place
 from p2pmed.medical.record.access.restricting import as_chosen, decide
-from p2pmed.medical.record.access.writing import TELLING
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.keyring import Category, KeyRing
 from p2pmed.medical.record.links import person_of
-from p2pmed.medical.record.origins import ORIGIN, origin_in
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.records import RecordAmend, all_versions, later_versions, record_row
 from p2pmed.medical.record.refiling import REFILE
@@ -108,7 +108,6 @@ class Closing:
     def __init__(self, node: Records) -> None:
         self._node = node
         self._nameless = NamelessEntries(node)
-        self.review = RestrictionReview(node, self._refilable)
 
     @act(
         ANYBODY,
@@ -171,7 +170,10 @@ class Closing:
         ] = None,
         card: Card | None = None,
     ) -> Refiled:
-        """Make an entry confidential: only readers of confidential categories see it."""
+        """Make an entry confidential: only readers of confidential categories see it.
+
+        Another facility's entry only stays off this facility's own pages and papers.
+        """
         if category is not None and category not in SENSITIVE:
             raise Invalid.of(
                 "category", "no such choice", hint=say("one of {0}", ", ".join(sorted(SENSITIVE)))
@@ -217,6 +219,7 @@ class Closing:
             with restricted.in_force():
                 named = await self._exposed(items)
             named |= await self._exposed_findings(each, ours, items, named)
+            named = await self._exposed_heirs(each, only) | named
             for record, (item, secret) in named.items():
                 newest = later_versions(self._node.state(), record)[-1]  # it may be a copy
                 why_not = self._why_not(newest) or self._lacks_key(each, secret)
@@ -254,9 +257,6 @@ class Closing:
         records = {e.id for e in self._node.timelines.entries(patient) if self._is_open(e.id)}
         return records | self._nameless.left_open(patient)
 
-    def _refilable(self, patient: bytes) -> set[bytes]:
-        return set(filter(self.can_refile, self._left_open(patient)))
-
     async def _resembling(
         self, patient: bytes, items: list[TimelineItem], own: RestrictedWords, listed: set[bytes]
     ) -> list[ExposedEntry]:
@@ -273,7 +273,7 @@ class Closing:
             )
             for item in (items if own.words else ())
             if (raw := item.resource) and item.id not in listed and self.can_refile(item.id)
-            if await by_size(len(raw), likeness_of, own, raw) is Likeness.RESEMBLES
+            if await by_size(len(raw), resembles, own, raw)
         ]
 
     async def _exposed_pregnancy(
@@ -366,6 +366,16 @@ class Closing:
         """Whether this device may move a record into or out of a confidential category."""
         return not self._why_not(record)
 
+    def can_keep_off(self, record: bytes, patient: bytes) -> bool:
+        """Whether this device may restrict another facility's entry for its own facility."""
+        return self._is_anothers(record) and any(closed_keys(self._node, patient))
+
+    def _is_anothers(self, record: bytes) -> bool:
+        entry = self._node.find(record)
+        if entry is None or self._node.people.is_about(entry):
+            return False
+        return bool(self._why_not(record)) and not is_of_this_place(self._node.desk, entry.author)
+
     def _is_open(self, record: bytes) -> bool:
         """Whether it is a record in an open category that nobody has closed or opened by hand."""
         state = self._node.state()
@@ -410,6 +420,24 @@ class Closing:
             )
         found = await derived_from(node, every, sources)
         return {name: (findings[name], to) for name, to in found.items() if name in findings}
+
+    async def _exposed_heirs(
+        self, patient: bytes, records: set[bytes]
+    ) -> dict[bytes, tuple[TimelineItem, Category]]:
+        """Those of the open ``records`` whose origin is restricted, such as an old refill."""
+        node = self._node
+        if not (await node.restricted.has_any(patient) or node.referrals.all(patient=patient)):
+            return {}
+        with reads_to("select"):
+            items = await node.timelines.of(patient, person=True, purpose=Purpose.UPKEEP)
+        entries = await heirs_of(node, items, records)
+        found = await by_count(len(entries), inherited, entries, node.hooks.resolver)
+        # Another facility's entry is restricted here already, but still open to other readers.
+        return {
+            each.id: (each, category)
+            for each in self._each_once(each for each in items if each.id in records)
+            if (category := found.get(each.id) or each.restriction)
+        }
 
     async def with_record(self, patient: bytes, arriving: Sequence[Arriving]) -> list[Resource]:
         """Assign each imported resource its final access category, given the patient's record.
@@ -476,7 +504,7 @@ class Closing:
         return ""
 
     async def _resource(self, patient: bytes, record: bytes) -> bytes:
-        if why_not := self._why_not(record):
+        if (why_not := self._why_not(record)) and not self.can_keep_off(record, patient):
             raise Invalid(why_not)
         for item in await self._node.timelines.of(patient, person=True, only=(record,)):
             if item.resource is not None:
@@ -558,35 +586,34 @@ class Closing:
             if steps:
                 found.setdefault(first.id if first else item.id, (item, steps))
         if to in SENSITIVE:
-            ended = await self._of_pregnancy(items, raw, to)
-            for item, steps in (*ended, *await self._of_visit(items, raw, to)):
+            sources, ended = (
+                _with_ids(record, found.values()),
+                await self._of_pregnancy(items, raw, to),
+            )
+            for item, steps in (*ended, *await self._following(items, sources, to)):
                 if item.id not in versions:
                     found.setdefault(item.id, (item, steps))
         return list(found.values())
 
-    async def _of_visit(
-        self, items: list[TimelineItem], raw: bytes, to: Category
+    async def _following(
+        self, items: list[TimelineItem], sources: set[bytes], to: Category
     ) -> list[tuple[TimelineItem, Steps]]:
-        """The open note and medicines of the visit at which ``raw`` was diagnosed.
+        """The open entries whose origin is among ``sources``: a visit's parts, and refills."""
+        node = self._node
+        chosen = [replace(e, restriction=to if e.id in sources else None) for e in items]
+        entries = await heirs_of(node, chosen, {e.id for e in items if e.reason != REFILED})
+        ordered = dict.fromkeys(prescribed_before(entries), to)
+        entries = with_restriction(entries, ordered)
+        found = ordered | await by_count(len(entries), inherited, entries, node.hooks.resolver)
+        heirs = found.keys() - sources
+        wanted = self._each_once(each for each in items if each.id in heirs)
+        return [(e, [(e.resource, to)]) for e in wanted if e.resource and not e.is_restricted]
 
-        A prescription names no visit: all that this place wrote on that day count.
-        """
-        members, found = await parsed(raw), []
-        day, visits = diagnosed_on(members), visits_of(members)
-        visits |= await _later_treatments(items, visits)
-        async for e in self._node.desk.paced(items if day is not None else (), 50):
-            is_ordered = e.kind == "MedicationRequest" and not self._why_not(e.id)
-            if (
-                e.resource
-                and (is_ordered or e.kind in TELLING)
-                and not (e.superseded or e.retracted)
-            ):
-                said = await parsed(e.resource)
-                named = visits_of(said)
-                is_of_it = visits & named if named else is_ordered and occurred_day(said) == day
-                if is_of_it and not self.is_closed(e.id, e.patient):
-                    found.append((e, [(e.resource, to)]))
-        return found
+    def _each_once(self, items: Iterable[TimelineItem]) -> Iterator[TimelineItem]:
+        """Those that stand, without what was given for a prescription: that follows it."""
+        for each in (each for each in items if not (each.retracted or each.superseded)):
+            if (first := self._nameless.entry(each.id)) is None or first.id == each.id:
+                yield each
 
     async def restricted_today(self, patient: bytes) -> Category | None:
         """The category of a restricted diagnosis of one of today's visits at this place."""
@@ -608,7 +635,8 @@ class Closing:
                 continue
             with reads_to("select"):
                 items = await self._node.timelines.of(patient, person=True)
-            for item, steps in await self._of_visit(items, each.raw, each.category):
+            sources = {item.id for item in items if item.resource == each.raw}
+            for item, steps in await self._following(items, sources, each.category):
                 reached(
                     say("the new entries"),
                     say("restrict the earlier entries of this illness, which are still open"),
@@ -704,6 +732,11 @@ class Closing:
     async def _refile(
         self, patient: bytes, record: bytes, raw: bytes, to: Category, *, beside_others: bool
     ) -> Refiled:
+        if self._is_anothers(record):
+            receipt = await file_for_this_place(self._node, patient, record, to)
+            usual = self._category(record, patient)
+            readers = self.readers(patient, usual) if usual else ()
+            return Refiled(receipt=receipt, category=to, readers=readers, only_here=True)
         if nameless := self._nameless.entry(record):
             receipt, owner, to = await self._nameless.refile(
                 patient, nameless, to, beside_others=beside_others
@@ -732,6 +765,10 @@ def _judged(
             *((text, hints_at(text), Category.GENERAL) for text in texts),
             *((text, secret_of(text), Category.MEDICATION) for text in medicines),
         ]
+
+
+def _with_ids(record: bytes, copies: Iterable[tuple[TimelineItem, Steps]]) -> set[bytes]:
+    return {record, *(item.id for item, _ in copies)}
 
 
 def _secret_of(raw: bytes) -> Category | None:
@@ -784,10 +821,3 @@ def _steps(
 
 def _end_day(raw: bytes) -> int:
     return max(end_days(parse(raw, "record")), default=0)
-
-
-async def _later_treatments(items: Iterable[TimelineItem], visits: Container[str]) -> set[str]:
-    """The references to the Encounters that follow one of ``visits``."""
-    raws = (each.resource for each in items if each.kind == "Encounter" and each.resource)
-    origins = [origin_in(await parsed(raw)) for raw in raws if ORIGIN.encode() in raw]
-    return {f"Encounter/{each.event}" for each in origins if f"Encounter/{each.follows}" in visits}

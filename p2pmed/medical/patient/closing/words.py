@@ -3,10 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any
+from typing import Any, Final
 
 from p2pmed.functions.columns import Line, columns, line_for_each
 from p2pmed.sentences import say, say_as, say_code
+
+ONLY_HERE: Final = say(
+    "Another facility wrote this entry. Closing it here keeps it off this clinic’s lists and "
+    "papers; other readers of the record still read it."
+)
 
 
 def audience(answer: Mapping[str, Any]) -> list[str]:
@@ -27,7 +32,8 @@ def refiled(answer: Mapping[str, Any]) -> list[str]:
     """Who reads the entry now."""
     copies, left = answer.get("copies"), answer.get("left_open")
     return [
-        say("read by {0}", ", ".join(answer["readers"])),
+        *([ONLY_HERE] if answer.get("only_here") else []),
+        *([say("read by {0}", ", ".join(answer["readers"]))] if answer["readers"] else []),
         *([say("Entries that repeat it, and were changed with it: {0}", copies)] if copies else []),
         *([say("Entries that repeat it, and stay open: {0}", left)] if left else []),
         *_still_read(answer),

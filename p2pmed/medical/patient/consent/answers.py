@@ -20,6 +20,7 @@ __all__ = [
     "ReadersOf",
     "RenewedKey",
     "RequestRow",
+    "UnsharedKeys",
 ]
 
 
@@ -90,6 +91,19 @@ class RenewedKey(Written, kw_only=True):
     """These read them."""
     not_renewed: tuple[bytes, ...] = ()
     """Patients who keep their keys, since this device does not manage their consent."""
+
+
+class UnsharedKeys(NotedAnswer, Discreet, kw_only=True):
+    """Restricted keys that one device gives to its whole facility, and who then reads."""
+
+    patients: int
+    """How many patients' keys."""
+    devices: tuple[Device, ...]
+    """Their nurses and prescribers then read the restricted entries, earlier ones too."""
+    categories: tuple[Category, ...]
+    """The restricted categories that the facility's policy gives to these devices."""
+    kept_by_policy: tuple[Category, ...]
+    """Those that it does not."""
 
 
 class OpenedCategory(NotedAnswer, kw_only=True):

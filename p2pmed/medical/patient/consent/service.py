@@ -29,10 +29,8 @@ from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.asked import (
     Card,
-    Categories,
     CategoryName,
     DeviceKey,
-    LeaveEnd,
     Patient,
     ReaderKey,
 )
@@ -47,16 +45,25 @@ from p2pmed.medical.patient.consent.answers import (
     ReadersOf,
     RenewedKey,
     RequestRow,
+    UnsharedKeys,
 )
 from p2pmed.medical.patient.consent.earlier import EarlierRights, earlier_lines, earlier_rights
 from p2pmed.medical.patient.consent.facility import Facility
+from p2pmed.medical.patient.consent.forms import (
+    GrantedCategories,
+    GrantEnd,
+    note_restricted,
+    ticked,
+    within_request,
+)
 from p2pmed.medical.patient.consent.own_place import OwnPlace
 from p2pmed.medical.patient.consent.passphrases import Passphrases
 from p2pmed.medical.patient.consent.readers import Reader, Readers
 from p2pmed.medical.patient.consent.requests import Asked, Requests
 from p2pmed.medical.patient.consent.resealing import Resealing
+from p2pmed.medical.patient.consent.restricted_keys import RestrictedKeys
 from p2pmed.medical.patient.consent.turning import Turning
-from p2pmed.medical.patient.consent.words import policy, renewed
+from p2pmed.medical.patient.consent.words import policy, renewed, shared_lines, unshared_lines
 from p2pmed.medical.patient.consent.words import readers as reader_lines
 from p2pmed.medical.record.access import lookups, visiting
 from p2pmed.medical.record.access.parties import emergency_key, newest_key, own_policy
@@ -93,7 +100,7 @@ from p2pmed.medical.record.links import person_of
 from p2pmed.medical.record.locks import Lock
 from p2pmed.medical.record.lost_keys import lost_keys, refuse_dead
 from p2pmed.medical.record.patients import patient_keys, patient_row
-from p2pmed.medical.record.policy import SENSITIVE, Audience
+from p2pmed.medical.record.policy import ORDINARY, Audience
 from p2pmed.medical.record.proofs import said
 from p2pmed.medical.record.scopes import seal_told, telling_key
 from p2pmed.medical.record.standing import is_grantee, is_managing, own_grants
@@ -109,7 +116,6 @@ if TYPE_CHECKING:
 
 
 ALL: Final = tuple(Category)
-ORDINARY: Final = frozenset(EVERY_CATEGORY) - SENSITIVE
 
 LOOK = "see `p2pmed patient readers`"
 
@@ -156,6 +162,8 @@ class Consent:
         self.resealing = Resealing(node)
         self.own_place = OwnPlace(node)
         """Grants that this place's own devices lack."""
+        self.restricted_keys = RestrictedKeys(node)
+        """Restricted categories that this device has, and its facility lacks."""
         self.turning = Turning(node)
         """Late records, sealed again."""
         self.passphrases = Passphrases(node)
@@ -221,6 +229,7 @@ class Consent:
         The grant ends with the card, or with the grants, by which this device gives it, and its
         period is cut to theirs. That of the patient's own clinic stands by itself.
         """
+        categories = tuple(categories)
         draft = self.grant_draft(
             patient,
             reader,
@@ -231,6 +240,7 @@ class Consent:
             by=by,
             answers=answers,
         )
+        note_restricted(categories, self._node.opener.ring(patient))
         receipt = (await self._node.submit_drafts([draft]))[-1]
         if by is not None and lost_keys(self._node.state()):  # only her card may manage her now
             await self.turning.turn(patient)
@@ -319,6 +329,7 @@ class Consent:
         """
         whole = self._node.opener.ring(patient)
         ring = whole.only(categories)
+        note_restricted(ring.categories, ring)
         wrapped = ring.wrap(delegate_key, network=self._node.network, purpose=DELEGATION_PURPOSE)
         body = AccessDelegate(
             grantee_key=delegate_key,
@@ -504,19 +515,21 @@ class Consent:
         patient: Patient,
         reader: ReaderKey | None = None,
         *,
-        categories: Categories = (),
+        categories: GrantedCategories = (),
         purpose: Why = Purpose.TREATMENT,
-        until_ms: LeaveEnd = 0,
+        until_ms: GrantEnd = 0,
         request: RequestId = b"",
         card: Card | None = None,
     ) -> Receipt:
         """Grant read access to another device or facility.
 
-        With ``request``, the categories and the end date default to those requested. Staff whose
-        role reads no records need the patient's card for a restricted category.
+        Without ``categories`` it gives all; the answer's ``restricted_granted`` names the
+        restricted ones. With ``request``, the categories and the end date default to those
+        requested. Staff whose role reads no records need the patient's card for a restricted one.
         """
-        chosen = tuple(categories)
+        chosen = ticked(categories)
         with at_hand(self._node, patient, card) as hand:
+            chosen, until_ms = within_request(chosen, until_ms, self._asked(patient, request))
             if card is None and not self._node.desk.reads_records():
                 chosen = self._unrestricted(patient, chosen, request)
             if request:
@@ -534,22 +547,27 @@ class Consent:
                 by=hand,
             )
 
+    def _asked(self, patient: bytes, request: bytes) -> Asked | None:
+        every = self.requests.of(patient) if request else ()
+        return next((each for each in every if each.request == request), None)
+
     def _unrestricted(
         self, patient: bytes, chosen: tuple[Category, ...], request: bytes
     ) -> tuple[Category, ...]:
         """What to grant on the word of somebody who reads no records. Raises ``Denied``."""
         if request and not chosen:
-            asked = (each for each in self.requests.of(patient) if each.request == request)
-            named = next((tuple(each.categories or ()) for each in asked), ())
+            named = (
+                tuple(asked.categories or ()) if (asked := self._asked(patient, request)) else ()
+            )
             if not (chosen := tuple(e for e in named if e in ORDINARY) or named):
                 return ()  # which the answer refuses
-        if not ORDINARY.issuperset(chosen):
+        if not set(chosen).issubset(ORDINARY):
             self._node.sessions.note("refused", "patient.grant")
             raise Denied(
                 "a restricted category needs the patient's card, a nurse or a doctor",
                 code="staff-role",
             )
-        return chosen or tuple(each for each in EVERY_CATEGORY if each in ORDINARY)
+        return chosen or ORDINARY
 
     @act(
         DESK,
@@ -715,10 +733,15 @@ class Consent:
         guardian_card: Annotated[
             Card, Says(help="what the scanner reads from the guardian’s card")
         ],
-        until_ms: LeaveEnd = 0,
+        categories: GrantedCategories = (),
+        until_ms: GrantEnd = 0,
         may_hand_on: Annotated[bool, Says(help="the guardian may name another")] = False,
     ) -> Delegated:
-        """Appoint a guardian; both cards are needed."""
+        """Appoint a guardian; both cards are needed.
+
+        Without ``categories`` the guardian reads all; the answer names the restricted ones.
+        """
+        chosen = ticked(categories) or EVERY_CATEGORY
         if card is None:
             raise Invalid("the patient's card is needed", hint="give --card")
         guardian: Hand = guardian_card
@@ -728,6 +751,7 @@ class Consent:
                 guardian.secrets.patient_key,
                 guardian.secrets.sign_key,
                 by=card,
+                categories=(*chosen, Category.CONSENT),
                 until_ms=until_ms,
                 depth=int(may_hand_on),
             )
@@ -762,16 +786,16 @@ class Consent:
         self,
         patient: Patient,
         *,
-        categories: Categories = (),
+        categories: GrantedCategories = (),
         purpose: Why = Purpose.TREATMENT,
-        until_ms: LeaveEnd = 0,
+        until_ms: GrantEnd = 0,
         words: Words = "",
     ) -> Receipt:
         """Request permission to read.
 
         Asks for a grant of access to a patient's record.
         """
-        wanted = tuple(categories) or EVERY_CATEGORY
+        wanted = ticked(categories) or EVERY_CATEGORY
         return await self.requests.ask(
             patient, wanted, purpose=purpose, until_ms=until_ms, words=words
         )
@@ -830,6 +854,20 @@ class Consent:
             not_renewed=tuple(left),
             devices=tuple(map(self._node.desk.describe, devices or self.facility.staff())),
         )
+
+    @act(ADMINISTRATOR, name="unshared", words=unshared_lines)
+    async def unshared(self) -> UnsharedKeys:
+        """Count the patients whose restricted entries this clinic's other computers cannot read."""
+        return await self.restricted_keys.preview()
+
+    @act(ADMINISTRATOR, name="share", confirm="unshared", does="Save", words=shared_lines)
+    async def share_restricted(self) -> UnsharedKeys:
+        """Let all of this clinic's computers read and write its patients' restricted entries.
+
+        Run it on each computer that has registered patients. Categories that the facility's
+        policy keeps from them stay as they are.
+        """
+        return await self.restricted_keys.share()
 
     @act(DESK, name="passphrase", example="3f2a --category mental_health")
     async def lock(

@@ -69,3 +69,28 @@ def renewed(answer: Mapping[str, Any]) -> list[str]:
         names = ", ".join(each[:12] for each in left)
         lines.append(say("not renewed, since this device does not manage their keys: {0}", names))
     return [*lines, *verdict_lines(answer)]
+
+
+def unshared_lines(answer: Mapping[str, Any]) -> list[str]:
+    """Whose restricted entries would be shared, and with whom."""
+    count = say("Patients whose closed entries only this computer reads: {0}", answer["patients"])
+    return [count, *_who_reads(answer)]
+
+
+def shared_lines(answer: Mapping[str, Any]) -> list[str]:
+    """Whose restricted entries were shared, and with whom."""
+    return [say("Patients whose keys were shared: {0}", answer["patients"]), *_who_reads(answer)]
+
+
+def _who_reads(answer: Mapping[str, Any]) -> list[str]:
+    reads = say(
+        "With the keys, nurses, prescribers and staff without a role read {0} at: {1}",
+        joined(", ", map(say_code, answer["categories"])),
+        joined(", ", map(who, answer["devices"])),
+    )
+    kept = say(
+        "This clinic's policy keeps these on the registering computer: {0}. "
+        "`p2pmed patient policy` changes that.",
+        joined(", ", map(say_code, answer["kept_by_policy"])),
+    )
+    return [reads] * bool(answer["categories"]) + [kept] * bool(answer["kept_by_policy"])

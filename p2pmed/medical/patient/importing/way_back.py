@@ -379,7 +379,8 @@ class WayBack:
         The same commit has what is ``leaving`` another record, and the rows ``noted`` for its id.
         """
         node, patient, first = self._node, said.patient, earlier.first if earlier else b""
-        [resource] = await decide(node, patient, [resource])
+        back = b"" if earlier else node.opener.lent_records.way_back(patient)
+        [resource] = await decide(node, patient, [resource], goes_back=back)
         said = self.with_contents(said, first)
         along = await self.withdrawals(patient, [(first, said)])
         if leaving:

@@ -24,7 +24,7 @@ from p2pmed.medical.record.consent import readers
 from p2pmed.medical.record.delegation import DELEGATIONS
 from p2pmed.medical.record.links import person_of
 from p2pmed.medical.record.patients import patient_keys, patient_row
-from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.policy import ORDINARY
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import say, sentence_of
 from p2pmed.values import Discreet
@@ -35,7 +35,7 @@ if TYPE_CHECKING:
 
 TOLD_MS: Final = 60 * DAY_MS
 """For so long a visit with a lost card is named."""
-SHARED: Final = tuple(each for each in EVERY_CATEGORY if each not in SENSITIVE)
+SHARED: Final = ORDINARY
 """What a link opens; the sensitive categories still take the patient's own word."""
 
 

@@ -293,12 +293,12 @@ class Registration:
             return await self.correct(subject, resource.raw, **sure)
         if category is not None:
             resource = as_chosen(resource, category)
-        [resource] = await decide(self._node, subject, [resource])
+        referral = self._node.opener.lent_records.way_back(subject)
+        [resource] = await decide(self._node, subject, [resource], goes_back=referral)
         try:
             sealed = await by_size(len(resource.raw), record_sealer(self._node, subject), resource)
             drafts = record_drafts(sealed, subject, self.refs(subject))
         except Denied:
-            referral = self._node.opener.lent_records.way_back(subject)
             if category is not None or not referral:
                 raise
             return await self._node.hooks.return_result(referral, resource.raw, **sure)

@@ -29,7 +29,7 @@ from p2pmed.medical.patient.summaries.summary import Summary, assemble
 from p2pmed.medical.patient.summaries.summary_code import code_of, described, parse_code, print_code
 from p2pmed.medical.patient.summaries.summary_parts import Kept, Maker
 from p2pmed.medical.patient.summaries.words import code, summary
-from p2pmed.medical.patient.timelines.service import TimelineItem
+from p2pmed.medical.patient.timelines.service import TimelineItem, for_paper
 from p2pmed.medical.patient.timelines.wording import ALONE, came_with
 from p2pmed.medical.record.category_keys import Category
 from p2pmed.medical.record.shredding import is_erased
@@ -94,7 +94,8 @@ class Summaries:
         """The patient's summary, as FHIR and on paper."""
         node, withheld = self._node, tuple[str, ...]()
         every = await node.timelines.of(patient, person=True, bundles=True)
-        items = await node.timelines.without_closed(every) if without_closed else every
+        chosen = for_paper(every, with_closed=not without_closed)
+        items = chosen.items
         if len(items) < len(every):
             withheld = await node.charts.missing_from(await node.charts.open(patient, every), items)
         made = await self.printed(patient, items=items)
@@ -117,7 +118,7 @@ class Summaries:
             ),
             closed=found.closed - node.timelines.is_awaited(patient, items),
             code=made.code,
-            without_closed=without_closed,
+            without_closed=chosen.without_closed,
             withheld=withheld,
             is_practice=node.is_practice,
         )
@@ -200,7 +201,7 @@ class Summaries:
     async def _kept(
         self, items: Sequence[TimelineItem], opened: Mapping[bytes, bytes | None]
     ) -> AsyncIterator[Kept]:
-        origins, category_of = came_with(items), self._node.patients.category_of
+        origins, sealed = came_with(items), self._node.patients.category_of
         async for item in self._node.desk.paced(items, 100):
             raw = opened[item.id]
             if raw is None or "/" in item.kind or is_directory(raw):
@@ -216,7 +217,7 @@ class Summaries:
                 url=origin.url,
                 document=origin.document,
                 identifier=origin.identifier,
-                category=category_of(self._node.find(item.id)) or Category.GENERAL,
+                category=item.restriction or sealed(self._node.find(item.id)) or Category.GENERAL,
                 marks=tuple(mark.value for mark in item.marks if mark in SHOWN),
             )
 

@@ -2,9 +2,17 @@
 
 from __future__ import annotations
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
+from p2pmed.exports import on_demand
 from p2pmed.functions.function import Function
+
+if TYPE_CHECKING:  # what other functions may import
+    from p2pmed.medical.patient.timelines.restrictions import heirs_of
+
+__all__ = ["FUNCTION", "heirs_of"]
+if not TYPE_CHECKING:
+    __getattr__ = on_demand(globals())
 
 FUNCTION: Final = Function(
     name="patient",
@@ -13,5 +21,10 @@ FUNCTION: Final = Function(
     attribute="timelines",
     context="records",
     needs=("arrivals", "codes", "context_of", "functions"),
+    hooks=(
+        "p2pmed.medical.patient.timelines.restrictions:diagnosed_elsewhere",
+        "p2pmed.medical.patient.timelines.restrictions:inherited_by",
+        "p2pmed.medical.patient.timelines.restrictions:restriction_among",
+    ),
     pages=("p2pmed.medical.patient.timelines.pages:add_then",),
 )

@@ -42,6 +42,8 @@ class RecordRow(Discreet, kw_only=True):
     """Of linked registrations, which."""
     author: str | None
     """The name of the device that wrote it."""
+    restricted: bool = True
+    """Whether it stays off papers and lists; so does one that this device cannot read."""
 
 
 class Timeline(NotedAnswer, Discreet, kw_only=True):
@@ -93,3 +95,5 @@ class ShownRecord(NotedAnswer, Discreet, kw_only=True):
     """Long texts, with their titles."""
     resource: str
     """The FHIR resource as it came in."""
+    restricted: bool = True
+    """Whether it stays off papers and lists."""

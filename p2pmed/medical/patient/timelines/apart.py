@@ -23,6 +23,7 @@ from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.opening import parsed
 from p2pmed.medical.record.access.refiled import filing_of, is_shut
 from p2pmed.medical.record.access.restricting import carried_category
+from p2pmed.medical.record.access.role_limit import role_shows
 from p2pmed.medical.record.category_keys import CategoryKey
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.values import replace
@@ -62,7 +63,7 @@ class Apart:
     async def open(self, patient: bytes, entries: Sequence[Entry]) -> list[Result]:
         """What ``entries`` say of ``patient``, as far as this device may read them."""
         found: list[Result] = []
-        entries = [each for each in entries if each.kind in self.kinds]
+        entries = self._shown(entries)
         paced = self._node.desk.paced(entries, 100)
         shut = {each.id async for each in paced if is_shut(self._node, patient, each)}
         for source, context in self._sources:
@@ -85,6 +86,10 @@ class Apart:
         await self._audit_closed(patient, found)
         return found
 
+    def _shown(self, entries: Sequence[Entry]) -> list[Entry]:
+        """Those that functions open, unless the role's limit allows only the patient's identity."""
+        return [e for e in entries if e.kind in self.kinds] if role_shows(Category.GENERAL) else []
+
     async def _audit_closed(self, patient: bytes, results: Sequence[Result]) -> None:
         """A function announces its entries before it knows which of them are closed."""
         node = self._node
@@ -94,7 +99,9 @@ class Apart:
             async for each in node.desk.paced(labelled, 50)
             if (entry := node.find(each.id)) and not node.reader.is_own(entry)
         ]
-        await node.reader.reading(lines=((patient, each) for each in closed if each))
+        await node.reader.reading(
+            lines=((patient, each) for each in closed if each and role_shows(each))
+        )
 
     async def _as_filed(self, patient: bytes, entry: Entry | None, result: Result) -> Result:
         """With the label of what was closed since: what is made of it is then as closed."""

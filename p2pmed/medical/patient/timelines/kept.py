@@ -24,6 +24,7 @@ from p2pmed.ledger.logs import Logs
 from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.guests import past_days
+from p2pmed.medical.record.access.role_limit import role_limit
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.timeline import Mark
 
@@ -142,11 +143,15 @@ class KeptTimelines:
             self._follow()
 
     def stamp(self, names: Sequence[bytes]) -> Stamp | None:
-        """``None`` where nothing is kept: what a card, an emergency or a passphrase opens, and at a
-        county's seat, whose old entries may go out of reach.
+        """``None`` where nothing is kept: what a card, an emergency or a passphrase opens, what a
+        role limits, and at a county's seat, whose old entries may go out of reach.
         """
         node, logs = self._node, self._node.desk.logs
-        if node.ledger in node.desk.counties or any(map(node.opener.opens_more, names)):
+        if (
+            role_limit()
+            or node.ledger in node.desk.counties
+            or any(map(node.opener.opens_more, names))
+        ):
             return None
         self._follow()
         ledger, order, is_settled = node.desk.order_marks()

@@ -30,15 +30,22 @@ from p2pmed.kinds.reasons import Rejection
 from p2pmed.ledger.partly import partly
 from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.medical.clinic_time import today
+from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.display.long_texts import long_texts
+from p2pmed.medical.fhir.labels import NARROWEST
 from p2pmed.medical.fhir.resources import occurred_ms, shown_day
 from p2pmed.medical.patient.timelines import words
 from p2pmed.medical.patient.timelines.answers import RecordRow, ShownRecord, Timeline
 from p2pmed.medical.patient.timelines.apart import Apart
 from p2pmed.medical.patient.timelines.kept import Kept, KeptTimelines, Story, ordered_branches
 from p2pmed.medical.patient.timelines.known_then import Then
+from p2pmed.medical.patient.timelines.restrictions import (
+    as_restricted_here,
+    for_this_role,
+    of_own_key,
+)
 from p2pmed.medical.patient.timelines.wording import describe_items, read_together
-from p2pmed.medical.record.access import lookups, visiting
+from p2pmed.medical.record.access import visiting
 from p2pmed.medical.record.access.pieces import is_erased, is_keyless
 from p2pmed.medical.record.access.rewritten import first_writings
 from p2pmed.medical.record.consent import Purpose
@@ -71,6 +78,10 @@ NO_REFUSAL: Final = frozenset({"", Rejection.AUTHOR_REVOKED, Rejection.CARRIED})
 """Standings with a mark of their own: no rule says no to what was done."""
 AMENDED: Final = "record.amend"
 RECORDS: Final = frozenset({"patient.register", "record.add", AMENDED})
+
+
+_RESTRICTIONS: Final = {None: NARROWEST, **{e: e if e in SENSITIVE else None for e in Category}}
+"""By the category under which a record was sealed; an unknown one counts as restricted."""
 
 
 class OrdinaryRecords(set[bytes]):
@@ -115,6 +126,13 @@ class TimelineItem(Discreet, kw_only=True):
     """Of an amendment: why it was made."""
     open_part: bytes = b""
     """What everybody must know of it even if it is closed, as FHIR JSON; usually empty."""
+    restriction: Category | None = NARROWEST
+    """Its restricted category; ``None`` only if it is known to be unrestricted."""
+
+    @property
+    def is_restricted(self) -> bool:
+        """Whether it stays off papers and lists. What this device cannot read does."""
+        return self.restriction is not None
 
     @property
     def typed(self) -> Clinical | Fact | None:
@@ -122,6 +140,31 @@ class TimelineItem(Discreet, kw_only=True):
         more; ``None`` if it is closed, or of a type that has no class.
         """
         return read_typed(self.resource, self.patient) if self.resource else None
+
+
+class PaperEntries(Discreet, kw_only=True):
+    """The entries that a paper is made of, and what it must say of them."""
+
+    items: tuple[TimelineItem, ...]
+    without_closed: bool
+    """Whether restricted entries are left out, if there are any."""
+
+
+def for_paper(items: Iterable[TimelineItem], *, with_closed: bool = False) -> PaperEntries:
+    """Choose a paper's entries: of a restricted one only its ``open_part``, unless ``with_closed``.
+
+    Entries that this device cannot read stay, since a paper counts them.
+    """
+
+    def stays(item: TimelineItem) -> bool:
+        return with_closed or not item.is_restricted or not item.resource or item.kind == "Patient"
+
+    chosen = (
+        each if stays(each) else replace(each, resource=each.open_part)
+        for each in items
+        if stays(each) or each.open_part
+    )
+    return PaperEntries(items=tuple(chosen), without_closed=not with_closed)
 
 
 ROWS_MAX: Final = 100_000
@@ -227,6 +270,7 @@ class Timelines:
         copies = (entry for entry in found.entries if entry.envelope.refs)
         told = {name for entry in copies for name in first_writings(self._node, entry)}
         items = [item for item in items if item.id not in told]
+        items = for_this_role(await as_restricted_here(self._node, patient, items))
         if is_whole and not any(name in self._missing for name in names):
             found = dataclasses.replace(found, results=results, settled=unchanged, derived={})
             self.kept.put(names, found, items)
@@ -275,26 +319,11 @@ class Timelines:
 
     async def closed_among(self, items: Iterable[TimelineItem]) -> set[bytes]:
         """The ids of those readable ``items`` that are confidential, nameless ones included."""
-        node, found = self._node, set[bytes]()
-        async for item in node.desk.paced(items, ENTRIES_A_SLICE):
-            if item.resource is None or (entry := node.find(item.id)) is None:
-                continue
-            if entry.kind in self.apart.kinds:
-                category = await self.apart.category_of(entry, item.resource)
-            else:
-                category = lookups.category_of(node, entry)
-            if category in SENSITIVE:
-                found.add(item.id)
-        return found
+        return {each.id for each in items if each.resource is not None and each.is_restricted}
 
     async def without_closed(self, items: Sequence[TimelineItem]) -> list[TimelineItem]:
         """A timeline as a reader without the keys of confidential categories would see it."""
-        closed = await self.closed_among(each for each in items if each.kind != "Patient")
-        return [
-            replace(each, resource=each.open_part) if each.id in closed else each
-            for each in items
-            if each.open_part or each.id not in closed
-        ]
+        return [*for_paper(items).items]
 
     def entries(self, patient: bytes) -> Iterator[Entry]:
         """A patient's record transactions, still encrypted; for auditing many patients at once.
@@ -326,7 +355,18 @@ class Timelines:
             with self._node.opener.bodies.decoded_once(some):
                 async with self._node.opener.ahead(some):
                     items |= {item.id: item for maker in makers for item in maker.of(some)}
+        items |= await self._with_own_keys(new, items, makers)
         return await _with_unborn([items[entry.id] for entry in entries])
+
+    async def _with_own_keys(
+        self, new: Sequence[Entry], items: Mapping[bytes, TimelineItem], makers: Iterable[_Items]
+    ) -> dict[bytes, TimelineItem]:
+        """Those of the ``new`` entries that no category's key opened, with their restriction."""
+        node, others = self._node, {name for maker in makers for name in maker.by_own_key}
+        return {
+            e.id: replace(items[e.id], restriction=await of_own_key(node, e, items[e.id]))
+            async for e in node.desk.paced([each for each in new if each.id in others], 50)
+        }
 
     def _gather(self, patient: bytes, story: Story, *, nameless: bool = True) -> Iterator[None]:
         """Add a patient's records; of a forked log, what a block orders and what none does.
@@ -419,6 +459,7 @@ class Timelines:
                 refusal=item.refusal,
                 patient=item.patient,
                 author=node.desk.describe(item.author).name,
+                restricted=item.is_restricted,
             )
             async for item in node.desk.paced(items)
             if not type or item.kind == type
@@ -481,6 +522,7 @@ class Timelines:
             details=tuple(references.details(found, for_programs=True)),
             texts=tuple(long_texts(members)),
             resource=item.resource.decode("utf-8", "replace"),
+            restricted=item.is_restricted,
         )
 
 
@@ -493,6 +535,8 @@ class _Items:
         self._former = node.people.former(patient)
         self._disputes: dict[bytes, list[bytes]] = {}
         self._open: set[bytes] = set()
+        self.by_own_key: list[bytes] = []
+        """The entries that were opened, but not by a category's key."""
         self._final: dict[LaneKey, int] = {}
         """By log, the seq of a record that is final: so are all before it."""
         for name, row in disputes_of(self._state, patient).items():
@@ -513,10 +557,18 @@ class _Items:
         rows = [None if e.id in story.lost else row for e, row in zip(own, stored, strict=True)]
         with many_reads(node.desk.disk, len(own)):
             standings = [*map(self._standing, reversed(own), reversed(rows))][::-1]
+        filed = self._filed(own, opened)
         return [
-            self._item(entry, opened.get(entry.id), row, flag, *standing)
+            self._item(entry, opened.get(entry.id), row, flag, filed.get(entry.id), *standing)
             for entry, row, flag, standing in zip(own, rows, flags, standings, strict=True)
         ]
+
+    def _filed(self, own: Sequence[Entry], opened: Container[bytes]) -> dict[bytes, Category]:
+        """The category of each record that its category's key has opened."""
+        filed = self._node.opener.filed_in(self._patient, [e for e in own if e.id in opened])
+        readable = (e.id for e in own if e.id in opened or e.id in self._story.returned)
+        self.by_own_key += (each for each in readable if each not in filed)
+        return filed
 
     def _item(
         self,
@@ -524,6 +576,7 @@ class _Items:
         opened: OpenedBody | None,
         row: StateRow | None,
         flag: Flag | None,
+        category: Category | None,
         final: bool,
         refusal: str,
     ) -> TimelineItem:
@@ -577,6 +630,7 @@ class _Items:
             replaces=target if row else b"",
             reason=reason,
             open_part=result.open_part if result else b"",
+            restriction=_RESTRICTIONS[category],
         )
 
     def _standing(self, entry: Entry, row: StateRow | None) -> tuple[bool, str]:

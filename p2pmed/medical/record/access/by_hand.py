@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
-from contextlib import AbstractContextManager
+from collections.abc import Iterator
+from contextlib import contextmanager
 from typing import Annotated
 
 from p2pmed.functions.function import Says
-from p2pmed.medical.fhir.secrecy import choosing
+from p2pmed.medical.fhir.secrecy import choosing, has_matched
+from p2pmed.request import running_call
+from p2pmed.sentences import say
 
 
+@contextmanager
 def by_hand(
     *,
     close: Annotated[
@@ -27,6 +31,16 @@ def by_hand(
             help="leave this whole text unrestricted, though it names something sensitive",
         ),
     ] = (),
-) -> AbstractContextManager[None]:
-    """While the block runs, what is written is filed as the writer chose."""
-    return choosing(close=close, leave_open=leave_open)
+) -> Iterator[None]:
+    """While the block runs, what is written is filed as the writer chose.
+
+    The answer warns of a text to close that no entry has: a misspelt one would leave it open.
+    """
+    with choosing(close=close, leave_open=leave_open):
+        yield
+        unmatched = [each for each in close if each.strip() and not has_matched(each)]
+    if unmatched and (call := running_call()):
+        call.notes["no_match"] = say(
+            "no entry has the text {0}, so nothing was closed for it: close the entry by hand",
+            ", ".join(unmatched),
+        )

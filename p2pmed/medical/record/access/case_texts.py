@@ -14,10 +14,12 @@ from typing import TYPE_CHECKING, TypeVar
 
 from p2pmed.errors import Denied, LocalProtocolError
 from p2pmed.functions.desk import Desk
+from p2pmed.identity.sealing import box_id
 from p2pmed.kinds.roles import CARERS
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
 from p2pmed.limits import RECORD_BYTES_MAX
+from p2pmed.medical.fhir.labels import NARROWEST
 from p2pmed.medical.fhir.resources import Resource
 from p2pmed.medical.fhir.secrecy import hints_at
 from p2pmed.medical.record.access import lookups
@@ -25,8 +27,14 @@ from p2pmed.medical.record.access.medicine_names import open_keys
 from p2pmed.medical.record.access.parties import are_colleagues, devices_at, shared_key
 from p2pmed.medical.record.access.pieces import must_be_whole
 from p2pmed.medical.record.access.restricting import decide_entry, with_category
+from p2pmed.medical.record.access.role_limit import require_role_for, role_limit
 from p2pmed.medical.record.case_keys import CaseKeys, open_case
-from p2pmed.medical.record.decided_entries import DecidedEntry, contents_of, sealed_type
+from p2pmed.medical.record.decided_entries import (
+    DecidedEntry,
+    contents_of,
+    sealed_category,
+    sealed_type,
+)
 from p2pmed.medical.record.keyring import Category, CategoryKey, Wrapped
 from p2pmed.medical.record.patients import patient_keys
 from p2pmed.medical.record.policy import SENSITIVE
@@ -131,15 +139,22 @@ class Islands:
                 "`p2pmed network answer --role hospital`",
             )
 
-    def own_parties(self, patient: bytes, *, closed: bool = False) -> list[bytes]:
+    def own_parties(
+        self, patient: bytes, *, secret: Category | None = None, is_alone: bool = False
+    ) -> list[bytes]:
         """Keys that every case is wrapped to: this facility's (or device's), and the patient's.
 
-        A ``closed`` case is for this device, and not for the others of its facility.
+        A case with a ``secret`` is for this device alone, unless its facility reads that category;
+        with ``is_alone`` it is in any case.
         """
         patients = patient_keys(self._node.state(), patient)
         if not patients:
             raise LocalProtocolError("no such patient is known here")
-        own = self._node.keys.box_public if closed else lookups.own_key(self._node)
+        opener, own = self._node.opener, lookups.own_key(self._node)
+        shared = (each for each in opener.grants(patient) if each.row.grantee == box_id(own))
+        is_shared = not secret or any(secret in opener.categories_of(patient, e) for e in shared)
+        if is_alone or not is_shared:
+            own = self._node.keys.box_public
         return [own, patients[-1].patient_key]
 
     async def decide(
@@ -149,12 +164,14 @@ class Islands:
 
         That depends on its ``words``, the patient's restricted diagnoses and its ``records``.
         """
+        along = tuple(records)
         return await decide_entry(
             self._node,
             patient,
             text,
             typed=lambda _: hints_at(words),
-            given=lambda _: self.restriction_among(records),
+            given=lambda _: self.restriction_among(along),
+            inherited=lambda: self._node.hooks.restriction_among(patient, along),
         )
 
     def restriction_among(self, records: Iterable[bytes]) -> Category | None:
@@ -209,7 +226,8 @@ class Islands:
         """A text of the case. Raises ``Denied``, ``DecodeError`` or ``LocalProtocolError``."""
         must_be_whole(entry)
         place = self._node.opener.place(entry.envelope.subject, entry.author)
-        return open_body(sealed, key=key, place=place, parts=self._node.opener.parts(sealed.parts))
+        parts = self._node.opener.parts(sealed.parts)
+        return _for_role(open_body(sealed, key=key, place=place, parts=parts))
 
     async def decoded(
         self, entry: Entry, sealed: Sealed, key: CategoryKey, kind: type[W]
@@ -220,7 +238,7 @@ class Islands:
         The caller checks the permission afterwards, since it may end meanwhile.
         """
         must_be_whole(entry)
-        opened = await self._node.opener.open_by(sealed, entry, body_key(sealed, key))
+        opened = _for_role(await self._node.opener.open_by(sealed, entry, body_key(sealed, key)))
         decode = partial(codec.decode, opened.resource, kind, limit=RECORD_BYTES_MAX)
         text = await self._node.desk.by_size(len(opened.resource), decode)
         must_be_whole(self._node.find(entry.id) or entry)
@@ -237,6 +255,13 @@ class Islands:
         if entry is None or not isinstance(body, kind):
             raise LocalProtocolError("no such case is here")
         return entry, body
+
+
+def _for_role(text: OpenedBody) -> OpenedBody:
+    """A case's key tells no category, so a role's limit goes by the one in the text's type."""
+    if role_limit():
+        require_role_for([sealed_category(text.type, lambda: NARROWEST) or Category.GENERAL])
+    return text
 
 
 def is_of_this_place(desk: Desk, author: bytes) -> bool:

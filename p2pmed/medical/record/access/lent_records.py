@@ -82,6 +82,10 @@ class LentRecords:
         found = (name for record in closed for name, _ in self._found(patient, record))
         return tuple(dict.fromkeys((*found, *(days[-1:] if closed else ()))))
 
+    def came_with(self, entry: Entry) -> list[bytes]:
+        """The open referrals to this place that brought the key of a record."""
+        return [referral for referral, _ in self._found(entry.envelope.subject, entry.id)]
+
     def received(self, patient: bytes) -> list[bytes]:
         """Referrals of ``patient`` to this place that are open now."""
         return list(self.ends(patient))
@@ -138,10 +142,8 @@ class LentRecords:
         me = member(self._node.state(), self._node.key)
         if me is None or not row.place != me.place == row.to:
             return False
-        closing = self._node.find(row.closed) if row.closed else None
-        ends = filter(None, (row.until, closing.envelope.hlc >> 16 if closing else 0))
         now = self._node.opener.now_ms()
-        return now < min(ends, default=now) + LATE_DAYS * DAY_MS
+        return now < (ended_ms(self._node, row) or now) + LATE_DAYS * DAY_MS
 
     def for_claims(self, patient: bytes, name: bytes) -> bytes:
         """Find the encryption key for a patient's insurance claims in an accepted referral.
@@ -182,6 +184,12 @@ class LentRecords:
                     self._held.popitem(last=False)
             return found
         return None
+
+
+def ended_ms(node: Records, row: ReferralRow) -> int:
+    """When a referral was closed, or runs out; 0 if it has no end yet."""
+    closing = node.find(row.closed) if row.closed else None
+    return min(filter(None, (row.until, closing.envelope.hlc >> 16 if closing else 0)), default=0)
 
 
 def record_keys(node: Records, patient: bytes, records: Iterable[bytes]) -> tuple[RecordKey, ...]:

@@ -45,6 +45,7 @@ from p2pmed.medical.record.access.opened import Opening
 from p2pmed.medical.record.access.pieces import is_erased as is_blanked
 from p2pmed.medical.record.access.pieces import must_be_whole, parts_of
 from p2pmed.medical.record.access.request import Request, amend, request, requesting
+from p2pmed.medical.record.access.role_limit import require_role_for, role_limit
 from p2pmed.medical.record.consent import EPOCH_KEYS, Grant, Purpose, readers
 from p2pmed.medical.record.consent import grants as all_grants
 from p2pmed.medical.record.drafts import wraps_in
@@ -552,6 +553,13 @@ class Opener:
         filed, closed = [self._filed_in(e, ring) for e in entries], self._closed(entries, ring)
         return [None if e.id in closed else each for e, each in zip(entries, filed, strict=True)]
 
+    def filed_in(self, patient: bytes, opened: Sequence[Entry]) -> dict[bytes, Category]:
+        """By id, the category of each of the records just ``opened`` whose key is here."""
+        ring = KeyRing(patient)
+        with contextlib.suppress(Denied):
+            ring = self.ring(patient) if opened else ring
+        return {each.id: found for each in opened if (found := self._filed_in(each, ring))}
+
     def _closed(self, entries: Sequence[Entry], ring: KeyRing) -> set[bytes]:
         """The ids of those of ``entries`` of which ``_was_closed`` holds."""
         rows = zip(entries, self._node.desk.rows_of(RECORD_ROWS, entries), strict=True)
@@ -722,6 +730,8 @@ class Opener:
         held = self._held.get(patient)
         if ring is None or held is None or held.ring is not ring or held.seen != self._seen():
             ring = self.ring(patient)  # something was stored since it was asked for
+        if role_limit() and (category := self.category_of(entry, ring)):
+            require_role_for([category])
         told = self.gate.may(entry.id) or self._node.reader.is_own(entry)
         if not told and self.category_of(entry, ring) is not None:
             raise Denied(
@@ -753,6 +763,9 @@ class Opener:
         category: Category | None = None,
     ) -> OpenedBody:
         """Tell the watchers and decrypt, unless ``ahead`` has done both for this task."""
+        if role_limit():  # a record that came with a referral tells no category
+            is_person = self._node.people.is_about(entry)
+            require_role_for([category or (Category.DEMOGRAPHICS if is_person else None)])
         opened = self._ahead.get((_task(), entry.id, key)) if self._ahead else None
         if opened and not is_blanked(self._node.desk, entry):  # else its parts refuse below
             return opened

@@ -39,6 +39,7 @@ from p2pmed.medical.record.access.copies import Copy
 from p2pmed.medical.record.access.guard import guarding
 from p2pmed.medical.record.access.reading_notes import TAGS_MAX, ReadingNotes
 from p2pmed.medical.record.access.request import Audited, request, requesting
+from p2pmed.medical.record.access.role_limit import require_role_for, role_limit, role_shows
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.keyring import Category, KeyRing
 from p2pmed.medical.record.patients import patient_keys
@@ -153,6 +154,7 @@ class Reader:
 
         The caller must not show a copy whose permission has ended meanwhile.
         """
+        require_role_for(each.category for each in copies)
         copied = Batch()
         with many_reads(self._node.desk.disk, len(copies)):
             for copy in copies:
@@ -297,6 +299,7 @@ class Reader:
         under: bytes = b"",
     ) -> None:
         """Audit ``entries`` that have keys of their own, read ``under`` a case or by grants."""
+        require_role_for(Category.GENERAL for _ in entries)
         names = [entry.id for entry in entries if not self.is_own(entry)]
         grants = (under,) if under else self._node.opener.leave(patient)[0]
 
@@ -375,6 +378,8 @@ class Reader:
         It is written once a day for each reader, and names no patient. So it is left out where
         this device has no key of that category.
         """
+        lines = list(lines)
+        require_role_for(category for _, category in lines)
         if (reader := self.viewer()) is None:
             return
         if decision() is not None:
@@ -645,7 +650,7 @@ class Reader:
     ) -> AsyncIterator[Batch]:
         """What this device can open; while the block runs it is decoded no second time."""
         batch, entries, decoded = Batch(), list(entries), list[Entry]()
-        known = {} if categories is None else categories
+        known, is_limited = {} if categories is None else categories, role_limit()
         try:
             for start in range(0, len(entries), MANY):
                 if start:
@@ -654,7 +659,7 @@ class Reader:
                 decoded += (new := [entry for entry in held if entry.id not in known])
                 self._fill(known, new)
                 for entry in held:
-                    if category := known[entry.id]:
+                    if (category := known[entry.id]) and (not is_limited or role_shows(category)):
                         batch.setdefault(entry.envelope.subject, []).append((category, entry.id))
             yield batch
         finally:

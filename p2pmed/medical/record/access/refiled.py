@@ -8,11 +8,12 @@ from functools import partial
 from typing import TYPE_CHECKING
 from weakref import WeakKeyDictionary
 
-from p2pmed.errors import DecodeError
+from p2pmed.errors import DecodeError, Denied
+from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.fhir.labels import NARROWEST
 from p2pmed.medical.record.access import lookups
-from p2pmed.medical.record.access.medicine_names import medicine_keys, named, open_keys
+from p2pmed.medical.record.access.medicine_names import closed_keys, medicine_keys, named, open_keys
 from p2pmed.medical.record.access.opening import REFILED
 from p2pmed.medical.record.access.parties import are_colleagues
 from p2pmed.medical.record.category_keys import Category, CategoryKey
@@ -25,11 +26,21 @@ from p2pmed.medical.record.records import (
     first_version,
     later_versions,
 )
-from p2pmed.medical.record.refiling import REFILE, Filing, RecordRefile, open_filing
+from p2pmed.medical.record.refiling import (
+    OWN_VIEW,
+    REFILE,
+    Filing,
+    OwnFiling,
+    RecordRefile,
+    open_filing,
+    open_own_filing,
+    seal_filing,
+)
 from p2pmed.medical.record.telling import Use, names_for
 from p2pmed.mesh.membership import member
 
 if TYPE_CHECKING:
+    from p2pmed.aio.receipts import Receipt
     from p2pmed.medical.ports import Ledger, Records
 
 
@@ -169,6 +180,33 @@ def _under_pseudonym(node: Records, patient: bytes) -> list[Entry]:
         found = [each.id for each in node.desk.about(patient) if each.kind == REFILE]
         last = _LAST[node.opener] = patient, logs.grown, found
     return [*filter(None, map(node.find, last[2]))]
+
+
+async def file_for_this_place(
+    node: Records, patient: bytes, record: bytes, to: Category
+) -> Receipt:
+    """Restrict another facility's entry for this facility's pages and papers, or end that.
+
+    Only holders of the restricted key learn which entry is meant. Raises ``Denied`` without one.
+    """
+    keys = open_keys(node, patient, to) if to in SENSITIVE else closed_keys(node, patient)
+    if (key := next(keys, None)) is None:
+        raise Denied("no key of this patient for that category", hint="ask the patient for a grant")
+    filing = OwnFiling(to, first_version(node.state(), record))
+    body = seal_filing(filing, key, OWN_VIEW + patient, node.desk.entropy)
+    draft = Draft(body=body, subject=patient, refs=lookups.refs(node, patient))
+    return (await node.submit_drafts([draft]))[0]
+
+
+def own_filings(node: Records, patient: bytes, records: Iterable[bytes]) -> Iterator[OwnFiling]:
+    """What this facility's refilings among ``records`` say of others' entries, the oldest first."""
+    entries = sorted(filter(None, map(node.find, records)), key=lambda e: (e.envelope.hlc, e.id))
+    keys = list(closed_keys(node, patient)) if entries else []
+    for entry in (each for each in entries if are_colleagues(node.desk, node.key, each.author)):
+        body = node.body(entry)
+        for key in keys if isinstance(body, RecordRefile) else ():
+            with suppress(DecodeError):  # it has another key, or is about an own entry
+                yield open_own_filing(body, key, patient)
 
 
 def is_shut(node: Records, patient: bytes, entry: Entry) -> bool:

@@ -4,7 +4,8 @@ Every write asks for them, so a record is searched once, and after that only wha
 Only restricted entries are decrypted, as upkeep. Nothing is kept on the disk, or beyond a session.
 
 A device without the key cannot find the words. Nor can it be given a token to compare texts with:
-it could try every diagnosis against that. ``for_writer`` warns its writer instead.
+it could try every diagnosis against that. Where a facility keeps the keys from some of its own
+devices, ``for_writer`` notes that in the answer.
 """
 
 from __future__ import annotations
@@ -25,15 +26,19 @@ from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.labels import labelled_category, labels_in
 from p2pmed.medical.fhir.secrecy import RestrictedWords, choosing, codes_in, secret_in
 from p2pmed.medical.record.access.parties import are_colleagues
-from p2pmed.medical.record.access.refiled import refilings
+from p2pmed.medical.record.access.refiled import own_filings, refilings
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.links import person_of
+from p2pmed.medical.record.origins import origin_in
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.records import first_version, record_row
+from p2pmed.medical.record.referrals import REFERRALS
+from p2pmed.medical.record.refiling import REFILE
 from p2pmed.request import running_call
 from p2pmed.values import Mutable, field, replace
 
 if TYPE_CHECKING:
+    from p2pmed.medical.fhir.category import Category
     from p2pmed.medical.ports import Records
     from p2pmed.medical.record.keyring import KeyRing
 
@@ -60,6 +65,9 @@ class _Search(Mutable):
     """Records under a restricted or unknown key, by the key's id."""
     words: dict[bytes, RestrictedWords] = field(default_factory=dict)
     """The restricted diagnosis in each of those records that was read, or empty."""
+    refilings: dict[bytes, None] = field(default_factory=dict)
+    elsewhere: RestrictedWords = _NONE
+    """Other facilities' restricted diagnoses, as the last writer found them."""
 
     def __repr__(self) -> str:
         return "<restricted diagnoses>"
@@ -87,10 +95,40 @@ class RestrictedDiagnoses:
 
         The running call gets a warning if this device may not know all of them.
         """
-        rings = self._rings(patient)
-        if (call := running_call()) and await self._may_be_unknown(rings):
+        if (call := running_call()) and await self._lacks_own_record(self._rings(patient)):
             call.notes["restriction_unchecked"] = True
-        return await self._words(rings)
+        return await self.with_others(patient)
+
+    async def with_others(self, patient: bytes) -> RestrictedWords:
+        """As ``words``, with the restricted diagnoses that other facilities made."""
+        words = await self.words(patient)
+        if not (self.own_view(patient) or any(REFERRALS.scan(self._node.state(), patient))):
+            return words  # as for most patients
+        elsewhere = await self._node.hooks.diagnosed_elsewhere(patient)
+        if search := self._searches.get(patient):
+            search.elsewhere = elsewhere
+        return RestrictedWords.joined((words, elsewhere))
+
+    async def has_any(self, patient: bytes) -> bool:
+        """Whether this device reads a restricted record of a person, or has restricted one here."""
+        for name, ring, search in self._searched(self._rings(patient), _opens_any):
+            await self._catch_up(name, ring, search)
+            if not SENSITIVE.isdisjoint(map(ring.category_of, search.by_key)):
+                return True
+        return any(self.own_view(patient).values())
+
+    def own_view(self, patient: bytes) -> dict[bytes, Category | None]:
+        """The other facilities' entries that this one has restricted for itself, or opened again.
+
+        They are named by their first version. Call ``words`` first.
+        """
+        names = person_of(self._node.state(), patient)
+        searches = ((name, each) for name in names if (each := self._searches.get(name)))
+        return {
+            filing.record: filing.category if filing.category in SENSITIVE else None
+            for name, search in searches
+            for filing in own_filings(self._node, name, search.refilings)
+        }
 
     async def _words(self, rings: Mapping[bytes, KeyRing]) -> RestrictedWords:
         found = list[RestrictedWords]()
@@ -108,24 +146,21 @@ class RestrictedDiagnoses:
     def known(self, patient: bytes) -> RestrictedWords:
         """Return the cached names of a patient's restricted diagnoses, for synchronous callers."""
         searches = map(self._searches.get, person_of(self._node.state(), patient))
+        elsewhere = own.elsewhere if (own := self._searches.get(patient)) else _NONE
         if not any(each and each.by_key for each in searches):  # as for most patients
-            return _NONE
+            return elsewhere
         found = (
             search.words.get(each.id, _NONE)
             for _, ring, search in self._searched(self._rings(patient), _opens_any)
             for each in self._restricted(ring, search)
         )
-        return RestrictedWords.joined(found)
+        return RestrictedWords.joined((*found, elsewhere))
 
-    async def may_be_unknown(self, patient: bytes) -> bool:
+    async def _lacks_own_record(self, rings: Mapping[bytes, KeyRing]) -> bool:
         """Whether this facility wrote an entry about a patient that this device cannot decrypt.
 
-        It may be a restricted diagnosis that ``words`` lacks. The timeline shows that there is such
-        an entry, so the answer is ``False`` for a staff role that may not see the timeline.
+        The timeline shows that, so the answer is ``False`` for a role that may not see it.
         """
-        return await self._may_be_unknown(self._rings(patient))
-
-    async def _may_be_unknown(self, rings: Mapping[bytes, KeyRing]) -> bool:
         node, desk = self._node, self._node.desk
         for name, ring, search in self._searched(rings, _lacks_any):
             with partly():
@@ -175,7 +210,8 @@ class RestrictedDiagnoses:
 
     def _note_new(self, entries: Iterable[Entry]) -> None:
         for entry in entries:
-            if entry.kind in _RECORDS and (search := self._searches.get(entry.envelope.subject)):
+            is_wanted = entry.kind in (*_RECORDS, REFILE)
+            if is_wanted and (search := self._searches.get(entry.envelope.subject)):
                 search.pending.append(entry.id)
                 if len(search.pending) > PENDING_MAX:
                     del self._searches[entry.envelope.subject]
@@ -193,6 +229,8 @@ class RestrictedDiagnoses:
         yield from desk.answered_about(patient)
 
     def _sort(self, entry: Entry, ring: KeyRing, search: _Search) -> None:
+        if entry.kind == REFILE:
+            search.refilings[entry.id] = None
         key_id = self._key_id(entry) if entry.kind in _RECORDS else None
         if key_id and ring.category_of(key_id) in (None, *SENSITIVE):
             search.by_key.setdefault(key_id, {})[entry.id] = None
@@ -232,14 +270,6 @@ class RestrictedDiagnoses:
                     )
 
 
-def may_restrict_others(resource_type: str, raw: bytes) -> bool:
-    """Whether a confidential record is a diagnosis whose mention makes other records confidential.
-
-    That is one that its text alone would not have restricted.
-    """
-    return resource_type == "Condition" and bool(_chosen_words(raw, _NONE, is_refiled=True).words)
-
-
 def _opens_any(ring: KeyRing) -> bool:
     return not SENSITIVE.isdisjoint(ring.categories)
 
@@ -251,8 +281,9 @@ def _lacks_any(ring: KeyRing) -> bool:
 def _chosen_words(condition: bytes, earlier: RestrictedWords, is_refiled: bool) -> RestrictedWords:
     """The name and codes of a restricted Condition, if its restriction was a person's choice.
 
-    It was not if its words tell it anyway, if it only repeats an ``earlier`` diagnosis, or if it
-    came from another system with a label: there "Other" would restrict half of the record.
+    It was not if its words tell it anyway, if it only repeats an ``earlier`` diagnosis or answers a
+    restricted referral, or if it came from another system with a label: there "Other" would
+    restrict half of the record.
     """
     members = parse(condition, "record")
     with choosing():  # by its words alone, whatever a writer is choosing
@@ -260,13 +291,18 @@ def _chosen_words(condition: bytes, earlier: RestrictedWords, is_refiled: bool) 
             return _NONE
         if not is_refiled:
             with earlier.in_force():
-                if secret_in(members):
+                if secret_in(members) or origin_in(members).referral:
                     return _NONE
             if labelled_category(labels_in(members)) and not _is_of_own_visit(members):
                 return _NONE
-    name = concept_text(members.get("code"))
+    return words_of(members)
+
+
+def words_of(condition: Mapping[str, Any]) -> RestrictedWords:
+    """The name of a diagnosis, its main term and its codes."""
+    name = concept_text(condition.get("code"))
     names = dict.fromkeys(filter(None, (name, _QUALIFIER.split(name)[0].strip())))
-    return RestrictedWords(tuple(names), codes_in(members.get("code"))) if name else _NONE
+    return RestrictedWords(tuple(names), codes_in(condition.get("code"))) if name else _NONE
 
 
 def _is_of_own_visit(condition: dict[str, Any]) -> bool:

@@ -1,9 +1,10 @@
 """Decide a record's access category before encryption, from its content and related records.
 
 A resource by itself says only part of it (``fhir/categories.py``). It is also restricted if it
-repeats a diagnosis that somebody restricted by hand, or derives from a restricted order, result or
-panel (``fhir/derived.py``). ``decide`` adds both, and every sealer refuses a resource that has not
-passed it. ``decide_entry`` does the same for entries with a key of their own. Readers go by the
+repeats a diagnosis that somebody restricted by hand, derives from a restricted order, result or
+panel (``fhir/derived.py``), or has a restricted origin (``patient/chart/inheritance.py``).
+``decide`` adds all three, and every sealer refuses a resource that has not passed it.
+ ``decide_entry`` does the same for entries with a key of their own. Readers go by the
 sealed category. Implements ``spec/clinical.md``, "Restricting by hand".
 """
 
@@ -32,9 +33,11 @@ from p2pmed.medical.practice import as_registered
 from p2pmed.medical.record.access.medicine_names import sealing_key
 from p2pmed.medical.record.access.refiled import kept_in
 from p2pmed.medical.record.decided_entries import ContentsT, DecidedEntry
+from p2pmed.medical.record.origins import origin_in, with_origin
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.records import RecordDraft, record_row, seal_record
 from p2pmed.medical.record.referrals import REFERRALS
+from p2pmed.request import running_call
 from p2pmed.values import asdict, replace
 
 if TYPE_CHECKING:
@@ -65,15 +68,22 @@ def by_words(resource: Resource, words: RestrictedWords) -> Resource:
     return replace(resource, category=found) if found else resource
 
 
-async def decide(node: Records, patient: bytes, resources: Sequence[Resource]) -> list[Resource]:
-    """Assign the final access category to resources that are written together for one patient."""
-    return await decide_each(node, [(patient, each) for each in resources])
+async def decide(
+    node: Records, patient: bytes, resources: Sequence[Resource], *, goes_back: bytes = b""
+) -> list[Resource]:
+    """Assign the final access category to resources that are written together for one patient.
+
+    ``goes_back`` is the referral with which the caller sends back what no key here seals.
+    """
+    return await decide_each(node, [(patient, each) for each in resources], goes_back=goes_back)
 
 
 async def decide_each(
     node: Records,
     written: Sequence[tuple[bytes, Resource]],
     beside: Beside = lambda reference, _: reference,
+    *,
+    goes_back: bytes = b"",
 ) -> list[Resource]:
     """Assign the final access category to each resource in pairs of patient and resource.
 
@@ -82,13 +92,71 @@ async def decide_each(
     async for who in node.desk.paced(dict.fromkeys(who for who, _ in written), 16):
         await node.consent.turning.before_writing(who)
     written = await _with_origins(node, written)
+    decided, heirs = await _by_content(node, written, beside), dict[bytes, list[int]]()
+    for at, (who, given) in enumerate(written):
+        if not _is_exempt(given):
+            heirs.setdefault(who, []).append(at)
+    async for who, places in node.desk.paced(heirs.items(), 16):
+        found = await _by_origin(node, who, [decided[at] for at in places], goes_back)
+        for at, resource in zip(places, found, strict=True):
+            decided[at] = decided[at] if isinstance(written[at][1], DecidedResource) else resource
+    return decided
+
+
+async def _by_origin(
+    node: Records, patient: bytes, resources: list[Resource], goes_back: bytes
+) -> list[Resource]:
+    """One patient's decided ``resources``, each at least as restricted as its origin."""
+    if not await _may_inherit(node, patient, resources):
+        return resources
+    referral = goes_back or node.opener.lent_records.way_back(patient)
+    found = await node.hooks.inherited_by(patient, resources, referral)
+    is_sent = bool(goes_back and node.hooks.referral_restriction(patient, goes_back))
+    return [
+        _as_heir(each, category, referral)
+        if category and (is_sent or _can_seal(node, patient, category))
+        else each
+        for each, category in zip(resources, found, strict=True)
+    ]
+
+
+async def _may_inherit(node: Records, patient: bytes, resources: Sequence[Resource]) -> bool:
+    """A quick test, which spares most writes the opening of the record."""
+    if all(each.category in SENSITIVE for each in resources):
+        return False
+    if any(each.category in SENSITIVE or b'"order"' in each.raw for each in resources):
+        return True
+    return any(REFERRALS.scan(node.state(), patient)) or await node.restricted.has_any(patient)
+
+
+def answers_restricted(node: Records, patient: bytes) -> bool:
+    """Whether what this facility writes of a patient now answers a restricted referral."""
+    referral = node.opener.lent_records.way_back(patient)
+    return bool(referral and node.hooks.referral_restriction(patient, referral))
+
+
+def _can_seal(node: Records, patient: bytes, category: Category) -> bool:
+    """Without the key the entry stays open rather than unwritten, and its writer is told."""
+    has_key = sealing_key(node, patient, category, needed=False) is not None
+    if not has_key and (call := running_call()):
+        call.notes["restriction_unchecked"] = True
+    return has_key
+
+
+def _as_heir(resource: Resource, category: Category, referral: bytes) -> DecidedResource:
+    """A diagnosis names the referral that restricts it, or it would pass for somebody's choice."""
+    if resource.type == "Condition" and referral:
+        origin = replace(origin_in(parse(resource.raw, "record")), event="", referral=referral)
+        resource = replace(resource, raw=with_origin(resource.raw, origin))
+    return as_chosen(resource, category)
+
+
+async def _by_content(
+    node: Records, written: Sequence[tuple[bytes, Resource]], beside: Beside
+) -> list[Resource]:
+    """Decide by the patients' restricted words, and by the orders and panels of findings."""
     undecided = [(who, each) for who, each in written if not isinstance(each, DecidedResource)]
-    patients = dict.fromkeys(who for who, each in undecided if not _is_exempt(each))
-    words = dict[bytes, RestrictedWords]()
-    for who in patients:
-        words[who] = await node.restricted.for_writer(who)
-        if not len(words) % 16:
-            await node.desk.give_way()
+    words = await _words_of(node, undecided)
     if not any(e.words for e in words.values()) and not any(is_linked(e) for _, e in written):
         return [_as_it_is(each) for _, each in written]  # the usual case: there is no context
     stored = await _stored_sources(node, [each for _, each in undecided])
@@ -99,20 +167,39 @@ async def decide_each(
         name = _STORED.search(reference.encode(errors="replace"))
         return stored.get(name[1]) if name else None
 
-    def judge() -> list[Resource]:
-        found = [by_words(each, words.get(who, RestrictedWords())) for who, each in written]
-        if any(map(is_linked, found)):
-            # A panel that is named after a restricted diagnosis restricts its members.
-            with RestrictedWords.joined(words.values()).in_force():
-                found = as_closed_as_sources(found, find)
-        return [
-            given if isinstance(given, DecidedResource) else as_chosen(given, now.category)
-            for (_, given), now in zip(written, found, strict=True)
-        ]
+    return await node.desk.by_size(_searched_bytes(written, words), _judged, written, words, find)
 
+
+async def _words_of(
+    node: Records, undecided: Sequence[tuple[bytes, Resource]]
+) -> dict[bytes, RestrictedWords]:
+    patients = dict.fromkeys(who for who, each in undecided if not _is_exempt(each))
+    return {
+        who: await node.restricted.for_writer(who) async for who in node.desk.paced(patients, 16)
+    }
+
+
+def _searched_bytes(
+    written: Sequence[tuple[bytes, Resource]], words: Mapping[bytes, RestrictedWords]
+) -> int:
     worded = {who for who, own in words.items() if own.words}
-    size = sum(len(e.raw) for who, e in written if e.type in FINDINGS or who in worded)
-    return await node.desk.by_size(size, judge)
+    return sum(len(e.raw) for who, e in written if e.type in FINDINGS or who in worded)
+
+
+def _judged(
+    written: Sequence[tuple[bytes, Resource]],
+    words: Mapping[bytes, RestrictedWords],
+    find: Callable[[str, int], int | Category | None],
+) -> list[Resource]:
+    found = [by_words(each, words.get(who, RestrictedWords())) for who, each in written]
+    if any(map(is_linked, found)):
+        # A panel that is named after a restricted diagnosis restricts its members.
+        with RestrictedWords.joined(words.values()).in_force():
+            found = as_closed_as_sources(found, find)
+    return [
+        given if isinstance(given, DecidedResource) else as_chosen(given, now.category)
+        for (_, given), now in zip(written, found, strict=True)
+    ]
 
 
 async def _with_origins(

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterable, Iterator
 from contextlib import contextmanager
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import Denied, Invalid, InvalidTransaction
@@ -20,6 +21,7 @@ from p2pmed.medical.fhir.labels import meta_of
 from p2pmed.medical.fhir.resources import Resource, read_resource
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.dates import check_dates
+from p2pmed.medical.record.access.medicine_names import open_keys
 from p2pmed.medical.record.access.refiled import as_refiled, kept_in
 from p2pmed.medical.record.access.restricting import as_chosen, by_words, decide, record_sealer
 from p2pmed.medical.record.access.sent_back import correction, result_drafts, sent_back
@@ -143,7 +145,7 @@ class Together:
             sealed = record_sealer(node, patient)(resource)
         except Denied:
             referral = node.opener.lent_records.way_back(patient)
-            if not referral or step.instead or resource.category in SENSITIVE:
+            if step.instead or not self._may_go_back(resource.category, referral):
                 raise
             return result_drafts(node, patient, referral, resource, before=at)
         refs = lookups.refs(node, patient, step.instead)
@@ -151,11 +153,29 @@ class Together:
             sealed, patient, refs, before=at, supersedes=step.instead, reason=step.reason
         )
 
+    def can_write(self, category: Category) -> bool:
+        """Whether this device has a category's key, or may send such a resource back."""
+        node, patient = self._node, self._patient
+        referral = node.opener.lent_records.way_back(patient)
+        return any(open_keys(node, patient, category)) or self._may_go_back(category, referral)
+
+    def _may_go_back(self, category: Category, referral: bytes) -> bool:
+        """The key of an open referral may be with more devices than a restricted entry is for."""
+        is_restricted = partial(self._node.hooks.referral_restriction, self._patient)
+        return bool(referral and (category not in SENSITIVE or is_restricted(referral)))
+
+    def _way_back(self) -> bytes:
+        """The referral that takes the resources back; a new version of a record cannot go so."""
+        node, steps = self._node, (each for each in self._steps if isinstance(each, _Sealing))
+        replaced = (e.instead for e in steps if e.instead and e.resource.type != "Encounter")
+        can_go = all(sent_back(node, each) for each in replaced)
+        return node.opener.lent_records.way_back(self._patient) if can_go else b""
+
     async def _decide(self) -> None:
         """Give each resource its final category, and seal again if that or the keys changed."""
         sealed = [each.resource for each in self._steps if isinstance(each, _Sealing)]
         given = [Resource(**asdict(each)) for each in sealed]
-        self.filed = await decide(self._node, self._patient, given)
+        self.filed = await decide(self._node, self._patient, given, goes_back=self._way_back())
         if self.filed == sealed and EPOCHS.get(self._node.state(), self._patient) == self._epoch:
             return
         decided, self._drafts, self._ends = iter(self.filed), [], []

@@ -27,6 +27,8 @@ from p2pmed.functions.views import Row, View
 from p2pmed.identity.sealing import box_id, wrap
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.partly import or_later, pass_over
+from p2pmed.medical.fhir.category import Category
+from p2pmed.medical.record.access.role_limit import require_role_for
 from p2pmed.medical.record.patients import patient_row
 from p2pmed.medical.record.shredding import ShredReceipt
 from p2pmed.medical.runtime.shredding import IN_VIEWS
@@ -130,6 +132,7 @@ class Views:
         """Run a ``SELECT``. Rows that this device may no longer read are deleted first."""
         with self._guarded():
             if not view.is_public:
+                require_role_for([Category.GENERAL])
                 follower = self._opened(view)
                 follower.follow()
                 return follower.store.sql.execute(sql, values).fetchall()

@@ -89,16 +89,22 @@ class PackChecks:
         Without its lot or expiry date the answer says what the pack has to show. A pack that is
         scanned here, though the ledger has it on another shelf, alerts both places.
         """
-        if thing := pack_shown(self._desk, gtin, serial):
-            await self._desk.asking.ask(thing, force=True)
-        if who := card.patient if card is not None else patient:
-            with with_card(self._node, card):
-                await visiting.refresh(self._node, who)
+        await self.ask_county(gtin, serial, patient, card)
         found = self.verify(gtin, serial, lot, expiry, patient=patient, card=card)
         is_scan = len(gtin.strip()) > GTIN_DIGITS  # what is typed may be asked from afar
         if not is_scan or not await self._alert(read_code(self._desk, gtin, serial=serial)):
             return found
         return replace(found, alerted=True)
+
+    async def ask_county(
+        self, gtin: str, serial: str, patient: bytes | None, card: Card | None
+    ) -> None:
+        """Internal: before ``verify``, a village asks for news of the pack and of its patient."""
+        if thing := pack_shown(self._desk, gtin, serial):
+            await self._desk.asking.ask(thing, force=True)
+        if who := card.patient if card is not None else patient:
+            with with_card(self._node, card):
+                await visiting.refresh(self._node, who)
 
     async def _alert(self, code: PackCode) -> bool:
         """Tell once that a pack is here which cannot be, or of which there is no news yet; whether
@@ -266,14 +272,21 @@ class PackChecks:
         return HandedPack(wall=wall, here=here, yours=yours, patient=shown)
 
 
+_ON_ITS_WAY: Final = (UnitStatus.HELD, UnitStatus.IN_TRANSIT)
+
+
 def _advice(found: CheckedPack) -> Advice:
     """For the person who asked about a pack."""
     if found.handed is not None and found.handed.yours:
         return Advice.YOURS if found.reason is None else Advice.STOP
     if found.status is UnitStatus.DISPENSED:
         return Advice.SOMEBODY_ELSE
-    is_held = found.status is UnitStatus.HELD and not (found.record_incomplete or found.as_of.old)
-    return Advice.NOT_GIVEN if is_held else Advice.UNKNOWN
+    if found.recalled:
+        return Advice.STOP
+    # Old news may lack the handing over, and most boxes of loose stock are in no ledger.
+    is_old = found.record_incomplete or found.as_of.old
+    is_unknown = found.status is UnitStatus.UNKNOWN_HERE or (is_old and found.status in _ON_ITS_WAY)
+    return Advice.UNKNOWN if is_unknown else Advice.NOT_GIVEN
 
 
 def _with_recall(answered: Readable, own: Readable, code: PackCode) -> Readable:

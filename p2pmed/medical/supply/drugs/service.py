@@ -187,6 +187,7 @@ class Drugs:
 
     scan = delegate("_checks", PackChecks.scan)
     verify = delegate("_checks", PackChecks.verify)
+    ask_county = delegate("_checks", PackChecks.ask_county)
     recalled_from = delegate("_checks", PackChecks.recalled_from)
 
     pack_in = delegate("_undoing", PackUndoing.pack_in)

@@ -33,10 +33,7 @@ ADVICE: Final = {
     "not_given": say_check(
         "By our books nobody was given this pack. Do not take it; bring it to your clinic."
     ),
-    "unknown": say_check(
-        "We cannot confirm this pack. Do not take it; bring it to your clinic, and you get another "
-        "one."
-    ),
+    "unknown": say("This pack cannot be checked here. Ask the nurse if you are unsure about it."),
 }
 """What the person whose pack it is should do."""
 COMPARE: Final = say("compare with the print")

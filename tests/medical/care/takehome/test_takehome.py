@@ -49,8 +49,9 @@ async def test_the_file_opens_by_its_code_and_shows_nothing_without(opened_at, a
     node, file = await opened_at("clinic"), tmp_path / "copy.pdf"
     mei, day = await patient_of(node)
     code = (await ask(node, "takehome.seal", patient=mei.hex(), file=str(file)))["code"]
-    text = read(file, code.replace(" ", ""))
-    assert text == read(file, code)
+    text = read(file, code)
+    assert code.isdigit()  # some readers try only the first of a file's two passwords
+    assert text == read(file, " ".join(re.findall("....", code)))
     assert all(each in text for each in ("Quetzal", day, "Amlodipine", "Less salt", "WHO"))
     assert "Syphilis" not in text
     assert read(file, "") == read(file, "0" * 16) == ""
@@ -86,7 +87,7 @@ async def test_a_phone_fetches_it_without_tls_or_signing_in(clinic, tmp_path):
     """Only by its random address, and in the language that was chosen."""
     await patient_of(clinic.node)
     _, _, page = await clinic.post(f"{await clinic.find('Quetzal')}/takehome", tongue="fr")
-    path, code = re.search(r"/r/\w+\.pdf", page)[0], re.search(r"(?:\d{4} ){3}\d{4}", page)[0]
+    path, code = re.search(r"/r/\w+\.pdf", page)[0], re.search(r">(\d{16})<", page)[1]
     await clinic.node.pages.share(port=free_port())
     address = f"http://127.0.0.1:{clinic.node.pages.shared().port}"
     async with aiohttp.ClientSession(address) as phone:
@@ -108,7 +109,7 @@ async def test_a_chinese_copy_has_no_english(clinic):
         patient, sugar="6.5", upper="130", lower="80", diagnoses=("2型糖尿病",)
     )
     await node.medicines.give(patient, "二甲双胍片 0.5g", "1", times=2, days=30, happened=True)
-    sheet, *_ = await node.takehome._sheet(
+    sheet, *_ = await node.takehome.sheet(
         patient, False, lambda line: in_words(line, ClinicLanguage("zh"))
     )
     text = " ".join(sheet.texts).replace(sheet.maker, "").replace("male", "", 1)

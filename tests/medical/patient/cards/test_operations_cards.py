@@ -166,7 +166,7 @@ async def test_leave_is_asked_for_granted_with_the_card_and_shown(
     assert None not in [row["categories"] for row in with_card["readers"]]
 
 
-@pytest.mark.promise("privacy.md", "By default only the registering device")
+@pytest.mark.promise("privacy.md", "By default only the registering clinic")
 async def test_a_policy_says_what_a_registration_hands_out(opened: Any, ask: Any) -> None:
     """The default hides what people hide, but for an emergency, which two people open and all
     see; a facility's own table takes its place."""

@@ -8,7 +8,7 @@ import re
 from typing import Any
 
 import pytest
-from served_pages import PASSPHRASE, PHONE, signed_in
+from served_pages import PHONE, signed_in
 
 from p2pmed.errors import ConfigError, Denied
 from p2pmed.medical import Category, Demographics, PatientName
@@ -16,8 +16,6 @@ from p2pmed.medical.fhir.resources import read_resource
 from p2pmed.medical.fhir.secrecy import secret_in
 from p2pmed.medical.patient.closing.service import ELSEWHERE
 from p2pmed.medical.record.decided_entries import DecidedEntry
-from p2pmed.node.home.setup import init_home, self_enrol
-from p2pmed.node.node import open_node
 
 
 async def registered(node: Any, *readers: Any) -> bytes:
@@ -292,60 +290,19 @@ async def test_a_label_that_comes_with_a_correction_hides_the_first_version(plac
     assert "Fear" in await read(clinic, patient)
 
 
-async def test_a_form_warns_where_the_restricted_key_is_missing(
-    clinic: Any, meet: Any, tmp_path: Any
-) -> None:
-    home = tmp_path / "first"
-    init_home(home, name="A", roles=["clinic"], place="shan/mu", passphrase=PASSPHRASE, cheap=True)
-    self_enrol(tmp_path / "authority", PASSPHRASE, home, PASSPHRASE)
-    async with open_node(home, passphrase=PASSPHRASE, network=False) as first:
-        patient = await registered(first)
-        await first.visits.record(patient, diagnoses="Gout", close="Gout")
-        await meet(first, clinic.node)
-        ordinary = Category.DEMOGRAPHICS, Category.GENERAL
-        await first.consent.grant(patient, clinic.node.box_key, categories=ordinary)
-        await meet(first, clinic.node)
-    preview = await clinic.post(f"{await clinic.find('Htun')}/audience", note="Gout again")
-    assert "cannot read all restricted entries" in preview[2]
-
-
-async def test_the_laptop_with_the_key_asks_about_what_another_left_open(clinic, meet, tmp_path):
-    """Also about a derived word; not about what its own writer chose, nor twice."""
-    home, node = tmp_path / "second", clinic.node
-    init_home(home, name="B", roles=["clinic"], place="shan/mu", passphrase=PASSPHRASE, cheap=True)
-    self_enrol(tmp_path / "authority", PASSPHRASE, home, PASSPHRASE)
-
-    async def asked():
-        return re.findall(r'action="(/p/[^"]+/readers)"', await clinic.get("/today"))
-
-    async with open_node(home, passphrase=PASSPHRASE, network=False) as laptop:
-        patient = await registered(node)
-        await node.visits.record(patient, diagnoses="Leprosy", close="Leprosy")
-        await node.visits.question(patient, "Is it leprosy?", leave_open="Is it leprosy?")
-        await meet(node, laptop)
-        ordinary = Category.DEMOGRAPHICS, Category.GENERAL, Category.MEDICATION
-        await node.consent.grant(patient, laptop.box_key, categories=ordinary)
-        await meet(node, laptop)
-        assert await asked() == []
-        async with laptop.request(hide_patient=True):  # nothing that arrives names the patient
-            await laptop.prescriptions.issue(patient, "Zinc", "1", days=3, directions="for leprosy")
-        await meet(node, laptop)
-        assert len(await asked()) == 1
-        await laptop.visits.question(patient, "An HIV test?", leave_open="An HIV test?")
-        await laptop.visits.question(patient, "Leprosy again")
-        await meet(node, laptop)
-        both = await asked()
-        assert len(both) == 2
-        for each in both:
-            await clinic.post(each, act="close")
-        await meet(node, laptop)
-        assert ("Leprosy again" in await read(laptop, patient), await asked()) == (False, [])
+async def test_a_word_that_only_resembles_a_restricted_one_is_listed_and_not_closed(opened_at):
+    node = await opened_at("clinic")
+    patient = await registered(node)
+    await node.visits.record(patient, diagnoses="Leprosy", close="Leprosy")
     derived = await node.visits.question(patient, "A leprous ulcer")
-    listed = (await node.closing.exposed(patient=patient, close=True)).entries
-    assert [e.record for e in listed if "resembles" in e.why_not] == [derived.id]
-    [entry] = await asked()
-    await clinic.post(entry, act="open")
-    assert await asked() == []
+    [listed] = (await node.closing.exposed(patient=patient, close=True)).entries
+    assert (listed.record, listed.closed, "resembles" in listed.why_not) == (
+        derived.id,
+        False,
+        True,
+    )
+    await node.closing.open(patient, derived.id)
+    assert (await node.closing.exposed()).entries == ()
     assert "leprous" in await read(node, patient)
 
 

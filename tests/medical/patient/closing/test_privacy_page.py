@@ -60,7 +60,7 @@ async def test_named_readers_come_beside_the_clinics_own(opened_at, meet):
         assert "Htun" in await read(node, patient)
 
 
-@pytest.mark.promise("privacy.md", "By default only the registering device")
+@pytest.mark.promise("privacy.md", "By default only the registering clinic")
 async def test_a_device_that_names_itself_as_a_reader_keeps_every_category(opened_at):
     desk = await opened_at("desk")
     patient = await registered(desk, desk)
@@ -69,7 +69,7 @@ async def test_a_device_that_names_itself_as_a_reader_keeps_every_category(opene
 
 
 @pytest.mark.promise("privacy.md", "An entry that mentions a sensitive topic")
-@pytest.mark.promise("privacy.md", "By default only the registering device")
+@pytest.mark.promise("privacy.md", "By default only the registering clinic")
 @pytest.mark.promise("privacy.md", "For safety, these stay open")
 @pytest.mark.promise("privacy.md", "After a positive pregnancy test")
 async def test_another_reader_gets_what_safety_needs_and_no_secret(opened_at, meet):
@@ -95,12 +95,12 @@ async def test_another_reader_gets_what_safety_needs_and_no_secret(opened_at, me
     assert (await north.visits.before(patient)).pregnant
 
 
-@pytest.mark.promise("privacy.md", "By default only the registering device")
+@pytest.mark.promise("privacy.md", "By default only the registering clinic")
 async def test_every_topic_is_restricted_until_a_policy_hands_it_out(opened_at, meet, ask):
     clinic, north = await opened_at("clinic"), await opened_at("north", place="shan/north")
     topics = set(filter(None, TOPICS))
     policy = (await ask(clinic, "patient.policy"))["policy"]
-    assert {tuple(policy[each]) for each in topics} == {("device", "emergency")}
+    assert {tuple(policy[each]) for each in topics} == {("device", "facility", "emergency")}
     before = await registered(clinic, north)
     await ask(clinic, "patient.policy", category="mental_health", audiences=["readers"])
     after = await registered(clinic, north)

@@ -35,7 +35,7 @@ async def test_sheets_have_no_closed_words_and_still_bar_the_vaccine(clinic, by_
     made = await node.summaries.make(child, without_closed=True)
     assert ["Zinc" in each for each in made.withheld] == [True]
     code = node.summaries.check(made.code)
-    sheet, _, missing = await node.takehome._sheet(child, False, str)
+    sheet, _, missing = await node.takehome.sheet(child, False, str)
     assert missing == made.withheld
     letter = f"/refer?for={(await clinic.find('Htun')).split('/')[-1]}"
     typed = {"name": "Lashio", "question": "Why?", "with": "needed"}

@@ -64,7 +64,7 @@ async def ward(opened_at: Any, meet: Any) -> Any:
 
 
 @pytest.mark.promise("privacy.md", "Two staff members can open")
-@pytest.mark.promise("privacy.md", "By default only the registering device")
+@pytest.mark.promise("privacy.md", "By default only the registering clinic")
 async def test_two_open_what_one_cannot_and_it_is_told_before(ward: Any, meet: Any) -> None:
     """Without leave nothing opens; two of the staff open it all, sensitive categories too; the
     opening is stored before the announcement, and that before the reading; the patient sees both.

@@ -178,7 +178,7 @@ async def test_a_pack_that_cannot_be_here_alerts_both_places(places, ask, carry)
     assert (await ask(clinic, "drugs.alerts"))["packs"] == []
     patient = (await ask(other, "patient.register", family="Li"))["patient"]
     own = await ask(other, "drugs.verify", gtin=scan("B9"), patient=patient)
-    assert words.checked(own)[0].startswith("We cannot confirm this pack. Do not take it")
+    assert words.checked(own)[0].startswith("This pack cannot be checked here")
     patient = (await ask(clinic, "patient.register", family="Wang"))["patient"]
     await ask(clinic, "drugs.dispense", gtin=scan("A2"), patient=patient)
     mine = await ask(clinic, "drugs.verify", gtin=scan("A2"), patient=patient)

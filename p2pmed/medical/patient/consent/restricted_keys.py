@@ -1,0 +1,124 @@
+"""Give a facility the restricted categories that only the registering device got.
+
+Up to version 0.6 that was the default. The facility's policy decides which categories are shared.
+A patient who ended a grant of the facility is left out. ``node.consent.restricted_keys``.
+"""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator, Iterator
+from contextlib import suppress
+from itertools import islice
+from typing import TYPE_CHECKING, Final
+
+from p2pmed.errors import Denied
+from p2pmed.functions.finding import own_place
+from p2pmed.functions.partly_saved import reached
+from p2pmed.identity.sealing import box_id
+from p2pmed.medical.patient.consent.answers import UnsharedKeys
+from p2pmed.medical.record.access import lookups
+from p2pmed.medical.record.access.parties import are_colleagues, shared_key
+from p2pmed.medical.record.consent import grants
+from p2pmed.medical.record.facilities import HOLDERS, facility_keys
+from p2pmed.medical.record.keyring import Category
+from p2pmed.medical.record.patients import PATIENTS
+from p2pmed.medical.record.policy import SENSITIVE, Audience
+from p2pmed.mesh.membership import MEMBERS
+from p2pmed.sentences import say
+from p2pmed.values import replace
+
+if TYPE_CHECKING:
+    from p2pmed.medical.ports import Records
+
+AT_ONCE: Final = 64
+SAMPLE: Final = 16
+"""Patients at whom the reminder looks. Those of an earlier version all lack the keys."""
+
+
+class RestrictedKeys:
+    """Finds and gives the restricted keys that a facility's other devices lack."""
+
+    def __init__(self, node: Records) -> None:
+        self._node = node
+        self._none_at: object = None
+        """The facility's key and policy when the reminder last found nothing."""
+
+    def may_be_unshared(self) -> bool:
+        """Whether *Today* should remind of sharing; it is quick, and looks at a sample."""
+        stamp = shared_key(self._node.desk, self._node.key), self._categories()
+        if stamp == self._none_at or stamp[0] is None or len(self._readers()) < 2:
+            return False
+        if any(map(self._lacking, islice(self._registered_here(), SAMPLE))):
+            return True
+        self._none_at = stamp
+        return False
+
+    async def preview(self) -> UnsharedKeys:
+        """What ``share`` would do."""
+        categories = self._categories()
+        return UnsharedKeys(
+            patients=len([each async for each in self._unshared()]),
+            devices=tuple(map(self._node.desk.describe, self._readers())),
+            categories=categories,
+            kept_by_policy=tuple(sorted(SENSITIVE.difference(categories))),
+        )
+
+    async def share(self) -> UnsharedKeys:
+        """Grant the keys. If it is cut short, the next call gives the rest."""
+        node, done = self._node, await self.preview()
+        if done.patients and shared_key(node.desk, node.key) is None:
+            return replace(done, patients=(await node.consent.renew()).patients)
+        # The reminder's sample comes last, so that it still shows after a cut.
+        waiting = [each async for each in self._unshared()][::-1]
+        for at in range(0, len(waiting), AT_ONCE):
+            if at:
+                reached(say("the keys of some patients"), say("share the keys again, for the rest"))
+            some, key = waiting[at : at + AT_ONCE], self._key()
+            drafts = [node.consent.grant_draft(who, key, categories=what) for who, what in some]
+            await node.submit_drafts(drafts)
+            await node.desk.give_way()
+        return done
+
+    def _key(self) -> bytes:
+        key = lookups.own_key(self._node)
+        if key == self._node.keys.box_public:
+            raise Denied(
+                "this device was not given its facility's key",
+                hint="run this on a device that has it; if all are lost, revoke them first",
+            )
+        return key
+
+    async def _unshared(self) -> AsyncIterator[tuple[bytes, set[Category]]]:
+        async for patient in self._node.desk.paced(list(self._registered_here()), 16):
+            if lacking := self._lacking(patient):
+                yield patient, lacking
+
+    def _registered_here(self) -> Iterator[bytes]:
+        desk = self._node.desk
+        rows = PATIENTS.scan(self._node.state())
+        return (patient for patient, row in rows if are_colleagues(desk, desk.key, row.author))
+
+    def _lacking(self, patient: bytes) -> set[Category]:
+        """The categories that the policy gives the facility, and that only this device has."""
+        opener, state = self._node.opener, self._node.state()
+        shared = {box_id(row.public) for row in facility_keys(state, own_place(self._node.desk))}
+        if any(e.row.revoked and e.row.grantee in shared for e in grants(state, patient)):
+            return set()
+        held = {True: set[Category](), False: set[Category]()}
+        with suppress(Denied), opener.lasting():
+            for grant in (each for each in opener.grants(patient) if not each.row.until):
+                held[grant.row.grantee in shared] |= opener.categories_of(patient, grant)
+        return held[False].intersection(self._categories()) - held[True]
+
+    def _categories(self) -> tuple[Category, ...]:
+        policy = self._node.consent.facility.policy()
+        return tuple(each for each in sorted(SENSITIVE) if Audience.FACILITY in policy[each])
+
+    def _readers(self) -> list[bytes]:
+        """The devices that hold the facility's key; without one, those that would get it."""
+        node, state = self._node, self._node.state()
+        rows = facility_keys(state, own_place(node.desk))
+        if not (given := HOLDERS.get(state, rows[-1].entry) if rows else None):
+            return list(node.consent.facility.staff())
+        members = (each for each in MEMBERS.scan(state) if not each[1].revoked)
+        return [device for device, row in members if box_id(row.box_key) in given.holders]

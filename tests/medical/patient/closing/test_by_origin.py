@@ -1,0 +1,173 @@
+"""An entry is as restricted as the order, the visit or the referral that it follows from."""
+
+import time
+from functools import partial
+
+import pytest
+from served_pages import pages_of
+
+from p2pmed.medical import Category
+from p2pmed.medical.record.policy import ORDINARY
+from p2pmed.medical.record.typed_fields import fhir_json, reference
+
+
+def days_ago(days):
+    return int(time.time() - days * 86_400) * 1000
+
+
+def found(kind, text, patient, **more):
+    about = {"patient" if kind == "AllergyIntolerance" else "subject": reference(patient)}
+    status = {"status": "final"} if kind == "Observation" else {}
+    return fhir_json(resourceType=kind, code={"text": text}, **status, **about, **more)
+
+
+async def read_at(node, patient):
+    return b" ".join(e.resource or b"" for e in await node.patients.timeline(patient)).decode()
+
+
+async def on_paper(node, patient):
+    return (await node.summaries.make(patient, without_closed=True)).document
+
+
+async def entry_with(node, patient, text, kind=""):
+    items = await node.timelines.of(patient)
+    named = (e for e in items if text.encode() in (e.resource or b"") and not e.superseded)
+    return next(each for each in named if kind in ("", each.kind))
+
+
+@pytest.fixture
+async def places(opened_at, meet):
+    """A clinic, a neighbour with an ordinary grant, and their patient."""
+    clinic, north = await opened_at("Mu"), await opened_at("north", "clinic", "shan/north")
+    await meet(clinic, north)
+    made = await clinic.registration.receive(
+        family="Khin", given=["Su"], birth_date="1985-04-05", gender="female"
+    )
+    await clinic.consent.grant(made.patient, north.box_key, categories=ORDINARY)
+    return clinic, north, made.patient
+
+
+async def test_a_finished_course_restricts_no_later_one_and_an_allergy_stays_open(places, meet):
+    clinic, north, patient = places
+    course = partial(clinic.medicines.give, patient, "Paracetamol 500 mg", "1", times=3, days=3)
+    await clinic.visits.record(
+        patient,
+        diagnoses=["HIV infection", "Hypertension"],
+        tests=["Penicillin skin test: positive", "Blood sugar: 6 mmol/L", "Skin smear: bacilli"],
+        gives=["Zinc 20 mg, 30 tablets"],
+        at=days_ago(20),
+    )
+    await course(at=days_ago(20))  # outside the form, on the day of that visit
+    await meet(clinic, north)
+    read = await read_at(north, patient)
+    assert all(each in read for each in ("Hypertension", "Penicillin", "Blood sugar"))
+    assert [each for each in ("Paracetamol", "bacilli") if each in read] == []
+
+    saved = await clinic.visits.record(patient, gives=["Zinc 20 mg, 30 tablets"], because="refill")
+    assert len(saved.given) == 1
+    await course(because="checked")
+    await meet(clinic, north)
+    read = await read_at(north, patient)
+    assert ("Paracetamol" in read, "Zinc" in read) == (True, False)
+    assert [each[:4] for each in saved.closed] == ["Zinc"]  # and the nurse is told
+
+
+async def test_a_medicine_that_is_opened_by_hand_ends_the_chain(places):
+    clinic, _, patient = places
+    supply = ["Amlodipine 5 mg, 30 tablets"]
+    await clinic.visits.record(patient, diagnoses=["HIV infection"], gives=supply, at=days_ago(30))
+    await clinic.closing.open(patient, (await entry_with(clinic, patient, "Amlodipine")).id)
+    assert (await clinic.visits.record(patient, gives=supply)).closed == ()
+    assert (await clinic.closing.exposed()).entries == ()
+
+
+async def test_closing_a_visits_reason_closes_its_note_its_medicine_and_the_refill(places, meet):
+    clinic, north, patient = places
+    supply = ["Phenobarbital 30 mg, 30 tablets"]
+    visit = {"reasons": ["Epilepsy follow-up"], "note": "No fit since May", "weight": "57.5"}
+    await clinic.visits.record(patient, **visit, gives=supply, at=days_ago(30))
+    await clinic.visits.record(patient, gives=supply, note="Sleeps well")
+    await clinic.closing.close(patient, (await entry_with(clinic, patient, "Epilepsy")).id)
+    await meet(clinic, north)
+    read = await read_at(north, patient)
+    assert "57.5" in read
+    assert [e for e in ("Epilepsy", "No fit", "Phenobarbital", "Sleeps") if e in read] == []
+
+
+async def test_a_refill_that_an_earlier_version_left_open_is_listed_and_closed(places, monkeypatch):
+    clinic, _, patient = places
+    supply = ["Dolutegravir 50 mg, 30 tablets"]
+    await clinic.visits.record(patient, diagnoses=["HIV infection"], gives=supply, at=days_ago(200))
+    with monkeypatch.context() as patch:
+        patch.setattr("p2pmed.medical.record.access.restricting._can_seal", lambda *_: False)
+        await clinic.visits.record(patient, gives=supply)
+    assert "Dolutegravir" in await on_paper(clinic, patient)
+    [listed] = (await clinic.closing.exposed(close=True)).entries
+    assert (listed.category, listed.closed) == (Category.HIV_STI, True)
+    assert "Dolutegravir" not in await on_paper(clinic, patient)
+
+
+@pytest.mark.promise("privacy.md", "There you can also keep")
+async def test_a_visited_clinics_entries_stay_off_the_home_clinics_papers(places, meet):
+    clinic, north, patient = places
+    await clinic.visits.record(patient, diagnoses=["Leprosy"], close=["Leprosy"], at=days_ago(9))
+    await meet(clinic, north)
+    await north.visits.record(patient, diagnoses=["Leprosy"], gives=["Dapsone 100 mg, 30 tablets"])
+    await north.visits.record(patient, diagnoses=["Vitiligo"], gives=["Tacrolimus 1 mg, 9 tablets"])
+    await meet(clinic, north)
+    paper = await on_paper(clinic, patient)
+    assert [each in paper for each in ("Leprosy", "Dapsone", "Vitiligo")] == [False, False, True]
+
+    vitiligo = await entry_with(clinic, patient, "Vitiligo", "Condition")
+    async with pages_of(clinic) as site:
+        path = await site.find("Khin")
+        page = await site.get(path)
+        at = next(
+            e for e in page.split('href="') if "Vitiligo" in e and "/e/" in e.partition(">")[0]
+        )
+        at = at.partition('"')[0]
+        assert "Keep it off our lists and papers" in await site.get(at)
+        await site.post(f"{at}/readers", act="close")
+        assert "It is kept off our lists and papers" in await site.get(at)
+    clinic.opener.forget()  # as after a restart
+    paper = await on_paper(clinic, patient)
+    assert ("Vitiligo" in paper, "Tacrolimus" in paper) == (False, False)
+    assert (await clinic.visits.record(patient, reasons=["Vitiligo"])).closed == ("Vitiligo",)
+    await meet(clinic, north)
+    assert "Vitiligo" in await on_paper(north, patient)
+
+    assert (await clinic.closing.open(patient, vitiligo.id)).only_here
+    assert "Tacrolimus" in await on_paper(clinic, patient)
+
+
+@pytest.mark.parametrize("shared", [(), ORDINARY, (*ORDINARY, Category.MENTAL_HEALTH)], ids=len)
+async def test_the_answer_to_a_restricted_referral_is_restricted(places, opened_at, meet, shared):
+    clinic, north, patient = places
+    hospital = await opened_at("town", "hospital", "shan/town")
+    await meet(clinic, hospital)
+    await clinic.visits.record(patient, diagnoses=["Leprosy"], close=["Leprosy"], at=days_ago(9))
+    await clinic.referrals.send(patient, "shan/town", reason="Leprosy", categories=shared)
+    await meet(clinic, hospital)
+    await hospital.patients.add(found("AllergyIntolerance", "Dapsone", patient), patient=patient)
+    remark = found("Observation", "Haemoglobin", patient, valueString="low since the red tablets")
+    await hospital.patients.add(remark, patient=patient)
+    saved = await hospital.visits.record(
+        patient, reasons=["Numb hands"], diagnoses=["Neuritis"], weight="57.5", note="Thick nerves"
+    )
+    await meet(clinic, north, hospital)
+    told = ("red tablets", "Numb", "Neuritis", "Thick")
+    assert saved.withheld == ()
+    read, paper = await read_at(clinic, patient), await on_paper(clinic, patient)
+    assert [each for each in told if each not in read] == []
+    assert ("Dapsone" in paper, "57.5" in paper) == (True, True)
+    elsewhere = paper + await read_at(north, patient)
+    assert [each for each in told if each in elsewhere] == []
+    assert (await clinic.restricted.words(patient)).words == ("Leprosy",)
+    assert (await clinic.visits.record(patient, reasons=["Neuritis"])).closed == ("Neuritis",)
+
+
+async def test_a_text_to_close_that_no_entry_has_is_a_warning(places):
+    clinic, _, patient = places
+    for typed, is_warned in (("Vitilgo", True), ("Vitiligo", False)):
+        saved = await clinic.visits.record(patient, diagnoses=["Vitiligo"], close=[typed])
+        assert (typed in saved.request_notes.no_match) is is_warned
