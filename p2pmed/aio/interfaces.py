@@ -74,16 +74,19 @@ def machine_addresses() -> tuple[str, ...]:
     return tuple(sorted(ip for link in machine_interfaces() for ip, _ in link.ipv4))
 
 
+def _own_addresses() -> list[ipaddress.IPv4Address | ipaddress.IPv6Address]:
+    with contextlib.suppress(OSError):
+        linked = (each for each in ifaddr.get_adapters() if _has_link(each.name))
+        return [each.ip for adapter in linked for each in _addresses_of(adapter)]
+    return []
+
+
 def routed_ipv6(host: str, *, is_public: bool) -> tuple[str, ...]:
     """The IPv6 addresses at which callers from other networks reach a node on ``host``, sorted.
 
     Global ones count if the node ``is_public``, or was told to listen on IPv6.
     """
-    own: list[ipaddress.IPv4Address | ipaddress.IPv6Address] = []
-    with contextlib.suppress(OSError):
-        linked = (each for each in ifaddr.get_adapters() if _has_link(each.name))
-        own = [each.ip for adapter in linked for each in _addresses_of(adapter)]
-    routed = (each for each in own if each.version == 6 and not each.is_link_local)
+    routed = (each for each in _own_addresses() if each.version == 6 and not each.is_link_local)
     takes_all = is_public or ":" in host
     served = (str(each) for each in routed if takes_all or not each.is_global)
     return tuple(sorted(each for each in served if host in (*EVERYWHERE, each)))
