@@ -70,18 +70,25 @@ def check(seed, steps=ALL_STEPS):
     return False
 
 
-SEEDS = [range(120), pytest.param(range(120, 2_400), marks=pytest.mark.slow)]
+SEEDS = [range(120), pytest.param(range(120, 3_000), marks=pytest.mark.slow)]
 
 
 @pytest.mark.parametrize("seeds", SEEDS)
 @pytest.mark.parametrize(
-    ("steps", "asked_max"), [(ALL_STEPS, 0.4), (("extend",), 0.05), (("set", "delete"), 0.1)]
+    ("steps", "asked_max"), [(ALL_STEPS, 0.4), (("extend",), 0.02), (("set", "delete"), 0.1)]
 )
 def test_no_write_is_lost_to_an_older_one_and_few_are_asked_about(seeds, steps, asked_max):
     """Plain counts and plain writes need a person only where two devices return together."""
     asked = [seed for seed in seeds if check(seed, steps)]
     assert len(asked) <= asked_max * len(seeds)
     assert steps is ALL_STEPS or all(seed % 2 for seed in asked), "a merge"
+
+
+@pytest.mark.parametrize("seed", [2351, 2497, 2499, 2545])
+def test_devices_that_return_together_hide_no_write_and_need_no_person(seed):
+    """Their calls are stated in another order than they ran again."""
+    assert not check(seed, ("extend",))
+    assert seed != 2497 or not check(seed, ("set", "delete"))
 
 
 @pytest.mark.parametrize(

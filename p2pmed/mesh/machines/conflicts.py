@@ -89,7 +89,7 @@ class Settled(Wire):
     discrepancy: Bytes32
 
 
-class Step(Discreet):
+class Step(Discreet, gc=False):
     """The result of executing one state machine command, with the rows it read and wrote."""
 
     outcome: bytes
@@ -212,11 +212,13 @@ def trace_of(steps: Mapping[int, Step], ran: int, revision: int) -> Trace:
     """
     writes, room = list[StatedWrite](), STATED_BYTES_MAX
     for at, step in steps.items():
-        size = sum(len(key) + len(raw or b"") + 10 for key, raw in step.writes.items())
+        size = 0
+        for key, raw in step.writes.items():
+            size += len(key) + len(raw or b"") + 10
         if size <= room:
             room -= size
             writes += [(at, key, raw or b"") for key, raw in step.writes.items()]
-    return tuple(steps.get(at, _NOTHING).checksum for at in range(ran)), revision, tuple(writes)
+    return tuple([steps.get(at, _NOTHING).checksum for at in range(ran)]), revision, tuple(writes)
 
 
 # --- comparing --------------------------------------------------------------------------------
@@ -490,14 +492,33 @@ def _continued(
         return row
     view.delete(key)
     last = msgspec.msgpack.decode(raw, type=_Contested)
-    is_next = last.row.now == row.other and (bool(row.order) or last.row.first == row.seen)
-    is_next = is_next and not (last.discrepancy and is_decided(view, last.discrepancy))
-    if is_next and outdated is not None:
+    start = _start_of(last.row, row)
+    if last.discrepancy and is_decided(view, last.discrepancy):
+        start = None
+    if start is not None and outdated is not None:
         if last.discrepancy:
             outdated.setdefault(last.discrepancy, []).append(row.key)
         elif last.row.differs:  # the side that first ran it has the report
-            is_next = False
-    return _joined(last.row if is_next else row, last.row, row)
+            start = None
+    return _joined(start or row, last.row, row)
+
+
+def _start_of(last: ReportedRow, row: ReportedRow) -> ReportedRow | None:
+    """Of two writes that count as one, that which met the other side; ``None`` if they are two."""
+    if last.now == row.other and (row.order or last.first == row.seen):
+        return last
+    if not (last.order and row.order and last.origin and row.origin):
+        return None
+    # From edition 10. Devices that return together state their calls in another order than those
+    # ran again, so a call may have replaced a write of its own side that is not stated yet.
+    if row.order[1] < last.order[1] and not _met_other_side(last):
+        return row
+    return None if _met_other_side(row) else last
+
+
+def _met_other_side(row: ReportedRow) -> bool:
+    """Whether the value that a call replaced came from another call than it did on the shadow."""
+    return time_of(row.other) != time_of(row.shadowed)
 
 
 def _joined(start: ReportedRow, last: ReportedRow, row: ReportedRow) -> ReportedRow:
