@@ -20,6 +20,7 @@ from p2pmed.consensus.group.catch_up import CLAIMS_MAX, LogFetcher
 from p2pmed.consensus.group.driver import EngineDriver
 from p2pmed.consensus.group.formats import COMMAND_BYTES_MAX, COMMANDS_MAX
 from p2pmed.consensus.group.identity import HashRng, MemberSigner, last_run, run_after
+from p2pmed.consensus.group.lines import LineTable
 from p2pmed.consensus.group.log import CommandLog
 from p2pmed.consensus.group.output import ENGINE, HEAD_BYTES, MARKS, Ready, ReadyBuffer
 from p2pmed.consensus.group.peers import PeerTable, Progress
@@ -92,8 +93,11 @@ class Member:
         self._load(stored, applied)
         self.index = self._find_address(index)
         """This member's address: its position in ``keys``, or what ``change`` gave it."""
-        self._pool = pool = ProposalPool(identity, signer, rosters, out)
+        self._lines = LineTable(self._scaled(now))
+        self._pool = pool = ProposalPool(identity, signer, rosters, out, self._lines.is_thin)
         self._reads = ReadQueue(out)
+        if rosters.is_bft:  # Raft has flow control of its own
+            out.admits = self._lines.admits
         self._driver = EngineDriver(
             log=log,
             pool=pool,
@@ -103,6 +107,7 @@ class Member:
             rng=dice,
             out=out,
             stored=stored,
+            is_thin=self._lines.is_thin,
         )
         self._server = LogServer(log, rosters, snapshots, out)
         self._fetcher = LogFetcher(log, rosters, snapshots, self._driver, out)
@@ -156,10 +161,19 @@ class Member:
     @property
     def leader(self) -> int | None:
         """The member that leads, as far as this one knows."""
-        leader = self._driver.leader
+        leader = self._known_leader()
         # An idle Raft leader checks its quorum seldom, and would claim the lead for long.
         is_cut_off = leader == self.index and not (self._rosters.is_bft or self.has_quorum)
         return None if self._is_removed or is_cut_off else leader
+
+    def _known_leader(self) -> int | None:
+        if self._is_learner:
+            return self._peers.told_leader(self._rosters.members, self._rosters.latest.epoch)
+        return self._driver.leader
+
+    @property
+    def _is_learner(self) -> bool:
+        return (self.index, self._key) in self._rosters.latest.learners
 
     @property
     def has_quorum(self) -> bool:
@@ -223,7 +237,7 @@ class Member:
 
         Any member may propose, whichever is the leader.
         A restart forgets undecided proposals. Raises ``InvalidTransaction`` beyond 32 KiB, or
-        while 1,024 proposals are undecided; ``LocalProtocolError`` on a removed member.
+        while 1,024 proposals are undecided; ``LocalProtocolError`` on a learner, or once removed.
         """
         if not isinstance(command, bytes):
             raise InvalidTransaction(f"a command is bytes, not {type(command).__name__}")
@@ -239,7 +253,7 @@ class Member:
 
         ``token`` comes back in ``Ready.reads`` when your state holds every command that was
         committed anywhere before this call. Without a quorum it waits. Raises
-        ``LocalProtocolError`` while 1,024 reads wait, or on a removed member.
+        ``LocalProtocolError`` while 1,024 reads wait, on a learner, or on a removed member.
         """
         self._check_is_member()
         self._reads.add(token)
@@ -322,7 +336,7 @@ class Member:
         """
         if to is not None and to not in self._rosters.members:
             raise ConfigError(f"{to} is not the address of a member", field="to")
-        leader = self._driver.leader
+        leader = self._known_leader()
         if leader == self.index:
             self._leave(to)
         elif leader is not None and not self._rosters.is_bft:
@@ -348,6 +362,7 @@ class Member:
     def receive(self, sender: int, message: bytes, now: int) -> Ready:
         """Take a message. Your transport must prove that it comes from the member ``sender``."""
         driver, mark = self._driver, MARKS.get(message[:1])
+        self._lines.now = self._scaled(now)
         if sender == self.index:
             return self._run(now)
         if mark is None or not message.startswith(self._out.group_tag, 1):
@@ -372,7 +387,7 @@ class Member:
 
     def tick(self, now: int) -> Ready:
         """Let time pass: call it once at the start, and whenever ``deadline`` has come."""
-        scaled = self._scaled(now)
+        scaled = self._lines.now = self._scaled(now)
         if scaled >= self._tick_at:
             self._tick_at = Instant(scaled + TICK_MS)
             self._pool.tick()
@@ -408,7 +423,7 @@ class Member:
             case formats.Hello():
                 self._peers.speaks(sender, min(message.version, formats.VERSION))
             case formats.LeadRequest():
-                if key is not None and not self._rosters.is_bft:
+                if sender in self._rosters.everyone and not self._rosters.is_bft:
                     self._leave(message.to)
             case _:
                 self._catch_up(sender, message, now)
@@ -432,7 +447,7 @@ class Member:
                 self._fetcher.take_slice(sender, message, now)
 
     def _on_heartbeat(self, sender: int, heartbeat: formats.Heartbeat, now: Instant) -> None:
-        self._peers.note_heartbeat(sender, heartbeat)
+        self._note_heartbeat(sender, heartbeat)
         if sender not in self._rosters.everyone and heartbeat.epoch > self._rosters.latest.epoch:
             self._out.post([sender], formats.Hello(formats.VERSION))  # it will be asked for blocks
         self._fetcher.heard(sender, heartbeat, now)
@@ -445,6 +460,13 @@ class Member:
         elif (last := self._rosters.last_epoch_of(sender)) is not None and heartbeat.epoch <= last:
             self._send_heartbeat([sender])  # it does not know that it was removed
 
+    def _note_heartbeat(self, sender: int, heartbeat: formats.Heartbeat) -> None:
+        self._peers.note_heartbeat(sender, heartbeat)
+        if not isinstance(heartbeat, formats.IndexedHeartbeat):
+            self._lines.forget([sender])  # it has restarted, perhaps as 0.6.0, which has no echoes
+        elif sender in self._rosters.everyone:
+            self._lines.note_echo(sender, heartbeat.echo)
+
     def _send_heartbeat(self, receivers: Sequence[int] | None = None) -> None:
         if receivers is None:
             receivers = [each for each in self._rosters.everyone if each != self.index]
@@ -454,8 +476,11 @@ class Member:
         if older := [each for each in receivers if each not in self._out.versions]:
             self._out.post(older, formats.Hello(formats.VERSION))
             self._out.post(older, formats.Heartbeat(*fields))
-        newer = [each for each in receivers if each in self._out.versions]
-        self._out.post(newer, formats.IndexedHeartbeat(*fields, self._log.index))
+        more = self._log.index, self._driver.leader
+        for each in receivers:
+            if each not in older:
+                echo = self._lines.echo_for(each)
+                self._out.post([each], formats.IndexedHeartbeat(*fields, *more, echo))
 
     def _leave(self, to: int | None) -> None:
         if to is None or (to != self.index and to in self._driver.seats):
@@ -464,6 +489,10 @@ class Member:
     def _check_is_member(self) -> None:
         if self._is_removed:
             raise LocalProtocolError("this member was removed from its group", code="removed")
+        if self._is_learner:
+            raise LocalProtocolError(
+                "a learner only follows the log", hint="ask a member", code="learner"
+            )
 
     def _scaled(self, now: int) -> Instant:
         """The engine's clock, which runs slower where heartbeats are longer than its own."""
@@ -471,6 +500,7 @@ class Member:
 
     def _run(self, now: int, *events: core.ConsensusEvent) -> Ready:
         driver, self._now, self._is_due = self._driver, now, False
+        self._lines.now = self._scaled(now)
         driver.events.extend(events)
         if self._compacted_height != self._log.base.height:
             self._compacted_height = self._log.base.height
@@ -481,7 +511,9 @@ class Member:
             driver.behind = None
         if self._roster is not self._rosters.latest or self._epoch != driver.epoch.number:
             before, kept = self._roster.members + self._roster.learners, self._rosters.everyone
-            self._peers.forget(address for address, key in before if kept.get(address) != key)
+            gone = [address for address, key in before if kept.get(address) != key]
+            self._peers.forget(gone)
+            self._lines.forget(gone)
             self._roster, self._epoch = self._rosters.latest, driver.epoch.number
             if (address := self._address_in([self._roster])) is not None:
                 self.index = address

@@ -62,9 +62,9 @@ class BftEngine:
 
     ``amnesic``: the rows may lack votes that were sent (restored, cloned or wiped home); it
     then votes only after ``Recovered``. ``resumed``: people gave their word that it may vote
-    all the same. Nothing a peer sends raises. Raises ``StorageError``
-    at the start if a row cannot be read, ``LocalProtocolError`` if the application builds a
-    block beyond ``CONTENT_BYTES_MAX``.
+    all the same. While ``has_thin_line()``, views may wait longer. Nothing a peer sends raises.
+    Raises ``StorageError`` at the start if a row cannot be read, ``LocalProtocolError`` if the
+    application builds a block beyond ``CONTENT_BYTES_MAX``.
     """
 
     def __init__(
@@ -83,6 +83,7 @@ class BftEngine:
         amnesic: bool = False,
         resumed: bool = False,
         is_timely: Callable[[Block], bool] = lambda block: True,
+        has_thin_line: Callable[[], bool] = bool,
     ) -> None:
         epoch.check()
         self._epoch, self._seat, self._rng, self._now = epoch, seat, rng, now
@@ -114,6 +115,7 @@ class BftEngine:
         self._pacemaker = Pacemaker(
             seats=len(epoch.validators), seat=seat, quorum=epoch.quorum, rng=rng, now=now
         )
+        self._pacemaker.has_thin_line = has_thin_line
         self._rounds = Rounds(
             live=live,
             ballots=ballots,

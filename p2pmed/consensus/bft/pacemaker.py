@@ -35,6 +35,7 @@ that too was not one leader's fault, and everybody is waited for again.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Final
 
 from p2pmed.engine import Instant, Rng
@@ -45,6 +46,8 @@ DELTA_MS: Final = 200
 DOUBLINGS_MAX: Final = 4
 """Never above 3.2 s for one message and one flush: what a storm leaves is waited for once for each
 faulty seat whose turn comes first after it."""
+THIN_DOUBLINGS_MAX: Final = 6
+"""While a seat is behind a thin line: a full block takes 16 s at 64 kbit/s."""
 LIVE_VIEWS_MAX: Final = 256
 """Undecided views that are left in the usual time: an hour of bad luck at the slowest pace."""
 PATIENCE_MAX: Final = 20
@@ -77,6 +80,7 @@ class Pacemaker:
         self._in_vain = False
         """Whether the time of the present view is up."""
         self._slow = 0
+        self.has_thin_line: Callable[[], bool] = bool
         self._repeats = 0
         self._armed_at: Instant | None = None
         self.repeat_at: Instant | None = None
@@ -85,7 +89,8 @@ class Pacemaker:
     @property
     def delta(self) -> int:
         """The present estimate of one message and one flush, in milliseconds."""
-        return DELTA_MS << min(self._slow, DOUBLINGS_MAX)
+        is_longer = self._slow > DOUBLINGS_MAX and self.has_thin_line()
+        return DELTA_MS << min(self._slow, THIN_DOUBLINGS_MAX if is_longer else DOUBLINGS_MAX)
 
     @property
     def armed(self) -> bool:

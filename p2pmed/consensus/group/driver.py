@@ -63,7 +63,9 @@ class EngineDriver:
         rng: Rng,
         out: ReadyBuffer,
         stored: Mapping[bytes, bytes],
+        is_thin: Callable[[int], bool],
     ) -> None:
+        self._is_thin = is_thin
         self._log, self._pool, self._reads, self._rosters = log, pool, reads, rosters
         self._signer, self._rng, self._out = signer, rng, out
         self.key = signer.key
@@ -139,7 +141,11 @@ class EngineDriver:
             tip=tip.block.header if tip else None,
             certificate=tip.certificate if tip else None,
             now=now,
-            **({} if is_bft else {"campaigns": is_after_seal and seat == self._heir()}),
+            **(
+                {"has_thin_line": lambda: any(map(self._is_thin, self._others))}
+                if is_bft
+                else {"campaigns": is_after_seal and seat == self._heir()}
+            ),
         )
         self.events.append(core.Work())
 
@@ -237,7 +243,7 @@ class EngineDriver:
         """
         receivers = self._others if seat is None else (self._addresses[seat],)
         if not self.is_muted:
-            self._out.post_encoded(receivers, self._head + message, ENGINE)
+            self._out.offer(receivers, self._head + message, ENGINE)
 
     def observe(self, step: MemberStep, notice: EngineNotice) -> None:
         """Record the engine's notice that it is behind, so that the blocks get fetched."""

@@ -173,6 +173,9 @@ class CommandBatch(Wire, tag=1):
     """The author's signature; empty under Raft."""
 
 
+_Clock = Annotated[int, msgspec.Meta(ge=-(2**62), le=2**62)]
+
+
 class Heartbeat(Wire, tag=2):
     """A periodic message that announces the sender's epoch and log height."""
 
@@ -184,11 +187,23 @@ class Heartbeat(Wire, tag=2):
     """Digests of snapshot heads, each with the sender's signature."""
 
 
+class Echo(Wire):
+    """The times in a heartbeat, from which its receiver learns the round trip (``lines.py``)."""
+
+    stamp: _Clock
+    """The sender's clock."""
+    last: tuple[_Clock, _Clock] | None
+    """The stamp of the receiver's last heartbeat, and how long ago that came."""
+
+
 class IndexedHeartbeat(Heartbeat, tag=13):
     """The heartbeat of version 2."""
 
     index: Count
     """The number of the sender's last committed command."""
+    leader: Count | None
+    """The address of the leader, as far as the sender knows; learners go by it."""
+    echo: Echo
 
 
 class LogRequest(Wire, tag=3):

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import Any, Final
 
 from p2pmed.consensus.group.formats import VERSION, GroupMessage, encode
@@ -52,6 +52,8 @@ class ReadyBuffer:
         self.group_tag = group[: HEAD_BYTES - 1]
         self.versions: dict[int, int] = {}
         """By address: the version of messages that a peer gets, if that is above 1."""
+        self.admits: Callable[[int, bytes], bool] = lambda receiver, body: True
+        """Whether a receiver's line has room for a message that will be repeated; may be set."""
         self.index = index
         """Number of the last command that the program has, or gets with the next ``Ready``."""
         self.store: dict[bytes, bytes | None] = {}
@@ -63,6 +65,10 @@ class ReadyBuffer:
     def post(self, receivers: Iterable[int], message: GroupMessage) -> None:
         """Send one message to each receiver."""
         self.post_encoded(receivers, encode(message))
+
+    def offer(self, receivers: Iterable[int], body: bytes, kind: int = MEMBER) -> None:
+        """As ``post_encoded``, for a body that its sender repeats: a full line does not get it."""
+        self.post_encoded([each for each in receivers if self.admits(each, body)], body, kind)
 
     def post_encoded(self, receivers: Iterable[int], body: bytes, kind: int = MEMBER) -> None:
         """Send one body to each receiver, marked with the version that this receiver reads."""

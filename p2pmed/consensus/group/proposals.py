@@ -10,7 +10,7 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Sequence
 from typing import Final
 
 from p2pmed.consensus.group.execution import BatchExecution, next_number
@@ -24,6 +24,7 @@ from p2pmed.consensus.group.formats import (
     encode,
 )
 from p2pmed.consensus.group.identity import MemberSigner, run_after
+from p2pmed.consensus.group.lines import LONG_BYTES
 from p2pmed.consensus.group.output import ReadyBuffer
 from p2pmed.consensus.group.rosters import RosterChain
 from p2pmed.errors import InvalidTransaction
@@ -54,8 +55,14 @@ class ProposalPool:
     """The pool of proposed command batches that wait to be included in a block."""
 
     def __init__(
-        self, identity: MemberIdentity, signer: MemberSigner, rosters: RosterChain, out: ReadyBuffer
+        self,
+        identity: MemberIdentity,
+        signer: MemberSigner,
+        rosters: RosterChain,
+        out: ReadyBuffer,
+        is_thin: Callable[[int], bool],
     ) -> None:
+        self._is_thin = is_thin
         self._identity, self._signer, self._rosters, self._out = identity, signer, rosters, out
         self._queue: deque[bytes | GroupRoster] = deque()
         """This member's proposals that are in no batch yet."""
@@ -191,7 +198,7 @@ class ProposalPool:
 
     def fill(self, execution: BatchExecution, parent: LogPosition) -> None:
         """Fill a new block with waiting batches, taking one from each author in turn."""
-        room, count = BLOCK_BYTES_MAX, -1
+        room, count = self._block_room(), -1
         while count < len(execution.batches):
             count = len(execution.batches)
             batches = deque(self.next_batches(execution.cursors, parent.epoch))
@@ -205,6 +212,17 @@ class ProposalPool:
                     if is_own and batch.number == self._sent:
                         self._sent += 1
 
+    def _block_room(self) -> int:
+        """A voter behind a thin line gets blocks of one full batch."""
+        is_thin = self._rosters.is_bft and any(map(self._is_thin, self._rosters.members))
+        return BLOCK_BYTES_MAX // 2 if is_thin else BLOCK_BYTES_MAX
+
+    def _takers(self, receivers: tuple[int, ...], batch: CommandBatch) -> Sequence[int]:
+        """Who gets a batch: a long one is not repeated over a thin line, which blocks need."""
+        if not self._rosters.is_bft or self._stalled_ticks < 2 or _size(batch) <= LONG_BYTES:
+            return receivers
+        return [each for each in receivers if not self._is_thin(each)]
+
     def send(self, receivers: tuple[int, ...]) -> None:
         """Send this member's proposed commands to the ``receivers`` that have not got them yet."""
         if receivers != self._receivers:
@@ -214,7 +232,7 @@ class ProposalPool:
         if receivers:
             for number, batch in self._own.items():
                 if number >= self._sent:
-                    self._out.post(receivers, batch)
+                    self._out.offer(self._takers(receivers, batch), encode(batch))
                     if self._rosters.is_bft and self._stalled_ticks < 2:
                         self._spread.add(number)
             self._sent = self._numbered

@@ -59,17 +59,6 @@ class Story(World):
         self.calm()
         return self
 
-    def cross_thin_lines(self):
-        """Raft must do all its work over them. BFT must catch up: to vote and read there, it needs
-        a longer heartbeat than this story has.
-        """
-        if thin := [each for each in self.current if each.kbit]:
-            known = len(self.history)
-            done = self.is_settled if self.engine == "raft" else lambda: thin[0].applied >= known
-            promise(self.run(1_200_000, done), "progress", self.now)
-        for each in self.processes:
-            each.kbit = 0
-
     def begin_anew(self, survivor):
         """The survivor takes a learner in, and promotes it."""
         self.loss, self.dying, self.sides, survivor.kbit = 0, {}, {}, 0
@@ -85,8 +74,9 @@ class Story(World):
         self.loss, self.dying, self.sides = 0, {}, {}
         while self.revive():
             pass
-        self.cross_thin_lines()
-        self.settle(120_000)
+        self.settle(120_000 + 1_200_000 * any(each.kbit for each in self.processes))
+        for each in self.processes:
+            each.kbit = 0
         if self.is_later:
             self.run(15_000)  # changes that waited for learners, or for a quorum, are asked now
         for each in self.current:

@@ -1,10 +1,10 @@
 """Learners, progress, thin lines, versions of messages, and a quorum that is lost for good."""
 
 import pytest
-from member_world import World
+from member_world import BrokenPromise, World
 
-from p2pmed import ConfigError
-from p2pmed.consensus.group import formats
+from p2pmed import ConfigError, LocalProtocolError
+from p2pmed.consensus.group import formats, slices
 
 
 @pytest.fixture(params=["raft", "bft"])
@@ -76,6 +76,21 @@ def test_a_peer_that_is_heard_and_gets_nothing_is_not_caught_up(engine):
     )
 
 
+def test_a_learner_knows_the_leader_and_refuses_what_only_members_can_do(engine):
+    world = group(engine)
+    teach(world, learner := world.join(7))
+    world.run(3_000)
+    assert learner.member.leader == world[0].member.leader is not None
+    for request in (learner.member.propose, learner.member.read):
+        with pytest.raises(LocalProtocolError) as caught:
+            request(b"", world.now)
+        assert caught.value.code == "learner"
+    heir = (learner.member.leader + 1) % 3
+    world.call(learner, "hand_over", heir)
+    world.run(2_000)
+    assert engine == "bft" or learner.member.leader == world.leader.address == heir
+
+
 def test_a_learner_has_an_address_and_a_key_of_its_own():
     world = group("raft")
     for learners in ({0: bytes(32)}, {5: world[1].key}, {2**32: bytes(32)}, {5: b"short"}):
@@ -101,6 +116,41 @@ def test_600_kb_cross_64_kbit_in_little_more_than_their_time(engine, every, loss
     world.commit(next(each for each in world.current if each is not away), 6)
     assert world.run(300_000, lambda: away.applied >= 18)
     assert world.now - began < (190_000 if loss else 130_000)
+
+
+def fetch_from_one_giver_with_losses():
+    """With several givers, another would take over from the one whose slice was lost."""
+    world = group("raft", 1, delay=(30, 30), every=2, padding=600_000)
+    world.commit(world[0], 3)
+    world.start(world[0])  # which empties its spare blocks
+    teach(world, learner := world.join(7))
+    world.loss, learner.kbit = 0.05, 256
+    world.settle(120_000, lambda: learner.snapshots)
+
+
+def test_a_lost_slice_is_asked_for_again(monkeypatch):
+    fetch_from_one_giver_with_losses()
+    real = slices.SliceFetcher._ask
+    never_again = lambda self, sender, pull, now: pull.tries or real(self, sender, pull, now)  # noqa: E731
+    monkeypatch.setattr(slices.SliceFetcher, "_ask", never_again)
+    with pytest.raises(BrokenPromise, match="progress"):
+        fetch_from_one_giver_with_losses()
+
+
+def test_bft_votes_and_reads_over_64_kbit_at_the_default_heartbeat():
+    """One of four is away, so no block is decided without the member behind the thin line."""
+    world = group("bft", delay=(30, 30))
+    world.run(2_000)
+    world.stop(world[3])
+    world[2].kbit, began = 64, world.now
+    for each in world[0], world[1]:
+        for _ in range(4):
+            world.propose(each, 30_000)
+    world.run(5_000)
+    world.read(world[2])
+    world.settle(300_000)
+    assert (len(world.history), world[2].applied) == (9, 9)
+    assert world.now - began > 30_000, "the commands have crossed the line"
 
 
 def test_a_peer_gets_version_1_until_it_shows_more_and_again_when_it_goes_back(engine):

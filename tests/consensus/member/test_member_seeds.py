@@ -22,7 +22,7 @@ from p2pmed.errors import P2pmedError
 from p2pmed.values import replace
 
 
-@pytest.mark.parametrize("seed", [*range(8), *range(LATER_SEEDS, LATER_SEEDS + 4)])
+@pytest.mark.parametrize("seed", [*range(8), *range(LATER_SEEDS, LATER_SEEDS + 4), 1157, 1197])
 def test_a_seed_keeps_every_promise(seed):
     assert play(seed).history
 
@@ -66,7 +66,7 @@ def only_members_are_known(real, self, address):
 PLANTED = {
     "a read does not wait for its height": (
         changed(reads.ReadBarriers, "reached", lambda real, self, height: real(self, 2**53)),
-        65,
+        17,
     ),
     "a read without a quorum is answered": (
         changed(
@@ -76,7 +76,7 @@ PLANTED = {
                 self, ReadAt(answer.token, getattr(answer, "height", 0)), height
             ),
         ),
-        105,
+        41,
     ),
     "reads are lost with their engine": (
         changed(reads.ReadBarriers, "give_up", lambda real, self: real(self)[:0]),
@@ -84,7 +84,7 @@ PLANTED = {
     ),
     "a snapshot needs no signatures": (
         (snapshots.SnapshotStore, "is_proven", lambda *_: True),
-        361,
+        13,
     ),
     "a fetched state is not compared": ((download, "_has_hash", lambda *_: True), 397),
     "a snapshot forgets what was proposed": (
@@ -93,7 +93,7 @@ PLANTED = {
     ),
     "one member changes a BFT group": (
         changed(execution.BatchExecution, "__init__", one_motion_is_enough),
-        17,
+        101,
     ),
     "a restart reuses its run": ((member, "run_after", lambda run, salt: 1), 1),
     "a lost batch is not repeated": ((proposals.ProposalPool, "tick", lambda self: None), 11),
@@ -104,7 +104,7 @@ PLANTED = {
             "__init__",
             lambda real, self, **named: real(self, **named | {"stored": {}}),
         ),
-        1,
+        4,
     ),
     "a learner is promoted before it has started": (
         (member.Member, "_is_safe", lambda self, wanted: True),
