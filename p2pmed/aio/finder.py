@@ -106,6 +106,8 @@ class Finder:
         self._mdns: Mdns | None = None
         self._processes: dict[bytes, bytes] = {}
         """The process id of each connected peer."""
+        self._repeated: set[str] = set()
+        """The addresses of ``_failures`` whose last two dials failed for the same reason."""
         self._failures: dict[str, str] = {}
         self._typed: dict[str, int] = {}
         """Addresses that people gave, and how often each has failed since it last answered."""
@@ -230,7 +232,10 @@ class Finder:
 
     def dial_failed(self, address: str, reason: str, peer: bytes | None) -> None:
         """A dial brought no channel."""
-        self._failures.pop(address, None)
+        is_again = self._failures.pop(address, None) == reason
+        self._repeated.intersection_update(self._failures)
+        if is_again:
+            self._repeated.add(address)
         is_there = peer is not None and peer in self._links.peers
         self._came_to(address, "" if is_there else reason)
         if not is_there:
@@ -243,6 +248,10 @@ class Finder:
                 log.log(level, "peer at %s is out of reach: %s", address, reason)
         is_cheap = reason == "unreachable" or self._links.cause_at(address) is Cause.NO_LINE
         self._dialling.put(events.DialEnded(address, peer, not is_cheap))
+
+    def fails_again(self, reason: str) -> bool:
+        """Whether the last two dials of some address have both failed for ``reason``."""
+        return any(why == reason and at in self._repeated for at, why in self.failures.items())
 
     async def attempt(self, address: str) -> str:
         """Dial ``address`` once; why it failed, empty if its node is connected."""

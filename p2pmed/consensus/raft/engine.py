@@ -66,6 +66,7 @@ from p2pmed.consensus.raft.leadership import Leadership, certificate_message
 from p2pmed.consensus.raft.messages import (
     Append,
     Appended,
+    AskHandOver,
     AskPreVote,
     AskVote,
     Attest,
@@ -159,6 +160,7 @@ class RaftEngine:
             Appended: self._on_appended,
             Mismatch: self._on_mismatch,
             Floor: self._following.on_floor,
+            AskHandOver: self._on_ask_hand_over,
             HigherTerm: lambda m, seat: None,  # its term was all it had to say
             Attest: lambda m, seat: self._finality.count(self._replica.log, seat, m.attests),
             CertificateKnown: lambda m, seat: self._finality.learn(
@@ -241,11 +243,14 @@ class RaftEngine:
     def hand_over(self, now: Instant, seat: int | None = None) -> Sequence[ConsensusEffect]:
         """Ask for another leader: ``seat``, or the nearest (Raft thesis, 3.10).
 
-        For a node that is about to stop. Effects as of ``step``; nothing if not leading.
+        Effects as of ``step``. A follower passes the request for a ``seat`` on to its leader.
         """
-        self._replica.now = now
+        r = self._replica
+        r.now = now
         if self._leadership is not None:
             self._leadership.hand_over.begin(seat)
+        elif seat is not None and r.leader is not None and r.leader not in (r.seat, seat):
+            r.send(r.leader, AskHandOver(mesh=r.mesh, term=r.term, seat=seat))
         return self._settle()
 
     # --- events ---------------------------------------------------------------------------
@@ -342,6 +347,10 @@ class RaftEngine:
         leading.on_appended(message, seat)
         if message.heartbeat and message.decided < self._finality.height:
             leading.tell_certificate(seat)
+
+    def _on_ask_hand_over(self, message: AskHandOver, seat: int) -> None:
+        if self._leadership is not None:
+            self._leadership.hand_over.begin(message.seat)
 
     def _on_mismatch(self, message: Mismatch, seat: int) -> None:
         if self._leadership is not None:

@@ -131,6 +131,14 @@ class TimeoutNow(Wire, tag=10):
     term: Count
 
 
+class AskHandOver(Wire, tag=18):
+    """To the leader: let this seat lead. A release before 0.7.0 ignores it."""
+
+    mesh: Bytes16
+    term: Count
+    seat: Count
+
+
 class Floor(Wire, tag=11):
     """My log begins above this decided block; learn it elsewhere (in place of Raft, 7)."""
 
@@ -199,6 +207,7 @@ Termed: TypeAlias = (
     | Appended
     | Mismatch
     | TimeoutNow
+    | AskHandOver
     | Floor
     | HigherTerm
     | Confirm

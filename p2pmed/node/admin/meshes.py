@@ -11,7 +11,7 @@ from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING, Annotated, Final, Protocol, TypeAlias
 
 from p2pmed.aio.receipts import Receipt
-from p2pmed.errors import ConfigError, Invalid, LocalProtocolError, NotFound
+from p2pmed.errors import ConfigError, Conflict, Invalid, LocalProtocolError, NotFound
 from p2pmed.functions.asked import DeviceKey
 from p2pmed.functions.columns import moment_text
 from p2pmed.functions.function import Says, act
@@ -417,25 +417,26 @@ class Meshes:
         return await self._node.submit(MeshLeave(epoch=self._home().epoch.number))
 
     async def hand_over(self, to: bytes | None = None) -> bool:
-        """Let the validator ``to``, or any other, lead; return whether another one leads now.
+        """Let the validator ``to`` lead, and return whether it does within about two seconds.
 
-        Only a Raft leader has a lead to give, and closing a node does the same. It returns within
-        about two seconds. Raises ``NotFound`` if ``to`` is no validator.
+        Any validator of a Raft mesh may ask. Without ``to`` this node gives its own lead away, as
+        closing it does, and the answer is whether another one leads. Raises ``NotFound`` if ``to``
+        is no validator, and ``Conflict`` on a node that is none, or under BFT.
         """
         inner, home = self._node.inner, self._home()
         if to is not None and home.epoch.index_of(to) is None:
             raise NotFound("this device is no validator", field="to")
+        if home.engine is None or home.founding.genesis.engine != "raft":
+            raise Conflict("only a validator of a Raft mesh can hand the lead over")
 
         def has_passed() -> bool:
             seat = int(home.engine.status()["leader"]) if home.engine else -1
-            return (
-                seat >= 0 and seat != home.seat and to in (None, home.epoch.validators[seat].node)
-            )
+            is_wanted = seat != home.seat if to is None else seat == home.epoch.index_of(to)
+            return seat >= 0 and is_wanted
 
-        if home.leads:
+        if not has_passed():
             inner.shell.put(Leave(to=to or b""))
-            await inner.changes.until(has_passed, HAND_OVER_S)
-        return has_passed()
+        return await inner.changes.until(has_passed, HAND_OVER_S)
 
     @act(ADMINISTRATOR, example="b1e2", words=words.moved, refusal=words.moved)
     async def add(self, devices: Devices, *, liars: Faulty = None) -> Moved:

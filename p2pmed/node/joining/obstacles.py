@@ -169,7 +169,7 @@ def ledger_obstacle(node: Operator, unfit: str = "") -> str:
             return _recovered_at(node, rivals)
         if any(each.kind == "twin" for each in node.alarms):
             return "a copy of this folder is running too, and peers talk to that: stop one of them"
-        if NOT_ACCEPTED in node.inner.shell.finder.failures.values():
+        if node.inner.shell.finder.fails_again(NOT_ACCEPTED):  # once may be a peer that stopped
             return (
                 "members refuse this device: if it was revoked, or its invitation was closed "
                 "before they knew it, join with a new folder and an open invitation"
@@ -188,7 +188,8 @@ def ledger_obstacle(node: Operator, unfit: str = "") -> str:
         return differing
     if home.engine is not None and home.engine.status().get("leader") == -1:
         return "the validators have no leader: one is being elected, or this node cannot reach it"
-    behind = core.chains.claimed(home.ledger) - home.chain.height
+    known = max(core.chains.claimed(home.ledger), core.chains.height(home.ledger))
+    behind = known - home.chain.height
     return (
         f"this node is catching up: {behind} blocks to go" if behind > 0 else leaving_obstacle(node)
     )

@@ -23,7 +23,9 @@ async def test_the_lead_goes_to_the_named_validator_and_on_when_that_closes(tmp_
             await store.add("n")
         (first,) = leaders(net)
         second, third = (name for name in "abc" if name != first)
-        assert not await net.nodes[third].mesh.hand_over(net.nodes[second].key)
+        for asker, name in ((second, third), (first, first)):  # neither asker leads
+            assert await net.nodes[asker].mesh.hand_over(net.nodes[name].key)
+            assert leaders(net) == [name]
         with pytest.raises(p2pmed.NotFound):
             await net.nodes[first].mesh.hand_over(bytes(32))
         assert await net.nodes[first].mesh.hand_over(net.nodes[second].key)
