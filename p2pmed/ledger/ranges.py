@@ -49,14 +49,15 @@ def _first_end(
     """The key before which the sources have about ``count`` keys together, or ``end``."""
     keys: list[bytes] = []
     for (source, _), at in zip(sources, places, strict=True):
-        stop = min(at + count + 1, len(source))
+        if at + count < len(source) and (end is None or source[at + count] < end):
+            end = source[at + count]
+        stop = min(at + count, len(source))
         keys += source[at : stop if end is None else bisect_left(source, end, at, stop)]
-        if len(keys) > count:
-            keys.sort()
-            # Sources may share keys, and a step must pass at least one.
-            if (cut := max(count, bisect_right(keys, keys[0]))) < len(keys):
-                end = keys[cut]
-                del keys[cut:]
+    if len(keys) > count:
+        keys.sort()
+        # Sources may share keys, and a step must pass at least one.
+        if (cut := max(count, bisect_right(keys, keys[0]))) < len(keys):
+            return keys[cut] if end is None else min(end, keys[cut])
     return end
 
 
@@ -70,14 +71,15 @@ def merge_step(
     found: dict[bytes, bytes | None] = dict(rows)
     for (keys, values), at in zip(sources, places, strict=True):
         stop = min(at + count + 1, len(keys))
-        for key in keys[at : stop if end is None else bisect_left(keys, end, at, stop)]:
-            found[key] = values[key]
-    kept = [
-        (key, value)
-        for key, value in found.items()
-        if value is not None and key.startswith(prefix) and (end is None or key < end)
-    ]
-    return sorted(kept), end if end is not None and end.startswith(prefix) else None
+        taken = keys[at : stop if end is None else bisect_left(keys, end, at, stop)]
+        found.update(zip(taken, map(values.__getitem__, taken), strict=True))
+    ordered = sorted(found)
+    if end is not None:
+        del ordered[bisect_left(ordered, end) :]
+    while ordered and not ordered[-1].startswith(prefix):  # all are from ``start`` on
+        ordered.pop()
+    kept = [(key, value) for key in ordered if (value := found[key]) is not None]
+    return kept, end if end is not None and end.startswith(prefix) else None
 
 
 class EmptyRanges:

@@ -106,7 +106,7 @@ class Reader:
         if space in BULKY_SPACES:
             return bulk
         in_runs = [f"runs WHERE run = {run} AND {of_space}" for run in self.runs]
-        return [*in_runs, f"{self.tables[0]} WHERE {of_space}", *(bulk if with_long else ())]
+        return [*(bulk if with_long else ()), *in_runs, f"{self.tables[0]} WHERE {of_space}"]
 
     def _select(self, columns: str, space: Space, condition: str, *, with_long: bool) -> str:
         return _union(columns, self.places(space, with_long=with_long), condition)

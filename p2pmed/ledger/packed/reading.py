@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections.abc import Iterator
 from itertools import islice
 from typing import Final, Protocol
 
 from p2pmed.ledger import parts
 from p2pmed.ledger.packed.log import WriteLog, read_head
-from p2pmed.ledger.packed.pages import PAGES, Page, decode_page, required_row
+from p2pmed.ledger.packed.pages import PAGES, page_columns, required_row
 from p2pmed.ledger.packed.records import Writes
 from p2pmed.ledger.ranges import EmptyRanges, Source, Step, merge_step, walk
 from p2pmed.ledger.state import Readable
@@ -16,17 +17,27 @@ from p2pmed.values import Discreet
 
 CACHED_BYTES_MAX: Final = 64 * 1024 * 1024
 """Of decoded pages. A leader reads each row before it writes it."""
-ROW_OVERHEAD_BYTES: Final = 128
+ROW_OVERHEAD_BYTES: Final = 96
 """What Python needs for a row beside its key and value."""
 
 
-class _CachedPage(Discreet):
-    rows: Page
+class _CachedPage(Discreet, gc=False):
     keys: list[bytes]
+    values: list[bytes]
     size_bytes: int
 
+    def get(self, key: bytes) -> bytes | None:
+        at = bisect_left(self.keys, key)
+        return self.values[at] if at < len(self.keys) and self.keys[at] == key else None
 
-_NO_PAGE: Final = _CachedPage({}, [], 0)
+    def source(self, start: bytes, count: int) -> Source:
+        """The rows from ``start`` that a step of ``count`` may look at."""
+        at = bisect_left(self.keys, start)
+        keys = self.keys[at : at + count + 1]
+        return keys, dict(zip(keys, self.values[at : at + count + 1], strict=True))
+
+
+_NO_PAGE: Final = _CachedPage([], [], 0)
 
 
 class Stored(Readable, Protocol):
@@ -81,7 +92,7 @@ class PackedRows:
             return log.recent[key]
         if log.checkpoint is not None and key in log.checkpoint.writes:
             return log.checkpoint.writes[key]
-        value = self._page_at(log.index.place_of(key)).rows.get(key)
+        value = self._page_at(log.index.place_of(key)).get(key)
         return self._stored.get(key) if value is None and self._has_plain else value
 
     def scan(self, prefix: bytes) -> Iterator[tuple[bytes, bytes]]:
@@ -99,8 +110,7 @@ class PackedRows:
         place = log.index.place_of(start)
         plain, end = self._stored.rows(start, count, prefix) if self._has_plain else ([], None)
         end = min(filter(None, (end, log.index.end_of(place))), default=None)
-        page = self._page_at(place)
-        sources: list[Source] = [(page.keys, page.rows)]
+        sources = [self._page_at(place).source(start, count)]
         if log.checkpoint is not None:
             sources.append((log.checkpoint.keys, log.checkpoint.writes))
         sources += [(run, log.recent) for run in self._sorted_runs()]
@@ -123,8 +133,8 @@ class PackedRows:
             return _NO_PAGE
         key = PAGES + self.log.index.numbers[place]
         if (cached := self._pages.get(key)) is None:
-            rows = decode_page(raw := required_row(self._stored, key))
-            cached = _CachedPage(rows, list(rows), len(raw) + ROW_OVERHEAD_BYTES * len(rows))
+            keys, values = page_columns(raw := required_row(self._stored, key))
+            cached = _CachedPage(keys, values, len(raw) + ROW_OVERHEAD_BYTES * len(keys))
             self._pages[key] = cached
             self._cached_bytes += cached.size_bytes
             while self._cached_bytes > CACHED_BYTES_MAX:
