@@ -12,6 +12,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 
+from p2pmed.aio.eager import begin_now
 from p2pmed.errors import StorageError
 
 
@@ -30,6 +31,10 @@ class Committer:
         self._failed = failed
         self._asked: list[int] = []
         self._wake = asyncio.Event()
+        self._is_idle = False
+        """Whether ``run`` waits, and no commit is under way."""
+        self._rest: Awaitable[None] | None = None
+        """Of a commit that ``begin`` could not finish."""
         self._stopping = False
         self._broken = False
 
@@ -38,13 +43,22 @@ class Committer:
         """Tokens that no commit has taken yet."""
         return len(self._asked)
 
-    def request(self, token: int) -> None:
-        """Ask that what is staged now be durable; never waits.
+    def request(self, token: int, *, is_held: bool = False) -> None:
+        """Ask that what is staged now be durable; never waits. If held, ``begin`` must follow.
 
         After a failure the token is dropped: nothing is reported durable any more.
         """
         if not self._broken:
             self._asked.append(token)
+            if not is_held:
+                self._wake.set()
+
+    def begin(self, *, at_once: bool = False) -> None:
+        """Begin the commit that was asked for; ``at_once`` in the caller's turn of the loop."""
+        if at_once and self._is_idle:
+            self._rest = begin_now(self._commit_asked())
+            self._is_idle = self._rest is None
+        if self._asked or self._rest or self._broken:
             self._wake.set()
 
     def stop(self) -> None:
@@ -59,17 +73,25 @@ class Committer:
         of the running commit unanswered, though it may succeed.
         """
         while True:
-            await self._wake.wait()
+            self._is_idle = True
+            try:
+                await self._wake.wait()
+            finally:
+                self._is_idle = False
             self._wake.clear()
-            while self._asked:
-                tokens, self._asked = self._asked, []
-                try:
-                    await self._commit()
-                except StorageError as error:
-                    self._broken = True
-                    self._asked.clear()
-                    self._failed(error)
-                    return
-                self._persisted(tokens)
-            if self._stopping:
+            rest, self._rest = self._rest, None
+            await (rest or self._commit_asked())
+            if self._stopping or self._broken:
                 return
+
+    async def _commit_asked(self) -> None:
+        while self._asked:
+            tokens, self._asked = self._asked, []
+            try:
+                await self._commit()
+            except StorageError as error:
+                self._broken = True
+                self._asked.clear()
+                self._failed(error)
+                return
+            self._persisted(tokens)

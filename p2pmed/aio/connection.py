@@ -1,9 +1,10 @@
 """One connection: a WebSocket that drives a ``Channel``.
 
-Three things run: the reader in the caller's task, one writer task, one timer for the
-channel's deadline. The writer alone writes, in the order of ``FrameOut``; it asks the channel
-for the next frame only when the last one has left, so whatever was queued meanwhile shares a
-frame, and a slow reader at the other end is felt as a full queue, never as memory.
+Three things run: a reader task, a writer task, and one timer for the channel's deadline. Frames are
+written in the order of ``FrameOut``, by the writer or, while that is idle, by ``flush``. The
+channel is asked for the next frame only when the last one has left, so whatever was queued
+meanwhile shares a frame, and a slow reader at the other end is felt as a full queue, never as
+memory.
 
 Cancelling ``run`` closes the connection at once, without a parting word.
 """
@@ -18,6 +19,7 @@ from collections import deque
 from collections.abc import Awaitable, Callable
 from typing import Any, Final, TypeAlias
 
+from p2pmed.aio.eager import begin_now
 from p2pmed.aio.http import aiohttp, web
 from p2pmed.engine import DeadlineReached, Instant
 from p2pmed.errors import LocalProtocolError
@@ -130,6 +132,10 @@ class Connection:
         """What the peer's last ping said, until that is answered."""
         self._idle: asyncio.Future[None] | None = None
         """What the writer waits for while nothing is to be written."""
+        self._writing: tuple[WebSocket, asyncio.Timeout] | None = None
+        """The writer's socket and time limit, while it is idle and nothing has woken it."""
+        self._rest: Awaitable[None] | None = None
+        """What ``flush`` could not finish."""
         self._leaving_since: float | None = None
         """When the frame that is being written was begun, by the loop's clock."""
         self._watch: asyncio.TimerHandle | None = None
@@ -143,18 +149,29 @@ class Connection:
 
     def send(self, message: bytes, *, control: bool, idle: bool = False) -> bool:
         """Queue a message; ``False`` if it does not fit. Never waits."""
+        is_queued = self.hold(message, control=control, idle=idle)
+        self._wake()
+        return is_queued
+
+    def hold(self, message: bytes, *, control: bool, idle: bool = False) -> bool:
+        """As ``send``, but the message may wait for ``flush``."""
         if self.reason:
             return False
         try:  # queueing takes no note of the time
             self.channel.step(SendMessage(message, control, idle), self.since)
         except LocalProtocolError:
             return False
-        if self._idle is not None:
-            self._wake()
         return True
 
+    def flush(self) -> None:
+        """Write what is queued now, as far as the socket takes it; the writer does the rest."""
+        if self._writing is not None:
+            self._rest = begin_now(self._write_queued(*self._writing))
+            if self._rest is not None:
+                self._wake()
+
     def _wake(self) -> None:
-        idle, self._idle = self._idle, None
+        idle, self._idle, self._writing = self._idle, None, None
         if idle is not None and not idle.done():
             idle.set_result(None)
 
@@ -267,10 +284,22 @@ class Connection:
             self._outbox.clear()
             self.close("connection lost")
         finally:
+            self._writing = None
             if self._watch is not None:
                 self._watch.cancel()
 
     async def _write_all(self, ws: WebSocket, patience: asyncio.Timeout) -> None:
+        while True:
+            if (rest := self._rest) is not None:
+                self._rest = None
+                await rest
+            await self._write_queued(ws, patience)
+            if self.reason:
+                return
+            self._idle, self._writing = asyncio.get_running_loop().create_future(), (ws, patience)
+            await self._idle
+
+    async def _write_queued(self, ws: WebSocket, patience: asyncio.Timeout) -> None:
         loop, channel, outbox = asyncio.get_running_loop(), self.channel, self._outbox
         while True:
             if self._pong is not None:
@@ -288,10 +317,7 @@ class Connection:
                 await self._put(ws, frame, now)
                 self._leaving_since = None
             if not (outbox or channel.pending) and self._pong is None:
-                if self.reason:
-                    return
-                self._idle = loop.create_future()
-                await self._idle
+                return
 
     def _put(self, ws: WebSocket, frame: bytes | PingOut, now: Instant) -> Awaitable[None]:
         if isinstance(frame, PingOut):

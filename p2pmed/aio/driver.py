@@ -14,7 +14,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from typing import Final, Generic, TypeVar
 
 from p2pmed.aio.inbox import Inbox
-from p2pmed.engine import DeadlineReached, Engine
+from p2pmed.engine import DeadlineReached, Engine, Instant
 from p2pmed.world import Clock
 
 EventT = TypeVar("EventT")
@@ -28,10 +28,10 @@ middle of a flood, waits for each."""
 class Driver(Generic[EventT, EffectT]):
     """Feeds one engine; ``perform`` carries an effect out and never waits.
 
-    ``eased`` is called when the loop is given back and when nothing is left to do: whoever holds
-    back events while ``inbox`` is full may look again. ``failed`` is awaited when the engine or
-    an effect raised, while events wait: it returns if the engine can go on, or raises. ``join`` is
-    the inbox's.
+    ``eased`` is called when the loop is given back and when nothing is left to do: what was held
+    back while ``is_stepping`` leaves then, and may bring further events. ``failed`` is awaited when
+    the engine or an effect raised, while events wait: it returns if the engine can go on, or
+    raises. ``join`` is the inbox's.
     """
 
     def __init__(
@@ -50,6 +50,9 @@ class Driver(Generic[EventT, EffectT]):
         self._eased = eased
         self._failed = failed
         self.inbox: Inbox[EventT] = Inbox(join)
+        self.is_stepping = False
+        """Whether ``eased`` or ``failed`` will be called before any other task runs."""
+        self._slice_end = 0
         self._asleep: asyncio.Future[None] | None = None
         self._timer: asyncio.TimerHandle | None = None
         self._timer_at = 0
@@ -71,6 +74,7 @@ class Driver(Generic[EventT, EffectT]):
             try:
                 await self._drive()
             except Exception as error:  # whatever a step raised: ``failed`` judges it
+                self.is_stepping = False
                 if self._failed is None:
                     raise
                 await self._failed(error)
@@ -79,9 +83,7 @@ class Driver(Generic[EventT, EffectT]):
 
     async def _drive(self) -> None:
         clock, engine, inbox, perform = self._clock.now, self._engine, self.inbox, self._perform
-        loop = asyncio.get_running_loop()
-        now = clock()
-        slice_end = now + SLICE_MS
+        now = self._resume()
         asked_at, was_due = None, False
         while True:
             if was_due and inbox.count:
@@ -89,23 +91,41 @@ class Driver(Generic[EventT, EffectT]):
             elif now != asked_at or not inbox.count:  # nothing is due before the clock moves
                 deadline = engine.deadline
                 while not inbox.count and (deadline is None or deadline > now):
-                    self._eased()
-                    self._asleep = loop.create_future()
-                    self._wake_at(deadline, now)
-                    await self._asleep
-                    now = clock()
-                    slice_end = now + SLICE_MS
+                    now = await self._rest(deadline)
                     if not inbox.count:  # its owner may have stepped the engine meanwhile
                         deadline = engine.deadline
                 asked_at = now if deadline is None or deadline > now else None
             was_due = asked_at is None
             for effect in engine.step(DeadlineReached() if was_due else inbox.take(), now):
                 perform(effect)
-            if (now := clock()) >= slice_end:
-                self._eased()
+            if (now := clock()) >= self._slice_end:
+                self._ease()
                 await asyncio.sleep(0)
-                now = clock()
-                slice_end = now + SLICE_MS
+                now = self._resume()
+
+    async def _rest(self, deadline: int | None) -> Instant:
+        """Wait for an event or the deadline, and return the time then."""
+        self._ease()
+        now = self._clock.now()
+        if not self.inbox.count:
+            self._asleep = asyncio.get_running_loop().create_future()
+            self._wake_at(deadline, now)
+            await self._asleep
+        elif now < self._slice_end:  # the answer to a quick commit
+            self.is_stepping = True
+            return now
+        else:
+            await asyncio.sleep(0)
+        return self._resume()
+
+    def _ease(self) -> None:
+        self.is_stepping = False
+        self._eased()
+
+    def _resume(self) -> Instant:
+        now = self._clock.now()
+        self.is_stepping, self._slice_end = True, now + SLICE_MS
+        return now
 
     def _wake(self) -> None:
         asleep, self._asleep = self._asleep, None

@@ -177,7 +177,7 @@ class Links:
     order. Give ``host`` and ``port`` to listen (``start``), or ``attach`` to an application
     of the embedder's and ``start(listen=False)``. ``room(peer)`` is awaited after each frame:
     while it waits nothing more is read from that peer, which feels it. A county ``is_public``: it
-    takes callers from any IPv6 network.
+    takes callers from any IPv6 network. What is sent while ``is_held()`` waits for ``flush``.
     """
 
     def __init__(
@@ -197,7 +197,11 @@ class Links:
         ca_certificate: str = "",
         revocation_for: Callable[[bytes], bytes] = lambda device: b"",
         is_public: bool = False,
+        is_held: Callable[[], bool] = bool,
     ) -> None:
+        self._is_held = is_held
+        self._held: dict[Connection, None] = {}
+        """Connections with messages that wait for ``flush``."""
         self._network_id = network_id
         self._identity = identity
         self._authenticate = authenticate
@@ -394,8 +398,18 @@ class Links:
     def send(self, peer: bytes, message: bytes, *, control: bool, idle: bool = False) -> bool:
         """Queue one message; ``False`` without a link or with its queue full. Never waits."""
         link = self._links.get(peer)
+        if link is not None and self._is_held():
+            self._held[link[0]] = None
+            return link[0].hold(message, control=control, idle=idle)
         way = self.relayed.get(peer) if link is None else link[0]
         return way is not None and way.send(message, control=control, idle=idle)
+
+    def flush(self) -> None:
+        """Write the messages that were held, in the caller's turn of the event loop."""
+        if self._held:
+            held, self._held = self._held, {}
+            for connection in held:
+                connection.flush()
 
     def join(self, up: LinkUp, way: Way) -> None:
         """Give a peer that has no link one through a gateway; ``drop`` ends it."""

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import heapq
 from collections.abc import Iterable, Mapping, Sequence
+from functools import lru_cache
 from typing import Annotated, Final
 
 import msgspec
@@ -27,6 +28,8 @@ from p2pmed.wire.hashing import hash_bytes
 
 _EFFECTS: Final = b"\xff"
 """Begins content that has effects attached; no CBOR item begins so."""
+_IN_FLIGHT: Final = 4
+"""Blocks whose parts stay decoded and hashed: building, checking and deciding each ask for them."""
 
 
 class Tip(Wire):
@@ -89,7 +92,8 @@ def attach_effects(content: bytes, effects: Mapping[bytes, bytes]) -> bytes:
     return _EFFECTS + codec.encode(_Attached(content, tuple(effects.items())))
 
 
-def detach_effects(raw: bytes) -> tuple[bytes, dict[bytes, bytes]]:
+@lru_cache(_IN_FLIGHT)
+def detach_effects(raw: bytes) -> tuple[bytes, Mapping[bytes, bytes]]:
     """The content as it is stored, and the effects. Raises ``DecodeError``."""
     if not raw.startswith(_EFFECTS):
         return raw, {}
@@ -97,6 +101,7 @@ def detach_effects(raw: bytes) -> tuple[bytes, dict[bytes, bytes]]:
     return attached.content, dict(attached.effects)
 
 
+@lru_cache(_IN_FLIGHT)
 def content_hash(summary: Summary) -> bytes:
     """What a header's ``content`` must be."""
     return hash_bytes(codec.encode(summary))
@@ -104,6 +109,11 @@ def content_hash(summary: Summary) -> bytes:
 
 def tips_root(tips: Sequence[Tip]) -> bytes:
     """Merkle root over the tips."""
+    return _tips_root(tuple(tips))
+
+
+@lru_cache(_IN_FLIGHT)
+def _tips_root(tips: tuple[Tip, ...]) -> bytes:
     return merkle_root([codec.encode(tip) for tip in tips])
 
 

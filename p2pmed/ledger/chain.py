@@ -34,7 +34,7 @@ from p2pmed.ledger.block import (
     tips_root,
 )
 from p2pmed.ledger.deferring import Patience
-from p2pmed.ledger.epochs import Epochs, epoch_of, next_epoch_of, next_rules_of
+from p2pmed.ledger.epochs import Epochs, epoch_of, next_epoch_of, next_rules_of, noted_key
 from p2pmed.ledger.executing import TIP_ROWS, Below, Executed, Executor, tip_in
 from p2pmed.ledger.genesis import Genesis, ledger_id
 from p2pmed.ledger.logs import Lane, Logs
@@ -51,6 +51,8 @@ from p2pmed.wire import cbor, codec
 from p2pmed.world import Disk, Space
 
 _HEIGHT_BYTES = 8
+_NOTED_AHEAD = 64
+"""Each block replaces a noted header; so many of those rows are read in one query."""
 AHEAD_MS_MAX = 1_000
 """How far a proposer may move block time beyond the clock of a seat that votes for it."""
 
@@ -129,6 +131,8 @@ class Chain:
         self._tips: dict[LaneKey, int] = {}
         self._placed = LaneKey(b"", b""), 0, -1, 0
         """The run of a log that ``height_of`` found last, and its height: it never changes."""
+        self._last_runs: dict[LaneKey, tuple[int, int, int]] = {}
+        """By log: first seq, last seq and height of the run that was decided last."""
         self._load()
 
     def _load(self) -> None:
@@ -205,6 +209,9 @@ class Chain:
 
     def _run_of(self, lane: LaneKey, seq: int) -> tuple[int, int]:
         """Last seq and height of the run in which a place of a log was ordered."""
+        first, last, height = self._last_runs.get(lane, (0, -1, 0))
+        if first <= seq <= last:
+            return last, height
         log = self.ledger + lane.to_bytes()
         rows = self._disk.scan(Space.TIP, log + seq.to_bytes(8, "big"), log + b"\xff" * 9, limit=1)
         return int.from_bytes(rows[0][0][-8:], "big"), int.from_bytes(rows[0][1], "big")
@@ -500,7 +507,9 @@ class Chain:
         self.time_ms = executed.body.summary.time
         self._total = executed.total
         for tip in executed.body.tips:
-            self._tips[tip.lane] = tip.seq + 1
+            lane = tip.lane
+            self._last_runs[lane] = self.ordered_next(lane), tip.seq, block.header.height
+            self._tips[lane] = tip.seq + 1
         self.patience.settle(executed.entries)
         for layer, below in ((executed.layer, self.state), (executed.stored, self.state.stored)):
             layer.below, layer.writes, layer.added = below, {}, {}
@@ -535,6 +544,8 @@ class Chain:
                 raw = cbor.encode([verdict.code, verdict.other])
                 self._disk.stage(Space.VERDICT, self.ledger + entry.id, raw)
         self.state.advance(done.stored.writes, done.log)
+        if (at := block.header.height) % _NOTED_AHEAD == 0:
+            self.state.stored.load([noted_key(at + each) for each in range(_NOTED_AHEAD)])
         self._disk.stage(Space.META, STATE_SUM + self.ledger, lthash.to_bytes(done.total) + height)
 
     def _forget_orphans(self, decided: bytes) -> None:

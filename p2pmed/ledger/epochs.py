@@ -79,9 +79,8 @@ def seal_rules(view: View, rules: bytes) -> None:
 
 def begin(view: View, epoch: Epoch, engine: str) -> None:
     """The block in execution is of ``epoch``; if it is the first, nothing is next any more."""
-    raw = codec.encode(epoch)
-    if view.get(_EPOCH) != raw:
-        view.put(_EPOCH, raw)
+    if epoch_of(view) != epoch:
+        view.put(_EPOCH, codec.encode(epoch))
         view.put(_ENGINE, engine.encode("ascii"))
         if view.get(_NEXT) is not None:
             view.delete(_NEXT)
@@ -107,14 +106,17 @@ def engine_of(state: Readable) -> str:
 
 def note_block(view: View, height: int, digest: bytes) -> None:
     """Remember a decided header, to prove later that this device holds the chain so far."""
-    view.put(
-        _BLOCK + (height % BLOCKS_NOTED).to_bytes(2, "big"), height.to_bytes(8, "big") + digest
-    )
+    view.put(noted_key(height), height.to_bytes(8, "big") + digest)
+
+
+def noted_key(height: int) -> bytes:
+    """The state's key for the header at ``height``."""
+    return _BLOCK + (height % BLOCKS_NOTED).to_bytes(2, "big")
 
 
 def noted_block(state: Readable, height: int) -> bytes | None:
     """Digest of the header at ``height``, if it is among the last ones below this state."""
-    raw = state.get(_BLOCK + (height % BLOCKS_NOTED).to_bytes(2, "big"))
+    raw = state.get(noted_key(height))
     return raw[8:] if raw is not None and int.from_bytes(raw[:8], "big") == height else None
 
 

@@ -109,6 +109,8 @@ class Picker:
         """Whether the log that is here goes on from what is ordered, or may be opened."""
         if start == 0:
             return _opens(below, key.author, opened)
+        if (first := self._logs.entry(key, start)) is not None:  # at hand, unlike the ordered one
+            return first.envelope.prev == before
         return self._logs.id_at(key, start - 1) == before
 
     def gather(self, below: Readable, body: Body) -> list[Entry] | Check:

@@ -266,8 +266,7 @@ class Machine(Generic[V]):
         It keeps those with ``start <= key < end``, and of them the first ``limit``.
         With ``local`` it returns at once what is final on this node, which may be stale.
         """
-        if limit is not None and (type(limit) is not int or limit < 1):
-            raise ConfigError(say("{0} is a number from 1 to {1}", "limit", self.rows_max))
+        _check_limit(limit, self.rows_max)
         return await self._calling().read(Span(prefix, start or "", end, limit), local=local)
 
     async def get(self, key: str, *, local: bool = False) -> V | None:
@@ -291,6 +290,7 @@ class Machine(Generic[V]):
 
         A command fails if it deletes more than 10,000 rows, so pass ``limit`` for a larger range.
         """
+        _check_limit(limit, self.rows_max)
         rows = self.rows
         keys = rows.keys_from(prefix, start) if isinstance(rows, CommandRows) else sorted(rows)
         keys = (key for key in keys if key.startswith(prefix) and key >= start)
@@ -359,6 +359,11 @@ class Machine(Generic[V]):
                 hint="inside a command, use self.rows and plain methods",
             )
         return self._caller or _WithoutNode(self)
+
+
+def _check_limit(limit: int | None, most: int) -> None:
+    if limit is not None and (type(limit) is not int or limit < 1):
+        raise ConfigError(say("{0} is a number from 1 to {1}", "limit", most))
 
 
 class BoundCommand(Generic[P, R]):
@@ -738,11 +743,15 @@ class Rules:
         state: Readable,
         place: int = 0,
         older: Schema | None = None,
+        count: int | None = None,
     ) -> Effect:
-        """Run a command without changing ``state``; with ``older``, as code with those types."""
+        """Run a command without changing ``state``; with ``older``, as code with those types.
+
+        ``count`` is the number of rows, if ``state`` does not have it yet.
+        """
         machine = self._machine_for(state, act.entry.author, act.context.time_ms)
         try:
-            effect, error = self.run(machine, name, arguments, state, older, act.edition)
+            effect, error = self.run(machine, name, arguments, state, older, act.edition, count)
         except Exception:
             raise  # the clause below is only for what is no ordinary error
         except BaseException as stop:
@@ -750,7 +759,7 @@ class Rules:
             # and after every restart. If a signal handler did, it must not get into the state.
             machine = self._machine_for(state, act.entry.author, act.context.time_ms)
             effect, error = self.run(
-                machine, name, arguments, state, older, act.edition, BaseException
+                machine, name, arguments, state, older, act.edition, count, BaseException
             )
             if effect[0] != _raised(stop):
                 raise
@@ -787,12 +796,13 @@ class Rules:
         state: Readable,
         older: Schema | None = None,
         edition: int = origins.SINCE,
+        count: int | None = None,
         caught: type[BaseException] = Exception,
     ) -> tuple[Effect, BaseException | None]:
         """Run a command on ``machine``: what it did, and an error that it did not mean to raise."""
         agreed = older.rows if older else None
         deletes_max = DELETES_MAX if edition >= origins.SINCE else 0
-        rows = CommandRows(self.store, state, self.machine.rows_max, agreed, deletes_max)
+        rows = CommandRows(self.store, state, self.machine.rows_max, agreed, deletes_max, count)
         machine.rows = rows
         try:
             result = self.commands[name].run(machine, arguments)
@@ -803,8 +813,8 @@ class Rules:
         except caught as error:
             return (_raised(error), {}, 0, rows.found, set()), error
         result = narrow(result, older.commands[name][1]) if older else result
-        count = rows.count if rows.writes else 0
-        effect = RETURNED + result, rows.writes, count, rows.found, rows.unread
+        left = rows.count if rows.writes else 0
+        effect = RETURNED + result, rows.writes, left, rows.found, rows.unread
         if not rows.narrowed:
             return effect, None
         return effect, FieldDropped(

@@ -140,8 +140,7 @@ class Journal:
             if bulk:
                 upsert_rows(connection, "bulk", bulk)
             if fresh:
-                append_rows(connection, fresh)
-                last = connection.execute("SELECT last_insert_rowid()").fetchone()[0]
+                last = append_rows(connection, fresh)
 
         def done() -> None:
             recent, generation = self._reader.recent, self._generation

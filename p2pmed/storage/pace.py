@@ -7,6 +7,11 @@ from typing import Final
 
 SMALL_BYTES: Final = 32 * 1024
 """Up to here a commit costs little more than its flush."""
+BRIEF_BYTES: Final = 512 * 1024
+BRIEF_BYTES_A_S: Final = 100_000_000
+"""Under load, commits up to this size run on the event loop if the disk writes at this rate. A
+thread waits for the interpreter's lock after each statement, which a busy loop keeps for 5 ms."""
+STALL_S: Final = 0.1
 QUICK_S: Final = 0.001
 """A flush that is this short holds the event loop no longer than a hop to a thread can."""
 HICCUP_S: Final = 0.025
@@ -26,7 +31,14 @@ class Pace:
         self.is_slow = False
         """An SD card or the like: sorting and checkpoints must come in small pieces."""
         self._small: deque[float] = deque(maxlen=SAMPLES)
+        self._takes_load = False
+        self._brief: deque[tuple[float, int]] = deque(maxlen=SAMPLES)
+        """Seconds beyond those of ``BRIEF_BYTES_A_S``, and sizes."""
         self._late: deque[float] = deque(maxlen=SAMPLES)
+
+    def is_brief(self, size: int) -> bool:
+        """Whether a commit of ``size`` bytes may run on the event loop's thread."""
+        return (self.is_quick and size <= SMALL_BYTES) or (self._takes_load and size <= BRIEF_BYTES)
 
     def note(self, seconds: float, size: int) -> None:
         """Writing and flushing ``size`` bytes of rows took so long."""
@@ -40,3 +52,12 @@ class Pace:
                 and times[len(times) // 2] < QUICK_S
                 and times[-1] < HICCUP_S
             )
+        if size <= BRIEF_BYTES:
+            self._brief.append((seconds - size / BRIEF_BYTES_A_S, size))
+            self._takes_load = self._is_loaded_and_quick()
+
+    def _is_loaded_and_quick(self) -> bool:
+        """The quickest quarter shows the disk: under load the rest also waited for a processor."""
+        times, sizes = zip(*sorted(self._brief), strict=True)
+        is_loaded = len(times) == SAMPLES and max(sizes) > SMALL_BYTES
+        return is_loaded and times[SAMPLES // 4 - 1] < QUICK_S and times[-1] < STALL_S

@@ -4,8 +4,8 @@ Rules:
 
 * **One writer.** One aiosqlite connection writes and checkpoints; its thread takes a whole
   group commit in one call (from ``BEGIN IMMEDIATE`` to ``COMMIT``), so that a
-  commit costs one hop and one flush however many rows it has. On a quick disk a small commit
-  saves the hop and runs on the loop's thread (``pace.py``).
+  commit costs one hop and one flush however many rows it has. On a quick disk a commit of up
+  to 512 KiB saves the hop and runs on the loop's thread (``pace.py``).
 * **Sorted later.** A commit appends to the journal; folds and merges take turns with commits, a
   slice at a time (``journal.py``). On a slow disk they wait for a pause.
 * **Reads wait for nobody.** They run on the caller's thread over one read-only connection:
@@ -58,7 +58,7 @@ from p2pmed.storage.files import Ballast, exclusive, writing
 from p2pmed.storage.journal import Journal, JournalLimits, Piece
 from p2pmed.storage.memory import Row, StagedMap
 from p2pmed.storage.mending import mend
-from p2pmed.storage.pace import SMALL_BYTES, Pace
+from p2pmed.storage.pace import Pace
 from p2pmed.storage.reader import Reader
 from p2pmed.storage.schema import (
     BUSY_MS,
@@ -244,6 +244,12 @@ class SqliteDisk:
         """As ``world.Disk.scrub``; no commit waits for a program that reads the file."""
         self._scrubbing = True
 
+    @property
+    def commits_at_once(self) -> bool:
+        """Whether a commit would now run on the event loop's thread."""
+        is_busy = self._writing or self._turn.locked() or self._journal.is_full(2)
+        return self._pace.is_brief(self.staged_bytes) and not is_busy and not self._scrubbing
+
     async def commit(self) -> int:
         """Make everything staged before the call durable; return the rows this call wrote.
 
@@ -253,9 +259,7 @@ class SqliteDisk:
         the failed commit is durable as far as anybody was told, and the disk is broken.
         """
         self._refuse_if_broken()
-        is_small = self._pace.is_quick and self.staged_bytes <= SMALL_BYTES
-        is_busy = self._writing or self._turn.locked() or self._journal.is_full(2)
-        if is_small and not is_busy and not self._scrubbing:
+        if self.commits_at_once:
             return await self._commit_staged()  # on the loop's thread: there is no wait to cancel
         return await asyncio.shield(self._begin(self._commit_staged()))
 
@@ -299,7 +303,7 @@ class SqliteDisk:
             with self._breaking("committing"):
                 while self._journal.is_full(2) and (piece := self._journal.next_piece(sys.maxsize)):
                     await self._write(piece)
-                at_once = self._pace.is_quick and batch.size_bytes <= SMALL_BYTES
+                at_once = self._pace.is_brief(batch.size_bytes)
                 piece, is_tiny = self._journal.append(batch), batch.size_bytes <= TINY_BYTES
                 took = await self._write(piece, at_once=at_once, is_tiny=is_tiny)
                 self._pace.note(took, batch.size_bytes)

@@ -22,9 +22,12 @@ _REPLACING: Final = (
 )
 
 
-def append_rows(connection: sqlite3.Connection, cells: Sequence[Cell]) -> None:
-    """Add rows to the journal; ``cells`` has space, key, value and checksum of each."""
-    _in_pieces(connection, "INSERT INTO fresh VALUES ", _ROW, "", cells)
+def append_rows(connection: sqlite3.Connection, cells: Sequence[Cell]) -> int:
+    """Add rows to the journal, and return the last one's number.
+
+    ``cells`` has space, key, value and checksum of each.
+    """
+    return _in_pieces(connection, "INSERT INTO fresh VALUES ", _ROW, "", cells)
 
 
 def upsert_rows(connection: sqlite3.Connection, table: str, cells: Sequence[Cell]) -> None:
@@ -47,17 +50,18 @@ def delete_rows(connection: sqlite3.Connection, place: str, keys: Sequence[bytes
 
 def _in_pieces(
     connection: sqlite3.Connection, head: str, row: str, tail: str, cells: Sequence[Cell]
-) -> None:
+) -> int:
     width = row.count("?")
     allowed = connection.getlimit(sqlite3.SQLITE_LIMIT_VARIABLE_NUMBER) // width
-    at = 0
+    at = last = 0
     while left := (len(cells) - at) // width:
         rows = min(left, ROWS_A_STATEMENT, allowed)
         if rows > EXACT_ROWS:
             rows = 1 << rows.bit_length() - 1
         end = at + rows * width
-        connection.execute(_statement(head, row, rows, tail), cells[at:end])
+        last = connection.execute(_statement(head, row, rows, tail), cells[at:end]).lastrowid or 0
         at = end
+    return last
 
 
 @lru_cache(maxsize=256)

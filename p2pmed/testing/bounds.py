@@ -177,7 +177,7 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
         node.core.partial.scope.Scope named
         gossip.frontier.Mirror _numbers
         ledger.backlog.Backlog _open
-        ledger.chain.Chain _tips
+        ledger.chain.Chain _last_runs _tips
         ledger.gaps.Gaps holes
         ledger.intake.Intake _ahead
         ledger.logs.Logs _grown_at _lanes _logs_of _numbers _order ordered

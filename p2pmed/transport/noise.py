@@ -31,6 +31,7 @@ import struct
 from typing import Final
 
 from nacl import bindings
+from nacl._sodium import ffi, lib
 from nacl.exceptions import CryptoError
 
 from p2pmed.engine import Entropy
@@ -81,19 +82,33 @@ class KeyPair:
 
 
 class _Sodium:
-    """ChaCha20-Poly1305 of libsodium, with the methods of ``cryptography``'s."""
+    """ChaCha20-Poly1305 of libsodium, with the methods of ``cryptography``'s.
+
+    It is called directly, for PyNaCl's checks of its arguments take longer than a short frame.
+    """
 
     __slots__ = ("_key",)
     error: type[Exception] = CryptoError
 
     def __init__(self, key: bytes) -> None:
+        if len(key) != KEY_BYTES:  # libsodium would read beyond it
+            raise InvariantError("a channel key that is not 32 bytes")
         self._key = key
 
     def encrypt(self, nonce: bytes, data: bytes, ad: bytes) -> bytes:
-        return bindings.crypto_aead_chacha20poly1305_ietf_encrypt(data, ad, nonce, self._key)
+        sealed = ffi.new("unsigned char[]", len(data) + TAG_BYTES)
+        lib.crypto_aead_chacha20poly1305_ietf_encrypt(
+            sealed, ffi.NULL, data, len(data), ad, len(ad), ffi.NULL, nonce, self._key
+        )
+        return bytes(ffi.buffer(sealed))
 
     def decrypt(self, nonce: bytes, data: bytes, ad: bytes) -> bytes:
-        return bindings.crypto_aead_chacha20poly1305_ietf_decrypt(data, ad, nonce, self._key)
+        plaintext = ffi.new("unsigned char[]", len(data) - TAG_BYTES)
+        if lib.crypto_aead_chacha20poly1305_ietf_decrypt(
+            plaintext, ffi.NULL, ffi.NULL, data, len(data), ad, len(ad), nonce, self._key
+        ):
+            raise CryptoError
+        return bytes(ffi.buffer(plaintext))
 
 
 class _OpenSsl:
@@ -116,7 +131,7 @@ class CipherState:
 
     def __init__(self, key: bytes | None, nonce: int = 0) -> None:
         self._key = key
-        self._cipher: _Sodium | _OpenSsl = _Sodium(key or b"")
+        self._cipher: _Sodium | _OpenSsl = _Sodium(key or bytes(KEY_BYTES))
         self._nonce = nonce
 
     def _cipher_for(self, key: bytes, frame: bytes) -> _Sodium | _OpenSsl:

@@ -312,6 +312,27 @@ def test_what_a_quick_and_a_slow_disk_is(times, size, quick, slow, monkeypatch):
     assert (judged.is_quick, judged.is_slow) == (quick, slow)
 
 
+@pytest.mark.parametrize(
+    ("times", "size", "is_brief"),
+    [
+        ([0.0025] * 4 + [0.02] * 12, 200_000, True),
+        ([0.0025] * 3 + [0.02] * 13, 200_000, False),
+        ([0.0025] * 15, 200_000, False),
+        ([0.0025] * 15 + [0.2], 200_000, False),
+        ([0.0035] * 16, 200_000, False),
+        ([0.0005] * 4 + [0.02] * 12, 1_000, False),
+    ],
+)
+def test_under_load_a_quick_disk_takes_large_commits_on_the_loop(
+    times, size, is_brief, monkeypatch
+):
+    monkeypatch.undo()
+    judged = pace.Pace()
+    for seconds in times:
+        judged.note(seconds, size)
+    assert [judged.is_brief(each) for each in (1, 500_000, 600_000)] == [is_brief, is_brief, False]
+
+
 def test_a_merge_that_was_cut_off_goes_on():
     """Folds 1 to 3 become run 3 of level 1, also if only one of them is left."""
     assert runs.merge_due([16, 32]) is None

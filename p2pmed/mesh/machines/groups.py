@@ -9,9 +9,10 @@ Byte-exact: ``spec/machines.md``.
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from functools import partial
+from collections.abc import Callable, Mapping
+from functools import lru_cache, partial
 from itertools import takewhile
+from operator import itemgetter
 from typing import TYPE_CHECKING, Annotated, Any, Final
 
 import msgspec
@@ -92,6 +93,8 @@ _EFFECTS_9: Final = msgspec.msgpack.Decoder(
 )
 _EFFECTS_8: Final = msgspec.msgpack.Decoder(list[tuple[bytes, _ShortWrites, _RowCount]])
 _QUOTED_BYTES_MIN: Final = 64
+_NO_READS: Final[Reads] = {}
+_KEY: Final = itemgetter(2)
 _Chooser = Callable[[Readable, bytes, bytes, bytes], dict[bytes, bytes] | None]
 _OUTCOMES: Final = msgspec.msgpack.Decoder(list[bytes])
 UNREADABLE: Final = (ValueError, RecursionError, msgspec.MsgspecError)
@@ -114,10 +117,15 @@ class LongGroup(Group):
     calls: Annotated[bytes, msgspec.Meta(max_length=LONG_GROUP_BYTES_MAX)]
 
 
+@lru_cache(1)  # a group is checked, and then applied
+def _calls_in(raw: bytes) -> list[Call]:
+    return CALLS.decode(raw)
+
+
 def check(act: Act[Group], view: View) -> Checked:
     """Only a list that cannot be read refuses the whole group."""
     try:
-        CALLS.decode(act.body.calls)
+        _calls_in(act.body.calls)
     except UNREADABLE:
         return Rejection.MALFORMED
     return None
@@ -184,7 +192,7 @@ def apply(rules: Rules, act: Act[Group], view: View) -> None:
     """Run the calls of a group, and store their outcomes."""
     if act.context.provisional:
         return  # nobody reads a machine's rows before they are final
-    calls, epoch, place = CALLS.decode(act.body.calls), epoch_of(view), None
+    calls, epoch, place = [*_calls_in(act.body.calls)], epoch_of(view), None
     if act.edition >= answers.SINCE:
         stated = calls.pop()[1] if calls and calls[-1][0] == PLACE else b""
         if epoch and epoch.ledger != act.context.ledger:
@@ -295,10 +303,22 @@ def _read_effects(raw: bytes | None, edition: int) -> list[_SentEffect] | None:
 
 
 def _unquoted(sent: _SentEffect, arguments: bytes) -> Step:
-    writes: Writes = {}
-    for key, raw in sent[1].items():
-        writes[key] = arguments[raw[0] : raw[1]] if isinstance(raw, tuple) else raw
-    return Step(sent[0], writes, sent[2], sent[3], sent[4])
+    """The step that an effect states; it takes the effect's map of writes over."""
+    writes: dict[bytes, Any] = sent[1]
+    for key, raw in writes.items():
+        if type(raw) is tuple:
+            writes[key] = arguments[raw[0] : raw[1]]
+    return Step(*sent)
+
+
+def _quoted(writes: Writes, arguments: bytes) -> Mapping[bytes, bytes | _Quote | None]:
+    """Writes as they are sent: a row that stands in the call's arguments is named by its place."""
+    quotes = None
+    for key, raw in writes.items():
+        if raw and len(raw) >= _QUOTED_BYTES_MIN and (at := arguments.find(raw)) >= 0:
+            quotes = quotes or dict[bytes, bytes | _Quote | None](writes)
+            quotes[key] = at, at + len(raw)
+    return quotes or writes
 
 
 def _if_readable(execute: Callable[[bytes], bytes], arguments: bytes) -> bytes:
@@ -346,7 +366,7 @@ class _Execution:
             self._name = digest("table effects", act.entry.id + village.encode())
         self._given = _read_effects(self._effects.given.get(self._name), act.edition)
         self._next_given = iter(self._given or ())
-        self._made: list[_SentEffect] = []
+        self._made: list[tuple[bytes, object, int, int, Reads]] = []
         self._quotes = act.edition >= answers.SINCE
         is_timed = act.edition >= conflicts.SINCE
         self._stamp = rows.stamped(None, act.entry.envelope.wall) if is_timed else b""
@@ -361,7 +381,7 @@ class _Execution:
     def run(self) -> bool:
         """Returns whether this code could run every call that was due."""
         entry, calls = self._act.entry, self._calls
-        outcomes = self._follow_leader() if self._only_follows() else self._run_each()
+        outcomes = self._outcomes()
         due = len(calls if self._size < self._size_max else outcomes)  # the rest was sent again
         is_whole = len(outcomes) == due and self._can_follow
         self.result.outcomes.extend(outcomes)
@@ -377,7 +397,7 @@ class _Execution:
                 names = [name for name, _, _ in calls[: len(outcomes)]]
                 prefix = self._own_prefix
                 answers.keep_rerun(self._view, prefix, entry.author, entry.id, again, names)
-        self._history.save(self._view, self._stamp)
+        self._history.save(self._view, self._stamp, keeps_new=self._act.edition >= origins.SINCE)
         if self._is_foreign and self._stamp and self._village is None:
             _keep_displaced(self._view, self._prefix, entry.author, entry.id)
         row = entry.id + msgspec.msgpack.encode(outcomes)
@@ -395,6 +415,17 @@ class _Execution:
         for name in self._kept:
             conflicts.close_kept(view, self._own_prefix, name, self._act.entry.id)
 
+    def _outcomes(self) -> list[bytes]:
+        """Run the calls, by the shortest way that their group allows."""
+        names = {name for name, _, _ in self._calls}
+        is_plain = names <= self._rules.commands.keys() and not any(map(_KEY, self._calls))
+        if is_plain and self._agreed == self._rules.schema_json:
+            if self._only_follows():
+                return self._follow_leader()
+            if self._only_leads():
+                return self._lead()
+        return self._run_each()
+
     def _run_each(self) -> list[bytes]:
         outcomes = []
         for place, call in enumerate(self._calls):
@@ -409,9 +440,34 @@ class _Execution:
         """Whether a Raft leader's effects are all that counts, so that no call reads the rows."""
         if not (self._given and self._effects.is_binding):
             return False
-        is_plain = not any(key or name[:1] == ":" for name, _, key in self._calls)
-        has_raised = RAISED in {each[0][:1] for each in self._given}
-        return is_plain and not has_raised and self._agreed == self._rules.schema_json
+        return RAISED not in {each[0][:1] for each in self._given}
+
+    def _only_leads(self) -> bool:
+        """Whether this code runs every command of its own ledger's group, as a proposer does."""
+        is_first = self._given is None and not self._effects.omits and not self._is_foreign
+        return is_first and self._quotes and self._act.body.version == self._rules.version
+
+    def _lead(self) -> list[bytes]:
+        """As ``_run_each``, but the number of rows is read and stored once."""
+        outcomes, view, store, stamp = list[bytes](), self._view, self._rules.store, self._stamp
+        execute, act, count = self._rules.execute, self._act, None
+        for place, (name, arguments, _) in enumerate(self._calls):
+            if self._size >= self._size_max:
+                break
+            outcome, writes, left, found, _ = execute(
+                name, arguments, act, view, place, None, count
+            )
+            if writes:
+                store.write_rows(view, self._note_written(writes), stamp)
+                count = left
+            checksum = rows.checksum_of(found)
+            self._steps[place] = Step(outcome, writes, left, checksum, _NO_READS)
+            self._made.append((outcome, _quoted(writes, arguments), left, checksum, _NO_READS))
+            outcomes.append(outcome)
+            self._size += len(outcome) + 8
+        if count is not None:
+            store.write(view, {}, count)
+        return outcomes
 
     def _follow_leader(self) -> list[bytes]:
         """As ``_run_each``, but each row is stored once."""
@@ -514,10 +570,7 @@ class _Execution:
         if writes:
             self._rules.store.write(self._view, self._note_written(writes), step.count, self._stamp)
         if self._given is None:
-            sent: _SentWrites = {**writes}
-            for key, raw in writes.items() if self._quotes else ():
-                if raw and len(raw) >= _QUOTED_BYTES_MIN and (at := arguments.find(raw)) >= 0:
-                    sent[key] = at, at + len(raw)
+            sent = _quoted(writes, arguments) if self._quotes else writes
             self._made.append((step.outcome, sent, step.count, step.checksum, step.reads))
         return step.outcome
 

@@ -102,17 +102,21 @@ class History:
             self._room -= len(key) + len(raw or b"") + 16
         return revision
 
-    def save(self, view: View, stamp: bytes = b"") -> None:
+    def save(self, view: View, stamp: bytes = b"", *, keeps_new: bool = False) -> None:
         """Store what was added, and delete the oldest chunks beyond the limits.
 
         With the ``stamp`` of its rows, a chunk is a change list, so the log holds each value once.
+        With ``keeps_new`` the added chunks stay whatever their size, so that a watch gets them.
         """
         head, start = self._head, self._prefix + b"r/"
+        old_end = head.end if keeps_new else head.end + len(self._chunks)
         for chunk in self._chunks:
             raw = change_list(start, stamp, chunk) if stamp else msgspec.msgpack.encode(chunk)
             view.put(self._key(head.end), raw)
             head.end, head.size = head.end + 1, head.size + len(raw)
-        while head.size > BYTES_MAX or head.end - head.first > CHUNKS_MAX:
+        while head.first < old_end and (
+            head.size > BYTES_MAX or head.end - head.first > CHUNKS_MAX
+        ):
             raw = view.get(self._key(head.first)) or b""
             view.delete(self._key(head.first))
             head.floor = max(head.floor, _decode_chunk(raw)[-1][0])

@@ -97,8 +97,8 @@ class RowStore:
 
     def decode(self, raw: bytes) -> Any:
         """The value of a stored row, migrated if an earlier version wrote it."""
-        version, raw = 1, unstamped(raw)
-        if raw.startswith(_STAMP):
+        version, raw = 1, raw[_TIMED_BYTES:] if raw[:1] == _TIMED else raw
+        if raw[:1] == _STAMP:
             version, raw = int.from_bytes(raw[1:3], "big"), raw[3:]
         if version > self._version:
             raise LocalProtocolError(
@@ -145,6 +145,10 @@ class RowStore:
     ) -> None:
         """Store the rows that a command wrote, each with its time, and the table's new size."""
         view.put(self._count, count.to_bytes(8, "big"))
+        self.write_rows(view, writes, stamp)
+
+    def write_rows(self, view: View, writes: Mapping[bytes, bytes | None], stamp: bytes) -> None:
+        """As ``write``, but the table's size is left to the caller."""
         for key, raw in writes.items():
             if raw is None:
                 view.delete(self.start + key)
@@ -156,12 +160,19 @@ class CommandRows(MutableMapping[str, Any]):
     """``Machine.rows``: collects writes. What exceeds a limit raises ``CommandFailed``."""
 
     def __init__(
-        self, store: RowStore, state: Readable, rows_max: int, agreed: Type | None, deletes_max: int
+        self,
+        store: RowStore,
+        state: Readable,
+        rows_max: int,
+        agreed: Type | None,
+        deletes_max: int,
+        count: int | None = None,
     ) -> None:
         self._store, self._state, self._rows_max, self._agreed = store, state, rows_max, agreed
         self._deletes_max, self._deleted = deletes_max, 0
         """Deletions that do not count towards ``WRITES_MAX``, and those among ``writes``."""
-        self._count: int | None = None
+        self._count = count
+        """``None`` until it is read from the state."""
         self.writes: Writes = {}
         self.found: Found = {}
         self.unread: set[bytes] = set()
@@ -197,8 +208,10 @@ class CommandRows(MutableMapping[str, Any]):
         self._write(key.encode(), None)
 
     def _write(self, key: bytes, raw: bytes | None) -> None:
-        writes, is_unread = self.writes, self.found.get(key, _LISTED) == _LISTED
-        before = self._raw(key)
+        writes, before = self.writes, self.found.get(key, _LISTED)
+        is_unread = before == _LISTED
+        if is_unread or key in writes:
+            before = self._raw(key)
         count = self.count + (raw is not None) - (before is not None)
         if count > self._rows_max:
             raise TooLarge("more than {0} rows", self._rows_max)

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import math
+import time
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
@@ -26,6 +27,8 @@ ENVELOPE_BYTES: Final = 512
 """Roughly what a transaction takes beside its content."""
 LARGEST_BYTES: Final = 64 * 1024
 PRUNE_AGAIN_S: Final = 60.0
+FAR_BYTES, MEASURE_S = 256 * MB, 0.5
+"""So far below its limit, the database is measured only so often: no node fills that sooner."""
 
 
 class Allowance:
@@ -37,6 +40,8 @@ class Allowance:
         """Bytes that were let through and are not on the disk yet."""
         self._pruning = asyncio.Lock()
         self._pruned_at = -math.inf
+        self._measured = 0, -math.inf
+        """The database's size, and when it had that."""
 
     async def submit(self, body: Wire, size: int, actor: bytes = b"") -> Receipt:
         """Write ``body``, whose content has ``size`` bytes. Raises ``DiskFull``."""
@@ -66,7 +71,11 @@ class Allowance:
         limit, disk = inner.shell.config.retention.max_mb, inner.world.disk
         if limit is None or not isinstance(disk, SqliteDisk):
             return True
-        return disk.used_bytes + self._under_way + size <= limit * MB
+        room, now = limit * MB - self._under_way - size, time.monotonic()
+        used, measured_at = self._measured
+        if used + FAR_BYTES > room or now > measured_at + MEASURE_S:
+            self._measured = (used := disk.used_bytes), now
+        return used <= room
 
     async def _prune(self) -> None:
         now = asyncio.get_running_loop().time

@@ -57,7 +57,7 @@ Answer = tuple[bytes, BaseException | None, Entry]
 """A call's outcome, the exception behind it if this node has seen that, and its transaction."""
 
 
-class _Call(Mutable):
+class _Call(Mutable, gc=False):
     name: str
     arguments: bytes
     key: bytes

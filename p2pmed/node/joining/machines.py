@@ -88,19 +88,25 @@ class _Caller:
 
     async def _explained(self, what: str, work: Awaitable[T]) -> T:
         """While ``work`` waits too long, log why; if it is cancelled, say so in the traceback."""
-        self.queue.under_way += 1
-        if self._timer is None:
-            self._complain(None)
+        self._begin_waiting()
         try:
             result = await work
         except asyncio.CancelledError as cancelled:
-            with suppress(P2pmedError):  # the node has closed
-                cancelled.add_note(f"{what} was waiting: {self.waiting_for() or NO_CAUSE}")
+            self._explain(what, cancelled)
             raise
         finally:
             self.queue.under_way -= 1
         self._finished += 1
         return result
+
+    def _begin_waiting(self) -> None:
+        self.queue.under_way += 1
+        if self._timer is None:
+            self._complain(None)
+
+    def _explain(self, what: str, cancelled: asyncio.CancelledError) -> None:
+        with suppress(P2pmedError):  # the node has closed
+            cancelled.add_note(f"{what} was waiting: {self.waiting_for() or NO_CAUSE}")
 
     def _complain(self, finished: int | None) -> None:
         self._timer = None
@@ -138,7 +144,15 @@ class _Caller:
         keyed = key and rules.keyed(name, arguments, key)
         if self._place is not None:
             raise _only_reads()
-        outcome, cause, entry = await self._explained(name, self.queue.put(name, arguments, keyed))
+        self._begin_waiting()  # as ``_explained``: a further coroutine would cost a call a tenth
+        try:
+            outcome, cause, entry = await self.queue.put(name, arguments, keyed)
+        except asyncio.CancelledError as cancelled:
+            self._explain(name, cancelled)
+            raise
+        finally:
+            self.queue.under_way -= 1
+        self._finished += 1
         if key and self.queue.answers.village:
             outcome = self.queue.overruled.outcome(key, outcome)
         if cause is not None and outcome.startswith(groups.RAISED):

@@ -2,6 +2,8 @@
 
 Order of promises: a ``Persist`` is queued with the committer, everything else is carried out at
 once, in order; what depends on a flush comes out of the replica only after ``Persisted``.
+After a run of steps the driver's own task writes the frames and then makes a quick commit, so
+neither wakes another task.
 
 Whatever opens is closed by ``run``'s ``async with``; one task group owns every task. A failing
 disk, or an error of the node itself, ends the shell: ``stopped`` says why. What a peer's message
@@ -98,7 +100,7 @@ class Shell:
             self.lives,
             clock=world.clock,
             perform=self._perform,
-            eased=self.changes.announce,
+            eased=self._on_eased,
             failed=self._begin_anew,
             join=events.joined,
         )
@@ -146,6 +148,7 @@ class Shell:
             ca_certificate=config.ca_certificate,
             revocation_for=lambda device: self.replica.component(Urgent).revocation_for(device),
             is_public=self.replica.scope.is_county,
+            is_held=lambda: self._driver.is_stepping,
         )
 
     @property
@@ -223,6 +226,8 @@ class Shell:
 
     async def _begin_anew(self, error: Exception) -> None:
         """A step failed: go on with a new replica, or raise what the node has to stop over."""
+        self.links.flush()
+        self._committer.begin()  # not at once: a node that stops must not write half a step
         if not isinstance(error, Ended):
             raise error
         if isinstance(error.error, OutOfReach):
@@ -338,6 +343,12 @@ class Shell:
 
     # --- out ----------------------------------------------------------------------------------
 
+    def _on_eased(self) -> None:
+        self.links.flush()  # first, so that peers flush their disks while this node does
+        if self._committer.waiting:
+            self._committer.begin(at_once=self._disk.commits_at_once)
+        self.changes.announce()
+
     def _perform(self, effect: NodeEffect) -> None:
         match effect:  # the frequent ones first, and without patterns of fields, which are slow
             case events.SendFrame():
@@ -347,7 +358,7 @@ class Shell:
             case events.Reply():
                 self._on_reply(effect)
             case Persist():
-                self._committer.request(effect.token)
+                self._committer.request(effect.token, is_held=self._driver.is_stepping)
             case events.CheckSignatures(token, checks):
                 life, of = self.lives.number, self.replica.turn.cause
                 self._checks[of] += len(checks)

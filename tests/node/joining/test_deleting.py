@@ -6,8 +6,9 @@ import secrets
 import pytest
 
 import p2pmed
-from p2pmed.ledger.state import EmptyState
+from p2pmed.ledger.state import EmptyState, Layer
 from p2pmed.mesh.machines import answers, groups
+from p2pmed.mesh.machines.history import Compacted, History
 from p2pmed.mesh.own_machine import rules_of
 from p2pmed.node.core.maintenance import snapshots
 from p2pmed.node.joining import purging
@@ -61,6 +62,24 @@ async def test_one_command_deletes_10_000_rows_or_none():
     )
     assert (await notes.drop("", limit=10_000), len(notes.rows)) == (10_000, 1)
     assert (await code_of(notes.load(dict.fromkeys(map(str, range(257)), ""))))[0] == "too-large"
+
+
+@pytest.mark.parametrize("limit", [0, -1])
+def test_a_range_has_the_limits_of_a_read(limit):
+    with pytest.raises(p2pmed.ConfigError, match="limit"):
+        Notes().delete_range(limit=limit)
+
+
+def test_the_history_keeps_a_command_that_alone_exceeds_it():
+    state, keys = Layer(EmptyState()), [b"%0128d" % each for each in range(10_000)]
+    for writes in ({b"first": b"1"}, dict.fromkeys(keys)):
+        (history := History(state, b"x/notes/")).add(writes)
+        history.save(state, b"stamp", keeps_new=True)
+    assert [key for _, key, _ in history.after(1, b"")] == keys
+    (history := History(state, b"x/notes/")).add({b"last": b"1"})
+    history.save(state, b"stamp", keeps_new=True)
+    with pytest.raises(Compacted):
+        history.after(1, b"")
 
 
 def test_edition_9_has_neither_codes_nor_long_deletions():

@@ -169,7 +169,7 @@ async def test_a_node_that_is_cut_off_loses_its_quorum_before_its_links(tmp_path
         for each in status, *status.seats, *status.programs:
             msgspec.convert({key: getattr(each, key) for key in hints(each)}, typed(each))
         with monkeypatch.context() as cut:
-            cut.setattr(Connection, "send", lambda *_, **__: True)
+            cut.setattr(Connection, "hold", lambda *_, **__: True)
             await until(lambda: not node.status().has_quorum, "the loss of the quorum")
             assert node.status().peers == 1
             assert sum(seat.here for seat in node.mesh.status().seats) == 1

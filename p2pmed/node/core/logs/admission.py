@@ -413,7 +413,7 @@ class Admission(Component):
         home = self._ledgers.home
         pushed = source is not None and all(lane.author == source for lane in tips)
         turn.work |= pushed  # a leader proposes them now, and a proposal may wait for them
-        if pushed and home is not None and home.is_voting_soon(tips):
+        if pushed and home is not None and home.is_voting_soon(entries):
             turn.with_next_commit(then)
         else:
             turn.when_durable(then)

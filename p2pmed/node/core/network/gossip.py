@@ -280,8 +280,9 @@ def _merged(grown: Sequence[gossip.Grew]) -> list[gossip.Grew]:
         tips, entries = sources.setdefault(grew.source, ({}, []))
         tips.update(grew.lanes)
         entries.extend(grew.entries)
+    urgent = {grew.source for grew in grown if not grew.can_wait}
     return [
-        gossip.Grew(tuple(tips.items()), tuple(entries), source)
+        gossip.Grew(tuple(tips.items()), tuple(entries), source, source not in urgent)
         for source, (tips, entries) in sources.items()
     ]
 

@@ -247,17 +247,34 @@ class LocalLedger:
             self._intact = self.epoch
         return False
 
-    def is_voting_soon(self, lanes: Iterable[LaneKey]) -> bool:
-        """Whether another seat is about to propose what was just staged of these logs."""
-        leader = None if self.engine is None or self.halted else self.engine.next_proposer
+    def is_voting_soon(self, entries: Sequence[Entry]) -> bool:
+        """Whether another seat is about to propose these entries, which were just staged."""
+        if self.engine is None or self.halted:
+            return False
+        if self._are_ordered_without(entries) and not self.leads:
+            return True
+        leader = self.engine.next_proposer
         if leader is None or not self.proposing.takes_offers(leader):
             return False
-        return all(map(self.proposing.fresh_end, lanes))
+        return all(map(self.proposing.fresh_end, dict.fromkeys(each.lane for each in entries)))
 
-    def can_have_wait(self, entries: Iterable[Entry]) -> bool:
+    def can_have_wait(self, entries: Sequence[Entry]) -> bool:
         """Whether no receipt and no proposal needs the ``Have`` of these (gossip.md, 5.6)."""
         is_proposed = self.chain.is_proposed
-        return all(e.kind in self._skippable and is_proposed(e.lane, e.seq + 1) for e in entries)
+        return self._are_ordered_without(entries) or all(
+            each.kind in self._skippable and is_proposed(each.lane, each.seq + 1)
+            for each in entries
+        )
+
+    def _are_ordered_without(self, entries: Sequence[Entry]) -> bool:
+        """Whether these are calls of which the leader's copy and their author's make a quorum."""
+        if self.engine is None or self.founding.genesis.engine != "raft" or self.epoch.quorum != 2:
+            return False
+        if not all(each.kind in self._skippable and each.author in self._links for each in entries):
+            return False
+        leader = self.engine.status()["leader"]
+        seats = (self.epoch.index_of(each.author) for each in entries)
+        return leader != -1 and all(seat not in (None, leader) for seat in seats)
 
     @property
     def deadline(self) -> Instant | None:
