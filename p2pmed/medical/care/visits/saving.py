@@ -253,8 +253,7 @@ async def answer_of(
     now, said, giving, next_day = draft.now, draft.said, handed.giving, draft.next_day
     saved = [e for e in draft.readings if any(e.name in of for of in measured.values())]
     medicines = (*handed.given, *draft.visit.takes)
-    note = draft.visit.note.strip()
-    follow = (note, *medicines) if written.restricted else _inherited(written, note, giving.given)
+    follow = _inherited(written, draft.visit.note.strip(), medicines, giving.given)
     texts = draft.told, draft.signs, medicines, [*map(as_written, said.closed)]
     secret, left_open = closed_and_open(*texts, now.about.catalogue, now.about.restricted)
     held = {each.ordered for each in giving.stopped}
@@ -292,8 +291,12 @@ def _unread_to_sign(draft: VisitDraft) -> list[str]:
     return unread_gaps(words for e in draft.products if e.elsewhere for words in e.unread_words)
 
 
-def _inherited(written: VisitRecords, note: str, given: Sequence[Judged]) -> tuple[str, ...]:
-    """The note and the medicines that are restricted by an earlier order, or by a referral."""
+def _inherited(
+    written: VisitRecords, note: str, medicines: Sequence[str], given: Sequence[Judged]
+) -> tuple[str, ...]:
+    """The note and the medicines that are restricted by their visit, an order or a referral."""
+    if written.restricted:
+        return note, *medicines
     filed = [parse(each.raw, "record") for each in written.filed if each.category in SENSITIVE]
     names = {concept_text(each.get(MEDICINE)) for each in filed}
     found = [each.ordered.medicine for each in given if each.text in names]
