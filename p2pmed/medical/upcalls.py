@@ -59,8 +59,11 @@ class Hooks(Protocol):
         The caller stores them within the ``with`` block.
         """
 
-    async def given_loose(self, code: str, lot: str) -> dict[bytes, bool]:
-        """Who got loose goods of a lot here, and whether each was told of its recall."""
+    async def lot_calls(self, code: str, lot: str) -> dict[bytes, str]:
+        """Who got loose goods or an implant of a lot, each with what came of the call."""
+
+    async def note_lot_call(self, code: str, lot: str, patient: bytes, outcome: str) -> None:
+        """Store what came of the call to somebody whom ``lot_calls`` lists."""
 
     async def implanted(self, gtin: str, lot: str) -> dict[bytes, Implant]:
         """Find the surgically recorded implants of a GTIN and lot, by patient."""

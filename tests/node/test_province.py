@@ -311,7 +311,7 @@ async def test_a_loose_lot_is_recalled_until_all_have_lifted_it(land: Land, monk
         await (node.catch_up() if node is province else receipt.final())
 
     def stopped(node: Node) -> list[str]:
-        return [lot for lot in "ABCD" if is_recalled(node.state(), "zinc", lot, "nowhere")]
+        return [lot for lot in "ABCD" if is_recalled(node.desk, "zinc", lot, "nowhere")]
 
     for node, lots in ((east, "ABC"), (west, "B"), (province, "C"), (land.mu, "D")):
         for lot in lots:

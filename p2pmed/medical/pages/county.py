@@ -22,8 +22,9 @@ from p2pmed.medical.supply.drugs.answers import RecalledLot
 from p2pmed.medical.supply.drugs.packs import Recall
 from p2pmed.medical.supply.drugs.queries import holders_of_lot
 from p2pmed.medical.supply.drugs.views import recalled_lots
+from p2pmed.medical.supply.medicines.rules import MedicineRecall, loose_recalls
 from p2pmed.medical.supply.products import product_of
-from p2pmed.node.health.observing import observed_by
+from p2pmed.node.health.arrival import places_without
 from p2pmed.node.node import Node
 from p2pmed.values import Value
 from p2pmed.web.pages.rights import may_write
@@ -47,7 +48,16 @@ class Recalled(Value, kw_only=True):
     """Of those given, how many patients were called and reached."""
     moving: int
     untold: tuple[tuple[str, int], ...]
-    """Places with packs of it from which nothing was heard since the recall, and how many packs."""
+    """Places that are not known to have got the recall, each with how many packs it has."""
+
+
+class RecalledLoose(Value, kw_only=True):
+    """A recalled lot of loose goods, and where the news of it has not come."""
+
+    name: str
+    lot: str
+    reason: str
+    untold: tuple[str, ...]
 
 
 class Contract(Value, kw_only=True):
@@ -93,10 +103,14 @@ def add_county(site: Site) -> None:
 
 async def _recall(site: Site, request: web.Request, typed: Mapping[str, str]) -> web.StreamResponse:
     """Stop a lot everywhere; the answer says who has it, and which lots are spelled alike."""
+    node, named = site.node, typed.get("pack", "").strip()
+    recall = named, typed["lot"].strip(), typed.get("reason") or "other"
     try:
-        answer = await site.node.drugs.recall(
-            typed.get("pack", "").strip(), typed["lot"].strip(), typed.get("reason") or "other"
-        )
+        if (row := node.medicines.row_of(named)) and not row.code.isdecimal():
+            receipt = await node.medicines.recall(*recall)
+            said = [receipt.request_notes.no_match if receipt.verdict.applied else receipt.meaning]
+            return _page(site, request, refused=[*filter(None, said)])
+        answer = await node.drugs.recall(*recall)
     except P2pmedError as error:
         return _page(site, request, refused=[error.with_hint], typed=typed)
     if not answer.receipt.verdict.applied:
@@ -138,6 +152,7 @@ def _page(
         stopped=stopped,
         typed=typed or {},
         recalled=_recalled(node),
+        recalled_loose=_recalled_loose(node),
         openings=[each for each in node.emergency.overview().emergencies if not each.finding],
         contradictions=len(node.contradictions.unresolved().discrepancies),
         money=money,
@@ -182,7 +197,7 @@ def _agrees(claim: Claim) -> bool:
 
 
 def _recalled(node: Node) -> list[Recalled]:
-    state, news = node.state(), {each.device: each.written_ms for each in observed_by(node)}
+    state = node.state()
     found = []
     for key, row in recalled_lots(node.desk):
         entry = node.find(row.recall)
@@ -192,12 +207,8 @@ def _recalled(node: Node) -> list[Recalled]:
         gtin, lot = key[:14].decode("ascii"), key[14:].decode("ascii")
         reach = holders_of_lot(state, gtin, lot)
         product = product_of(state, gtin)
-        told_ms = entry.envelope.hlc >> 16
-        untold = [
-            (node.desk.describe(each.holder).name or "?", len(each.held))
-            for each in reach
-            if each.held and each.holder != node.key and news.get(each.holder, 0) < told_ms
-        ]
+        held = Counter(node.desk.describe(e.holder).place for e in reach for _ in e.held)
+        untold = [(place, held[place]) for place in places_without(node, entry)]
         found.append(
             Recalled(
                 gtin=gtin,
@@ -212,3 +223,19 @@ def _recalled(node: Node) -> list[Recalled]:
             )
         )
     return found
+
+
+def _recalled_loose(node: Node) -> list[RecalledLoose]:
+    """Those of overseers, which hold everywhere."""
+    recalls = [(code, node.find(entry)) for code, _, entry in loose_recalls(node.state(), "")]
+    rows = node.medicines.rows() if recalls else {}
+    return [
+        RecalledLoose(
+            name=rows[code].name if code in rows else code,
+            lot=body.lot,
+            reason=body.reason,
+            untold=tuple(places_without(node, entry)),
+        )
+        for code, entry in recalls
+        if entry is not None and isinstance(body := node.body(entry), MedicineRecall)
+    ]

@@ -8,7 +8,7 @@ from p2pmed.functions.finding import own_place
 from p2pmed.medical.patient.timelines.service import TimelineItem
 from p2pmed.medical.supply.drugs import devices_among, is_recalled
 from p2pmed.medical.supply.drugs.queries import holders_of_lot, shelf_of
-from p2pmed.medical.supply.drugs.views import recalled_lots
+from p2pmed.medical.supply.medicines.recalled_lots import Recalls
 from p2pmed.medical.supply.medicines.rules import pack_name
 from p2pmed.node.node import Node
 from p2pmed.values import Value
@@ -29,7 +29,7 @@ class RecalledHere(Value, kw_only=True):
 
 async def recalled_implants(node: Node, items: Iterable[TimelineItem]) -> list[str]:
     """The recalled devices in a patient's timeline, in words."""
-    return [each.words for each in await devices_among(items) if is_recalled(node.state(), each)]
+    return [each.words for each in await devices_among(items) if is_recalled(node.desk, each)]
 
 
 async def recalled_for(
@@ -47,8 +47,7 @@ def recalled_here(node: Node) -> tuple[RecalledHere, ...]:
     """Those of which this place gave something."""
     state, found = node.state(), []
     shelf = shelf_of(state, node.key)
-    for key, _ in recalled_lots(node.desk):
-        gtin, lot = key[:14].decode("ascii"), key[14:].decode("ascii")
+    for gtin, lot in Recalls(node.desk).pack_lots():
         ours = [each for each in holders_of_lot(state, gtin, lot) if each.holder in shelf]
         found.append(
             RecalledHere(

@@ -132,3 +132,7 @@ async def test_a_lot_is_recalled_at_the_county_s_desk(clinic: Any) -> None:
     _, _, page = await clinic.post("/county", pack=gtin, lot="M20", reason="too-weak")
     assert "Compare the lot" not in page
     assert clinic.node.drugs.verify(gtin, "A1").recalled
+    await clinic.node.medicines.add("Zinc 20 mg tablet")
+    _, _, page = await clinic.post("/county", pack="zinc 20 mg", lot="Z9", reason="too-weak")
+    assert "the stock book has no lot Z9" in page
+    assert "Every facility has got the recall." in page

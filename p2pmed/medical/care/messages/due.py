@@ -6,7 +6,8 @@ all its computers.
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncIterator, Callable, Iterator
+from functools import cache
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.functions.finding import day_text
@@ -14,7 +15,7 @@ from p2pmed.functions.purposes import reads_to
 from p2pmed.identity.sealing import derive
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.care.messages.resources import TEXTED
-from p2pmed.medical.care.messages.rows import KEY_BYTES, OUT, Fate, modem_of
+from p2pmed.medical.care.messages.rows import CALL, KEY_BYTES, OUT, Fate, modem_of
 from p2pmed.medical.care.messages.texts import Occasion, Tongue
 from p2pmed.medical.care.messages.understanding import DIGITS_MIN, dialled, is_same_number
 from p2pmed.medical.care.visits.facts import Fact, What
@@ -23,10 +24,9 @@ from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.record.access.ended import has_ended
 from p2pmed.medical.record.access.recall_contacts import kept_lots
 from p2pmed.medical.record.shredding import is_erased
-from p2pmed.medical.supply.drugs import REACHED, holders_of_lot, recalled_lots, shelf_of
-from p2pmed.medical.supply.medicines.recalled_lots import is_same_medicine
-from p2pmed.medical.supply.medicines.rules import RECALLS, compared_lot
-from p2pmed.medical.supply.stockbook import is_held, lot_number, own_place
+from p2pmed.medical.supply.drugs import REACHED, holders_of_lot, is_pack_of, shelf_of
+from p2pmed.medical.supply.medicines.recalled_lots import Recalls
+from p2pmed.medical.supply.stockbook import lot_number
 from p2pmed.values import Discreet, replace
 from p2pmed.wire.hashing import digest
 
@@ -42,6 +42,8 @@ LOT_DAYS: Final = 365
 """Who got loose goods longer ago is not called after a recall."""
 CLOCKS_MS: Final = 3_600_000
 """So far the network's clock may be behind ours."""
+TOLD: Final = "told"
+"""The outcome of a call that was ticked off on the list of reminders."""
 MUST_SPEAK: Final = (Occasion.RECALL, Occasion.LOT)
 _ASKS_TO_COME: Final = (Occasion.VISIT, Occasion.MISSED, Occasion.READING, Occasion.VACCINE)
 _FURTHEST: Final = (Fate.CALLED, Fate.SENT, Fate.QUEUED, Fate.FAILED, Fate.WITHDRAWN, None)
@@ -61,6 +63,8 @@ class Due(Discreet):
     fate: Fate | None
     day: str = ""
     lot: str = ""
+    outcome: str = ""
+    """What came of the call about a lot; empty if nobody has called."""
 
 
 class Agreed(Discreet, kw_only=True):
@@ -167,7 +171,8 @@ class Occasions:
 
     async def all(self) -> list[Due]:
         """Every reminder of today, whether it was given or not; the most urgent first."""
-        found = [each async for each in self._of_others()] + [*self._of_visits(), *self._own()]
+        found = [each async for each in self._of_packs()]
+        found += [each async for each in self._of_others()] + [*self._of_visits(), *self._own()]
         found += [*self._cancelled(), *self.of_lots()]
         once = filter(self.is_wanted, {each.same: each for each in reversed(found)}.values())
         return sorted(once, key=lambda e: (list(Occasion).index(e.occasion), e.day, e.patient))
@@ -197,18 +202,20 @@ class Occasions:
             found.append(Due(each, occasion, key, name, same, fate, day))
         return min(found, key=lambda each: _FURTHEST.index(each.fate))
 
-    async def _of_others(self) -> AsyncIterator[Due]:
-        node = self._node
-        today, reached = node.desk.days.this_day(), {each.value for each in REACHED}
-        for lot, _ in recalled_lots(node.desk):
-            gtin, name, state = lot[:14].decode(), lot[14:].decode(), node.state()
-            shelf = shelf_of(state, node.key)
+    async def _of_packs(self) -> AsyncIterator[Due]:
+        node, reached = self._node, {each.value for each in REACHED}
+        for gtin, name in Recalls(node.desk).pack_lots():
+            shelf = shelf_of(state := node.state(), node.key)
             ours = [each for each in holders_of_lot(state, gtin, name) if each.holder in shelf]
             if 0 < sum(len(each.dispensed) for each in ours) <= sum(each.reached for each in ours):
                 continue  # each look at its patients is audited
-            for got in (await node.drugs.patients(gtin, name)).patients:
+            for got in await node.drugs.got_packs(gtin, name):
                 if got.patient and got.outcome not in reached:
-                    yield self._due(got.patient, Occasion.RECALL, lot)
+                    yield self._due(got.patient, Occasion.RECALL, f"{gtin}{name}".encode())
+
+    async def _of_others(self) -> AsyncIterator[Due]:
+        node = self._node
+        today = node.desk.days.this_day()
         listed = await node.visits.agenda.rows(today)
         here = {  # nobody in the waiting room is asked to come
             name
@@ -237,34 +244,57 @@ class Occasions:
         return max(len(query(TEXTED, sql, [each, since])) for each in self.names(child))
 
     def of_lots(self, asked: tuple[str, str] | None = None) -> Iterator[Due]:
-        """Who was handed loose goods here: of a lot that is recalled, or of the ``asked`` one."""
-        desk, query = self._node.desk, self._node.views.query
-        since = desk.now_ms() - LOT_DAYS * DAY_MS
+        """Who got loose goods or an implant: of a lot that is recalled, or of the ``asked`` one."""
+        recalls = Recalls(self._node.desk)
+
+        @cache
+        def is_meant(code: str, lot: str) -> bool:
+            if asked is None:
+                return bool(recalls.of(code, lot))
+            # An implant whose lot nobody wrote down may be of any.
+            is_open = not lot and code.isdecimal()
+            return recalls.is_same_lot((code, asked[1] if is_open else lot), asked)
+
+        got = (*self._got_loose(is_meant, recalls), *self._implanted())
+        meant = ((who, code, lot_number(lot)) for who, code, lot in got if is_meant(code, lot))
+        for patient, code, lot in dict.fromkeys(meant):
+            yield self._with_call(replace(self._due(patient, Occasion.LOT, (code, lot)), lot=lot))
+
+    def _got_loose(
+        self, is_meant: Callable[[str, str], bool], recalls: Recalls
+    ) -> Iterator[tuple[bytes, str, str]]:
+        """Patient, code and lot. Those whose record does not say so count only after a recall."""
+        query, since = self._node.views.query, self._node.desk.now_ms() - LOT_DAYS * DAY_MS
         lots = "SELECT DISTINCT code, lot FROM text_lot WHERE written > ?"
         got = "SELECT DISTINCT patient FROM text_lot WHERE code = ? AND lot = ? AND written > ?"
+        for code, lot in (each for each in query(TEXTED, lots, [since]) if is_meant(*each)):
+            yield from (
+                (patient, code, lot) for (patient,) in query(TEXTED, got, [code, lot, since])
+            )
         left = [(who, code, lot) for who, code, lot, at in kept_lots(self._node) if at > since]
         left += self._in_stock_book() if self.has_recalls() else ()
-        given = [*map(tuple, query(TEXTED, lots, [since])), *(each[1:] for each in left)]
-        to_call = dict[tuple[bytes, str, str], None]()
-        for code, lot in dict.fromkeys(given):
-            if asked and not self._is_same_lot((code, lot), asked):
-                continue
-            is_recalled = is_held(desk, code, lot, own_place(desk)) == "recalled"
-            if is_recalled or asked:
-                patients = [patient for (patient,) in query(TEXTED, got, [code, lot, since])]
-                patients += [e[0] for e in left if is_recalled and e[1:] == (code, lot)]
-                to_call |= dict.fromkeys((each, code, lot_number(lot)) for each in patients)
-        for patient, code, lot in to_call:
-            yield replace(self._due(patient, Occasion.LOT, (code, lot)), lot=lot)
+        yield from (each for each in left if recalls.of(*each[1:]))
 
-    def _is_same_lot(self, one: tuple[str, str], other: tuple[str, str]) -> bool:
-        """Whether two pairs of code and lot are one lot, whatever each calls the medicine."""
-        desk, is_same_number = self._node.desk, _compared(one[1]) == _compared(other[1])
-        return is_same_number and is_same_medicine(desk.state(), own_place(desk), one[0], other[0])
+    def _implanted(self) -> Iterator[tuple[bytes, str, str]]:
+        """Patient, GTIN and lot, however long ago. A pack of this shelf is on the packs' list."""
+        state, sql = self._node.state(), "SELECT patient, gtin, lot, serial FROM text_implant"
+        rows = self._node.views.query(TEXTED, sql)
+        shelf = shelf_of(state, self._node.key) if rows else ()
+        for patient, gtin, lot, serial in rows:
+            if not is_pack_of(state, shelf, gtin, serial):
+                yield patient, gtin, lot
+
+    def _with_call(self, due: Due) -> Due:
+        """What came of the last call decides whether the patient is still to be reached."""
+        said = CALL.get(self._node.desk.disk, due.patient + due.key)
+        outcome = said.decode() if said else TOLD * (due.fate is Fate.CALLED)
+        is_reached = outcome in (TOLD, *(each.value for each in REACHED))
+        unreached = None if due.fate is Fate.CALLED else due.fate
+        return replace(due, outcome=outcome, fate=Fate.CALLED if is_reached else unreached)
 
     def has_recalls(self) -> bool:
-        """Whether any lot of a medicine was ever recalled, loose or in packs."""
-        return any(RECALLS.scan(self._node.state())) or any(recalled_lots(self._node.desk))
+        """Whether any lot is recalled: of loose goods, of packs or of devices."""
+        return Recalls(self._node.desk).has_any
 
     def _in_stock_book(self) -> Iterator[tuple[bytes, str, str]]:
         """Patient, code and lot of recalled stock, except for erased and closed records."""
@@ -362,10 +392,6 @@ def _name(patient: bytes, occasion: Occasion, which: object) -> str:
 
 def _told(fact: Fact) -> int:
     return fact.told
-
-
-def _compared(lot: str) -> str:
-    return compared_lot(lot_number(lot))
 
 
 def _was_told(due: Due) -> bool:

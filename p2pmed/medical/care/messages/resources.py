@@ -17,6 +17,7 @@ from p2pmed.medical.fhir.display.sections import MESSAGES
 from p2pmed.medical.fhir.display.stored import death_of
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.record.access.recall_contacts import loose_lots
+from p2pmed.medical.record.implants import DEVICE_TYPES, implants_in
 from p2pmed.medical.record.typed_fields import TERMINOLOGY, Coding, concept, fhir_json, reference
 
 BY_TEXT: Final = Coding("SMSWRIT", TERMINOLOGY + "v3-ParticipationMode", "Text message")
@@ -87,9 +88,17 @@ def _phones(record: OpenedRecord, members: Mapping[str, Any]) -> Iterator[tuple[
         yield "text_phone", number[-DIGITS_MIN:], number, died, since, max(lacked, default=0)
 
 
-def _rows(record: OpenedRecord) -> Iterator[tuple[Any, ...]]:
+def _lots(record: OpenedRecord) -> Iterator[tuple[Any, ...]]:
+    """A village also calls for what a hospital has implanted: it is the one that sees her."""
     if record.type == "MedicationDispense" and (record.ours or record.taken_over):
         yield from (("text_lot", *lot, record.written_ms) for lot in loose_lots(record.raw))
+    elif record.type in DEVICE_TYPES:
+        implants = implants_in([parse(record.raw, "record")])
+        yield from (("text_implant", e.gtin, e.lot, e.serial) for e in implants if e.gtin)
+
+
+def _rows(record: OpenedRecord) -> Iterator[tuple[Any, ...]]:
+    yield from _lots(record)
     if record.type not in ("Patient", "Consent", "Communication"):
         return
     members = parse(record.raw, "record")
@@ -129,7 +138,7 @@ def _rows(record: OpenedRecord) -> Iterator[tuple[Any, ...]]:
 
 TEXTED: Final = View(
     name="texted",
-    version=5,
+    version=6,
     tables={
         "text_phone": "tail TEXT, number TEXT, died INT, since INT, lacked INT",
         "text_consent": "number TEXT, language TEXT, written INT",
@@ -138,6 +147,7 @@ TEXTED: Final = View(
         "text_came": "name TEXT",
         "text_wrong": "name TEXT",
         "text_lot": "code TEXT, lot TEXT, written INT",
+        "text_implant": "gtin TEXT, lot TEXT, serial TEXT",
     },
     indexes=(
         *("text_phone (tail)", "text_told (name)", "text_told (written)", "text_answer (written)"),

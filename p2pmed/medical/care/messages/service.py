@@ -31,7 +31,7 @@ from p2pmed.medical.care.messages.answers import (
     UnsortedMessage,
     WhyCall,
 )
-from p2pmed.medical.care.messages.due import MUST_SPEAK, Agreed, Due, Occasions
+from p2pmed.medical.care.messages.due import MUST_SPEAK, TOLD, Agreed, Due, Occasions
 from p2pmed.medical.care.messages.inbox import NO_HEADERS, Inbox
 from p2pmed.medical.care.messages.resources import TEXTED
 from p2pmed.medical.care.messages.rows import Fate, Modem, fate_row, fates, modem_of
@@ -320,6 +320,8 @@ class Messages:
 
     async def _note(self, due: Due, fate: Fate, text: str) -> None:
         key, row = rows.OUT.prefix + due.patient + due.key, self._row(fate)
+        if due.occasion is Occasion.LOT and fate is Fate.CALLED:
+            rows.CALL.put(self._node.desk.disk, due.patient + due.key, TOLD.encode())
         if due.occasion in NAMELESS:
             await self._set(key, row)
             return
@@ -375,20 +377,32 @@ class Messages:
         return Reminders(people=tuple(found), unread=unread)
 
     async def recalled_lots(self) -> list[str]:
-        """The recalled lots of loose goods of which somebody is still to be told."""
+        """The recalled lots of loose goods and implants of which somebody is still to be told."""
         node = self._node
         if not self._occasions.has_recalls():
             return []
         await node.views.refresh(TEXTED, patience_s=PATIENCE_S)
         with reads_to("select"):
             due = filter(self._occasions.is_wanted, self._occasions.of_lots())
-            return sorted({each.lot for each in due if each.fate is not Fate.CALLED})
+            return sorted({each.lot or "?" for each in due if each.fate is not Fate.CALLED})
 
     async def given_loose(self, code: str, lot: str) -> dict[bytes, bool]:
         """Who got loose goods of a lot here, and whether each was told of its recall."""
+        return {e.patient: e.fate is Fate.CALLED for e in await self._got(code, lot)}
+
+    async def lot_calls(self, code: str, lot: str) -> dict[bytes, str]:
+        """Who got loose goods or an implant of a lot, each with what came of the call."""
+        return {each.patient: each.outcome for each in await self._got(code, lot)}
+
+    async def note_lot_call(self, code: str, lot: str, patient: bytes, outcome: str) -> None:
+        """Store what came of the call to somebody whom ``lot_calls`` lists."""
+        for due in (each for each in await self._got(code, lot) if each.patient == patient):
+            await self._set(rows.CALL.prefix + due.patient + due.key, outcome.encode())
+
+    async def _got(self, code: str, lot: str) -> list[Due]:
         await self._node.views.refresh(TEXTED)
         with reads_to("select"):
-            return {e.patient: e.fate is Fate.CALLED for e in self._occasions.of_lots((code, lot))}
+            return [*self._occasions.of_lots((code, lot))]
 
     def _why(self, due: Due) -> WhyCall:
         if (modem := self._modem()) is None:

@@ -26,7 +26,7 @@ class Occasion(StrEnum):
 
     RECALL = "recall"
     LOT = "lot"
-    """As ``RECALL``, of a medicine or herb that was handed out loose."""
+    """As ``RECALL``, of a medicine or herb that was handed out loose, or of an implant."""
     CHANGED = "changed"
     """A hospital withdrew an appointment."""
     CANCELLED = "cancelled"

@@ -22,6 +22,7 @@ from p2pmed.medical.supply.drugs.questions import ask_which_lot, ask_which_pack,
 from p2pmed.medical.supply.drugs.rows import OPENED, PARTS, UNITS, Pack, UnitState, unit_key
 from p2pmed.medical.supply.drugs.views import packs_numbered
 from p2pmed.medical.supply.medicines.quantities import strength_of
+from p2pmed.medical.supply.medicines.recalled_lots import Recalls
 from p2pmed.medical.supply.products import product_of
 from p2pmed.sentences import say
 
@@ -60,7 +61,7 @@ async def hand_out(
 
 def _check(node: Ledger, found: Found, code: PackCode) -> None:
     """Raises ``ConfigError`` for a pack that is not here, not to be given, or another medicine."""
-    state = node.state()
+    state = Recalls(node.desk).marked()
     row = ask_which_pack(state, code)
     status = unit_status(state, code.gtin, code.serial, node.desk.now_ms())
     here = row is not None and row.holder in shelf_of(state, node.key)

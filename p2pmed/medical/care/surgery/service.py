@@ -682,7 +682,7 @@ class Surgery:
         implant = implant_of(node.state(), code, named.name) if code else named
         records = Together(node, patient)
         records.add(implant_record(patient, implant, at, surgery), about=surgery)
-        warnings = [RECALLED_IMPLANT] if is_recalled(node.state(), implant) else []
+        warnings = [RECALLED_IMPLANT] if is_recalled(node.desk, implant) else []
         if code is None:
             warnings.append(say("Without its code, no recall will find this implant."))
         else:

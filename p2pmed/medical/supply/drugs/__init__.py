@@ -21,6 +21,7 @@ if TYPE_CHECKING:  # what other functions may import
     from p2pmed.medical.supply.drugs.devices import (
         devices_among,
         implant_of,
+        is_pack_of,
         is_recalled,
         take_from_shelf,
     )
@@ -38,7 +39,7 @@ if TYPE_CHECKING:  # what other functions may import
     from p2pmed.medical.supply.drugs.packs import DISPENSE_SCOPE
     from p2pmed.medical.supply.drugs.queries import holders_of_lot, pedigree, shelf_of
     from p2pmed.medical.supply.drugs.questions import pack_shown, pack_thing, read_code, typed_code
-    from p2pmed.medical.supply.drugs.rows import SHIPMENTS
+    from p2pmed.medical.supply.drugs.rows import LOTS, SHIPMENTS, lot_key
     from p2pmed.medical.supply.drugs.shelf_answers import OrderLine
     from p2pmed.medical.supply.drugs.tracing import lot_standing, lots_on
     from p2pmed.medical.supply.drugs.transfers import Transfer, shipped_again
@@ -49,6 +50,7 @@ __all__ = [
     "DISPENSE_SCOPE",
     "FUNCTION",
     "GTIN_SYSTEM",
+    "LOTS",
     "MONTH_DAYS",
     "REACHED",
     "SHIPMENTS",
@@ -61,9 +63,11 @@ __all__ = [
     "holders_of_lot",
     "implant_of",
     "is_hibcc",
+    "is_pack_of",
     "is_recalled",
     "kept_cold",
     "look_up_pack",
+    "lot_key",
     "lot_standing",
     "lots_on",
     "monthly_use",

@@ -6,9 +6,10 @@ with all lots (``equipment recall``). Both reach the patients who have one.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Container, Iterable
 from typing import TYPE_CHECKING, Final
 
+from p2pmed.functions.desk import Desk
 from p2pmed.ledger.state import Readable
 from p2pmed.medical.record.access.opening import parsed
 from p2pmed.medical.record.access.writing import Together
@@ -18,8 +19,7 @@ from p2pmed.medical.supply.drugs import dispensed
 from p2pmed.medical.supply.drugs.codes import PackCode
 from p2pmed.medical.supply.drugs.queries import shelf_of
 from p2pmed.medical.supply.drugs.rows import UNITS, UnitState, unit_key
-from p2pmed.medical.supply.drugs.tracing import lot_standing
-from p2pmed.medical.supply.equipment import recalls_of_make
+from p2pmed.medical.supply.medicines.recalled_lots import Recalls
 from p2pmed.medical.supply.products import product_of, singular
 from p2pmed.values import replace
 
@@ -74,18 +74,18 @@ def take_from_shelf(node: Records, records: Together, patient: bytes, code: Pack
         records.local.append(dispensed.waiting_row(node, handing))
 
 
-def is_recalled(state: Readable, implant: Implant) -> bool:
+def is_pack_of(state: Readable, shelf: Container[bytes], gtin: str, serial: str) -> bool:
+    """Whether an implant has a serial number that the ledger has, or had last, on a shelf."""
+    row = UNITS.get(state, unit_key(gtin, serial)) if f"{gtin}{serial}".isascii() else None
+    return row is not None and row.holder in shelf
+
+
+def is_recalled(desk: Desk, implant: Implant) -> bool:
     """Whether an implant's lot, or every lot of its product, is recalled.
 
     An implant without a GTIN cannot be compared.
     """
-    gtin, lot = implant.gtin, implant.lot
-    if len(gtin) != len("09506000134352") or not gtin.isascii():
-        return False
-    has_lot = bool(lot) and lot.isascii()  # other characters are in no lot of the ledger
-    return bool(recalls_of_make(state, gtin, lot)) or (
-        has_lot and lot_standing(state, gtin, lot)[1]
-    )
+    return bool(implant.gtin and Recalls(desk).of(implant.gtin, implant.lot))
 
 
 async def devices_among(items: Iterable[TimelineItem], *, past: bool = False) -> list[Implant]:

@@ -32,6 +32,7 @@ from p2pmed.medical.supply.drugs.shelf_answers import (
     Signature,
 )
 from p2pmed.medical.supply.drugs.views import packs_of, packs_since, under_way
+from p2pmed.medical.supply.medicines.recalled_lots import Recalls
 from p2pmed.medical.supply.medicines.rules import pack_name
 from p2pmed.medical.supply.products import product_of
 from p2pmed.mesh.membership import MEMBERS
@@ -77,14 +78,14 @@ def _shelf_at(desk: Desk, place: str) -> tuple[bytes, ...]:
     return shelf_of(desk.state(), desk.key)
 
 
-def _is_barred(desk: Desk, pack: Pack, row: UnitRow) -> bool:
+def _is_barred(desk: Desk, state: Readable, pack: Pack, row: UnitRow) -> bool:
     """Whether a pack may not be given today; expiry goes by the clinic's calendar."""
-    return any(bars(desk.state(), pack.gtin, pack.serial, row, desk.days.this_day() * DAY_MS))
+    return any(bars(state, pack.gtin, pack.serial, row, desk.days.this_day() * DAY_MS))
 
 
 def packs_at(desk: Desk, place: str = "") -> Iterator[PackHolding]:
     """List the packs in this device's stock or in transit to it; with ``place``, a facility's."""
-    state, shelf = desk.state(), _shelf_at(desk, place)
+    state, shelf = Recalls(desk, place).marked(), _shelf_at(desk, place)
     here = [(pack, False) for device in shelf for pack, _ in stock(state, device)]
     sent = [(pack, True) for _, row in under_way(desk) if row.to in shelf for pack in row.units]
     copies = {Pack(e.gtin, e.serial): e for _, e in COPIES.scan(state) if e.holder in shelf}
@@ -99,7 +100,7 @@ def packs_at(desk: Desk, place: str = "") -> Iterator[PackHolding]:
             gtin=pack.gtin,
             holds=min(size, left),
             expiry=row.expiry if row else 0,
-            is_barred=row is not None and _is_barred(desk, pack, row),
+            is_barred=row is not None and _is_barred(desk, state, pack, row),
             is_coming=is_coming,
         )
 
@@ -123,7 +124,7 @@ def pack_stays(desk: Desk, since: int, place: str = "") -> Iterator[PackStay]:
 
     With ``place``, of all shelves there.
     """
-    state = desk.state()
+    state = Recalls(desk, place).marked()
     for pack, row in packs_since(desk, _shelf_at(desk, place), (since - 1) * DAY_MS):
         size, product = _size(state, pack.gtin), product_of(state, pack.gtin)
         name = pack_name(state, place or own_place(desk), pack.gtin)
@@ -133,7 +134,7 @@ def pack_stays(desk: Desk, since: int, place: str = "") -> Iterator[PackStay]:
             size=size,
             holds=min(size, _left(state, pack, size)) if row.state is UnitState.HELD else 0,
             expiry=row.expiry,
-            is_barred=row.state is UnitState.HELD and _is_barred(desk, pack, row),
+            is_barred=row.state is UnitState.HELD and _is_barred(desk, state, pack, row),
             stay=_stay(desk, _Pack(pack=pack, row=row), size),
         )
 
@@ -174,7 +175,7 @@ def picks(desk: Desk, gtin: str, quantity: int, days: int) -> Picks:
     """Packs for a treatment. Raises ``ConfigError`` if nothing is asked for."""
     if not quantity:
         raise Invalid.of("quantity", "how many?")
-    state, now, size = desk.state(), desk.now_ms(), _size(desk.state(), gtin)
+    state, now, size = Recalls(desk).marked(), desk.now_ms(), _size(desk.state(), gtin)
     lots: dict[str, list[_Pack]] = {}
     for pack, row in packs_of(desk, shelf_of(state, desk.key), gtin):
         if unit_status(state, gtin, pack.serial, now) == "held":

@@ -36,6 +36,7 @@ from p2pmed.medical.supply.drugs.questions import GTIN_DIGITS, pack_shown, pack_
 from p2pmed.medical.supply.drugs.rows import LOTS, UNITS, UnitRow, UnitState, lot_key, unit_key
 from p2pmed.medical.supply.drugs.tracing import patient_of, shown_patient
 from p2pmed.medical.supply.drugs.undoing import is_undone
+from p2pmed.medical.supply.medicines.recalled_lots import Recalls
 from p2pmed.medical.supply.medicines.rules import pack_name
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import say
@@ -138,7 +139,7 @@ class PackChecks:
         code = read_code(
             self._desk, gtin, serial=serial, lot=lot, expiry=expiry, needed=("serial",)
         )
-        own = self._desk.state()
+        own = Recalls(self._desk).marked()
         with self._desk.asking.reading(pack_thing(self._desk, code)) as as_of:
             state = _with_recall(self._desk.state(), own, code)
             return self._checked(state, code, as_of, patient, card)
@@ -242,7 +243,7 @@ class PackChecks:
         The packs of the patient's ``devices`` are left out, and so is every product that is one.
         """
         implanted = {(each.gtin, each.serial) for each in devices}
-        state, now = self._desk.state(), self._desk.days.this_day()
+        state, now = Recalls(self._desk).marked(), self._desk.days.this_day()
         found: dict[str, None] = {}
         for entry in dispensed.entries_of(self._node, patient):
             body = self._desk.body(entry)

@@ -257,8 +257,9 @@ async def _called(site: Site, request: web.Request, typed: Form) -> Told:
     """Somebody on the list was called."""
     outcome = choice(CallOutcome, typed["reason"])
     handed = site.handles.patient(typed["one"]) if typed["one"] else b""
+    who = site.handles.patient(typed["who"]).hex() if typed["who"] else ""
     await site.node.drugs.called(
-        typed["pack"], typed["lot"], typed["serial"], outcome, handed=handed
+        typed["pack"], typed["lot"], typed["serial"], outcome, who=who, handed=handed
     )
     return await _calls(site, request, typed)
 

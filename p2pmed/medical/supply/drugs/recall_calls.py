@@ -6,7 +6,8 @@ out. Everybody else sees of how many packs the patients were reached.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Annotated, Final
+from collections.abc import Container, Mapping, Sequence, Sized
+from typing import TYPE_CHECKING, Annotated, Any, Final
 
 from p2pmed.errors import Invalid
 from p2pmed.functions.answers import Written
@@ -26,14 +27,14 @@ from p2pmed.medical.supply.drugs.alerts import (
     CallOutcome,
 )
 from p2pmed.medical.supply.drugs.answers import LotPatients, PackPatient
-from p2pmed.medical.supply.drugs.asked import LotNumber, Scanned, ScannedOrNamed
+from p2pmed.medical.supply.drugs.asked import LotNumber, ScannedOrNamed
 from p2pmed.medical.supply.drugs.elsewhere import late_hand_overs
 from p2pmed.medical.supply.drugs.handing import tell_patient, told_patient
 from p2pmed.medical.supply.drugs.queries import holders_of_lot, shelf_of
 from p2pmed.medical.supply.drugs.questions import read_code, typed_code
 from p2pmed.medical.supply.drugs.rows import UNITS, unit_key
-from p2pmed.medical.supply.drugs.tracing import lot_standing, patient_of, shown_patient
-from p2pmed.medical.supply.medicines.rules import Medicine
+from p2pmed.medical.supply.drugs.tracing import patient_of, shown_patient
+from p2pmed.medical.supply.medicines.recalled_lots import Recalls
 from p2pmed.sentences import say
 from p2pmed.wire.typed_codes import read_hex
 
@@ -45,6 +46,9 @@ __all__ = ["CalledOne", "RecallCalls"]
 PACK: Final = "09506000134352"
 OUTCOME_BYTES: Final = 16
 """Each is as long as any other, so that its length says nothing."""
+_REACHED: Final = ("told", *(each.value for each in REACHED))
+"""``told`` is the outcome of a call that was ticked off on the list of reminders."""
+_NOBODY: Final = {**describe_person(b"{}"), "phone": ""}
 
 
 class CalledOne(Written, kw_only=True):
@@ -70,71 +74,92 @@ class RecallCalls:
         Who they are is read from their records, which is audited as any read. Of a recalled lot
         it also names those who have ended this clinic's access, if they left a contact.
         """
-        node = self._node
-        if lot and (row := node.medicines.row_of(gtin)) and row.code != gtin.strip().zfill(14):
-            return await self._patients_of(row, typed_code(lot))
+        code, lot = self._lot_named(gtin, lot)
+        packs = self._pack_lots(code, lot)
+        found = [each for one in packs for each in await self.got_packs(*one)]
+        found += await self._got_unpacked(code, lot, {each.patient for each in found})
+        return LotPatients(
+            gtin=code,
+            lot=lot,
+            reached=sum(each.outcome in _REACHED for each in found),
+            patients=tuple(sorted(found, key=lambda each: (bool(each.outcome), each.wall or 0))),
+        )
+
+    def _lot_named(self, gtin: str, lot: str) -> tuple[str, str]:
+        """The code of a listed medicine, or else a GTIN; and the lot's number."""
+        row = self._node.medicines.row_of(gtin) if lot else None
+        if row and not (row.code.isdecimal() and len(row.code) == len(PACK)):
+            return row.code, typed_code(lot)
         code = read_code(self._desk, gtin, lot=lot, needed=("lot",))
-        await self._write_waiting(code.gtin)
+        return code.gtin, code.lot
+
+    def _pack_lots(self, code: str, lot: str) -> list[tuple[str, str]]:
+        """The lots of packs that are this lot, also those of which the ledger has no row yet."""
+        row = self._node.medicines.rows().get(code)
+        own = ((gtin, lot) for gtin in (row.gtins if row else (code,)))
+        return [*dict.fromkeys((*own, *Recalls(self._desk).packs_of_lot(code, lot)))]
+
+    async def got_packs(self, gtin: str, lot: str) -> list[PackPatient]:
+        """Internal: who got a pack of exactly this GTIN and lot, or a part of one."""
+        await self._write_waiting(gtin)
         rows = []
-        for serial, by in self._given(code.gtin, code.lot):
-            entry = node.find(by)
+        for serial, by in self._given(gtin, lot):
+            entry = self._node.find(by)
             patient = shown_patient(self._desk, entry) if entry else None
             rows.append((serial, by, entry.envelope.wall if entry else None, patient))
-        left = await self._given_by_closed(code.gtin, code.lot)
+        left = await self._given_by_closed(gtin, lot)
         rows = list({row[1]: row for row in (*rows, *left)}.values())
-        if node.medicines.row_of(code.gtin) is None:
-            had = {row[3] for row in rows}
-            implants = await node.hooks.implanted(code.gtin, code.lot)
-            rows += [(e.serial, b"", None, who) for who, e in implants.items() if who not in had]
-        known = await node.people.listed(who for _, _, _, who in rows if who)
-        await node.reader.reading(lines=((who, Category.MEDICATION) for who in known))
+        people = await self._people([who for _, _, _, who in rows if who])
+        closed = await self._contacts(gtin, lot, [row[1] for row in rows if not row[3]])
         found = []
-        closed = await self._contacts(code.gtin, code.lot, [row[1] for row in rows if not row[3]])
         for serial, by, wall, who in rows:
-            person = (known[who] if who else None) or b"{}"
-            told = {**describe_person(person), "phone": phones_of(person)}
-            told |= node.hooks.patient_named(who) if who and not told["name"] else {}
-            patient, outcome = who, self._outcome(by) if by else ""
-            if by in closed:
-                patient, kept = closed[by]
-                told |= {"name": kept.name, "birth_date": kept.birth_date, "phone": kept.phone}
+            patient, kept = closed.get(by, (who, None))
+            told = _with_contact(people.get(who, _NOBODY), kept)
+            outcome = self._outcome(by)
             found.append(
                 PackPatient(
                     serial=serial, handed=by, outcome=outcome, wall=wall, patient=patient, **told
                 )
             )
-        reached = {each.value for each in REACHED}
-        return LotPatients(
-            gtin=code.gtin,
-            lot=code.lot,
-            reached=sum(each.outcome in reached for each in found),
-            patients=tuple(sorted(found, key=lambda each: (bool(each.outcome), each.wall or 0))),
-        )
+        return found
 
-    async def _patients_of(self, row: Medicine, lot: str) -> LotPatients:
-        """Who got a medicine of the list: in packs, or loose."""
-        node, packed = self._node, [await self.patients(gtin, lot) for gtin in row.gtins]
-        found = [each for answer in packed for each in answer.patients]
-        loose = await node.hooks.given_loose(row.code, lot)
-        known = await node.people.listed(loose)
+    async def _got_unpacked(
+        self, code: str, lot: str, listed: Container[bytes | None]
+    ) -> list[PackPatient]:
+        """Who got loose goods or an implant, and is not ``listed`` for a pack."""
+        node = self._node
+        implants = await node.hooks.implanted(code, lot) if code.isdecimal() else {}
+        outcomes = dict.fromkeys(implants, "") | await node.hooks.lot_calls(code, lot)
+        people = await self._people([who for who in outcomes if who not in listed])
+        kept = await contacts(node, (who for who, told in people.items() if not told["name"]))
+        return [
+            PackPatient(
+                serial=implants[who].serial if who in implants else "",
+                handed=b"",
+                outcome=outcomes[who],
+                wall=None,
+                patient=who,
+                **_with_contact(told, kept.get(who)),
+            )
+            for who, told in people.items()
+        ]
+
+    async def _people(self, patients: Sequence[bytes]) -> dict[Any, dict[str, str]]:
+        """Who they are, and how to call them. It is audited as a reading of their medicines."""
+        node, found = self._node, {}
+        known = await node.people.listed(patients)
         await node.reader.reading(lines=((who, Category.MEDICATION) for who in known))
-        kept = await contacts(node, (who for who in loose if not known.get(who)))
-        for who, is_told in loose.items():
+        for who in patients:
             person = known.get(who) or b"{}"
             told = {**describe_person(person), "phone": phones_of(person)}
-            told |= {"name": kept[who].name, "phone": kept[who].phone} if who in kept else {}
-            outcome = "told" if is_told else ""
-            found.append(
-                PackPatient(serial="", handed=b"", outcome=outcome, wall=None, patient=who, **told)
-            )
-        reached = sum(loose.values()) + sum(answer.reached for answer in packed)
-        return LotPatients(gtin=row.code, lot=lot, reached=reached, patients=tuple(found))
+            found[who] = told if told["name"] else told | node.hooks.patient_named(who)
+        return found
 
     async def _contacts(
         self, gtin: str, lot: str, handed: list[bytes]
     ) -> dict[bytes, tuple[bytes, Contact]]:
         """By transaction: the patient whose record is closed here, and the contact for recalls."""
-        if not (self._desk.handles_medicines() and lot_standing(self._desk.state(), gtin, lot)[1]):
+        if not (self._desk.handles_medicines() and Recalls(self._desk).of(gtin, lot)):
             return {}
         whose = {by: self._patient(by) for by in handed}
         kept = await contacts(self._node, whose.values())
@@ -183,10 +208,10 @@ class RecallCalls:
         closed = CallOutcome.STOPPED if row.reached else CallOutcome.VISIT
         return said.rstrip(b"\0").decode("ascii") if said else closed.value
 
-    @act(STOCK, example=f"{PACK} L1 A0001 stopped", words=words.called)
+    @act(STOCK, example=f"{PACK} L1 A0001 stopped", words=words.called, reads_to="list")
     async def called(
         self,
-        gtin: Scanned,
+        gtin: ScannedOrNamed,
         lot: LotNumber,
         serial: Annotated[str, Says(help="the pack's serial, from `drugs patients`")],
         outcome: Annotated[CallOutcome, Says(help="what came of it")],
@@ -199,42 +224,56 @@ class RecallCalls:
         """Tick off a patient who was called after a recall.
 
         Other members see only for how many packs the patient was reached, without names. Raises
-        ``ConfigError`` if several patients shared the pack and none is specified.
+        ``ConfigError`` if several patients shared the pack and none is specified. For loose
+        goods or an implant, leave the serial empty and name the patient; that note stays on this
+        device.
         """
-        code = read_code(self._desk, gtin, lot=lot, needed=("lot",))
-        await self._write_waiting(code.gtin)
-        pack, given = typed_code(serial), self._given(code.gtin, code.lot)
+        (code, lot), pack, digits = (
+            self._lot_named(gtin, lot),
+            typed_code(serial),
+            read_hex(who),
+        )
+        for packed in self._pack_lots(code, lot) if pack else ():
+            if which := await self._hand_overs(*packed, pack, digits, handed):
+                return await self._called_for_pack(*packed, pack, which, outcome)
+        got = await self._got_unpacked(code, lot, ())
+        got = [e for e in got if pack in ("", e.serial) and e.patient.hex().startswith(digits)]  # type: ignore[union-attr]
+        recalls = Recalls(self._desk).of(code, lot)
+        if not (got and recalls):
+            raise _not_given(pack, who)
+        _must_be_one({each.patient for each in got}, pack or lot)
+        await self._node.hooks.note_lot_call(code, lot, got[0].patient or b"", outcome.value)
+        listed = await self.patients(code, lot)
+        receipt = self._desk.receipt(recalls[0])
+        return CalledOne(receipt=receipt, reached=listed.reached, patients=len(listed.patients))
+
+    async def _hand_overs(
+        self, gtin: str, lot: str, pack: str, digits: str, handed: bytes
+    ) -> dict[bytes, bytes]:
+        """By transaction, who got some of a pack; ``digits`` and ``handed`` narrow that down."""
+        await self._write_waiting(gtin)
+        given = {by: (each, self._patient(by)) for each, by in self._given(gtin, lot)}
+        left = {by: (each, name) for each, by, _, name in await self._given_by_closed(gtin, lot)}
         which = {
-            by: self._patient(by) for each, by in given if each == pack and handed in (b"", by)
+            by: name
+            for by, (each, name) in (given | left).items()
+            if each == pack and handed in (b"", by) and name.hex().startswith(digits)
         }
-        left = await self._given_by_closed(code.gtin, code.lot)
-        which |= {by: name for each, by, _, name in left if each == pack and handed in (b"", by)}
-        if who:
-            digits = read_hex(who)
-            which = {by: name for by, name in which.items() if name.hex().startswith(digits)}
         rule = self._node.desk.kind("recall.called", 1)
-        if which.keys() - {by for _, by in given} and rule and rule.since < FOR_CLOSED_SINCE:
+        if which.keys() - given.keys() and rule and rule.since < FOR_CLOSED_SINCE:
             raise Invalid("a clinic that has closed gave this pack: note the call in a visit")
-        if not which:
-            raise Invalid(
-                say("this place gave no pack {0} of this lot to {1}", repr(pack), repr(who))
-                if who
-                else say("this place gave no pack {0} of this lot", repr(pack)),
-                hint="see `p2pmed drugs patients`",
-            )
-        if (people := len(set(which.values()))) > 1:
-            raise Invalid(
-                say(
-                    "{0} people got some of pack {1}: which of them was called?", people, repr(pack)
-                ),
-                hint="give the patient's first digits (--who), from `p2pmed drugs patients`",
-            )
+        return which
+
+    async def _called_for_pack(
+        self, gtin: str, lot: str, pack: str, which: Mapping[bytes, bytes], outcome: CallOutcome
+    ) -> CalledOne:
+        _must_be_one(set(which.values()), pack)
         for by in which:
-            body = self._call(code.gtin, pack, by, outcome)
+            body = self._call(gtin, pack, by, outcome)
             receipt = await self._desk.submit(built(lambda body=body: body))  # type: ignore[misc]
-        state = self._desk.state()
-        every = [by for _, by in given] + [by for _, by, _, _ in left]
-        rows = [CALLS.get(state, by) for by in dict.fromkeys(every)]
+        left = await self._given_by_closed(gtin, lot)
+        every = [by for _, by in self._given(gtin, lot)] + [by for _, by, _, _ in left]
+        rows = [CALLS.get(self._desk.state(), by) for by in dict.fromkeys(every)]
         reached = sum(row is not None and row.reached for row in rows)
         return CalledOne(receipt=receipt, reached=reached, patients=len(rows))
 
@@ -254,4 +293,32 @@ class RecallCalls:
                 tell_patient(said, each, network=self._desk.network, name=handed)
                 for each in dispensed.place_keys(self._node)
             ),
+        )
+
+
+def _with_contact(told: dict[str, str], kept: Contact | None) -> dict[str, str]:
+    """A patient whose record is closed here may have left a contact for recalls."""
+    if kept is None:
+        return told
+    return told | {"name": kept.name, "birth_date": kept.birth_date, "phone": kept.phone}
+
+
+def _not_given(pack: str, who: str) -> Invalid:
+    return Invalid(
+        say("this place gave no pack {0} of this lot to {1}", repr(pack), repr(who))
+        if who
+        else say("this place gave no pack {0} of this lot", repr(pack)),
+        hint="see `p2pmed drugs patients`",
+    )
+
+
+def _must_be_one(people: Sized, pack: str) -> None:
+    if len(people) > 1:
+        raise Invalid(
+            say(
+                "{0} people got some of pack {1}: which of them was called?",
+                len(people),
+                repr(pack),
+            ),
+            hint="give the patient's first digits (--who), from `p2pmed drugs patients`",
         )

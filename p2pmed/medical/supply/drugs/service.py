@@ -103,6 +103,7 @@ from p2pmed.medical.supply.medicines.fhir import pack_members, pack_words
 from p2pmed.medical.supply.medicines.gate import Judged
 from p2pmed.medical.supply.medicines.order_values import MedicationOrder
 from p2pmed.medical.supply.medicines.ordered import Ordered
+from p2pmed.medical.supply.medicines.recalled_lots import Recalls
 from p2pmed.medical.supply.medicines.rules import pack_name
 from p2pmed.medical.supply.products import Product, product_of
 from p2pmed.medical.supply.stockbook import Orders
@@ -183,6 +184,7 @@ class Drugs:
     settle = delegate("_alerts", Alerts.settle)
 
     patients = delegate("_calls", RecallCalls.patients)
+    got_packs = delegate("_calls", RecallCalls.got_packs)
     called = delegate("_calls", RecallCalls.called)
 
     scan = delegate("_checks", PackChecks.scan)
@@ -593,16 +595,29 @@ class Drugs:
         if not is_medicine:
             implant = implant_of(self._desk.state(), code, asked.drug)
             handing = as_device(self._node, patient, handing, implant)
-        is_barred = self._is_expired(code.gtin, code.serial) and not asked.happened
-        # The ledger goes by UTC, and after a leap keeps its time until somebody confirms the date.
-        if is_barred and self._desk.held_back.verdict(handing.body, handing.subject).applied:
-            raise Conflict("the last day of this pack is over", hint="take another one")
         if asked.happened:
             dispensed.refuse_repeated(self._node, patient, handing)
+        else:
+            self._must_be_fit(code, handing)
         warning = b""
         if judged and not judged.passes(asked.because, seconded=bool(asked.second)):
             warning = self._node.medicines.warning(patient, judged, why, asked.encounter)
         return handing, named, judged, warning
+
+    def _must_be_fit(self, code: PackCode, handing: dispensed.Handing) -> None:
+        """Refuse an expired or recalled pack that the ledger would let pass.
+
+        The ledger goes by UTC, and after a leap keeps its time until somebody confirms the date. It
+        knows no recall under another name.
+        """
+        row = UNITS.get(self._desk.state(), unit_key(code.gtin, code.serial))
+        why = ""
+        if row is not None and Recalls(self._desk).of(code.gtin, row.lot):
+            why = say("pack {0} is of lot {1}, which was recalled", code.serial, row.lot)
+        elif self._is_expired(code.gtin, code.serial):
+            why = say("the last day of this pack is over")
+        if why and self._desk.held_back.verdict(handing.body, handing.subject).applied:
+            raise Conflict(why, hint="take another one")
 
     def _order_of(self, asked: _Asked, *, is_medicine: bool) -> Ordered | None:
         """That of a visit, or of the words that were typed. A prescription has its own."""

@@ -43,6 +43,7 @@ from p2pmed.medical.supply.drugs.rows import (
     unit_key,
 )
 from p2pmed.medical.supply.drugs.views import under_way
+from p2pmed.medical.supply.medicines.recalled_lots import Recalls
 from p2pmed.medical.supply.medicines.rules import pack_name
 from p2pmed.medical.supply.products import product_of
 
@@ -98,7 +99,7 @@ def lots_meant(desk: Desk, gtin: str, lot: str) -> tuple[LikeLot, ...]:
 
 def lots_on(desk: Desk, shelf: Sequence[bytes]) -> Iterator[ShelfLot]:
     """What lies on a shelf, by product and lot; what has left it is not there."""
-    state, today = desk.state(), desk.days.this_day()
+    state, today = Recalls(desk).marked(), desk.days.this_day()
     lots: dict[tuple[str, str], list[str]] = {}
     packs = [(pack, lot) for device in shelf for pack, lot in stock(state, device)]
     copies = {Pack(e.gtin, e.serial): e for _, e in COPIES.scan(state) if e.holder in shelf}

@@ -167,7 +167,7 @@ def patients(answer: Mapping[str, Any]) -> list[str]:
         (
             say_code(row["outcome"]) if row["outcome"] else say("TO CALL"),
             when(row["wall"])[:10],
-            say("pack {0}", row["serial"]),
+            say("pack {0}", row["serial"]) if row["serial"] else "",
             (row["patient"] or "?")[:12],
             row["name"] if row["patient"] else say("the record is closed here"),
             joined(", ", filter(None, (row["phone"], death(row)))),

@@ -13,9 +13,9 @@ from p2pmed.functions.function import GOODS, Function
 from p2pmed.functions.hooks import Link, Switch
 
 if TYPE_CHECKING:  # what other functions may import
-    from p2pmed.medical.supply.equipment.rules import recalls_of_make
+    from p2pmed.medical.supply.equipment.rules import has_device_recalls, recalls_of_make
 
-__all__ = ["FUNCTION", "recalls_of_make"]
+__all__ = ["FUNCTION", "has_device_recalls", "recalls_of_make"]
 if not TYPE_CHECKING:
     __getattr__ = on_demand(globals())
 

@@ -332,6 +332,11 @@ def recalled_devices(state: Readable) -> Iterator[DeviceRegister]:
         yield from (row.device for _, row in rows if recalls_of(state, row.device))
 
 
+def has_device_recalls(state: Readable) -> bool:
+    """Whether any device was ever recalled as equipment."""
+    return any(_RECALLS.scan(state))
+
+
 def recalls_of_make(state: Readable, gtin: str, lot: str) -> dict[bytes, str]:
     """Map each equipment recall that covers a GTIN's lot, or all its lots, to its reason."""
     return {

@@ -22,7 +22,7 @@ from p2pmed.medical.supply.behind import is_behind
 from p2pmed.medical.supply.medicines import upkeep
 from p2pmed.medical.supply.medicines.checks import Finding
 from p2pmed.medical.supply.medicines.fhir import booking_of
-from p2pmed.medical.supply.medicines.recalled_lots import may_be_recalled_as
+from p2pmed.medical.supply.medicines.recalled_lots import Recalls
 from p2pmed.medical.supply.medicines.tables import Level
 from p2pmed.medical.supply.stockbook import (
     End,
@@ -37,7 +37,7 @@ from p2pmed.medical.supply.stockbook import (
     own_place,
     warm_percent,
 )
-from p2pmed.medical.supply.stockbook.keeping import is_held, unfit
+from p2pmed.medical.supply.stockbook.keeping import unfit
 from p2pmed.medical.supply.stockbook.patients import (
     had_before,
     patient_of,
@@ -166,7 +166,7 @@ class LooseGoods:
                 text = say("Lot {0} ends before the treatment does.", name or "-")
                 found.append(Finding(level=Level.ASK, text=text))
             # A name whose substances are not known may be the recalled medicine's.
-            for code in may_be_recalled_as(desk.state(), item, name, source.place):
+            for code in Recalls(desk, source.place).doubted(item, name):
                 if name in good and code not in lying:
                     text = say("Lot {0} of {1} is recalled. Is it this one?", name, code)
                     found.append(Finding(level=Level.ASK, text=text))
@@ -243,10 +243,7 @@ class LooseGoods:
         A filled prescription's lot is in no patient's record, but only here.
         """
         desk, place = self._node.desk, self.store.place
-
-        def is_recalled(item: str, lot: str) -> bool:
-            return is_held(desk, item, lot, place) == "recalled"
-
+        is_recalled = Recalls(desk, place).of
         for _, row in dispensings(desk):
             for part in (each for each in row.parts if is_recalled(row.item, each.lot)):
                 if patient := told_patient(desk, row.told, desk.key):

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from functools import cache, partial
+from functools import partial
 from typing import Final
 
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import built
 from p2pmed.kinds.roles import OVERSEERS
 from p2pmed.medical.supply.drugs import typed_code
-from p2pmed.medical.supply.medicines.recalled_lots import is_same_medicine
+from p2pmed.medical.supply.medicines.recalled_lots import Recalls
 from p2pmed.medical.supply.medicines.rules import MedicineRecall, compared_lot
 from p2pmed.medical.supply.stockbook import SHELVES, Kept, held_in, own_place
 from p2pmed.medical.supply.stockbook.lot_names import lot_number
@@ -36,14 +36,14 @@ def _unknown_lot(desk: Desk, recall: MedicineRecall) -> str:
 
     An overseer's recall holds everywhere, so it is compared with the lots of all places.
     """
-    state = desk.state()
+    state, recalls = desk.state(), Recalls(desk)
     me = member(state, desk.key)
     oversees = me is not None and not OVERSEERS.isdisjoint(me.roles)
     balances = held_in(state, below=True) if oversees else held_in(state, own_place(desk))
-    is_meant = cache(partial(is_same_medicine, state, own_place(desk), recall.medicine))
+    is_meant = partial(recalls.is_same_medicine, recall.medicine)
     held = [each for each in balances if is_meant(each.item)]
     known = {compared_lot(name) for each in held for name in (each.lot, lot_number(each.lot))}
-    if compared_lot(recall.lot) in known:
+    if any((compared_lot(recall.lot) in known, recalls.packs_of_lot(recall.medicine, recall.lot))):
         return ""
     there = (each for each in held if each.quantity > 0 and each.end.kind in (*SHELVES, Kept.WAY))
     lots = sorted({lot_number(each.lot) or "-" for each in there})

@@ -147,20 +147,18 @@ def compared_lot(lot: str) -> str:
     return "".join(filter(str.isalnum, lot.casefold())) or lot
 
 
-def recalled_as(state: Readable, lot: str, place: str) -> list[str]:
-    """The codes under which an overseer or this place has recalled a lot of this number.
+def loose_recalls(state: Readable, place: str) -> Iterator[tuple[str, str, bytes]]:
+    """Code, lot and id of each recall by an overseer or this place that is not lifted.
 
     The lot ``ab12`` is ``AB-12``.
     """
-    wanted, newest = compared_lot(lot), dict[tuple[str, str], _RecallRow]()
+    newest = dict[tuple[str, str, str], tuple[_RecallRow, str]]()
     for by in dict.fromkeys(("", place)):
-        for key, row in RECALLS.scan(state, f"{by}\0".encode()):
-            code, _, number = key.decode().partition("\0")
-            if compared_lot(number) == wanted:
-                newest[by, code] = max(
-                    row, newest.get((by, code), row), key=lambda e: (e.hlc, e.id)
-                )
-    return [*dict.fromkeys(code for (_, code), row in newest.items() if not row.lifted)]
+        rows = sorted(RECALLS.scan(state, f"{by}\0".encode()), key=lambda e: (e[1].hlc, e[1].id))
+        for key, row in rows:
+            code, _, lot = key.decode().partition("\0")
+            newest[by, code, compared_lot(lot)] = row, lot
+    return ((code, lot, row.id) for (_, code, _), (row, lot) in newest.items() if not row.lifted)
 
 
 def _scope(act: Act[Any]) -> str:

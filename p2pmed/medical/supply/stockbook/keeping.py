@@ -10,11 +10,9 @@ from p2pmed.errors import Invalid
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import day_at, day_text, own_place
 from p2pmed.medical.supply.coldchain import Stay, holds_of
-from p2pmed.medical.supply.drugs import lot_standing
-from p2pmed.medical.supply.medicines.recalled_lots import is_recalled
+from p2pmed.medical.supply.medicines.recalled_lots import Recalls
 from p2pmed.medical.supply.stockbook.finding import Goods as Typed
 from p2pmed.medical.supply.stockbook.lineage import carried_holds, coded, warm_percent
-from p2pmed.medical.supply.stockbook.lot_names import lot_number
 from p2pmed.medical.supply.stockbook.queries import expiry_of, history, shelves
 from p2pmed.medical.supply.stockbook.rules import SHELVES, End, Kept
 from p2pmed.medical.supply.stockbook.views import moves_of_lot, passed
@@ -82,16 +80,16 @@ def _lay(desk: Desk, place: str, first: int, last: int) -> dict[Goods, Between]:
     }
 
 
-def is_held(desk: Desk, code: str, lot: str, place: str) -> str:
+def is_held(desk: Desk, code: str, lot: str, place: str, recalls: Recalls | None = None) -> str:
     """Why a lot is set aside at a place, or everywhere by a recall; empty if it is not. What was
     held where it lay before is held here too, until somebody there or the county has decided.
+
+    Whoever asks about many lots passes the place's ``recalls``.
     """
     state = desk.state()
-    codes, names = list(coded(state, code, lot)), dict.fromkeys((lot, lot_number(lot)))
-    by_gtin = any(lot_standing(state, each.gtin, name)[1] for each in codes for name in names)
-    if by_gtin or any(is_recalled(state, code, name, place) for name in names):
+    if (recalls or Recalls(desk, place)).of(code, lot):
         return "recalled"
-    for item in codes:
+    for item in coded(state, code, lot):
         for _, row in holds_of(state, item, place):
             return row.reason.replace("-", " ")
         for row in carried_holds(desk, item, place):

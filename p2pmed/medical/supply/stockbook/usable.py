@@ -10,11 +10,13 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping
+from functools import cache, partial
 from typing import Final
 
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import own_place
 from p2pmed.medical.supply.drugs import packs_at
+from p2pmed.medical.supply.medicines.recalled_lots import Recalls
 from p2pmed.medical.supply.products import product_of, singular
 from p2pmed.medical.supply.stockbook.keeping import is_held
 from p2pmed.medical.supply.stockbook.quantities import is_counted_in
@@ -71,12 +73,14 @@ def loose_lots(
 
     With ``below``, it covers a whole area.
     """
-    today = desk.days.this_day()
+    today, recalls_at = desk.days.this_day(), cache(partial(Recalls, desk))
     for each in shelves_now(desk, place, unbooked, below=below):
         if each.quantity or (each.end, each.item, each.lot) not in unbooked:
             yield LooseLot(
                 shelf=each,
-                set_aside=is_held(desk, each.item, each.lot, each.end.place),
+                set_aside=is_held(
+                    desk, each.item, each.lot, each.end.place, recalls_at(each.end.place)
+                ),
                 is_expired=0 < each.expiry < today,
             )
 

@@ -9,7 +9,7 @@ import pytest
 from theatre_story import SURGEON, TEAM, Theatre
 from toy_scheme import TERMS, Village
 
-from p2pmed.errors import Conflict, Denied
+from p2pmed.errors import ConfigError, Conflict, Denied
 from p2pmed.ledger.state import Layer
 from p2pmed.medical import Demographics, PatientName
 from p2pmed.medical.care.surgery.checklist import Phase, TeamRole
@@ -18,6 +18,7 @@ from p2pmed.medical.record.implants import Implant
 from p2pmed.medical.record.records import RECORDS
 from p2pmed.medical.record.typed_fields import fhir_json, reference
 from p2pmed.medical.supply.drugs import devices, devices_among
+from p2pmed.medical.supply.drugs.alerts import CallOutcome
 
 GTIN = "09506000134352"
 SIGNS = [(SURGEON, TeamRole.SURGEON)]
@@ -224,7 +225,32 @@ async def test_an_implant_is_a_device_and_its_recall_finds_it(
     assert "Mesh, lot L2" not in await recalled()
 
 
-def test_a_recalled_make_covers_a_lot_in_any_script(monkeypatch: Any) -> None:
+async def test_a_recalled_make_covers_a_lot_in_any_script(opened_at: Any) -> None:
     """An imported Device may have any text as its lot."""
-    monkeypatch.setattr(devices, "recalls_of_make", lambda *_: {b"recall": "it breaks"})
-    assert devices.is_recalled(None, Implant(name="Mesh", gtin=GTIN, lot="批号1"))
+    county, implant = (
+        await opened_at("county", "county", "shan"),
+        Implant(name="", gtin=GTIN, lot="批号1"),
+    )
+    assert not devices.is_recalled(county.desk, implant)
+    await county.equipment.recall(GTIN, "tears")
+    await county.catch_up()
+    assert devices.is_recalled(county.desk, implant)
+
+
+async def test_a_recalled_implant_is_on_the_list_to_call_until_its_patient_is_reached(
+    theatre: Theatre, opened_at: Any, meet: Any
+) -> None:
+    """It has no serial number, so the patient is ticked off."""
+    node, county = theatre.node, await opened_at("county", "county", "shan")
+    await node.surgery.implant(theatre.surgery, f"(01){GTIN}(10)HM77", name="Hernia mesh")
+    with pytest.raises(ConfigError, match="gave no pack"):
+        await node.drugs.called(GTIN, "HM77", "", CallOutcome.WELL)
+    await county.drugs.recall(GTIN, "HM77", "tears")
+    await meet(node, county)
+    for outcome, reached in ((CallOutcome.VISIT, 0), (CallOutcome.WELL, 1)):
+        assert await node.messages.recalled_lots() == ["HM77"]
+        assert [e.patient for e in (await node.messages.due()).people] == [theatre.patient]
+        called = await node.drugs.called(GTIN, "HM77", "", outcome, who=theatre.patient.hex()[:8])
+        [listed] = (await node.drugs.patients(GTIN, "HM77")).patients
+        assert (called.reached, called.patients, listed.outcome) == (reached, 1, outcome.value)
+    assert await node.messages.recalled_lots() == []

@@ -2,8 +2,12 @@
 
 import pytest
 
+from p2pmed.errors import ConfigError
 from p2pmed.medical import Demographics, PatientName
+from p2pmed.medical.pages.recalls import recalled_here
+from p2pmed.medical.supply.drugs.alerts import CallOutcome
 from p2pmed.medical.supply.medicines.gate import Against
+from p2pmed.node.health.arrival import places_without
 
 LISTED, LOT = "Metformin 500 mg tablet", "20260701"
 
@@ -60,3 +64,73 @@ async def test_the_number_alone_stops_nothing_and_only_a_doubt_asks(recalled, na
     assert "has no lot" in receipt.request_notes.no_match
     checked = await mu.medicines.check(patient, "own-code", "1", times=1, days=5)
     assert ("Is it this one?" in str(checked.against)) == is_asked
+
+
+GTIN = "09506000134352"
+
+
+@pytest.mark.parametrize("by_gtin", [False, True])
+async def test_one_recall_stops_packs_and_loose_goods_and_lists_the_patients_of_both(
+    opened_at, by_gtin
+):
+    node = await opened_at("c", ["county", "clinic"], "shan")
+    await node.medicines.adopt()
+    await node.products.publish(f"gtin,name,unit,units\n{GTIN},Metformine 500 mg,tablet,30\n")
+    await node.drugs.commission(GTIN, LOT, "2099-03-31", ["A", "B"])
+    await node.stock.receive(LISTED, "100", lot=LOT, expiry="2099-03")
+    packed, loose = [
+        (await node.patients.receive(family=e, age="40")).patient for e in ("Li", "Wu")
+    ]
+    await node.drugs.dispense(GTIN, "A", packed, because="asked")
+    await node.medicines.give(loose, LISTED, "1", times=1, days=5, happened=True)
+    named = GTIN if by_gtin else LISTED
+    await (node.drugs if by_gtin else node.medicines).recall(named, LOT, "contamination")
+    await node.catch_up()
+    assert [each.set_aside for each in node.stock.show().lying] == ["recalled"]
+    assert [each.recalled for each in node.drugs.stock().lots] == [True]
+    assert node.drugs.verify(GTIN, "B").status == "recalled"
+    assert (
+        [each.lot for each in recalled_here(node)] == await node.messages.recalled_lots() == [LOT]
+    )
+    assert {e.patient for e in (await node.drugs.patients(named, LOT)).patients} == {packed, loose}
+    if not by_gtin:  # else the ledger refuses it
+        with pytest.raises(ConfigError, match="recalled"):
+            await node.drugs.dispense(GTIN, "B", loose, because="asked")
+    await node.drugs.called(named, LOT, "A", CallOutcome.STOPPED)
+    await node.catch_up()
+    assert (await node.drugs.called(named, LOT, "", CallOutcome.STOPPED)).reached == 2
+    assert (await node.messages.due()).people == ()
+
+
+async def test_two_patent_medicines_have_no_substance_in_common(opened_at):
+    node = await opened_at("Mu")
+    await node.medicines.country("cn")
+    await node.medicines.adopt()
+    for name in ("三金片", "牛黄解毒片"):
+        await node.stock.receive(name, "100", lot=LOT)
+    await node.medicines.recall("三金片", LOT, "contamination")
+    assert [each.code for each in node.stock.show().lying if each.set_aside] == ["sanjin-tablet"]
+
+
+async def test_the_county_knows_that_a_village_has_a_recall_only_by_its_blocks(
+    opened_at, ask, tmp_path
+):
+    """An entry that the village wrote afterwards proves nothing."""
+    county, mu = await opened_at("c", "county", "shan"), await opened_at("Mu")
+    file = str(tmp_path / "drive.bundle")
+
+    async def carry(source, target):
+        await ask(source, "bundle.export", file=file, force=True)
+        await ask(target, "bundle.import", file=file)
+        await (await target.medicines.adopt()).final(timeout=10)
+
+    for node in (county, mu):
+        await ask(node, "mesh.found", name="Ledger")
+    await county.medicines.adopt()
+    recall = county.find((await county.medicines.recall(LISTED, LOT, "mould")).id)
+    await (await mu.medicines.adopt()).final(timeout=10)
+    await carry(mu, county)
+    assert places_without(county, recall) == ["shan/mu"]
+    await carry(county, mu)
+    await carry(mu, county)
+    assert places_without(county, recall) == []
