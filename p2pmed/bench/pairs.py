@@ -28,7 +28,7 @@ from p2pmed.bench.results import Conditions, conditions
 from p2pmed.bench.size import Size
 from p2pmed.errors import ConfigError
 from p2pmed.extras import Extra
-from p2pmed.values import Mutable, Value
+from p2pmed.values import Mutable, Value, field
 
 PAIR_S_MAX: Final = 300
 """A pair that takes longer counts as hung."""
@@ -46,13 +46,21 @@ class Pair(Value):
     """Cores that other programs used meanwhile, on average."""
 
 
-class Run(Mutable):
+class Later(Value):
+    """The version, and the calls of a machine, of a part that was added to a run later."""
+
+    version: str
+    calls: float
+
+
+class Run(Mutable, omit_defaults=True):
     """All results of one benchmark run, with the version, conditions and sizes used."""
 
     version: str
     conditions: Conditions
     sizes: Sizes
     parts: dict[str, list[Pair]]
+    later: dict[str, Later] = field(default_factory=dict)
 
     def to_text(self) -> str:
         """Serialize the benchmark run as JSON, with one line for each round."""

@@ -16,9 +16,10 @@ from typing import Final, NamedTuple
 import msgspec
 
 from p2pmed.bench.goals import COUNTING, STORING, number
-from p2pmed.bench.pairs import Run, read_run
+from p2pmed.bench.pairs import Later, Run, read_run
 from p2pmed.bench.parts import PARTS, RESTART_SHARE
 from p2pmed.bench.size import OF_TABLES
+from p2pmed.bench.workload import ROWS
 from p2pmed.errors import ConfigError
 
 RESULTS: Final = Path("docs/reference/benchmarks.json")
@@ -60,7 +61,7 @@ TABLES: Final[Mapping[str, tuple[Row, ...]]] = {
             "/s",
             times=STORING,
         ),
-        Row("calls that then go through 99,000 keys", "machine", "large", "/s", times=1),
+        Row("calls that then go through {keys} keys", "machine", "large", "/s", times=1),
         Row("processor time of all nodes for a call that stores", "machine", "time", "µs"),
         Row("written by all nodes for it", "machine", "written", "kB", bound=10),
         Row("longest wait of a call, in any round", "machine", "longest", "ms", bound=1_000),
@@ -147,9 +148,10 @@ def filled(page: str, run: Run) -> str:
     return _BLOCK.sub(lambda at: "\n".join((at[1], *_block(at[2], run), "", at[3])), page)
 
 
-def run_to_write(checkout: Path | None, new: Run, *, resume: bool) -> Run:
+def run_to_write(checkout: Path | None, new: Run, names: Sequence[str], *, resume: bool) -> Run:
     """Load the saved benchmark results if resuming a run; otherwise return the ``new`` run.
 
+    Parts that it lacks, ``names``, may be of another version or number of calls; the page says so.
     Raises ``ConfigError``.
     """
     if checkout is None or not all((checkout / each).is_file() for each in PAGES):
@@ -160,8 +162,12 @@ def run_to_write(checkout: Path | None, new: Run, *, resume: bool) -> Run:
         saved = read_run((checkout / RESULTS).read_text("utf-8"))
     except (OSError, msgspec.DecodeError):
         raise ConfigError(f"{checkout / RESULTS} has no run to resume") from None
-    if (saved.version, saved.sizes) != (new.version, new.sizes):
+    first, now = Later(saved.version, saved.sizes["calls"]), Later(new.version, new.sizes["calls"])
+    measured = [saved.later.get(name, first) for name in names if saved.parts.get(name)]
+    if any(each != now for each in measured) or saved.sizes | {"calls": now.calls} != new.sizes:
         raise ConfigError(f"{checkout / RESULTS} is of another version, or has other sizes")
+    if now != first:
+        saved.later |= dict.fromkeys(names, now)
     return saved
 
 
@@ -235,7 +241,8 @@ def _marked(goal: str, is_met: bool) -> str:
 
 
 def _label(row: Row, run: Run) -> str:
-    sizes = run.sizes | {"rows": run.sizes["calls"] // RESTART_SHARE}
+    calls = run.later[row.part].calls if row.part in run.later else run.sizes["calls"]
+    sizes = run.sizes | {"rows": calls // RESTART_SHARE, "keys": min(calls, ROWS["large"])}
     return row.label.format(**{name: f"{size:,.0f}" for name, size in sizes.items()})
 
 
@@ -265,6 +272,10 @@ def _about(run: Run) -> list[str]:
         f"Python {at.python}, {at.loop} and SQLite {at.sqlite}.",
         f"Rounds: {rounds}. Calls of a machine for each rate: {run.sizes['calls']:,.0f}. "
         f"Other loads lasted {run.sizes['load_s']:g} s.",
+        *(
+            f"The part `{name}` is of version {each.version}, with {each.calls:,.0f} calls instead."
+            for name, each in run.later.items()
+        ),
         f"Other programs used up to {_busy(run):.1f} cores meanwhile.",
         *([trial] if _is_trial(run) else []),
     ]

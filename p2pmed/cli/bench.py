@@ -125,7 +125,7 @@ def _tables(parsed: argparse.Namespace) -> int:
     pairs.check_parts(names)
     found = pairs.new_run(size, parsed.folder)
     if checkout or parsed.resume:
-        found = tables.run_to_write(checkout, found, resume=parsed.resume)
+        found = tables.run_to_write(checkout, found, names, resume=parsed.resume)
 
     def report(line: str) -> None:
         print(line, file=sys.stderr)

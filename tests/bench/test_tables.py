@@ -76,6 +76,10 @@ def test_a_run_alternates_outlasts_a_failure_and_is_resumed(tmp_path, monkeypatc
     assert "at the leader | 2 µs |\n" in (tmp_path / "README.md").read_text("utf-8")
     assert main(["bench", "tables", "member", "--resume", "--calls", "99", *words]) == 1
     assert "other sizes" in capsys.readouterr().err
+    monkeypatch.setitem(parts.PARTS, "program", parts.Part(measure=measure))
+    assert main(["bench", "tables", "program", "--resume", "--calls", "99", *words]) == 0
+    assert "with 99 calls instead" in capsys.readouterr().out
+    assert main(["bench", "tables", "program", "--resume", *words]) == 1
 
 
 @pytest.mark.slow
