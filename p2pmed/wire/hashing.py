@@ -5,8 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterable
 from hashlib import blake2b
 
-from nacl.bindings import crypto_generichash_blake2b_salt_personal
-
 HASH_BYTES = 32
 LONG_BYTES = 8 * 1024
 """From here on libsodium is quicker: it hashes twice as fast, but takes longer to call."""
@@ -15,6 +13,8 @@ LONG_BYTES = 8 * 1024
 def hash_bytes(data: bytes) -> bytes:
     """BLAKE2b-256 of ``data``."""
     if len(data) >= LONG_BYTES and type(data) is bytes:
+        from nacl.bindings import crypto_generichash_blake2b_salt_personal
+
         return crypto_generichash_blake2b_salt_personal(data, HASH_BYTES)
     return blake2b(data, digest_size=HASH_BYTES).digest()
 
