@@ -24,6 +24,8 @@ from p2pmed.medical.record.patients import about_patient, patient_row
 from p2pmed.values import Value
 from p2pmed.wire.codec import Bytes16, Bytes32, OptionalId, Wire
 
+VISIT: Final = "visit-by-card"
+"""The reason of the link by which a visit joins the record of the card that was shown."""
 GROUP_MAX: Final = 32
 """Pseudonyms of one person that are read together; more are somebody's mistake."""
 ReasonCode = Annotated[str, msgspec.Meta(pattern=r"\A[a-z][a-z0-9-]{1,31}\Z")]
@@ -89,6 +91,11 @@ def links_of(view: Readable, patient: bytes) -> list[Link]:
         assert row is not None  # both rows are written together
         found.append(Link(id=key[16:], row=row))
     return found
+
+
+def is_visit(view: Readable, patient: bytes) -> bool:
+    """Whether a registration is that of a visit, and has joined the record of a card."""
+    return any(e.row.reason == VISIT and e.row.one == patient for e in links_of(view, patient))
 
 
 def person_of(view: Readable, patient: bytes) -> tuple[bytes, ...]:

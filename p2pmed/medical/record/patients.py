@@ -205,15 +205,18 @@ def _check_register(act: Act[PatientRegister], view: View) -> Rejection | Refusa
 def granted(state: Readable, first: bytes, at_ms: int | None) -> Iterator[Opening]:
     """To whom grants opened the records of patients that begin with ``first``."""
     from p2pmed.medical.record.consent import readers
+    from p2pmed.medical.record.links import is_visit
     from p2pmed.medical.record.lost_keys import lost_keys
 
+    # A visitor's own clinic reads the visit, and writes under her card: the county answers for it.
+    may_answer = len(first) == 16 and not is_visit(state, first)
     whole = len(first) == 16 and at_ms is not None
     # A place goes on getting a lost device's patients: its successor may have the recovery words.
     keys = lost_keys(state).dead if whole else frozenset()
     holding = {e.id for e in readers(state, first, at_ms, inherited=keys)} if whole else frozenset()
     for rest, row in GRANTS.scan(state, first):
         key = first + rest
-        yield Opening(key[:16], row.author, row.grantee, key[16:] in holding, may_answer=True)
+        yield Opening(key[:16], row.author, row.grantee, key[16:] in holding, may_answer)
 
 
 def _drop_stand_in(view: View, patient: bytes) -> None:

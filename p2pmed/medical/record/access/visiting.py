@@ -21,6 +21,7 @@ from p2pmed.functions.local import LocalTable
 from p2pmed.medical.record.access.lookups import category_of
 from p2pmed.medical.record.access.medicine_names import LOOK_ROUNDS_MAX, named, naming_keys
 from p2pmed.medical.record.cards import fallback_number, parse_card
+from p2pmed.medical.record.links import VISIT as VISIT
 from p2pmed.medical.record.links import links_of, person_of
 from p2pmed.medical.record.patients import patient_row
 from p2pmed.medical.record.shredding import is_erased
@@ -36,8 +37,6 @@ if TYPE_CHECKING:
 
 AWAITED: Final = LocalTable(b"awaited cards.", erased="patient")
 """By the pseudonym of the visit: the card's pseudonym (16), its id (16) and its issuer (32)."""
-VISIT: Final = "visit-by-card"
-"""The reason of the link by which a visit joins the record of the card that was shown."""
 
 
 class Awaited(Discreet):
