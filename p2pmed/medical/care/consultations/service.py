@@ -20,6 +20,7 @@ from p2pmed.errors import Conflict, DecodeError, Denied, Invalid, LocalProtocolE
 from p2pmed.functions.asked import Hidden, Patient, ReaderKey, Record, Until
 from p2pmed.functions.finding import by_digits, moment_text
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.roles import CARE
 from p2pmed.identity.sealing import box_id
 from p2pmed.kinds.fields import DAY_MS, check_body
@@ -381,6 +382,11 @@ class Consultations:
     ) -> list[Draft]:
         check_body(answer)
         decided = await self._island.decide(patient, answer, _words_of(answer))
+        if decided.category is None:  # an answer is as restricted as its question
+            entry, body = self._asked(consult)
+            with reads_to("select"):
+                question, kind = await self._island.decoded(entry, body.sealed, case.key, Question)
+            decided = replace(decided, category=await self._category(question, kind))
         return sealed_drafts(
             await self._sealed(decided, REPLY_TYPE, case, patient),
             lambda sealed: ConsultReply(consult=consult, sealed=sealed),

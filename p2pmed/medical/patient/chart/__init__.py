@@ -22,6 +22,7 @@ if TYPE_CHECKING:  # what other functions may import
     from p2pmed.medical.patient.chart.inheritance import (
         Heir,
         follows_visit,
+        has_medicines,
         inherited,
         names_illness,
         with_restriction,
@@ -72,6 +73,7 @@ __all__ = [
     "could_bear",
     "days_of",
     "follows_visit",
+    "has_medicines",
     "inherited",
     "moment_of",
     "names_illness",

@@ -9,7 +9,7 @@ Implements ``spec/clinical.md``, "Restriction by origin".
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, Final, TypeAlias
 
 from p2pmed.medical.catalogue import starter, typed_result
@@ -75,10 +75,10 @@ class Heir(Discreet, kw_only=True):
     """Another facility wrote it."""
 
 
-def inherited(entries: Sequence[Heir], codes: Callable[[], MedicineCodes]) -> dict[bytes, Category]:
+def inherited(entries: Sequence[Heir], codes: MedicineCodes | None) -> dict[bytes, Category]:
     """By id, the category of each unrestricted entry whose origin is restricted.
 
-    ``entries`` are in the order of writing. ``codes`` is called only if medicines are compared.
+    ``entries`` are in the order of writing. ``codes`` is needed only with medicines among them.
     """
     own = {each.names[0]: each.restriction for each in entries if each.restriction}
     heirs = [each for each in entries if not (each.restriction or each.is_settled)]
@@ -94,6 +94,11 @@ def _beside_refills(
     """The note and the warnings of a visit with a restricted refill are likely to name it."""
     visits = {event_in(e.members): refills[e.names[0]] for e in heirs if e.names[0] in refills}
     return _of_visits((e for e in heirs if e.members.get("resourceType") in NOTES), visits)
+
+
+def has_medicines(entries: Iterable[Heir]) -> bool:
+    """Whether ``inherited`` needs the codes of medicines, which are slow to load."""
+    return any(each.members.get("resourceType") in ORDERS for each in entries)
 
 
 def with_warnings(new: Sequence[Heir], found: Mapping[bytes, Category]) -> dict[bytes, Category]:
@@ -185,14 +190,14 @@ def _of_visits(heirs: Iterable[Heir], visits: Mapping[str, Category]) -> dict[by
 def _refills(
     entries: Sequence[Heir],
     restricted: Mapping[bytes, Category],
-    codes: Callable[[], MedicineCodes],
+    codes: MedicineCodes | None,
 ) -> dict[bytes, Category]:
     """The medicines that repeat or replace a restricted order, or that continue one."""
     orders = [each for each in entries if each.members.get("resourceType") in ORDERS]
-    if not any(each.names[0] in restricted for each in orders):
+    if codes is None or not any(each.names[0] in restricted for each in orders):
         return {}
     now, found = dict(restricted), dict[bytes, Category]()
-    for each, sources in _with_sources(orders, codes()):
+    for each, sources in _with_sources(orders, codes):
         category = next(filter(None, map(now.get, sources)), None)
         if category and each.names[0] not in now and _may_follow(each):
             now[each.names[0]] = found[each.names[0]] = category

@@ -12,7 +12,7 @@ from contextlib import contextmanager
 from functools import partial
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
-from p2pmed.aio.threads import by_count, by_size
+from p2pmed.aio.threads import by_size
 from p2pmed.aio.turns import give_way
 from p2pmed.errors import ConfigError, Denied, Invalid
 from p2pmed.functions.asked import Card, Patient, PatientRecord
@@ -31,7 +31,7 @@ from p2pmed.medical.fhir.json import parse, spelled
 from p2pmed.medical.fhir.labels import NARROWEST, without_secrecy
 from p2pmed.medical.fhir.resources import Resource, reread_resource
 from p2pmed.medical.fhir.secrecy import RestrictedWords, choosing, hints_at, secret_in, secret_of
-from p2pmed.medical.patient.chart import LONGEST_DAYS, TOLD_IN, inherited, with_restriction
+from p2pmed.medical.patient.chart import LONGEST_DAYS, TOLD_IN, with_restriction
 from p2pmed.medical.patient.closing import words
 from p2pmed.medical.patient.closing.answers import (
     Audiences,
@@ -59,7 +59,7 @@ from p2pmed.medical.patient.closing.letters import letters_with
 from p2pmed.medical.patient.closing.nameless import NamelessEntries
 from p2pmed.medical.patient.closing.reasons import exposed_reasons
 from p2pmed.medical.patient.closing.returned import exposed_results
-from p2pmed.medical.patient.timelines import heirs_of
+from p2pmed.medical.patient.timelines import heirs_of, inherited_among
 from p2pmed.medical.record.access.case_texts import is_of_this_place
 from p2pmed.medical.record.access.medicine_names import closed_keys, open_keys
 from p2pmed.medical.record.access.open_details import open_secrets
@@ -426,12 +426,12 @@ class Closing:
     ) -> dict[bytes, tuple[TimelineItem, Category]]:
         """Those of the open ``records`` whose origin is restricted, such as an old refill."""
         node = self._node
-        if not (await node.restricted.has_any(patient) or node.referrals.all(patient=patient)):
+        if not (node.restricted.has_any(patient) or node.referrals.all(patient=patient)):
             return {}
         with reads_to("select"):
             items = await node.timelines.of(patient, person=True, purpose=Purpose.UPKEEP)
         entries = await heirs_of(node, items, records)
-        found = await by_count(len(entries), inherited, entries, node.hooks.resolver)
+        found = await inherited_among(node, entries)
         # Another facility's entry is restricted here already, but still open to other readers.
         return {
             each.id: (each, category)
@@ -604,7 +604,7 @@ class Closing:
         entries = await heirs_of(node, chosen, {e.id for e in items if e.reason != REFILED})
         ordered = dict.fromkeys(prescribed_before(entries), to)
         entries = with_restriction(entries, ordered)
-        found = ordered | await by_count(len(entries), inherited, entries, node.hooks.resolver)
+        found = ordered | await inherited_among(node, entries)
         heirs = found.keys() - sources
         wanted = self._each_once(each for each in items if each.id in heirs)
         return [(e, [(e.resource, to)]) for e in wanted if e.resource and not e.is_restricted]

@@ -48,7 +48,9 @@ class RestrictedKeys:
         stamp = shared_key(self._node.desk, self._node.key), self._categories()
         if stamp == self._none_at or stamp[0] is None or len(self._readers()) < 2:
             return False
-        if any(map(self._lacking, islice(self._registered_here(), SAMPLE))):
+        rows = PATIENTS.scan(self._node.state())
+        own = (patient for patient, row in rows if row.author == self._node.key)
+        if any(map(self._lacking, islice(own, SAMPLE))):
             return True
         self._none_at = stamp
         return False

@@ -8,7 +8,7 @@ Implements ``spec/clinical.md``, "Restriction by origin".
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container, Iterable, Mapping, Sequence
+from collections.abc import Container, Iterable, Mapping, Sequence
 from functools import cache, partial
 from typing import TYPE_CHECKING, Any, Final
 
@@ -42,6 +42,8 @@ if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
 
 AT_ONCE: Final = 64
+ENTRY_BYTES: Final = 512
+"""About as much work as one entry is."""
 
 
 async def of_own_key(node: Records, entry: Entry, item: TimelineItem) -> Category | None:
@@ -53,10 +55,9 @@ async def of_own_key(node: Records, entry: Entry, item: TimelineItem) -> Categor
     referrals = node.opener.lent_records.came_with(entry)
     if not referrals or item.kind in (*STAY_OPEN, "Patient"):
         return None
+    own = await node.desk.by_size(len(raw), carried_category, raw)
     told = (node.hooks.referral_restriction(item.patient, each) for each in referrals)
-    return await node.desk.by_size(len(raw), carried_category, raw) or next(
-        filter(None, told), None
-    )
+    return own or next(filter(None, told), None)
 
 
 async def as_restricted_here(
@@ -73,7 +74,7 @@ async def as_restricted_here(
     items = _with_versions(items, {record: to for record, to in by_hand.items() if to})
     unsettled = {e.id for e in others if e.reason != REFILED} - by_hand.keys()
     entries = await heirs_of(node, items, unsettled, referrals)
-    found = await node.desk.by_size(_size(items), _found, entries, words, node.hooks.resolver)
+    found = await node.desk.by_size(_size(items), _found, entries, words, _codes(node, entries))
     return _with_versions(items, found)
 
 
@@ -101,9 +102,9 @@ def for_this_role(items: list[TimelineItem]) -> list[TimelineItem]:
 
 
 def _found(
-    entries: Sequence[Heir], words: RestrictedWords, codes: Callable[[], MedicineCodes]
+    entries: Sequence[Heir], words: RestrictedWords, codes: MedicineCodes | None
 ) -> dict[bytes, Category]:
-    """By origin; then by the words, among which are the diagnoses just found; and so again."""
+    """Restrict entries by origin, then by words, and then what follows from those."""
     with choosing():  # no reader's choice changes it
         found = chart.inherited(entries, codes)
         entries = chart.with_restriction(entries, found)
@@ -138,6 +139,18 @@ def _is_unlisted_answer(diagnosis: Heir) -> bool:
     """Whether it is restricted, came from elsewhere, and has a name that no list restricts."""
     is_answer = diagnosis.referral or diagnosis.is_foreign
     return bool(diagnosis.restriction and is_answer) and not secret_in(diagnosis.members)
+
+
+async def inherited_among(
+    node: Records, entries: Sequence[Heir], size: int = 0
+) -> dict[bytes, Category]:
+    """``inherited``, in a thread if there are many ``entries`` or they have a large ``size``."""
+    size += ENTRY_BYTES * len(entries)
+    return await node.desk.by_size(size, chart.inherited, entries, _codes(node, entries))
+
+
+def _codes(node: Records, entries: Iterable[Heir]) -> MedicineCodes | None:
+    return node.hooks.resolver() if chart.has_medicines(entries) else None
 
 
 async def heirs_of(
@@ -220,8 +233,7 @@ async def inherited_by(
                 referral=told(answers) or told(referral),
             )
         )
-    size = sum(len(each.raw) for each in new) + AT_ONCE * len(entries)
-    found = await node.desk.by_size(size, chart.inherited, entries, node.hooks.resolver)
+    found = await inherited_among(node, entries, sum(len(each.raw) for each in new))
     found = chart.with_warnings(entries[-len(new) :], found)
     return [found.get(name) for name in names]
 
@@ -229,11 +241,7 @@ async def inherited_by(
 async def _selected(node: Records, patient: bytes, new: Iterable[Resource]) -> list[TimelineItem]:
     """The record, if a restricted entry of it can be the origin of a ``new`` one."""
     names_order = any(b'"order"' in each.raw for each in new)  # it may be a prescription
-    if (
-        names_order
-        or await node.restricted.has_any(patient)
-        or _RestrictedReferrals(node, [patient])
-    ):
+    if names_order or node.restricted.has_any(patient) or _RestrictedReferrals(node, [patient]):
         return await _record(node, patient)
     return []
 

@@ -109,10 +109,15 @@ class RestrictedDiagnoses:
             search.elsewhere = elsewhere
         return RestrictedWords.joined((words, elsewhere))
 
-    async def has_any(self, patient: bytes) -> bool:
-        """Whether this device reads a restricted record of a person, or has restricted one here."""
-        for name, ring, search in self._searched(self._rings(patient), _opens_any):
-            await self._catch_up(name, ring, search)
+    def has_any(self, patient: bytes) -> bool:
+        """Whether this device reads a restricted record of a person, or has restricted one here.
+
+        Call ``words`` first.
+        """
+        searches = map(self._searches.get, person_of(self._node.state(), patient))
+        if not any(each and (each.by_key or each.refilings) for each in searches):
+            return False  # as for most patients
+        for _, ring, search in self._searched(self._rings(patient), _opens_any):
             if not SENSITIVE.isdisjoint(map(ring.category_of, search.by_key)):
                 return True
         return any(self.own_view(patient).values())

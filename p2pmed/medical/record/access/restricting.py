@@ -97,6 +97,8 @@ async def decide_each(
         if not _is_exempt(given):
             heirs.setdefault(who, []).append(at)
     async for who, places in node.desk.paced(heirs.items(), 16):
+        if len(heirs) > 1:  # among many, a patient's search may have left the cache
+            await node.restricted.words(who)
         found = await _by_origin(node, who, [decided[at] for at in places], goes_back)
         for at, resource in zip(places, found, strict=True):
             decided[at] = decided[at] if isinstance(written[at][1], DecidedResource) else resource
@@ -107,7 +109,7 @@ async def _by_origin(
     node: Records, patient: bytes, resources: list[Resource], goes_back: bytes
 ) -> list[Resource]:
     """One patient's decided ``resources``, each at least as restricted as its origin."""
-    if not await _may_inherit(node, patient, resources):
+    if not _may_inherit(node, patient, resources):
         return resources
     referral = goes_back or node.opener.lent_records.way_back(patient)
     found = await node.hooks.inherited_by(patient, resources, referral)
@@ -120,13 +122,13 @@ async def _by_origin(
     ]
 
 
-async def _may_inherit(node: Records, patient: bytes, resources: Sequence[Resource]) -> bool:
+def _may_inherit(node: Records, patient: bytes, resources: Sequence[Resource]) -> bool:
     """A quick test, which spares most writes the opening of the record."""
     if all(each.category in SENSITIVE for each in resources):
         return False
     if any(each.category in SENSITIVE or b'"order"' in each.raw for each in resources):
         return True
-    return any(REFERRALS.scan(node.state(), patient)) or await node.restricted.has_any(patient)
+    return any(REFERRALS.scan(node.state(), patient)) or node.restricted.has_any(patient)
 
 
 def answers_restricted(node: Records, patient: bytes) -> bool:

@@ -166,6 +166,16 @@ async def test_the_answer_to_a_restricted_referral_is_restricted(places, opened_
     assert (await clinic.visits.record(patient, reasons=["Neuritis"])).closed == ("Neuritis",)
 
 
+async def test_a_specialists_answer_is_as_restricted_as_the_question(places, meet):
+    clinic, north, patient = places
+    for question, answer in (("Is this HIV?", "Begin the red ones"), ("A cough", "Give honey")):
+        asked = await clinic.consultations.ask(patient, north.box_key, question)
+        await meet(clinic, north)
+        await north.consultations.reply(asked.id, answer)
+        await meet(clinic, north)
+        assert (await entry_with(clinic, patient, answer)).is_restricted is ("HIV" in question)
+
+
 async def test_a_text_to_close_that_no_entry_has_is_a_warning(places):
     clinic, _, patient = places
     for typed, is_warned in (("Vitilgo", True), ("Vitiligo", False)):

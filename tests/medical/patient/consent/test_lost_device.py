@@ -102,7 +102,7 @@ async def test_a_second_computer_reads_who_was_registered_before_it_came(
     assert (told["patients"], told["verdict"]) == (1, "applied")
     assert first.consent.facility.due() == []
     await meet(first, second, other)
-    assert await read(second, patient) == ["Patient", "Encounter", "closed"]
+    assert await read(second, patient) == ["Patient", "Encounter", "Observation"]
     assert await read(second, theirs) == ["closed", "closed"]
     assert await read(other, patient) == ["closed"] * 3
     await second.submit(visit(patient))
