@@ -9,7 +9,7 @@ Implements ``spec/clinical.md``, "Restriction by origin".
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from typing import Any, Final, TypeAlias
 
 from p2pmed.medical.catalogue import starter, typed_result
@@ -34,7 +34,7 @@ from p2pmed.medical.patient.chart.medicines import (
 )
 from p2pmed.medical.patient.chart.pregnancy_clues import clues_in
 from p2pmed.medical.patient.chart.sources import Item, first_day
-from p2pmed.medical.patient.chart.treatments import supply_days
+from p2pmed.medical.patient.chart.treatments import is_usually_a_course, says_lasting, supply_days
 from p2pmed.medical.record.origins import VISIT_ID, event_in, origin_in
 from p2pmed.values import Discreet, replace
 
@@ -192,25 +192,50 @@ def _refills(
     restricted: Mapping[bytes, Category],
     codes: MedicineCodes | None,
 ) -> dict[bytes, Category]:
-    """The medicines that repeat or replace a restricted order, or that continue one."""
+    """The medicines that repeat or replace a restricted order, or that continue one.
+
+    A treatment that began openly is for another illness, even if a restricted visit refilled it.
+    """
     orders = [each for each in entries if each.members.get("resourceType") in ORDERS]
     if codes is None or not any(each.names[0] in restricted for each in orders):
         return {}
     now, found = dict(restricted), dict[bytes, Category]()
-    for each, sources in _with_sources(orders, codes):
-        category = next(filter(None, map(now.get, sources)), None)
-        if category and each.names[0] not in now and _may_follow(each):
-            now[each.names[0]] = found[each.names[0]] = category
+    visits, ordinary = _restricted_visits(entries, restricted), set[bytes]()
+    for each, item, named, before in _with_sources(orders, codes):
+        name = each.names[0]
+        category = now.get(named) or (None if before in ordinary else now.get(before))
+        if category and _may_follow(each, now):
+            now[name] = found[name] = category
+        if _is_ordinary(each, named, before, now, visits, ordinary) and not _tells_illness(item):
+            ordinary.add(name)
     return found
 
 
-def _may_follow(order: Heir) -> bool:
-    return not (order.is_settled or _stays_open(order.members))
+def _is_ordinary(
+    order: Heir,
+    named: bytes,
+    before: bytes,
+    restricted: Container[bytes],
+    visits: Container[str],
+    ordinary: Container[bytes],
+) -> bool:
+    """Whether an order begins a treatment openly, or goes on with an ``ordinary`` one.
+
+    One that is restricted for itself, and not by its visit or the order that it names, does not.
+    """
+    if order.names[0] not in restricted:
+        return not before or before in ordinary
+    inherits = event_in(order.members) in visits or (named in restricted and named in ordinary)
+    return inherits and before in ordinary
+
+
+def _may_follow(order: Heir, restricted: Container[bytes]) -> bool:
+    return not (order.names[0] in restricted or order.is_settled or _stays_open(order.members))
 
 
 def _with_sources(
     orders: Sequence[Heir], codes: MedicineCodes
-) -> Iterator[tuple[Heir, tuple[bytes, ...]]]:
+) -> Iterator[tuple[Heir, Item, bytes, bytes]]:
     """Each medicine, the oldest first, with the order that it names and the one it continues."""
     ids = {name: each.names[0] for each in orders for name in each.names}
     ids |= {first: e.names[0] for e in orders if (first := origin_in(e.members).corrects)}
@@ -218,7 +243,7 @@ def _with_sources(
     last = dict[str, Item]()
     for item, each in sorted(items, key=lambda pair: pair[0].day):
         named, before = ids.get(origin_in(each.members).order, b""), last.get(item.product.base)
-        yield each, (named, before.record if before and _continues(item, before) else b"")
+        yield each, item, named, before.record if before and _continues(item, before) else b""
         if not (is_stop(each.members) or each.is_withdrawn):
             last[item.product.base] = item
 
@@ -231,6 +256,12 @@ def _continues(order: Item, before: Item) -> bool:
     """
     begun, day = first_day(before.day), first_day(order.day)
     days = supply_days(before.resource) or ordered_days(before.resource) or 0
+    if not days and is_usually_a_course(before.product) and not says_lasting(before.resource):
+        days = COURSE_DAYS_MAX
     lasts = days if 0 < days <= COURSE_DAYS_MAX else days + UNSAID_DAYS
+    return not (begun and day) or (day - begun).days <= lasts or _tells_illness(before)
+
+
+def _tells_illness(order: Item) -> bool:
     with choosing():  # by the name alone, whatever a writer is choosing
-        return not (begun and day) or (day - begun).days <= lasts or bool(hints_at(before.name))
+        return bool(hints_at(order.name))

@@ -65,8 +65,12 @@ def may_last(said: bool | None, days: int | None, product: ProductCode) -> bool:
 
 def is_in_doubt(said: bool | None, days: int | None, product: ProductCode) -> bool:
     """Whether nothing speaks for a course either: not the record, its length or its substance."""
-    is_usual = not USUALLY_A_COURSE.isdisjoint(product.suspects | product.groups)
-    return said is None and (days or 0) > SHORT_DAYS and not is_usual
+    return said is None and (days or 0) > SHORT_DAYS and not is_usually_a_course(product)
+
+
+def is_usually_a_course(product: ProductCode) -> bool:
+    """Whether a medicine is one of ``USUALLY_A_COURSE``."""
+    return not USUALLY_A_COURSE.isdisjoint(product.suspects | product.groups)
 
 
 def start_of(members: Mapping[str, Any]) -> str:

@@ -54,7 +54,7 @@ async def test_a_finished_course_restricts_no_later_one_and_an_allergy_stays_ope
         patient,
         diagnoses=["HIV infection", "Hypertension"],
         tests=["Penicillin skin test: positive", "Blood sugar: 6 mmol/L", "Skin smear: bacilli"],
-        gives=["Zinc 20 mg, 30 tablets"],
+        gives=["Riboflavin 20 mg, 30 tablets"],
         at=days_ago(20),
     )
     await course(at=days_ago(20))  # outside the form, on the day of that visit
@@ -63,13 +63,30 @@ async def test_a_finished_course_restricts_no_later_one_and_an_allergy_stays_ope
     assert all(each in read for each in ("Hypertension", "Penicillin", "Blood sugar"))
     assert [each for each in ("Paracetamol", "bacilli") if each in read] == []
 
-    saved = await clinic.visits.record(patient, gives=["Zinc 20 mg, 30 tablets"], because="refill")
+    saved = await clinic.visits.record(
+        patient, gives=["Riboflavin 20 mg, 30 tablets"], because="refill"
+    )
     assert len(saved.given) == 1
     await course(because="checked")
     await meet(clinic, north)
     read = await read_at(north, patient)
-    assert ("Paracetamol" in read, "Zinc" in read) == (True, False)
-    assert [each[:4] for each in saved.closed] == ["Zinc"]  # and the nurse is told
+    assert ("Paracetamol" in read, "Riboflavin" in read) == (True, False)
+    assert [each[:4] for each in saved.closed] == ["Ribo"]  # and the nurse is told
+
+
+async def test_a_restricted_visit_does_not_close_ordinary_treatments_for_good(places, meet):
+    clinic, north, patient = places
+    visit = partial(clinic.visits.record, patient, because="checked")
+    await visit(diagnoses=["Hypertension"], gives=["Amlodipine 5 mg, 30 tablets"], at=days_ago(90))
+    gives = ["Amlodipine 5 mg, 31 tablets", "Paracetamol 500 mg, 10 tablets", "Riboflavin 5 mg, 9"]
+    await visit(diagnoses=["Gonorrhoea"], gives=gives, at=days_ago(60))
+    gives = ["Amlodipine 10 mg, 30 tablets", "Paracetamol 500 mg, 12 tablets"]
+    await visit(diagnoses=["Sprained ankle"], gives=gives, note="Rest the foot", at=days_ago(2))
+    await visit(gives=["Riboflavin 5 mg, 9"])
+    await meet(clinic, north)
+    read = await read_at(north, patient)
+    assert [each for each in (*gives, "Rest the foot") if each not in read] == []
+    assert [each for each in ("31 tablets", "10 tablets", "Riboflavin") if each in read] == []
 
 
 async def test_a_medicine_that_is_opened_by_hand_ends_the_chain(places):
