@@ -28,7 +28,7 @@ def make(
     moved: Callable[[Lost], None] = lambda lost: None,
 ) -> Finder:
     """One that announces nothing; ``moved`` hears which addresses' channels are to end."""
-    links: Any = SimpleNamespace(dial=dial, peers=(), moved=moved)
+    links: Any = SimpleNamespace(dial=dial, peers=(), moved=moved, cause_at=lambda address: None)
     return Finder(
         links=links,
         own_key=bytes(32),
@@ -58,6 +58,17 @@ async def test_an_address_that_cannot_be_dialled_gives_its_place_back() -> None:
         finder.hint("127.0.0.1:7420", Source.TYPED, Via.TYPED)
         async with asyncio.timeout(30):
             await dialled.wait()
+
+
+async def test_a_failure_counts_as_repeated_only_after_two_in_a_row() -> None:
+    finder, address, found = make(lambda *_, **__: None), "127.0.0.1:7420", []
+    async with finder.run(0):
+        finder.hint(address, Source.TYPED, Via.TYPED)
+        finder._book.misses = lambda where: True  # the test ends the dials itself
+        for reason in ("refused", "timeout", "refused", "refused", "timeout"):
+            finder.dial_failed(address, reason, None)
+            found.append(finder.fails_again("refused"))
+    assert found == [False, False, False, True, False]
 
 
 async def test_who_slept_long_ends_every_channel(

@@ -23,6 +23,8 @@ from p2pmed.sentences import say
 CHUNK_BYTES: Final = 32 * 1024
 CHUNKS_MAX: Final = 4_096
 BYTES_MAX: Final = 1024 * 1024
+DELETING_BYTES_MAX: Final = 4 * BYTES_MAX
+"""From edition 10, while the oldest chunk is of a long deletion: that may have 1.4 MB by itself."""
 
 Written = tuple[int, bytes, bytes | None]
 """Revision, key, and the row as it is stored; ``None`` if it was deleted."""
@@ -106,7 +108,7 @@ class History:
         """Store what was added, and delete the oldest chunks beyond the limits.
 
         With the ``stamp`` of its rows, a chunk is a change list, so the log holds each value once.
-        With ``keeps_new`` the added chunks stay whatever their size, so that a watch gets them.
+        With ``keeps_new`` the added chunks stay whatever their size, and a long deletion longer.
         """
         head, start = self._head, self._prefix + b"r/"
         old_end = head.end if keeps_new else head.end + len(self._chunks)
@@ -114,14 +116,19 @@ class History:
             raw = change_list(start, stamp, chunk) if stamp else msgspec.msgpack.encode(chunk)
             view.put(self._key(head.end), raw)
             head.end, head.size = head.end + 1, head.size + len(raw)
-        while head.first < old_end and (
-            head.size > BYTES_MAX or head.end - head.first > CHUNKS_MAX
-        ):
+        while head.first < old_end and self._is_beyond(BYTES_MAX):
             raw = view.get(self._key(head.first)) or b""
+            revision, _, row = _decode_chunk(raw)[-1]
+            is_in_deletion = keeps_new and row is None and len(raw) >= CHUNK_BYTES // 2
+            if is_in_deletion and not self._is_beyond(DELETING_BYTES_MAX):
+                break
             view.delete(self._key(head.first))
-            head.floor = max(head.floor, _decode_chunk(raw)[-1][0])
+            head.floor = max(head.floor, revision)
             head.first, head.size = head.first + 1, head.size - len(raw)
         view.put(self._prefix + b"h", msgspec.msgpack.encode(head))
+
+    def _is_beyond(self, bytes_max: int) -> bool:
+        return self._head.size > bytes_max or self._head.end - self._head.first > CHUNKS_MAX
 
     def forget(self, view: View) -> None:
         """Delete all changes so far, also those that are not saved yet."""

@@ -70,13 +70,13 @@ def test_a_range_has_the_limits_of_a_read(limit):
         Notes().delete_range(limit=limit)
 
 
-def test_the_history_keeps_a_command_that_alone_exceeds_it():
+def test_the_history_keeps_a_long_deletion_until_much_more_has_come():
     state, keys = Layer(EmptyState()), [b"%0128d" % each for each in range(10_000)]
-    for writes in ({b"first": b"1"}, dict.fromkeys(keys)):
+    for writes in ({b"first": b"1"}, dict.fromkeys(keys), {}, {b"next": b"1"}):
         (history := History(state, b"x/notes/")).add(writes)
         history.save(state, b"stamp", keeps_new=True)
-    assert [key for _, key, _ in history.after(1, b"")] == keys
-    (history := History(state, b"x/notes/")).add({b"last": b"1"})
+    assert [key for _, key, _ in history.after(1, b"")][:10_000] == keys
+    (history := History(state, b"x/notes/")).add(dict.fromkeys(keys[:200], bytes(16_000)))
     history.save(state, b"stamp", keeps_new=True)
     with pytest.raises(Compacted):
         history.after(1, b"")
