@@ -32,4 +32,4 @@ def planned(given: Wish | MedicationOrder, row_of: RowOf) -> Judged:
 
 def order_of(given: Wish | MedicationOrder, product: MedicineProduct) -> MedicineOrder:
     """What an order's fields mean for a product."""
-    return reading._order(part_of(given).order if isinstance(given, Wish) else given, product)
+    return reading.read_dosage(part_of(given).order if isinstance(given, Wish) else given, product)

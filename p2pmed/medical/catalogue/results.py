@@ -41,6 +41,25 @@ _COLON: Final = re.compile(r"(?<!\d)[:：]|[:：](?!\d)|(?<![<>])=")
 _COLONS_MAX: Final = 4
 _FIGURE: Final = re.compile(r"(?<![A-Za-z\d])\d")
 """The digit of CD8 is none."""
+_DURATION: Final = re.compile(
+    r"\d+ ?(?:(?:h|hrs?|hours?|min(?:ute)?s?)\b|小时|分钟)", re.IGNORECASE
+)
+"""When or for how long a sample is taken, which is part of a test's name."""
+_NOT_YET: Final = frozenset(
+    {
+        "pending",
+        "to be done",
+        "awaited",
+        "ordered",
+        "sent",
+        "待查",
+        "待检",
+        "pendiente",
+        "en attente",
+    }
+)
+_PAIR: Final = re.compile(r"[^:]*\w:[A-Z]{1,5}")
+"""Two abbreviations, as in LH:FSH."""
 _LEVELS: Final = frozenset(
     {
         *("hi", "lo", "high", "low", "raised", "normal", "abnormal", "haemolysed", "hemolyzed"),
@@ -230,6 +249,8 @@ def _apart(catalogue: Catalogue, text: str) -> tuple[str, str]:
     text = " ".join(text.split())
     if (whole := _listed_name(catalogue, text)) is not None:
         return whole
+    if _PAIR.fullmatch(text) and not result_of(catalogue, text.partition(":")[0]).row:
+        return _one_part(catalogue, text)
     colons = [*islice(_COLON.finditer(text), _COLONS_MAX)]
     for colon, following in zip_longest(colons, colons[1:]):
         name, said = text[: colon.start()].strip(), text[colon.end() :].strip()
@@ -258,13 +279,25 @@ def _listed_name(catalogue: Catalogue, text: str) -> tuple[str, str] | None:
 def _may_be_result(catalogue: Catalogue, name: str, said: str) -> bool:
     """A measured test has a number or a level, and no measured test's name is a result."""
     test = result_of(catalogue, name).row
-    if _FIGURE.search(said) or answers_in(catalogue, said) or _CHOICE.fullmatch(said):
+    if said.strip().casefold() in _NOT_YET or (_DURATION.search(said) and not _has_figure(said)):
+        return False
+    if _has_figure(said) or answers_in(catalogue, said) or _CHOICE.fullmatch(said):
         return True
     if test and test.units:
         return not _LEVELS.isdisjoint(re.findall(r"[\u3400-\u9fff]常?|[^\W\d]+", said.casefold()))
     other, ratio = catalogue.named(said, TESTS), starter().rows["ratio"]
     is_ratio = spelled(said).endswith(tuple(map(spelled, ratio.every_name)))
     return not (is_ratio or (other and other.units))
+
+
+def _has_figure(said: str) -> bool:
+    return _FIGURE.search(_DURATION.sub("", said)) is not None
+
+
+def unparted_test(catalogue: Catalogue, test: Result) -> Row | None:
+    """The listed test before the colon of a name that was kept whole: the rest may be a result."""
+    name, *rest = _COLON.split(test.words, maxsplit=1)
+    return catalogue.named(name, TESTS) if rest and not (test.row or test.said) else None
 
 
 def _without_colon(catalogue: Catalogue, text: str) -> tuple[str, str] | None:
@@ -276,7 +309,8 @@ def _without_colon(catalogue: Catalogue, text: str) -> tuple[str, str] | None:
         name, said = text[:cut].strip(), text[cut:].strip(" :：")
         if row := catalogue.named(name, TESTS):
             found = result_of(catalogue, row, said)
-            if found.answer or found.value is not None or said[:1].isdecimal():
+            is_number = said[:1].isdecimal() and _has_figure(said)
+            if found.answer or found.value is not None or is_number:
                 return name, said
         elif text[cut - 1] in " :：" and catalogue.called(said, ("result",)):
             unknown = name.rstrip(":："), said

@@ -101,11 +101,22 @@ def handed_as(said: Prescribed, medicine: str) -> Substitute:
 
 def label_of(other: Substitute) -> tuple[str, str]:
     """How what is handed over is taken, and its further directions."""
+    dose = listed("; ", other.order.schedule()) if other.order else how_taken(other.prescribed)
+    return dose, listed(", ", _further(other))
+
+
+def label_doubts(other: Substitute) -> list[str]:
+    """Nothing reads the prescriber's own words, so with another strength a person must."""
+    words = _further(other)[1]
+    doubt = say("“{0}” was written for another strength. Does it still hold?", words)
+    return [doubt] if words and other.worth != 1 else []
+
+
+def _further(other: Substitute) -> tuple[str, str]:
     said, order = other.prescribed, other.order
     if order is None:
-        return how_taken(said), listed(", ", label_words(said, prescribed_order(said, None)))
-    words = _apart(after_doses(said, order), listed(", ", order.remarks()))
-    return listed("; ", order.schedule()), listed(", ", words)
+        return label_words(said, prescribed_order(said, None))
+    return _apart(after_doses(said, order), listed(", ", order.remarks()))
 
 
 def request_json(
@@ -219,9 +230,7 @@ def _given_dosages(said: Prescribed, other: str, noted: NotedOrder | None) -> li
     try:
         given = handed_as(said, other)
         if given.order and given.order.steps and given.worth != 1:  # a label's taper has no codes
-            words = after_doses(given.prescribed, given.order)
-            own = _apart(words, listed(", ", given.order.remarks()))[1]
-            return dosages_json(replace(given.order, instruction=own)) or []
+            return dosages_json(replace(given.order, instruction=_further(given)[1])) or []
         return _dosages(given.prescribed, noted)
     except ConfigError:  # an earlier release gave it without working the dose out
         told = listed("; ", (each["text"] for each in _dosages(said, None)))

@@ -95,7 +95,7 @@ def line_of(node: Records, medicine: str, order: MedicineOrder, amount: str) -> 
 
 def _route(node: Records, medicine: str, order: MedicineOrder) -> str | None:
     """The usual route of a form is printed, but "by mouth" only for what is always swallowed."""
-    route = order.likely_route
+    route = None if order.unread else order.likely_route  # such words may be another route
     if order.is_route_picked:
         return ""
     if route is Route.IV and order.product.form == INFUSION:

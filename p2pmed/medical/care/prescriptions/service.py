@@ -61,6 +61,7 @@ from p2pmed.medical.care.prescriptions.contents import (
 from p2pmed.medical.care.prescriptions.fhir import (
     NotedOrder,
     handed_as,
+    label_doubts,
     label_of,
     prescribed_order,
 )
@@ -306,7 +307,7 @@ class Prescriptions:
             owed=other.counted(after.left) if after.left else "",
             due=day_text(after.due) if after.due is not None else None,
             alone=alone,
-            unchecked=(*unchecked, *gaps, *more),
+            unchecked=(*unchecked, *gaps, *more, *label_doubts(other)),
             dose=label_of(other)[0],
             directions=label_of(other)[1],
         )
@@ -590,7 +591,7 @@ class Prescriptions:
             stops=tuple(stops),
         )
         issued = await self.prescribe(patient, wanted, because, second, card)
-        doubts = unit_doubts(entered, unit, self._node.medicines.row_of)
+        doubts = unit_doubts(order, unit)
         return replace(issued, unchecked=(*doubts, *issued.unchecked))
 
     async def prescribe(

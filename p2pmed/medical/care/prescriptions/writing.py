@@ -24,8 +24,8 @@ from p2pmed.medical.supply.medicines.quantities import (
     unit_for,
     unit_in,
 )
-from p2pmed.medical.supply.medicines.reading import RowOf, read_order
 from p2pmed.medical.supply.medicines.rules import Medicine
+from p2pmed.medical.supply.medicines.unlisted import unit_of_unlisted
 from p2pmed.sentences import say
 from p2pmed.values import Value
 
@@ -64,19 +64,22 @@ def counting_unit(entered: MedicationOrder, chosen: Unit | None, row: Medicine |
         if chosen or row is None:
             raise
         return row.unit
-    is_injected = row is not None and row.unit is Unit.AMPOULE
-    return Unit.AMPOULE if is_injected and _names_no_form(entered, chosen) else unit
+    if unit is not Unit.TABLET or not _names_no_form(entered, chosen):
+        return unit
+    if row is None:  # nothing but the default has said tablets
+        return unit_of_unlisted(entered.medicine, "", entered.route)
+    return Unit.AMPOULE if row.unit is Unit.AMPOULE else unit
 
 
 def _names_no_form(entered: MedicationOrder, chosen: Unit | None) -> bool:
     return not (chosen or says_form(generic(entered.medicine)) or unit_in(str(entered.dose)))
 
 
-def unit_doubts(entered: MedicationOrder, chosen: Unit | None, row_of: RowOf) -> list[str]:
-    """Say so if a command counts in tablets, as it always has, although nothing tells the form."""
-    read = read_order(entered, row_of)
-    is_open = read.row is None and read.order.is_unsure
-    return [say(NO_UNIT)] if is_open and _names_no_form(entered, chosen) else []
+def unit_doubts(order: MedicineOrder, chosen: Unit | None) -> list[str]:
+    """Say so if a command counts in pieces only because nothing tells the form."""
+    product = order.product
+    is_open = product.unit is Unit.PIECE and not (chosen or product.routes)
+    return [say(NO_UNIT)] if is_open and dose_of(order) else []
 
 
 def dose_of(order: MedicineOrder) -> Fraction | None:

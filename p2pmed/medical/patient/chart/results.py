@@ -13,7 +13,7 @@ from fractions import Fraction
 from typing import Any, Final
 
 from p2pmed.medical.catalogue import Catalogue, Result, is_test, result_in, starter
-from p2pmed.medical.catalogue.results import TESTS, answers_in, number_in_words
+from p2pmed.medical.catalogue.results import TESTS, answers_in, number_in_words, unparted_test
 from p2pmed.medical.fhir.display.parts import plain
 from p2pmed.medical.fhir.display.specimens import SpecimenKind, specimen_kind, specimen_of
 from p2pmed.medical.fhir.display.values import choice_text
@@ -121,7 +121,10 @@ def results_of(observations: Iterable[Source], today: date, catalogue: Catalogue
             and (day or since) >= since
             and _is_open(members, result)
         ):
-            words, test = f"{result.words} {result.said}".strip(), test if result.row else UNNAMED
+            words, test = (
+                f"{result.words} {result.said}".strip(),
+                test if result.row else _maybe(catalogue, result),
+            )
             one = UnreadResult(test=test, words=words, day=day, record=record)
             unread.append(
                 replace(
@@ -137,6 +140,12 @@ def results_of(observations: Iterable[Source], today: date, catalogue: Catalogue
         records={test: record for test, (record, _) in chosen.items()},
         unread=tuple(unread),
     )
+
+
+def _maybe(catalogue: Catalogue, result: Result) -> str:
+    """The id of the test that an uncoded name may tell a result of, as "eGFR: reduced" does."""
+    row = unparted_test(catalogue, result)
+    return row.id if row else UNNAMED
 
 
 def _is_open(members: Mapping[str, Any], result: Result) -> bool:

@@ -14,6 +14,7 @@ from p2pmed.medical.fhir.display.parts import objects, one_line, plain, worded
 from p2pmed.medical.patient.chart.medicines import ORDERED, dosages_of
 from p2pmed.medical.supply.medicines.coded_doses import given_dosages, timing_in, without_doses
 from p2pmed.medical.supply.medicines.forms import Route
+from p2pmed.medical.supply.medicines.order_values import MedicationOrder
 from p2pmed.medical.supply.medicines.ordered import Ordered
 from p2pmed.medical.supply.medicines.orders import (
     ONE_COURSE,
@@ -21,7 +22,7 @@ from p2pmed.medical.supply.medicines.orders import (
     MedicineOrder,
 )
 from p2pmed.medical.supply.medicines.quantities import Unit
-from p2pmed.medical.supply.medicines.reading import RowOf, counted_in, read_part
+from p2pmed.medical.supply.medicines.reading import RowOf, counted_in, read_dosage, read_part
 from p2pmed.medical.supply.medicines.released import part_of
 from p2pmed.medical.supply.medicines.rules import Medicine
 from p2pmed.medical.supply.medicines.wishes import (
@@ -73,6 +74,31 @@ def is_worded(members: Mapping[str, Any]) -> bool:
     """Whether a record's dosage is in p2pmed's own sentences."""
     dosages = objects(members.get("dosageInstruction"))
     return any(isinstance(worded(each, "text"), Sentence) for each in dosages)
+
+
+def says_only(text: str, order: MedicineOrder) -> bool:
+    """Whether a Dosage's text is empty, or is read to its last word as just ``order``."""
+    text = " ".join(text.split()).removesuffix(order.instruction).strip(" ,.，。")
+    if not text or text.casefold() in map(str.casefold, order.schedule()):
+        return True
+    said = _dosage_in(text)
+    if said is None:
+        return False
+    read = read_dosage(replace(said, days=said.days or order.days), order.product)
+    names = ("dose", "evening", "frequency", "times", "every", "days", "unread")
+    return all(getattr(read, name) == getattr(order, name) for name in names)
+
+
+def _dosage_in(text: str) -> MedicationOrder | None:
+    """A text as the end of a typed line, or as the words of the two fields for dose and times."""
+    name = "Medicine 1 mg"  # a strength, so that no dose is taken for one
+    line = read_line(Wish(medicine=f"{name}, {text}"))
+    if line.medicine == name and line.dose and not line.quantity:
+        return MedicationOrder(medicine=name, dose=line.dose, times=line.times, days=line.days)
+    dose, *often = map(str.strip, re.split(", |，", text.removeprefix("每次")))
+    return (
+        MedicationOrder(medicine=name, dose=dose, frequency=often[0]) if len(often) == 1 else None
+    )
 
 
 def read_label(

@@ -87,7 +87,7 @@ _UNIT_WORDS: Final = {
     DoseUnit.IU: "iu|ui|u|units?|单位",
 }
 _LITRES: Final = "l|lit(?:re|er|ro)s?|升|لتر"
-NUMBER_WORDS: Final = {
+_NUMBER_WORDS: Final = {
     **{word: str(at) for at, word in enumerate("一二三四五六七八九十", 1)},
     **{word: str(at) for at, word in enumerate(("one", "two", "three", "four", "five"), 1)},
     **{word: str(at) for at, word in enumerate(("six", "seven", "eight", "nine", "ten"), 6)},
@@ -95,7 +95,7 @@ NUMBER_WORDS: Final = {
     "半": "½",
     "half": "½",
 }
-_NUMBER_WORD: Final = re.compile(rf"^({'|'.join(NUMBER_WORDS)})(?![a-z一二三四五六七八九十])")
+_NUMBER_WORD: Final = re.compile(rf"^({'|'.join(_NUMBER_WORDS)})(?![a-z一二三四五六七八九十])")
 _FIGURE: Final = re.compile(r"([\d¼-¾⅐-⅞](?:[\d¼-¾⅐-⅞.,/⁄．／ ]*[\d¼-¾⅐-⅞])?) ?(万)?")
 _FREQUENCY_WORDS: Final = {
     **dict.fromkeys(("prn", "sos", "as needed", "必要时"), Frequency.AS_NEEDED),
@@ -168,7 +168,7 @@ def read_part(part: Part, row_of: RowOf, *, is_old: bool = False) -> Ordered:
 def counted_in(entered: MedicationOrder, unit: Unit, row: Medicine | None) -> MedicineOrder:
     """The order of a prescription that is counted in ``unit``, which a bare dose then has too."""
     product = product_of(row, entered.medicine, unit=unit)
-    order = _order(replace(entered, unit="" if product.is_container else unit.value), product)
+    order = read_dosage(replace(entered, unit="" if product.is_container else unit.value), product)
     is_one_day = order.frequency is Frequency.ONCE and not entered.frequency
     return replace(order, frequency=Frequency.DAILY) if is_one_day else order  # it keeps its dose
 
@@ -270,7 +270,7 @@ def _with_order(read: Ordered, said: MedicationOrder, product: MedicineProduct) 
     is_open = read.row is None and product.unit is Unit.PIECE and not says_form(generic(read.text))
     is_known = read.row is not None or says_form(read.text)
     conflict = timing_conflict(said) or (_unit_conflict(read.entered, product) if is_known else ())
-    order = _order(said, product, is_open=is_open)
+    order = read_dosage(said, product, is_open=is_open)
     return replace(read, order=order, conflict=conflict or _minutes_conflict(order))
 
 
@@ -318,10 +318,13 @@ def product_of(
     return product_named(name, Unit.PIECE) if is_insulin else product
 
 
-def _order(
+def read_dosage(
     said: MedicationOrder, product: MedicineProduct, *, is_open: bool = False
 ) -> MedicineOrder:
-    """``is_open``: nothing says of what a bare number is so many, as for insulin."""
+    """Read an order's fields for a product.
+
+    ``is_open``: nothing says of what a bare number is so many, as for insulin.
+    """
     route = next((each for each in Route if each == said.route.strip().lower()), None)
     order = MedicineOrder(
         product=product,
@@ -559,7 +562,7 @@ def _is_bare(dose: Amount) -> bool:
     """Whether a dose is a number, in figures or in words, that has no unit of its own."""
     if not isinstance(dose, str):
         return dose is not None
-    return dose.strip()[-1:].isnumeric() or dose.strip().casefold() in NUMBER_WORDS
+    return dose.strip()[-1:].isnumeric() or dose.strip().casefold() in _NUMBER_WORDS
 
 
 def _named_unit(word: str) -> DoseUnit | None:
@@ -571,7 +574,7 @@ def _dose(
 ) -> tuple[Dose | None, Dose | None]:
     """The dose, or else the largest that the words may mean."""
     text = " ".join(in_symbols(words).casefold().split())
-    text = _NUMBER_WORD.sub(lambda word: NUMBER_WORDS[word[1]], text)
+    text = _NUMBER_WORD.sub(lambda word: _NUMBER_WORDS[word[1]], text)
     usual, figure = picked or product.dose_units[0], _FIGURE.match(text)
     if figure and (number := _number(figure[1])):
         rest = text[figure.end() :].strip(" .。")

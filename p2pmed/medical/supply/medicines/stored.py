@@ -28,7 +28,6 @@ from p2pmed.medical.supply.medicines import old_records, starter
 from p2pmed.medical.supply.medicines.checked_product import checked_of, product_in
 from p2pmed.medical.supply.medicines.coded_doses import copied_order, each_dosage
 from p2pmed.medical.supply.medicines.dosage import days_json, is_understood, order_from
-from p2pmed.medical.supply.medicines.dosage_texts import says_no_more
 from p2pmed.medical.supply.medicines.forms import Dose, Route
 from p2pmed.medical.supply.medicines.order_values import DoseStep, MedicationOrder
 from p2pmed.medical.supply.medicines.ordered import Ordered
@@ -179,7 +178,7 @@ def is_repeatable(members: Mapping[str, Any], stored: StoredMedicine) -> bool:
     # Morning and evening are one phase, and the last Dosage has the order's directions.
     phases = (replace(each, instruction=order.instruction) for each in cycle(order.phases))
     return is_understood(members, order) and all(
-        says_no_more(text, phase, stored.name) for text, phase in zip(texts, phases, strict=False)
+        old_records.says_only(text, phase) for text, phase in zip(texts, phases, strict=False)
     )
 
 

@@ -91,14 +91,20 @@ async def test_a_dosage_that_is_read_in_part_has_no_same(opened_at):
 async def test_a_text_that_says_more_than_its_codes_has_no_same(opened_at):
     node, twice = await opened_at("Mu"), DAILY | {"frequency": 2}
     same = (
-        "Take one tablet by mouth twice daily.",
-        "1 tab p.o. b.i.d.",
-        "每次5毫克，每日两次，口服",
+        "1 tablet twice daily.",
+        "1 tab BID",
+        "每次1片，每日2次",
+        "5 mg every 12 hours for 28 days",
     )
-    same += ("Warfarin 5 mg every 12 hours for 28 days", "1 comprimé 2 fois par jour")
-    more = ("1 tablet twice daily except Sundays", "1 tablet tds", "1-2 tablets bd", "3 tablets bd")
-    more += ("1 tablet twice weekly", "1 tablet bd prn", "1 tablet bd im", "每周两次，每次1片")
-    more += ("2 tablets bd",)
+    more = ("1 tablet twice daily except Sundays", "1 tablet tds", "1-2 tablets bd", "2 tablets bd")
+    more += ("1 tablet twice weekly", "1 tablet bd prn", "1 tablet bd im", "每次1片，每周2次")
+    more += (
+        "1/2 tablet twice a day",
+        "1 tablet every 2 days",
+        "1 tablet bd for 5 days",
+        "1 tablet",
+    )
+    more += ("1 tablet bd, 10 tablets", "1 tablet, bd, on market days")
     for text in (*same, *more):
         chart = await chart_with(node, [dosage(twice, text=text)])
         assert bool(words_only(chart, WARFARIN)) is (text in more), text

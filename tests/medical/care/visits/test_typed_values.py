@@ -31,6 +31,7 @@ from p2pmed.medical.care.prescriptions.finding import find_prescription
 from p2pmed.medical.care.visits import unsigned
 from p2pmed.medical.care.visits.medicine_fields import fields_of, orders_in
 from p2pmed.medical.care.visits.repeating import repeated, words_only
+from p2pmed.medical.catalogue import starter, typed_result
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.supply.medicines import dosage, reading
 from p2pmed.medical.supply.medicines.quantities import spelled
@@ -292,6 +293,7 @@ async def test_a_test_or_a_diagnosis_comes_back_equal(mu):
 
 WHOLE = ("ALT:AST", "BUN:creatinine", "Glucose: fasting", "CD4:CD8", "Albumin:globulin ratio")
 WHOLE += ("白蛋白:球蛋白比值", "血糖：空腹", "Widal titre 1:160", "Sodium:potassium", ":x")
+WHOLE += ("Na:K", "LH:FSH", "Malaria test: pending", "Glucose: 2h", "Urine protein: 24 h")
 LINES = {
     "Hb: 9.1": "Hb",
     "Hb: low": "Hb",
@@ -300,6 +302,12 @@ LINES = {
 }
 LINES |= {"Urine:cloudy": "Urine", "Smear: malaria": "Smear", "Malaria test: Pf": "Malaria test"}
 LINES |= {"CD4:CD8 ratio: 0.8": "CD4:CD8 ratio", "X-ray: lungs: clear": "X-ray", "Hb 9.1:": "Hb"}
+
+
+async def test_words_behind_a_tests_name_are_still_asked_about(mu):
+    order = MedicationOrder(medicine="Metformin 500 mg tablet", dose=1, times=2, days=28)
+    visit = ClinicVisit(tests=(LabTest("eGFR: reduced"),), orders=(order,))
+    assert (await mu.visits.save(await person(mu), visit)).held_orders
 
 
 async def test_a_name_alone_is_parted_only_before_what_can_be_its_result(mu):
@@ -335,10 +343,10 @@ def test_a_strength_alone_makes_no_tablets(name, fields, words, amount):
     assert order.a_day(), "it is still checked"
 
 
-async def test_a_command_that_prescribes_says_when_it_takes_tablets_for_granted(mu):
+async def test_a_command_that_prescribes_makes_up_no_tablets(mu):
     issue = partial(mu.prescriptions.issue, await person(mu), dose="1", days=1, because="right")
     for name, unit, counted, is_doubted in (
-        ("Quorbex 5 mg", None, "tablet", True),
+        ("Quorbex 5 mg", None, "piece", True),
         ("Quorbex 5 mg", "capsule", "capsule", False),
         ("Zinc 20 mg", None, "tablet", False),
         ("Ceftriaxone 1 g", None, "ampoule", False),
@@ -415,6 +423,7 @@ async def test_a_pharmacy_converts_every_dose_for_another_strength(mu, fields, l
         await mu.prescriptions.give(line.number, medicine="Prednisolone 30 mg tablet", reason="out")
     done = await mu.prescriptions.give(line.number, medicine=HALF, reason="out", box_empty=True)
     assert (done.dose, done.directions, " ".join(done.gave.split())) == (label, "with food", gave)
+    assert "“with food” was written for another strength" in " ".join(done.unchecked)
     [given] = (e for e in (await mu.charts.read(patient)).medicines.items if e.name == HALF)
     assert order_in(given.resource).order.directions().startswith(label)
 
@@ -431,3 +440,21 @@ async def test_an_infusion_has_its_duration_and_rate(mu):
     rate = [str(each["value"]) for each in coded["doseAndRate"][0]["rateRatio"].values()]
     assert (rate, str(coded["timing"]["repeat"]["duration"])) == (["500", "90"], "90")
     assert "over 90 min" in coded["text"]
+
+
+def test_a_listed_name_with_a_colon_is_never_parted():
+    row = replace(starter().rows["urinalysis"], id="stool-ova", code="", en="Stool: ova")
+    found = (typed_result(starter().extended([row]), e) for e in ("Stool: ova", "Stool: ova: many"))
+    assert [(each.row.id, each.said) for each in found] == [(row.id, ""), (row.id, "many")]
+
+
+def test_a_line_says_its_dosage_only_if_no_field_adds_to_it():
+    line = MedicationOrder(medicine="Zinc 20 mg, 1 tablet once a day")
+    read = (reading.read_order(replace(line, every=every), lambda *_: None) for every in (1, 3))
+    assert ["dosage" in each.in_line for each in read] == [True, False]
+
+
+def test_an_unknown_frequency_has_no_coded_timing():
+    order = MedicationOrder(medicine="Zinc 20 mg tablet", dose=1, times=2, frequency=UNKNOWN[0])
+    [coded] = dosage.dosages_json(reading.read_order(order, lambda *_: None).order)
+    assert "timing" not in coded
