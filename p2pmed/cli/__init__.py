@@ -43,6 +43,7 @@ FAMILIES: Final = {
         "online",
         "holds",
         "revoke",
+        "replace",
         "submit",
         "peers",
         "dial",

@@ -35,6 +35,7 @@ def add(commands: Any) -> None:
     )
     restore.add_argument("file", type=Path, help="the backup")
     restore.add_argument("folder", type=Path, help="the new home")
+    add_flag(restore, "--moved", "the old computer has not run since this backup: nothing is lost")
     add_end_tokens(restore)
 
 
@@ -69,7 +70,9 @@ def _restore(parsed: argparse.Namespace) -> int:
     """Restore a data directory from a backup."""
     from p2pmed.node.home.backup import restore_home
 
-    answer = restore_home(parsed.file, parsed.folder, end_tokens=parsed.end_tokens)
+    answer = restore_home(
+        parsed.file, parsed.folder, end_tokens=parsed.end_tokens, moved=parsed.moved
+    )
     show(parsed, answer, lines=restore_lines)
     return ask_what_ended(parsed, answer)
 
@@ -130,6 +133,6 @@ def restore_lines(answer: Mapping[str, Any]) -> list[str]:
         "these, and roles and passphrases, are as they were at the backup: end again what was "
         "ended since, with `p2pmed staff remove` and `p2pmed token revoke`; "
         "a restore with --end-tokens ends all tokens",
-        "start it and go on working: what it wrote after the backup comes back from its "
-        "neighbours, or with the county's next bundle",
+        "start it and go on working: what it had passed on after the backup comes back from its "
+        "neighbours, or with the county's next bundle; anything else of that time is lost",
     ]

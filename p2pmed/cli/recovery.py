@@ -72,4 +72,5 @@ def _use_lines(answer: Mapping[str, Any]) -> list[str]:
     return [
         "this device now reads what the lost one could, as soon as its peers have brought it",
         "have the lost device's credential revoked: `p2pmed revoke --help`",
+        "then have this device named as its successor: `p2pmed replace --help`",
     ]

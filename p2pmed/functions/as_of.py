@@ -27,13 +27,13 @@ class PlaceNews(Value, kw_only=True):
 
 
 class NewsGap(Value, kw_only=True):
-    """A period in which a facility's records may be missing, because a device was lost."""
+    """A period in which a facility's records may be missing: a device was lost or restored."""
 
     place: str
     since: Moment
-    """The time of the device's last news."""
+    """The time of the device's last news, or of its backup."""
     until: Moment
-    """The time of the device's revocation."""
+    """The time of the device's revocation or restore."""
 
 
 class AbsentDevice(Value, kw_only=True):
@@ -66,8 +66,8 @@ class AsOf(Value, kw_only=True):
     """Whether the county answered this time, and not at an earlier showing."""
     news: tuple[PlaceNews, ...] = ()
     gaps: tuple[NewsGap, ...] = ()
-    """Left by lost devices. A gap also sets ``time``, until the patient is treated at her own
-    clinic again, or the thing moves on."""
+    """Left by lost or restored devices. A gap also sets ``time``, until the patient is asked about
+    allergies and medicines again, or the thing moves on."""
     absent: tuple[AbsentDevice, ...] = ()
     """This place's computers that have been out of touch for over an hour, the longest first.
     They set the ``time`` of an answer from its own rows, and do not make it ``old``."""

@@ -107,7 +107,8 @@ def as_of_lines(as_of: Mapping[str, Any] | None) -> list[str]:
         return []
     gaps = (
         say(
-            "A computer of {0} was lost: what it recorded from {1} to {2} may be missing.",
+            "A computer of {0} was lost or restored from a backup: "
+            "what it recorded from {1} to {2} may be missing.",
             each["place"],
             say("an unknown date") if each["since"] == _UNDATED else moment(each["since"]),
             moment(each["until"]),

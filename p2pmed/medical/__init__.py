@@ -386,6 +386,7 @@ _KINDS_IN: Final = (
     "p2pmed.medical.record.links",
     "p2pmed.medical.record.matching",
     "p2pmed.medical.record.visitors",
+    "p2pmed.medical.record.asked_again",
 )
 """Modules with the ``KINDS`` of the record; each function names its own."""
 

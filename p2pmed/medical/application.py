@@ -133,6 +133,7 @@ class Medicine(Application):
     def tasks(self, node: Node) -> Iterator[Task]:
         from p2pmed.medical.exchange.resources.background import keep_index
         from p2pmed.node.health.reporting import keep_reporting
+        from p2pmed.node.home.restore_gap import keep_gaps_written
 
         yield from (
             node.arrivals.keep,
@@ -140,6 +141,7 @@ class Medicine(Application):
             node.desk.asking.keep,
             partial(keep_index, node),
             partial(keep_reporting, node),
+            partial(keep_gaps_written, node),
         )
 
     @asynccontextmanager

@@ -139,12 +139,20 @@ class _Revoked(Wire):
     issuer: Bytes32
 
 
+class FirstLaptop(Wire):
+    """The first device that has started from a kit; empty until one has."""
+
+    device: OptionalId
+
+
 class _Distrusted(Wire):
     """The key says it all."""
 
 
 _DISTRUSTED: Final = Table("distrusted_device", _Distrusted, b"cD")
 """Key: device key (32)."""
+NAMED_KITS: Final = Table("named_kit", FirstLaptop, b"cK")
+"""Key: a kit that is named as a device's successor (32): ``successors.py``."""
 MEMBERS: Final = Table("member", Member, b"mb")
 """Key: device key (32)."""
 _REVOKED: Final = Table("revocation", _Revoked, b"cr")
@@ -368,6 +376,7 @@ def _apply_open(
     revoked = ended if shown is act.member else is_withdrawn(view, device, shown)
     row = msgspec.structs.replace(shown, box_key=body.box_key, revoked=revoked)
     MEMBERS.put(view, row, device)
+    _note_first_laptop(view, device, row)
     may_wait = ended and shown is act.member and act.edition >= ADMITS_SINCE
     if may_wait and _is_invitation(_withdrawn_issuers(view, body.chain), shown):
         _TURNED_AWAY.put(view, _TurnedAway(body.chain), device)
@@ -381,6 +390,13 @@ def _apply_open(
         time=act.context.time_ms,
     )
     _INCARNATIONS.put(view, opened, device, act.entry.lane.incarnation)
+
+
+def _note_first_laptop(view: View, device: bytes, row: Member) -> None:
+    """Whoever finds a used kit and its slip later succeeds nobody."""
+    kit = NAMED_KITS.get(view, row.issuer)
+    if kit is not None and not kit.device and not row.revoked:
+        NAMED_KITS.put(view, FirstLaptop(device), row.issuer)
 
 
 def _check_revoke(act: Act[Revocation], view: View) -> Checked:

@@ -8,7 +8,7 @@ Byte-exact: ``spec/questions.md``.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import islice
 from typing import Final, Protocol, TypeAlias
 
@@ -55,6 +55,15 @@ class Lookup(Protocol):
 
         The facility is one that can write about the answer's subject.
         With ``since_ms``, each device that the place has lost since then is named permanently.
+        """
+
+    def knows(self, kind: str) -> bool:
+        """Whether the answering ledger's rules have a transaction type."""
+
+    def dealt_with(self, gaps: Iterable[tuple[str, int]]) -> None:
+        """Only these gaps, each by its place and end, no longer date the answer.
+
+        Without this call, a gap ends for the thing when somebody writes about it again.
         """
 
     def result(self, key: bytes, value: bytes) -> None:

@@ -38,6 +38,7 @@ from p2pmed.values import Moment, Mutable, replace
 from p2pmed.wire import codec
 
 if TYPE_CHECKING:
+    from p2pmed.node.admin.awaited_records import AwaitedRecords
     from p2pmed.node.ports import Machine
 
 SHOWING_MS: Final = 60_000
@@ -65,6 +66,7 @@ class Asking:
         self, node: Machine, write: Callable[[Sequence[Draft]], Awaitable[object]]
     ) -> None:
         self._node, self._desk, self._write = node, node.desk, write
+        self._awaited: AwaitedRecords | None = None
 
     @property
     def _questions(self) -> Questions:
@@ -74,7 +76,18 @@ class Asking:
     def has_county(self) -> bool:
         """Whether another ledger than this node's has the last word about other places."""
         desk = self._desk
-        return bool(desk.counties or desk.scope.held) and not self._questions.answering.is_county
+        # A replacement has a county from its first start: its records are there.
+        is_known = desk.counties or desk.scope.held or self.awaits_records
+        return bool(is_known) and not self._questions.answering.is_county
+
+    @property
+    def awaits_records(self) -> bool:
+        """Whether this laptop replaces a lost one, and that one's records have not come yet."""
+        if self._awaited is None:
+            from p2pmed.node.admin.awaited_records import AwaitedRecords
+
+            self._awaited = AwaitedRecords(self._node)
+        return self._awaited.is_waiting
 
     def is_foreign(self, place: str | None) -> bool:
         """Whether a place, or an unknown one, writes into another ledger than this node's."""

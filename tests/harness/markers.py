@@ -42,6 +42,7 @@ NEVER: Final = {
     "session.* staff.* erase.* closure.* clock.* card.revoke token.revoke general.revoke": (
         "would end the test's nodes, people or patient"
     ),
+    "general.replace": "needs a revoked device, and takes no text",
     "patient.revoke patient.policy patient.passphrase patient.open patient.grant": (
         "would change who may read"
     ),

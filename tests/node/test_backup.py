@@ -83,7 +83,7 @@ def backup(lived_in: Path, tmp_path: Path) -> Path:
 @pytest.mark.promise("threats.md", "a restored backup, a cloned disk")
 async def test_there_and_back(lived_in: Path, backup: Path, tmp_path: Path) -> None:
     """A restored home holds all there was, verifies, and is a new incarnation."""
-    restore_home(backup, tmp_path / "again")
+    restore_home(backup, tmp_path / "again", moved=True)
     assert audit_home(tmp_path / "again").total == 0
     assert {p.name for p in (tmp_path / "again").iterdir()} - {"lock"} == {
         "p2pmed.toml",

@@ -9,7 +9,6 @@ import pytest
 from p2pmed.medical.supply.stockbook.words import stocked
 from p2pmed.node.access.recovery import tell_words
 from p2pmed.node.admin import own_ledger
-from p2pmed.node.core.partial import device_news
 from p2pmed.node.stick import exchanging
 from p2pmed.testing.homes import PASSPHRASE
 from tests.node import test_own_part
@@ -27,7 +26,6 @@ async def test_what_does_not_count_is_named(county, monkeypatch, tmp_path):
     """On the charts, on the first page, and in the stock until the shelf is counted."""
     monkeypatch.setattr(own_ledger, "LOOK_S", 0.05)
     monkeypatch.setattr(own_ledger, "CATCH_UP_S", 1)
-    monkeypatch.setattr(device_news, "GAP_MS_MIN", 0)
     [mu], office = await county.villages("mu"), county.office
     words = await asyncio.to_thread(tell_words, mu.sessions.folder, PASSPHRASE)
     await mu.stock.item("gloves", "Gloves")

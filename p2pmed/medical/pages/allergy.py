@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from functools import partial
 from typing import Any, Final
 
 from aiohttp import web
@@ -18,6 +19,7 @@ from p2pmed.medical.fhir.display.no_allergy import NONE_KNOWN, says_none
 from p2pmed.medical.fhir.json import parse, spelled
 from p2pmed.medical.pages.record_words import RECORD
 from p2pmed.medical.patient.chart import BarReason
+from p2pmed.medical.record.access.asking_again import note_asked, unasked_gaps
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.record.typed_fields import SNOMED_CT
 from p2pmed.medical.supply.medicines.names import all_allergens, allergens_in
@@ -69,7 +71,18 @@ def add_allergy(site: Site) -> None:
         clash = prescribes and site.may("visits.record") and await open_despite(node, patient)
         raise web.HTTPSeeOther(f"/p/{handle}/prescribe" if clash else f"/p/{handle}")
 
-    site.add("/p/{handle}/allergy", asked, changes=answered, does="medicines.give")
+    async def changed(request: web.Request) -> web.StreamResponse:
+        doing = answered, partial(_nothing_new, site)
+        return await doing["same" in await request.post()](request)
+
+    site.add("/p/{handle}/allergy", asked, changes=changed, does="medicines.give")
+
+
+async def _nothing_new(site: Site, request: web.Request) -> web.StreamResponse:
+    """After a gap she was asked, and her chart has all that she said."""
+    patient = (await site.person(request, strip=True)).patient
+    await note_asked(site.node, patient, unasked_gaps(site.node, patient))
+    raise web.HTTPSeeOther(f"/p/{request.match_info['handle']}")
 
 
 def _allergens(site: Site, request: web.Request) -> Catalogue:
@@ -112,8 +125,14 @@ async def _save(node: Node, record: AllergyIntolerance, concepts: list[dict[str,
             written.add(spelled(typed | note | {"code": same[0]["code"] if same else concept}))
     if not concepts:
         written.add(record.to_fhir())
+    await _write(node, record.patient, written)
+
+
+async def _write(node: Node, patient: bytes, written: Together) -> None:
     if written:
         await written.write()
+    else:  # the chart has it already, but she was asked
+        await note_asked(node, patient, unasked_gaps(node, patient))
 
 
 async def _form(
@@ -138,7 +157,8 @@ async def _form(
         request,
         "allergy.html",
         400 if fault or choose else 200,
-        person=await site.person(request, strip=True),
+        person=(person := await site.person(request, strip=True)),
+        after_gap=bool(unasked_gaps(site.node, person.patient)),
         typed=typed,
         fault=fault,
         says_more=bool(named),  # than a known name: the rest must not get lost

@@ -59,6 +59,8 @@ from p2pmed.medical.record.patients import (
 from p2pmed.medical.record.proofs import Proof, is_proven, said
 from p2pmed.medical.record.scopes import Told
 from p2pmed.medical.record.standing import is_grantee, is_manager, is_reader
+from p2pmed.mesh.membership import member
+from p2pmed.mesh.successors import acts_as
 from p2pmed.values import Discreet
 from p2pmed.wire import cbor, codec
 from p2pmed.wire.codec import Bytes16, Bytes32, Count, OptionalId, TimeMs, Wire
@@ -224,7 +226,8 @@ def readers(
     """List a patient's access grants that have not ended, or those in force at ``at_ms``.
 
     A grant ends when it is revoked, with the card, grant or delegation that it came from, and with
-    its holder's membership. ``inherited`` are revoked devices' keys that the caller holds by right.
+    its holder's membership, unless that has a successor. ``inherited`` are revoked devices' keys
+    that the caller holds by right.
     """
     every = grants(view, patient)
     if not every:
@@ -246,11 +249,21 @@ def ended_with_devices(
 ) -> set[bytes]:
     """Find the ids of a patient's access grants that ended because a device was revoked.
 
-    Those are the grants that revoked devices held, or that a stolen one passed on.
+    Those are the grants that revoked devices without a successor held, or that a stolen one passed
+    on.
     """
+    dead = lost.dead.difference(lost.succeeded)
+    held = {each.id for each in every if each.row.grantee in dead}
+    return held | _passed_on(view, patient, every, lost)
+
+
+def _passed_on(view: Readable, patient: bytes, every: list[Grant], lost: LostKeys) -> set[bytes]:
+    """What came from a stolen device's grants, but for what its successor has given."""
     stolen = {each.id for each in every if each.row.grantee in lost.distrusted}
-    passed_on = ending_with(view, patient, stolen) if stolen else set()
-    return passed_on | {each.id for each in every if each.row.grantee in lost.dead}
+    ended = ending_with(view, patient, stolen) if stolen else set()
+    authors = ((each.id, member(view, each.row.author)) for each in every if each.id in ended)
+    spared = {name for name, by in authors if by and by.box_key in lost.succeeded.values()}
+    return ended - spared - ending_with(view, patient, spared) if spared else ended
 
 
 def current_epoch(view: Readable, patient: bytes) -> int:
@@ -268,17 +281,45 @@ def rotation_due(view: Readable, patient: bytes, lost: LostKeys | None = None) -
     every, lost = grants(view, patient), lost_keys(view) if lost is None else lost
     ended = ended_with_devices(view, patient, every, lost)
     kept = {each.row.grantee for each in every if not each.row.revoked and each.id not in ended}
-    kept -= {each for each in kept if is_outdated(view, each, lost)}
+    heirs = {key: box_id(heir) for key, heir in lost.succeeded.items()}
+    kept |= {heirs[each] for each in kept & heirs.keys()}
+    kept -= {each for each in kept if each in lost.dead or is_outdated(view, each, lost)}
+    return _has_left(view, patient, every, kept, lost)
+
+
+def _has_left(
+    view: Readable, patient: bytes, every: list[Grant], kept: set[bytes], lost: LostKeys
+) -> bool:
+    """Whether any other reader than those with the keys ``kept`` has the newest keys."""
     gone = [each.row for each in every if each.row.grantee not in kept]
     newest = _epoch_row(view, patient)
     if newest is None:
-        return any(not row.revoked for row in gone)
+        return not all(row.revoked for row in gone)
     given = frozenset(newest.recipients)
-    if not given or not given.isdisjoint(lost.dead):
+    if not given or _are_unsafe(view, given, lost):
         return True
-    return any(is_outdated(view, each, lost) for each in given) or any(
+    heirs = map(box_id, filter(None, (lost.succeeded.get(row.grantee) for row in gone)))
+    return not (given - kept).isdisjoint(heirs) or any(
         row.grantee in given or row.epoch >= newest.epoch for row in gone
     )
+
+
+def _are_unsafe(view: Readable, keys: frozenset[bytes], lost: LostKeys) -> bool:
+    return not keys.isdisjoint(lost.dead) or any(is_outdated(view, each, lost) for each in keys)
+
+
+def successor_lacks_keys(view: Readable, patient: bytes, lost: LostKeys, at_ms: int) -> bool:
+    """Whether a patient's keys changed before the successor of one of her readers was known."""
+    newest = _epoch_row(view, patient) if lost.succeeded else None
+    for grant in readers(view, patient, at_ms) if newest else ():
+        if newest and (heir := lost.succeeded.get(grant.row.grantee)):
+            shared = current_facility_key(view, facility_of(view, grant.row.grantee) or "")
+            if (
+                box_id(heir) not in newest.recipients
+                and box_id(shared or heir) not in newest.recipients
+            ):
+                return True
+    return False
 
 
 def is_outdated(view: Readable, key: bytes, lost: LostKeys) -> bool:
@@ -366,7 +407,7 @@ def _check_revoke(act: Act[AccessRevoke], view: View) -> Rejection | None:
         return Rejection.REFERENCE_MISSING
     if act.body.epoch <= row.epoch:
         return Rejection.MALFORMED
-    concerned = row.author == act.entry.author or is_grantee(view, act.member, row)
+    concerned = acts_as(view, act.entry.author, row.author) or is_grantee(view, act.member, row)
     if concerned and not act.body.wraps and not act.body.proof:
         return None  # one's own word, or one's own leave; it hands out no key
     return _may_turn(act, view, "revoke")

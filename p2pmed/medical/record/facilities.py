@@ -29,6 +29,7 @@ from p2pmed.medical.record.keyring import Category, Wrapped
 from p2pmed.medical.record.patients import readers_fault, wraps_fault
 from p2pmed.medical.record.policy import Audience, Policy, read_policy
 from p2pmed.mesh.membership import MEMBERS
+from p2pmed.mesh.successors import is_or_succeeds
 from p2pmed.values import replace
 from p2pmed.wire.codec import Bytes16, Bytes32, Count, Text, Wire
 from p2pmed.wire.hashing import digest
@@ -132,13 +133,19 @@ def facility_of(view: Readable, grantee: bytes) -> str | None:
 def holds_key(view: Readable, who: Member) -> bool:
     """Whether a device may use and renew the key of its place's facility.
 
-    It was given the newest key; or there is none whose holders are known; or all of them are
-    revoked, so that nobody is left to agree.
+    It or its predecessor was given the newest key; or there is none whose holders are known; or
+    all of them are revoked, so that nobody is left to agree.
     """
     rows = facility_keys(view, who.place)
     given = [HOLDERS.get(view, row.entry) for row in rows if row.epoch == rows[-1].epoch]
     holders = {holder for row in given if row for holder in row.holders}
     if not holders or box_id(who.box_key) in holders:
+        return True
+    return _stands_in(view, who, sorted(holders))
+
+
+def _stands_in(view: Readable, who: Member, holders: Sequence[bytes]) -> bool:
+    if any(is_or_succeeds(view, who, each) for each in holders):
         return True
     return all(row.revoked for _, row in MEMBERS.scan(view) if box_id(row.box_key) in holders)
 

@@ -2,32 +2,37 @@
 
 A device's membership is a source of its grants. This is read from the state, not written into it,
 so it holds under every edition, and a device with the lost one's recovery words can be excepted.
+The grants of a device that has a successor go on, but no new key is wrapped to the old one.
 Implements ``spec/records.md``, clause 24.4.
 """
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable
+from collections.abc import Container, Iterable, Mapping
 from typing import Final
 
 from p2pmed.errors import Denied
 from p2pmed.identity.sealing import box_id
+from p2pmed.kinds.registry import Member
 from p2pmed.ledger.state import Readable
 from p2pmed.medical.record.facilities import HOLDERS, facility_keys
 from p2pmed.medical.record.patients import GRANTS
 from p2pmed.mesh.membership import all_revocations, is_distrusted, member
-from p2pmed.values import Value
+from p2pmed.mesh.successors import successors
+from p2pmed.values import Value, field
 
 
 class LostKeys(Value):
     """The ids of the encryption keys that revoked devices hold, grouped by their risk."""
 
     dead: frozenset[bytes] = frozenset()
-    """The keys that no member holds: their grants have ended."""
+    """The keys that no member holds: their grants have ended, unless they are ``succeeded``."""
     distrusted: frozenset[bytes] = frozenset()
     """The dead keys that a thief may hold: what was passed on from their grants has ended too."""
     exposed: frozenset[bytes] = frozenset()
     """Facilities' keys that a member holds as well, and that are to be renewed."""
+    succeeded: Mapping[bytes, bytes] = field(default_factory=dict)
+    """By dead key, the X25519 key of the working device that has taken its holder's place."""
 
     def __bool__(self) -> bool:
         return bool(self.dead or self.exposed)
@@ -41,17 +46,34 @@ def lost_keys(view: Readable, inherited: Container[bytes] = ()) -> LostKeys:
 
     The caller's ``inherited`` keys are left out.
     """
-    lost, places = dict[bytes, bool](), dict[str, None]()
+    lost, places, succeeded = dict[bytes, bool](), dict[str, None](), dict[bytes, bytes]()
     for device in dict.fromkeys(each for each, _ in all_revocations(view)):
         row = member(view, device)
         if row is not None and row.revoked and (key := box_id(row.box_key)) not in inherited:
-            lost[key], places[row.place] = is_distrusted(view, device), None
+            lost[key], succeeded[key] = _fate(view, device, row)
+            places[row.place] = None
     if not lost:
         return NONE_LOST
     exposed = set[bytes]()
     for place in filter(None, places):
-        exposed |= _add_facility(view, place, lost)
-    return LostKeys(frozenset(lost), frozenset(e for e in lost if lost[e]), frozenset(exposed))
+        exposed |= _add_facility(view, place, lost, succeeded)
+    return _grouped(lost, exposed, succeeded)
+
+
+def _grouped(lost: dict[bytes, bool], exposed: set[bytes], heirs: dict[bytes, bytes]) -> LostKeys:
+    distrusted = frozenset(key for key, is_stolen in lost.items() if is_stolen)
+    succeeded = {key: heir for key, heir in heirs.items() if heir}
+    return LostKeys(frozenset(lost), distrusted, frozenset(exposed), succeeded)
+
+
+def _fate(view: Readable, device: bytes, row: Member) -> tuple[bool, bytes]:
+    """Whether a thief may hold a revoked device's key, and its working successor's key, if any.
+
+    A stolen successor had the key too.
+    """
+    line = [(device, row), *successors(view, row.place, box_id(row.box_key))]
+    working = next((each.box_key for _, each in line if not each.revoked), b"")
+    return any(is_distrusted(view, key) for key, _ in line), working
 
 
 def granted_to(view: Readable, keys: Container[bytes]) -> list[bytes]:
@@ -66,8 +88,10 @@ def refuse_dead(view: Readable, readers: Iterable[bytes]) -> None:
         raise Denied("that reader is revoked, and gets no keys", hint=hint, code="reader-revoked")
 
 
-def _add_facility(view: Readable, place: str, lost: dict[bytes, bool]) -> set[bytes]:
-    """Add a facility's dead keys to ``lost``; returns its exposed ones.
+def _add_facility(
+    view: Readable, place: str, lost: dict[bytes, bool], succeeded: dict[bytes, bytes]
+) -> set[bytes]:
+    """Add a facility's dead keys to ``lost`` and ``succeeded``; returns its exposed ones.
 
     Each key comes with the earlier ones that its maker had. Holders are unknown before edition 8.
     """
@@ -77,7 +101,8 @@ def _add_facility(view: Readable, place: str, lost: dict[bytes, bool]) -> set[by
         holders = {*given.holders} if given else set()
         later = holders | later if not given or maker in holders else holders
         if given and later <= lost.keys():
-            lost[key] = any(lost[each] for each in later)
+            lost[key] = any(map(lost.get, later))
+            succeeded[key] = max(filter(None, map(succeeded.get, later)), default=b"")
         elif not given or not later.isdisjoint(lost):
             exposed.add(key)
         maker = box_id(author.box_key) if (author := member(view, row.author)) else b""

@@ -15,7 +15,6 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-from p2pmed.identity.sealing import box_id
 from p2pmed.kinds.registry import Act, Member
 from p2pmed.kinds.roles import OVERSEERS
 from p2pmed.ledger.state import Readable
@@ -28,6 +27,7 @@ from p2pmed.medical.record.patients import (
     GrantRow,
     patient_keys,
 )
+from p2pmed.mesh.successors import acts_as, is_or_succeeds
 
 MANAGING: Final = frozenset({REGISTRATION_PURPOSE, DELEGATION_PURPOSE})
 """Purposes of grants that come with the right to make new keys."""
@@ -39,8 +39,8 @@ def is_grantee(view: Readable, who: Member, row: GrantRow) -> bool:
 
 
 def is_key_of(view: Readable, who: Member, key: bytes) -> bool:
-    """Whether the box id ``key`` is that of the device ``who``, or of its facility."""
-    if key == box_id(who.box_key):
+    """Whether the box id ``key`` is that of the device ``who``, a predecessor, or its facility."""
+    if is_or_succeeds(view, who, key):
         return True
     return bool(who.place) and facility_of(view, key) == who.place and holds_key(view, who)
 
@@ -55,6 +55,11 @@ def is_managing(view: Readable, patient: bytes, row: GrantRow) -> bool:
 def own_grants(view: Readable, patient: bytes, who: Member) -> list[GrantRow]:
     """Every grant of ``patient`` to the device ``who`` or its facility, ended ones too."""
     return [row for _, row in GRANTS.scan(view, patient) if is_grantee(view, who, row)]
+
+
+def has_made_key(view: Readable, patient: bytes, device: bytes) -> bool:
+    """Whether a device, or one that it succeeds, has made a key of the patient's own."""
+    return any(acts_as(view, device, row.author) for row in patient_keys(view, patient))
 
 
 def is_reader(act: Act[Any], view: Readable) -> bool:
@@ -81,8 +86,7 @@ def _stands(act: Act[Any], view: Readable, *, managing: bool) -> bool:
     rows = own_grants(view, patient, act.member)
     if not rows:
         # The maker of the patient's key, which was never given a permission that could end.
-        makers = {row.author for row in patient_keys(view, patient)}
-        return act.entry.author in makers
+        return has_made_key(view, patient, act.entry.author)
     return any(
         not row.revoked
         and (not managing or is_managing(view, patient, row))

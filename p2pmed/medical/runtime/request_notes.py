@@ -38,10 +38,17 @@ def noting(node: Any, act: Act | None, call: OperationCall) -> Iterator[None]:
         yield
     if opened:
         _note_completeness(node, act, list(opened), call)
+    _note_awaited_records(node, act, call)
     if warnings:
         call.notes["weak_secret"] = warnings[0]
     if found:
         call.notes["found"] = found
+
+
+def _note_awaited_records(node: Any, act: Act | None, call: OperationCall) -> None:
+    """A replacement's lists lack the patients whose records have not come."""
+    if act and act.reads_to == "list" and node.desk.asking.awaits_records:
+        call.notes["record_incomplete"] = True
 
 
 def _note_completeness(

@@ -89,7 +89,7 @@ VIEWED: Final = b"viewed "
 """Row of ``Space.LOCAL``, before a log's key: no gap of it was filled since the views began it."""
 _UPKEEP: Final = (
     *("access.", "audit.", "card.", "shred."),
-    *("patient.rekey", "patient.visitor", "record.reseal"),
+    *("patient.rekey", "patient.visitor", "log.gap", "record.reseal"),
 )
 HEARD_MAX: Final = 1_000_000
 AGAIN_MS: Final = 1_000

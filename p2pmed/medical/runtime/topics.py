@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import Final
 
 from p2pmed.functions.hooks import load
+from p2pmed.medical.record.asked_again import ASKED, gaps_asked_about
 from p2pmed.medical.record.cards import NUMBERS, cards_of, fallback_number
 from p2pmed.medical.record.consent import Purpose, grants
 from p2pmed.medical.record.links import links_of, person_of
@@ -40,7 +41,8 @@ def topic(name: str) -> Topic | None:
 def look_up_patient(lookup: Lookup, arguments: Sequence[bytes]) -> None:
     """A person's record under all linked pseudonyms, with her cards and who may write in it."""
     [patient], state = arguments, lookup.state
-    for name in person_of(state, patient):
+    _asked_again(lookup, names := person_of(state, patient))
+    for name in names:
         _subject(lookup, name)
         links_of(state, name)
         for card in cards_of(state, name):
@@ -57,6 +59,12 @@ def look_up_patient(lookup: Lookup, arguments: Sequence[bytes]) -> None:
                     _written(lookup, grant.row.entry),
                 )
                 lookup.concerns(place, grant.row.until, since_ms=since)
+
+
+def _asked_again(lookup: Lookup, names: Iterable[bytes]) -> None:
+    """Older rules cannot record that she was asked, so under them any new entry counts for that."""
+    if lookup.knows(ASKED):
+        lookup.dealt_with(gap for e in names for gap in gaps_asked_about(lookup.unrecorded, e))
 
 
 def _written(lookup: Lookup, entry_id: bytes) -> int:

@@ -5,9 +5,8 @@ box secret, which was nowhere else. So the words *are* that secret, spelled for 
 no custodian and no transaction is needed, and homes that were enrolled long ago have them too.
 
 On the new device they become one of the box secrets in the staff's files (``identity/staff.py``).
-Records open at once; grants of its own follow by themselves
-(``medical/patient/consent/own_place.py``). A patient with a card gives that grant only when she
-comes, so the new device's own words go on with those that it took over.
+Records open at once, and the county names it the lost one's successor (``mesh/successors.py``).
+Old keys stay wrapped to the lost device, so the new one's words go on with those that it took over.
 
 Rule of this file: the words are shown for a staff member's passphrase, and kept nowhere.
 The home remembers only that they were told, and of which device. Implements
@@ -22,7 +21,7 @@ from typing import Final
 from p2pmed.errors import ConfigError
 from p2pmed.identity.credentials import open_credential
 from p2pmed.identity.manifest import open_manifest
-from p2pmed.identity.sealing import box_public
+from p2pmed.identity.sealing import box_id, box_public
 from p2pmed.identity.staff import BOXES_MAX, OpenedStaff, open_staff, with_boxes
 from p2pmed.node.home import staff_files as files
 from p2pmed.node.home.setup import read_chain
@@ -33,6 +32,8 @@ from p2pmed.wire.typed_codes import read_crockford, spell_crockford
 
 TOLD: Final = "recovery"
 """File of the home: the device whose words were told."""
+TAKEN_OVER: Final = "taken-over"
+"""File of the home: the box ids (16 bytes each) of the devices whose words were last entered."""
 CHECK_BYTES: Final = 3
 """A slip of the pen passes once in sixteen million."""
 _SECRET_BYTES: Final = 32 + CHECK_BYTES
@@ -93,7 +94,14 @@ def take_over(home: Path, words: str, passphrase: str, *, name: str = "") -> byt
             for _, raw in list(files.every_staff(home)):
                 files.keep_staff(home, with_boxes(raw, boxes, device))
             (home / TOLD).unlink(missing_ok=True)  # a paper of this device lacks them
+            replace_file(home / TAKEN_OVER, b"".join(box_id(box_public(e)) for e in secrets))
     return box_public(secrets[0])
+
+
+def taken_over(home: Path) -> list[bytes]:
+    """The box ids of the devices whose recovery words were last entered here."""
+    raw = read_file(home / TAKEN_OVER) or b""
+    return [raw[at : at + 16] for at in range(0, len(raw), 16)]
 
 
 def _opened(home: Path, passphrase: str, name: str) -> OpenedStaff:

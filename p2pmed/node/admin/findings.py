@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.discovery.doubles import DOUBLE_MS
 from p2pmed.node.access.findings import access_findings
+from p2pmed.node.admin.awaited_records import replacement_findings
 from p2pmed.node.admin.county_line import line_findings
 from p2pmed.node.admin.county_refusals import late_findings, refusal_findings
 from p2pmed.node.admin.rival_successors import rival_findings
@@ -99,6 +100,7 @@ class Findings:
         """What is wrong with the way to the county, or with the neighbours."""
         node = self._node
         yield from line_findings(node)
+        yield from replacement_findings(node) if node.has_medicine else ()
         alarms = (alarm for alarm, _ in node.neighbours.lately(DOUBLE_MS) if alarm.kind == "twin")
         if twins := sorted({alarm.ids[0] for alarm in alarms}):
             says = say("two computers run as the same one: {0}", names_of(node, twins))

@@ -129,4 +129,12 @@ def holdings_lines(answer: Mapping[str, Any]) -> list[str]:
 
 def revoked_lines(answer: Mapping[str, Any]) -> list[str]:
     """The revocation's verdict, and what only that device held."""
-    return [*verdict_lines(answer), *holdings_lines(answer["held"])[:-1]]
+    lines = [*verdict_lines(answer), *holdings_lines(answer["held"])[:-1]]
+    if answer.get("is_orderly") and answer["held"]["not_here"] != 0:
+        lines.append(
+            say(
+                "With this reason no chart names a gap. If entries of it may never arrive, "
+                "revoke it again with `--reason key_compromised`."
+            )
+        )
+    return lines

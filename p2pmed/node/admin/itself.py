@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
 import msgspec
 
-from p2pmed.errors import ConfigError, LocalProtocolError, NotFound
+from p2pmed.errors import ConfigError, Conflict, LocalProtocolError, NotFound
 from p2pmed.functions.answers import Written, outcome
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.function import Says, act
@@ -18,11 +18,13 @@ from p2pmed.kinds.reasons import Rejection
 from p2pmed.ledger.state import Verdict
 from p2pmed.ledger.transaction import Entry
 from p2pmed.mesh.asks import Thing
+from p2pmed.mesh.membership import ORDERLY, member
 from p2pmed.mesh.outcomes import is_awaited, is_spend, outcome_of, refused_spends
+from p2pmed.mesh.successors import succession
 from p2pmed.node.admin.answer_types import TransactionShown
 from p2pmed.node.admin.county_refusals import what_to_do
 from p2pmed.node.admin.holdings import Holdings, holdings_lines, holdings_of, revoked_lines
-from p2pmed.node.admin.lookup import find_any_device, find_entry_id
+from p2pmed.node.admin.lookup import find_any_device, find_entry_id, find_revoked, find_working
 from p2pmed.node.admin.status import Status
 from p2pmed.node.core.maintenance.pruning import keepers
 from p2pmed.node.core.partial.device_news import DeviceNews
@@ -44,6 +46,12 @@ AnyDevice: TypeAlias = Annotated[
     bytes, Says(help="its name, short number, or first digits of its key", find=find_any_device)
 ]
 """A member's device key, or the whole key of a device that has no log, such as a gateway."""
+RevokedDevice: TypeAlias = Annotated[
+    bytes, Says(help="the revoked device: its name, or first digits of its key", find=find_revoked)
+]
+WorkingDevice: TypeAlias = Annotated[
+    bytes, Says(help="its replacement: its name, or first digits of its key", find=find_working)
+]
 
 
 class Logs(Value):
@@ -66,6 +74,8 @@ class Revoked(Written, kw_only=True):
     device: bytes
     held: Holdings | None = None
     """What only that device held."""
+    is_orderly: bool = False
+    """Whether the reason says that it was retired in order, so that it leaves no gap."""
 
 
 class Row(Value):
@@ -231,7 +241,27 @@ class Itself:
         """Withdraw a device's credential: stolen, copied, replaced, or no longer a member."""
         body = Revocation(subject=device, serial=EVERY_SERIAL, reason=reason, text=text)
         held = await self.holds(device)
-        return Revoked(device=device, held=held, receipt=await self._node.submit(body))
+        receipt = await self._node.submit(body)
+        return Revoked(device=device, held=held, is_orderly=reason in ORDERLY, receipt=receipt)
+
+    @act(ADMINISTRATOR, alone=True, example="'Mu clinic' 'Mu clinic'", does="Sign")
+    async def replace(self, old: RevokedDevice, new: WorkingDevice) -> Receipt:
+        """Make a device the successor of a revoked one of its place, with all that one's rights.
+
+        It reads the old device's records only with its recovery words. `kits replace` does this by
+        itself.
+        """
+        await self._node.catch_up()
+        state = self._node.state()
+        gone, heir = member(state, old), member(state, new)
+        if gone is None or not gone.revoked:
+            raise Conflict("the old device is not revoked", hint="first: `p2pmed revoke`")
+        if heir is None or heir.revoked or heir.place != gone.place:
+            raise Conflict(
+                say("the new device is no working member at {0}", gone.place),
+                hint="enrol it for that place, and let it connect or send its drive",
+            )
+        return await self._node.submit(succession(old, gone, new, is_kit=False))
 
     @act(
         ADMINISTRATOR,

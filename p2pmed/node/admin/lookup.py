@@ -93,6 +93,18 @@ def _no_member(desk: Desk, name: str) -> NotFound:
     return NotFound(say("no member is called {0}", repr(name[:64])), hint="see `p2pmed peers`")
 
 
+def find_revoked(desk: Desk, text: str) -> bytes:
+    """As ``find_device``; a name that its replacement has too means the revoked device."""
+    name, rows = text.strip().casefold(), MEMBERS.scan(desk.state())
+    named = [key for key, row in rows if row.revoked and row.name.casefold() == name]
+    return named[0] if len(named) == 1 else find_device(desk, text)
+
+
+def find_working(desk: Desk, text: str) -> bytes:
+    """As ``find_device``; a name that a revoked device had too means its replacement."""
+    return find_device(desk, text, working_first=True)
+
+
 def find_any_device(desk: Desk, text: str) -> bytes:
     """As ``find_device``; a whole key is also taken if no log here is that device's."""
     digits = read_hex(text.strip().removeprefix("\\x"))  # as psql shows it

@@ -24,6 +24,7 @@ from p2pmed.mesh.health import (
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.node.core.maintenance.findings import Finding, judge
 from p2pmed.node.core.partial.sync_times import SyncTimes
+from p2pmed.node.home.restore_gap import write_gaps
 
 if TYPE_CHECKING:
     from p2pmed.node.ports import Machine
@@ -60,6 +61,7 @@ async def report_health(node: Machine, *, is_due: bool = False) -> bool:
     core = node.inner.core
     if not node.has_medicine or not node.desk.knows(HEALTH, 1):
         return False
+    await write_gaps(node)  # a node that is opened only to fill a drive runs no background task
     with suppress(LocalProtocolError, StorageError), node.sessions.unattended():
         await node.catch_up()
         if core.is_placing or core.trust.is_revoked(node.key) or _is_only_reader(node):

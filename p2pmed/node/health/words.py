@@ -31,6 +31,8 @@ _BY_CODE: Final = {
     "came_too_late": say("a lost computer's entries came too late to count"),
     "bundle_waits": say("it waits for an earlier drive"),
     "revoked": say("it has heard that it is revoked"),
+    "records_awaited": say("it waits for the records of the laptop that it replaces"),
+    "not_successor": say("it waits to be named the successor of a lost laptop: `p2pmed replace`"),
     "successor_unseen": say("its recovered ledger waits for the county's confirmation"),
     "machine_out_of_step": say("the county cannot check one of its applications"),
     "visitor_card_lost": say("a visitor showed it a card that was reported lost"),

@@ -59,6 +59,7 @@ from p2pmed.node.home.backup_files import TABLE, Choice, add_files, choose_files
 from p2pmed.node.home.enrolled import FILE as ENROLLED
 from p2pmed.node.home.enrolled import names_nobody
 from p2pmed.node.home.kinds import has_medicine
+from p2pmed.node.home.restore_gap import lost_since, mark_lost_since, time_in
 from p2pmed.node.home.setup import RETIRED_FILE
 from p2pmed.node.home.staff_files import ENVELOPE, every_staff, pack_staff, unpack_staff
 from p2pmed.node.hosting.bundled import LOADED_WORKS
@@ -106,6 +107,8 @@ ROOM_SPARE_BYTES: Final = 16 * 1024 * 1024
 
 STAFF: Final = "staff"
 LIBRARY: Final = "library"
+TIME: Final = "time"
+"""The row with the backup's time in milliseconds. It is text, which older programs pass over."""
 REQUEST: Final = "request.txt"
 SOMETIMES: Final = (
     ENVELOPE,
@@ -173,6 +176,7 @@ def copy_home(
 
     refuse_existing(path, force=force)
     files: dict[str, bytes | str] = {**_small_files(home), LIBRARY: _library(home)}
+    files |= _time_row(home, for_store=for_store)
     database = home / DATABASE
     if not database.exists():
         raise ConfigError(say("{0} has never run: there is nothing to back up", home))
@@ -230,6 +234,12 @@ def is_whole(file: Path) -> bool:
         return False
 
 
+def _time_row(home: Path, *, for_store: bool) -> dict[str, str]:
+    """A store uploads only what has changed, so its copies have no such row."""
+    pending = lost_since(home)  # a restored home that has not run is as old as its own backup
+    return {} if for_store else {TIME: str(SystemClock().wall_ms() if pending is None else pending)}
+
+
 def _library(home: Path) -> str:
     if not has_medicine(home):
         return "{}"
@@ -284,7 +294,7 @@ def _in_order(files: dict[str, bytes | str]) -> list[tuple[str, bytes | str]]:
     It reads six rows, passes over text, and refuses a file that it does not know. So it meets
     every file that must not be lost before the library, and the request, which may, after it.
     """
-    rank = dict.fromkeys(SOMETIMES, 1) | {LIBRARY: 2, REQUEST: 3}
+    rank = dict.fromkeys(SOMETIMES, 1) | {LIBRARY: 2, REQUEST: 3, TIME: 4}
     return sorted(files.items(), key=lambda row: (rank.get(row[0], 0), row[0]))
 
 
@@ -357,7 +367,9 @@ def _refuse_damaged(connection: sqlite3.Connection) -> None:
 # --- restoring ------------------------------------------------------------------------------
 
 
-def restore_home(source: Path, home: Path, *, end_tokens: bool = False) -> dict[str, Any]:
+def restore_home(
+    source: Path, home: Path, *, end_tokens: bool = False, moved: bool = False
+) -> dict[str, Any]:
     """Make the new folder ``home`` from the backup at ``source``.
 
     The home is a restored one: its node starts a new incarnation of its log, and votes when the
@@ -366,6 +378,9 @@ def restore_home(source: Path, home: Path, *, end_tokens: bool = False) -> dict[
 
     Tokens and staff that have ended in a home of this device beside ``home`` end here too; with
     ``end_tokens``, all tokens do. The answer names them, and those that are valid again.
+
+    Charts name the time since the backup as a gap, unless the home is only ``moved``: it has not
+    run since.
     """
     if not source.is_file():
         raise NotFound(say("no backup at {0}", source))
@@ -393,7 +408,8 @@ def restore_home(source: Path, home: Path, *, end_tokens: bool = False) -> dict[
         PartFile(database).close()
         with _sqlite("restoring the database"):
             attachments = _put_back(source, database)
-            loaded = _library_of(source)
+            loaded = _text_of(source, LIBRARY)
+            _note_gap(source, home, moved=moved)
         packed = (
             None if loaded in ("", "{}") else load(f"{LOADED_WORKS}:unpack_works")(home, loaded)
         )
@@ -442,10 +458,15 @@ def _end_rights(home: Path, *, end_tokens: bool) -> dict[str, list[str]]:
     }
 
 
-def _library_of(source: Path) -> str:
-    """Empty if an older program made the backup: what was loaded then is not known."""
+def _note_gap(source: Path, home: Path, *, moved: bool) -> None:
+    if not moved:
+        mark_lost_since(home, time_in(_text_of(source, TIME)))
+
+
+def _text_of(source: Path, name: str) -> str:
+    """A row of text; empty if an older program made the backup."""
     with closing(open_backup(source)) as backup:
-        row = backup.execute("SELECT content FROM home_file WHERE name = ?", (LIBRARY,)).fetchone()
+        row = backup.execute("SELECT content FROM home_file WHERE name = ?", (name,)).fetchone()
     return row[0] if row and isinstance(row[0], str) else ""
 
 

@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Iterator, Mapping
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Iterator, Mapping
 from enum import StrEnum
 from typing import Any, Final
 
 from p2pmed.functions.columns import columns
 from p2pmed.functions.table_files import LeftOut, left_out_lines
 from p2pmed.node.health import words
+from p2pmed.node.kits.files import FIRST_VERSION
 from p2pmed.sentences import joined, say, say_check, say_code
 from p2pmed.values import Discreet, Value
 
@@ -109,6 +110,8 @@ class Slip(Discreet, kw_only=True):
     language: str
     is_new: bool
     """Whether the kit was made just now."""
+    least_version: str = ""
+    """The first version of p2pmed that opens it; empty if its file is on another computer."""
 
 
 class Slips(Value, kw_only=True):
@@ -170,7 +173,22 @@ def made(answer: Mapping[str, Any]) -> list[str]:
     lines = columns(rows, empty=say("no village needs a kit"))
     if rows:
         lines.append(say("the kits are in {0}; send their codes by another way", answer["folder"]))
-    return [*lines, *besides(answer["qualified"], answer["without_code"])]
+    versions = ((each["name"], each.get("least_version", "")) for each in answer["slips"])
+    return [*lines, *besides(answer["qualified"], answer["without_code"]), *too_new(versions)]
+
+
+def too_new(kits: Iterable[tuple[str, str]]) -> Iterator[str]:
+    """Warn of the kits, each by its name and least version, that an older spare cannot open."""
+    needing = defaultdict[str, list[str]](list)
+    for name, version in kits:
+        if version not in ("", FIRST_VERSION):
+            needing[version].append(name)
+    for version, names in needing.items():
+        yield say_check(
+            "CAREFUL: only p2pmed {0} or later opens these kits; update their laptops first: {1}",
+            version,
+            ", ".join(names[:NAMES_SHOWN] + ["…"] * (len(names) > NAMES_SHOWN)),
+        )
 
 
 def replaced(answer: Mapping[str, Any]) -> list[str]:

@@ -32,9 +32,13 @@ USED: Final = ".p2pmed-kit-used"
 CODE_BYTES: Final = 15
 BYTES_MAX: Final = 1024 * 1024
 MAGIC: Final = "p2pmed-kit-1"
+_LATER_MAGIC: Final = re.compile(rb"[\x80-\x97]\x6cp2pmed-kit-[2-9]")
+"""An array that begins with a later format's name."""
 STEM_BYTES_MAX: Final = 120
 FIELDS_MIN: Final = 10
 """How many fields of ``Contents`` every kit has."""
+FIRST_VERSION: Final = "0.5.0"
+"""The first that opens any kit."""
 
 
 class Label(Wire):
@@ -78,6 +82,11 @@ class Contents(Wire):
     lost_keys: tuple[Bytes16, ...] = ()
     """The box ids of the place's revoked devices, to recognise their recovery words."""
 
+    @property
+    def least_version(self) -> str:
+        """The first version of p2pmed that knows each field which is not empty."""
+        return "0.6.0" if self.ca_certificate or self.ledger else FIRST_VERSION
+
 
 class Kit(Wire):
     """A kit's file."""
@@ -90,12 +99,24 @@ class Kit(Wire):
     """Tells a damaged file from a wrong code."""
 
     def open(self, code: bytes) -> Contents | None:
-        """``None`` if it is another kit's code."""
-        with suppress(DecodeError):
-            key, label = _key(code, self.label), codec.encode(self.label)
+        """``None`` if it is another kit's code. Raises ``ConfigError`` if it is too new."""
+        key, label = _key(code, self.label), codec.encode(self.label)
+        try:
             raw = open_sealed(key, self.nonce, self.sealed, label)
+        except DecodeError:
+            return None
+        try:
             return _decode_contents(raw)
-        return None
+        except DecodeError:  # the code is right, so the county sealed this
+            raise _too_new(self.label.file_name) from None
+
+
+def _too_new(name: str) -> ConfigError:
+    return ConfigError(
+        say("{0} needs a newer version of p2pmed", name),
+        hint="update this computer first: the slip names the version",
+        code="too-new",
+    )
 
 
 def seal_kit(label: Label, contents: Contents, code: bytes, entropy: Entropy) -> Kit:
@@ -129,9 +150,12 @@ def _checksum(label: Label, nonce: bytes, sealed: bytes) -> bytes:
 
 
 def read_kit(file: Path) -> Kit:
-    """Raises ``ConfigError`` for a file that is damaged or no kit, and ``OSError``."""
+    """Raises ``ConfigError`` for a file that is damaged, too new or no kit, and ``OSError``."""
+    raw = read_given(file, BYTES_MAX, "kit")
+    if _LATER_MAGIC.match(raw):
+        raise _too_new(file.name)
     with suppress(DecodeError):
-        kit = codec.decode(read_given(file, BYTES_MAX, "kit"), Kit, limit=BYTES_MAX)
+        kit = codec.decode(raw, Kit, limit=BYTES_MAX)
         if kit.checksum == _checksum(kit.label, kit.nonce, kit.sealed):
             return kit
     raise ConfigError(

@@ -9,7 +9,7 @@ Rule: a kit is stored before its file or its code leaves, so every kit that exis
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Container, Sequence
+from collections.abc import Container, Iterator, Sequence
 from itertools import groupby
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
@@ -38,6 +38,7 @@ from p2pmed.mesh.qualifications import (
     is_registered,
     qualifications,
 )
+from p2pmed.mesh.successors import SUCCEED, succession, successors
 from p2pmed.node.access.security_log import Event
 from p2pmed.node.home.setup import must_still_issue
 from p2pmed.node.kits import answers, register
@@ -139,7 +140,8 @@ class Kits:
     ) -> Slips:
         """Replace a village's lost laptop: revoke it and its kit, and make a new kit.
 
-        The new laptop asks for the lost one's recovery words, and continues the village's ledger.
+        The new laptop asks for the lost one's recovery words, continues the village's ledger,
+        and has the lost one's rights.
         Raises ``Locked`` for another passphrase than the issuing key's, and then changes nothing.
         """
         return await self._saved(await self.replacement(name, passphrase), folder, name)
@@ -227,11 +229,32 @@ class Kits:
             new = await self._make(issuer, found, [site.line], lost=laptops)  # it may still refuse
             drafts = [*map(_revocation, laptops)]
             drafts += self._revocations(site.valid, keeps_person=False) if site.valid else ()
+            drafts += self._successions(site, new[0])
             if drafts:
                 await self._node.submit_drafts(drafts)
             await self._store(new)
             qualified = await self._qualify(new)
         return self._slips(issuer, new, {each.key for each in new}, qualified)
+
+    def _successions(self, site: Site, kit: Made) -> Iterator[Draft]:
+        """Name the kit's laptop as the successor of the site's lost one."""
+        state = self._node.state()
+        lost = [each.device for each in site.shown.laptops] or self._unreplaced(site)
+        # Of several that were revoked earlier, one may be a stranger's: a person must choose.
+        if len(lost) == 1 and self._node.desk.knows(SUCCEED, 1) and (row := member(state, lost[0])):
+            yield Draft(body=succession(lost[0], row, kit.key, is_kit=True))
+
+    def _unreplaced(self, site: Site) -> list[bytes]:
+        """The revoked laptops from a site's kits that have no successor."""
+        state = self._node.state()
+        made = register.all_made(self._node.desk.disk, state, self._county)
+        kits = {each.key for each in made if each.line.identity == site.line.identity}
+        return [
+            device
+            for device, row in MEMBERS.scan(state)
+            if row.issuer in kits and row.revoked and device not in site.refused
+            if not any(successors(state, row.place, box_id(row.box_key)))
+        ]
 
     def _slips(
         self, issuer: Issuer, unused: Sequence[Made], new: set[bytes], qualified: int
@@ -246,6 +269,7 @@ class Kits:
                 use_by=each.use_by,
                 language=each.line.language,
                 is_new=each.key in new,
+                least_version=_least_version(each, issuer),
             )
             for each in own
         )
@@ -343,6 +367,11 @@ class Kits:
         for start in range(0, len(drafts), AT_ONCE):
             await self._node.submit_drafts(drafts[start : start + AT_ONCE])
         return len(drafts)
+
+
+def _least_version(made: Made, issuer: Issuer) -> str:
+    contents = made.kit.open(register.code_of(issuer, made.key)) if made.has_file else None
+    return contents.least_version if contents else ""
 
 
 def _revocation(key: bytes) -> Draft:

@@ -156,10 +156,10 @@ class FirstRun:
         """Whether a home that has steps left was made by ``begin_by_kit``."""
         return Step.STARTER in self._progress().done
 
-    def restore(self, backup: Path, passphrase: str) -> dict[str, Any]:
+    def restore(self, backup: Path, passphrase: str, *, moved: bool = False) -> dict[str, Any]:
         """Make the home from a backup, if ``passphrase`` opens it; answers as ``restore_home``."""
         with building(self.home) as new:
-            answer = restore_home(backup, new)
+            answer = restore_home(backup, new, moved=moved)
             setup.load_keys(new, passphrase)
         carry_over(self.home)
         self.passphrase = passphrase

@@ -27,6 +27,7 @@ from p2pmed.node.core.maintenance.damage import damage_on
 from p2pmed.node.core.membership.vote_keys import forget_votes
 from p2pmed.node.core.network.attachments import is_told
 from p2pmed.node.core.replica import MUTED, Identity, Replica
+from p2pmed.node.home import restore_gap
 from p2pmed.node.home.config import Config, read_config
 from p2pmed.node.home.kinds import built_in_kinds, discovered_kinds, each_once, has_medicine
 from p2pmed.node.home.setup import read_chain, retired_in
@@ -122,7 +123,7 @@ async def _parts(
 ) -> Parts:
     medicine = has_medicine(folder)
     applications = (*bundled(settings, has_medicine=medicine), *given)
-    identity = await _identity(opened, folder, keys)
+    identity = await _identity(opened, folder, keys, settings)
     world = World(
         clock=SystemClock(),
         rng=system_rng(),
@@ -191,7 +192,7 @@ def choose_medicine(opened: Home, wanted: bool | None) -> bool:
     return False
 
 
-async def _identity(opened: Home, folder: Path, keys: DeviceKeys) -> Identity:
+async def _identity(opened: Home, folder: Path, keys: DeviceKeys, settings: Config) -> Identity:
     """Who the node is; a home that went back in time goes on as a new incarnation, muted.
 
     One that was enrolled again does so too, with its voice: a log says once who writes it.
@@ -201,7 +202,11 @@ async def _identity(opened: Home, folder: Path, keys: DeviceKeys) -> Identity:
     if opened.restored:
         opened.disk.stage(Space.LOCAL, RESTORED, b"1")
         forget_votes(opened.disk)  # durable with the new incarnation
-        await opened.adopt(SystemEntropy().token(16))
+        incarnation = SystemEntropy().token(16)
+        if not settings.database:  # a county's database gives its seat the later entries back
+            restore_gap.stage_gap(folder, opened.disk, incarnation, SystemClock().wall_ms())
+        await opened.adopt(incarnation)
+        (folder / restore_gap.FILE).unlink(missing_ok=True)
     elif not shows(opened.disk, LaneKey(keys.node_id, opened.incarnation), chain, network):
         await opened.adopt(SystemEntropy().token(16))
     return Identity(

@@ -234,7 +234,8 @@ class FirstRunPage:
             case Step.ABOUT, "restore":
                 backup = await in_thread(_chosen, run.home, form["backup"], form["folder"])
                 async with self._guesses.passphrase(run.home):
-                    self._restored = await in_thread(run.restore, backup, form["passphrase"])
+                    restore = partial(run.restore, moved=bool(form["moved"]))
+                    self._restored = await in_thread(restore, backup, form["passphrase"])
             case Step.ABOUT, _:
                 about = {name: form[name] for name in ("name", "kind", "today", "person")}
                 await in_thread(partial(run.begin, **about, passphrase=form.new_passphrase()))

@@ -89,11 +89,13 @@ class _Page:
                 new = [each for each in made.slips if each.is_new]
                 done = [say("new kits: {0}", len(new))]
                 done += answers.besides(made.qualified, made.without_code)
+                done += _too_new(new)
                 slips = printed(new or made.slips, self._site.language(request))
                 return {"done": done, "slips": slips}
             case "replace":
                 made = await node.kits.replacement(name, form.get("passphrase", ""))
                 done = [answers.REPLACED, *answers.besides(made.qualified, ())]
+                done += _too_new(made.slips)
                 return {"done": done, "slips": printed(made.slips, self._site.language(request))}
             case "save":
                 drive = await in_thread(choose_drive, node.sessions.folder, form.get("drive", ""))
@@ -116,6 +118,10 @@ class _Page:
                 await node.service("itself").revoke(chosen[0].device)
                 return {"done": [say("the laptop {0} is revoked", chosen[0].short)]}
         return {}
+
+
+def _too_new(slips: Iterable[Slip]) -> Iterable[str]:
+    return answers.too_new((each.name, each.least_version) for each in slips)
 
 
 def _writable(home: Path) -> list[str]:

@@ -501,6 +501,7 @@ class Site:
             "clinic": self._clinic(),
             "practice": self.node.is_practice,
             "clock": self.node.clock.show(),
+            "awaits_records": self.node.desk.asking.awaits_records,
             "node_findings": self.node.findings.now,
             "staff": who.begun.name if who and not for_patients else "",
             "unfinished_forms": self.drafts.count,

@@ -7,8 +7,9 @@ Rule of this file: nobody reads who could not read, or was not handed the keys, 
   registration wraps to a facility (``record/policy.py``). A facility that once had a grant, and
   lost it, gets none.
 * A device that took over the keys of a lost one (``access/recovery.py``) reads with those at
-  once. To write as well it needs a grant of its own, which the patient's own key signs: the lost
-  device kept it alone until there was a card. Where a card was made, the card gives the grant.
+  once, and as its successor (``mesh/successors.py``) it needs no grant. Only while nobody has named
+  it so, as under rules before edition 10, it gets a grant of its own for each patient. Her own key
+  signs that: the lost device kept it alone until there was a card, which then gives the grant.
 
 ``node.consent.own_place``.
 """
@@ -30,6 +31,7 @@ from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.patients import patient_row
 from p2pmed.medical.record.policy import Audience
 from p2pmed.mesh.membership import member
+from p2pmed.mesh.successors import is_or_succeeds
 
 if TYPE_CHECKING:
     from p2pmed.ledger.transaction import Entry
@@ -85,8 +87,7 @@ class OwnPlace:
 
         Raises ``Locked``.
         """
-        own = box_id(self._node.keys.box_public)
-        former = self._node.sessions.boxes().keys() - {own}
+        own, former = box_id(self._node.keys.box_public), self.unsucceeded()
         if not former:
             return []
         found = []
@@ -96,6 +97,12 @@ class OwnPlace:
             if not former.isdisjoint(standing) and own not in {row.grantee for row in rows}:
                 found.append(patient)
         return found
+
+    def unsucceeded(self) -> set[bytes]:
+        """The ids of the keys that this device took over from devices that it does not succeed."""
+        state, own = self._node.state(), box_id(self._node.keys.box_public)
+        me, former = member(state, self._node.key), self._node.sessions.boxes().keys() - {own}
+        return {key for key in former if not (me and is_or_succeeds(state, me, key))}
 
     def hand(self, patient: bytes) -> Hand | None:
         """The patient's own key, if a lost device alone kept it, and this one has taken over."""

@@ -105,6 +105,7 @@ from p2pmed.medical.record.proofs import said
 from p2pmed.medical.record.scopes import seal_told, telling_key
 from p2pmed.medical.record.standing import is_grantee, is_managing, own_grants
 from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.mesh.successors import acts_as
 from p2pmed.sentences import say
 from p2pmed.values import Moment
 
@@ -379,7 +380,7 @@ class Consent:
             epoch, wraps = self.new_epoch(patient, ended=frozenset({grant}), above=found.row.epoch)
         except Denied:
             own = found.row.grantee in self._node.opener.secrets()
-            if not own and found.row.author != self._node.key:
+            if not own and not acts_as(state, self._node.key, found.row.author):
                 raise
             epoch, wraps = found.row.epoch + 1, ()
         body = AccessRevoke(grant=grant, epoch=epoch, wraps=wraps, proof=b"")
@@ -449,7 +450,8 @@ class Consent:
         for key, scope in self._readers.scopes(patient, standing).values():
             if box_id(reader := newest_key(self._node.desk, key)) in lost.dead:
                 is_inherited = box_id(key) in self._node.opener.secrets()
-                reader = self._node.keys.box_public if is_inherited else b""
+                heir = lost.succeeded.get(box_id(key), b"")
+                reader = self._node.keys.box_public if is_inherited else heir
             if reader and not is_outdated(state, box_id(reader), lost):
                 wanted.setdefault(reader, set()).update(scope)
         wanted[patient_key or patient_keys(state, patient)[-1].patient_key] = set(ALL)
@@ -680,6 +682,8 @@ class Consent:
             found = self.readers(patient, category)
             asked = [each for each in self.requests.of(patient) if not each.answered]
         devices = {box_id(row.box_key): key for key, row in MEMBERS.scan(self._node.state())}
+        heirs = lost_keys(self._node.state()).succeeded
+        devices |= {key: devices[box_id(heir)] for key, heir in heirs.items()}
         return ReadersOf(
             patient=patient,
             readers=tuple(self._reader(each, devices.get(each.grantee)) for each in found),

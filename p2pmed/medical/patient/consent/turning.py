@@ -10,7 +10,7 @@ This is ``node.consent.turning``.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from contextvars import Context
 from typing import TYPE_CHECKING, Final
@@ -19,22 +19,40 @@ from p2pmed.errors import P2pmedError
 from p2pmed.functions.upkeep import PAUSE_S, Upkeep
 from p2pmed.identity.sealing import box_id
 from p2pmed.medical.record.access.parties import are_colleagues
-from p2pmed.medical.record.consent import EPOCHS, rotation_due
-from p2pmed.medical.record.facilities import HOLDERS, facility_keys, holds_key
+from p2pmed.medical.record.consent import EPOCHS, rotation_due, successor_lacks_keys
+from p2pmed.medical.record.facilities import HOLDERS, FacilityKeyRow, facility_keys, holds_key
 from p2pmed.medical.record.grant_sources import wards_of
 from p2pmed.medical.record.lost_keys import LostKeys, granted_to, lost_keys
 from p2pmed.medical.record.patients import patient_keys, patient_row
-from p2pmed.medical.record.standing import is_managing, own_grants
+from p2pmed.medical.record.standing import has_made_key, is_managing, own_grants
 from p2pmed.mesh.membership import member
+from p2pmed.mesh.successors import SUCCEED, is_or_succeeds
 
 if TYPE_CHECKING:
+    from p2pmed.kinds.registry import Member
+    from p2pmed.ledger.state import Readable
     from p2pmed.ledger.transaction import Entry
     from p2pmed.medical.ports import Records
 
 REVOCATIONS: Final = ("access.revoke", "card.revoke", "card.notice", "patient.rekey")
-_OF_DEVICES: Final = ("credential.revoke", "facility.key")
+_OF_DEVICES: Final = ("credential.revoke", "facility.key", SUCCEED)
 _GRANTS: Final = ("patient.register", "access.grant", "access.rotate")
 """The transaction types that may give keys to a device, and arrive after its revocation."""
+
+
+def _new_holders(
+    state: Readable, rows: Sequence[FacilityKeyRow], staff: Iterable[bytes]
+) -> list[bytes]:
+    """The successors of former holders. One that had a key before was left out on purpose."""
+    counted = (row for row in rows if row.epoch < rows[-1].epoch or row is rows[-1])
+    given = filter(None, (HOLDERS.get(state, row.entry) for row in counted))
+    ever = [box for each in given for box in each.holders]
+    devices = ((key, member(state, key)) for key in staff)
+    return [key for key, who in devices if who and _has_inherited(state, who, ever)]
+
+
+def _has_inherited(state: Readable, who: Member, boxes: Sequence[bytes]) -> bool:
+    return box_id(who.box_key) not in boxes and any(is_or_succeeds(state, who, e) for e in boxes)
 
 
 class Turning:
@@ -72,8 +90,12 @@ class Turning:
         if (lost := lost_keys(state)) != self._lost:
             left += granted_to(state, lost.dead | lost.exposed)
         self._lost = lost
-        self._left = {patient: None for patient in left if rotation_due(state, patient, lost)}
+        self._left = {patient: None for patient in left if self._is_due(patient, lost)}
         return [patient for patient in self._left if self._is_ours(patient)]
+
+    def _is_due(self, patient: bytes, lost: LostKeys) -> bool:
+        state, now = self._node.state(), self._node.desk.now_ms()
+        return rotation_due(state, patient, lost) or successor_lacks_keys(state, patient, lost, now)
 
     def _is_ours(self, patient: bytes) -> bool:
         state = self._node.state()
@@ -92,7 +114,7 @@ class Turning:
         rows, keys = own_grants(state, patient, me), patient_keys(state, patient)
         if any(not row.revoked and is_managing(state, patient, row) for row in rows):
             return True
-        if not rows and any(each.author == node.key for each in keys):
+        if not rows and has_made_key(state, patient, node.key):
             return True
         hand = node.opener.hand(patient)
         secrets = hand or getattr(node.consent.own_place.hand(patient), "secrets", None)
@@ -108,7 +130,7 @@ class Turning:
         if not patient or patient_row(state, patient) is None:
             return
         lost = lost_keys(state)
-        if (lost.exposed or rotation_due(state, patient, lost)) and self._is_ours(patient):
+        if (lost.exposed or self._is_due(patient, lost)) and self._is_ours(patient):
             # As background work: it is no part of the writer's request, and needs no role.
             await asyncio.create_task(self._renew_and_turn(patient), context=Context())
 
@@ -120,6 +142,7 @@ class Turning:
         async with self._rotating:
             with suppress(P2pmedError):  # locked, or a full disk: another time
                 await self._renew_facility_key()
+                await self._share_with_successors()
 
     async def turn(self, patient: bytes) -> bool:
         """Rotate a patient's encryption keys if due and permitted; return whether it was done."""
@@ -128,15 +151,36 @@ class Turning:
 
     async def _turn(self, patient: bytes) -> bool:
         await self._node.catch_up()
-        if not rotation_due(self._node.state(), patient):
+        if not self._is_due(patient, lost_keys(self._node.state())):
             return False
         with suppress(P2pmedError):  # locked, or a full disk: another time
-            if self._may_turn(patient):
+            if self._may_turn(patient) and self._is_of_use(patient):
                 await self._node.consent.rotate(patient, reason="reader-left")
                 return True
             if self._node.sessions.unlocked:  # it waits for her card
                 (self._left or {}).pop(patient, None)
         return False
+
+    def _is_of_use(self, patient: bytes) -> bool:
+        """A successor gets no keys by a grant whose categories cannot be told here."""
+        state = self._node.state()
+        if rotation_due(state, patient) or (newest := EPOCHS.get(state, patient)) is None:
+            return True
+        _, wraps = self._node.consent.new_epoch(patient)
+        return any(each.grantee not in newest.recipients for each in wraps)
+
+    async def _share_with_successors(self) -> None:
+        """Give the facility's key to a holder's successor, if it was renewed without either."""
+        node, state = self._node, self._node.state()
+        me = member(state, node.key)
+        rows = facility_keys(state, me.place) if me and not me.revoked else []
+        if not rows or rows[-1].author != node.key or not lost_keys(state).succeeded:
+            return
+        given, staff = HOLDERS.get(state, rows[-1].entry), node.consent.facility.staff()
+        if given and (new := _new_holders(state, rows, staff)):
+            left = [key for key, box in staff.items() if box_id(box) in given.holders]
+            await node.consent.facility.publish([node.key, *left, *new])
+            await node.catch_up()
 
     async def _renew_facility_key(self) -> None:
         """Renew a facility key that a revoked device holds, for its remaining holders."""

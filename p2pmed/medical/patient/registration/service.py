@@ -62,6 +62,7 @@ from p2pmed.medical.patient.registration.typed_person import (
 from p2pmed.medical.patient.search import PersonFound
 from p2pmed.medical.patient.timelines.service import TimelineItem
 from p2pmed.medical.record.access import lookups
+from p2pmed.medical.record.access.asking_again import note_answers
 from p2pmed.medical.record.access.open_details import open_secrets, without_secrets
 from p2pmed.medical.record.access.patient_keys import Custody, at_hand
 from p2pmed.medical.record.access.people import Life, entries_in
@@ -301,9 +302,11 @@ class Registration:
         except Denied:
             if category is not None or not referral:
                 raise
-            return await self._node.hooks.return_result(referral, resource.raw, **sure)
-        receipt = (await self._node.submit_drafts(drafts))[-1]
-        await self._node.hooks.close_pregnancies(subject, [resource])
+            receipt = await self._node.hooks.return_result(referral, resource.raw, **sure)
+        else:
+            receipt = (await self._node.submit_drafts(drafts))[-1]
+            await self._node.hooks.close_pregnancies(subject, [resource])
+        await note_answers(self._node, subject, [(resource, receipt.id)])
         return receipt
 
     @counts_as("write")

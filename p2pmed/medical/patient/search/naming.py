@@ -99,8 +99,17 @@ async def named_patient(node: Records, text: str) -> bytes:
         raise Invalid.of(
             "patient", "at least {0} digits of its number are needed", DIGITS_MIN, hint=HINT
         )
-    is_hex = is_number and set(digits) <= HEX
-    raise NotFound(
+    raise _nobody(node, is_hex=is_number and set(digits) <= HEX)
+
+
+def _nobody(node: Records, *, is_hex: bool) -> NotFound:
+    if node.desk.asking.awaits_records:
+        return NotFound(
+            "this laptop replaces a lost one, and that one's records have not come yet",
+            hint="she may be registered: begin her visit by her card, with `p2pmed patient treat`",
+            code="records-awaited",
+        )
+    return NotFound(
         say(
             "{0}nobody whom this device may read is called so",
             say("no number of a patient begins so, and ") if is_hex else "",

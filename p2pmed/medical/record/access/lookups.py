@@ -15,6 +15,7 @@ from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.patients import PATIENTS, patient_row
 from p2pmed.medical.record.sealed import Sealed
 from p2pmed.mesh.membership import member
+from p2pmed.mesh.successors import succession_refs
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
@@ -33,10 +34,14 @@ def about(node: Records, patient: bytes) -> list[Entry]:
 
 
 def refs(node: Records, patient: bytes, *others: bytes) -> tuple[bytes, ...]:
-    """What a new transaction must refer to: another device's registration, then ``others``."""
+    """What a new transaction must refer to: another device's registration, then ``others``.
+
+    A replacement also names what made it one: its standing for her may be its predecessor's.
+    """
     row = patient_row(node.desk.so_far, patient) or patient_row(node.state(), patient)
     registration = b"" if row is None or row.author == node.key else row.entry
-    return tuple(dict.fromkeys(filter(None, (registration, *others))))
+    inherited = succession_refs(node.desk.so_far, node.key) if registration else ()
+    return tuple(dict.fromkeys(filter(None, (registration, *others, *inherited))))
 
 
 def facility_refs(node: Records) -> tuple[bytes, ...]:

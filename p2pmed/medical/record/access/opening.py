@@ -341,6 +341,8 @@ class Opener:
     def grants(self, patient: bytes) -> list[Grant]:
         """The grants in force by which this device, or a card that is here, may read."""
         mine = {*self.secrets(patient), *self.glass.keys(patient)}
+        if is_distrusted(self._node.state(), self._node.key):  # its grants are its successor's now
+            mine -= self._node.sessions.boxes().keys()
         found = readers(self._node.state(), patient, self.now_ms(), inherited=self.inherited)
         return [e for e in found if e.row.grantee in mine and self.glass.allows(patient, e)]
 

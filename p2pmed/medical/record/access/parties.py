@@ -2,6 +2,7 @@
 
 Devices that a person enrolled at one place are one facility. A device that enrolled itself by an
 invitation is a facility of its own, whoever else took the same place (``mesh/invited.py``).
+A replacement is of its predecessor's facility.
 """
 
 from __future__ import annotations
@@ -16,6 +17,7 @@ from p2pmed.medical.record.emergency import emergency_keys, emergency_of
 from p2pmed.medical.record.facilities import facility_keys, facility_of, policy_entry, policy_of
 from p2pmed.medical.record.policy import Policy
 from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.mesh.successors import acts_as
 from p2pmed.sentences import say
 
 if TYPE_CHECKING:
@@ -29,6 +31,8 @@ def are_colleagues(desk: Desk, device: bytes, other: bytes) -> bool:
     one, two = (member(desk.state(), each) for each in (device, other))
     if not (one and two and one.place and one.place == two.place):
         return False
+    if acts_as(desk.state(), device, other) or acts_as(desk.state(), other, device):
+        return True
     return not (desk.is_invited(device) or desk.is_invited(other))
 
 

@@ -20,6 +20,7 @@ from p2pmed.medical.fhir.json import parse, spelled
 from p2pmed.medical.fhir.labels import meta_of
 from p2pmed.medical.fhir.resources import Resource, read_resource
 from p2pmed.medical.record.access import lookups
+from p2pmed.medical.record.access.asking_again import note_answers
 from p2pmed.medical.record.access.dates import check_dates
 from p2pmed.medical.record.access.medicine_names import open_keys
 from p2pmed.medical.record.access.refiled import as_refiled, kept_in
@@ -234,4 +235,12 @@ class Together:
         written = await self._node.submit_drafts(self._drafts, local=local)
         for step in dict.fromkeys(self.afterwards):
             await step()
-        return [written[end] for end in self._ends]
+        receipts = [written[end] for end in self._ends]
+        await note_answers(self._node, self._patient, self._new(receipts))
+        return receipts
+
+    def _new(self, receipts: Iterable[Receipt]) -> Iterator[tuple[Resource, bytes]]:
+        """Each resource that corrects none, with its record's id."""
+        steps = (each for each in self._steps if isinstance(each, _Sealing))
+        pairs = zip(steps, receipts, strict=True)
+        return ((step.resource, receipt.id) for step, receipt in pairs if not step.instead)

@@ -7,7 +7,7 @@ that the county lacks or has not executed yet. Only a node that is current answe
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
@@ -18,6 +18,7 @@ from p2pmed.ledger.lane import Lane
 from p2pmed.ledger.state import BlockContext, Layer, Readable, Verdict, View
 from p2pmed.ledger.transaction import Entry
 from p2pmed.mesh.county import deciding_ledger
+from p2pmed.mesh.machine import kind_under
 from p2pmed.mesh.membership import is_revoked, member
 from p2pmed.mesh.outcomes import entries_after_end, is_spend, outcome_of, refused_spends
 from p2pmed.mesh.questions import RESULT, ROWS, Topic, look_up_rows
@@ -33,7 +34,7 @@ if TYPE_CHECKING:
     from p2pmed.node.core.replica import Replica
 
 LOST: Final = b"lost periods"
-"""The key of a result: the ``LostPeriod`` of each lost device that concerns the thing."""
+"""The key of a result: the ``LostPeriod`` of each gap that concerns the thing."""
 _BAD_ARGUMENTS: Final = (ValueError, LookupError, DecodeError)
 
 
@@ -68,7 +69,8 @@ class CountyLookup:
         """Those concerned, and until when; 0: without an end."""
         self.since: dict[str, int] = {}
         self.lost: dict[LostPeriod, bool] = {}
-        """Lost devices that concern the thing, and whether nobody has dealt with it since."""
+        """The gaps that concern the thing, and whether nobody has dealt with it since."""
+        self._dealt_with: list[tuple[str, int]] | None = None
         self._subjects: dict[bytes, None] = {}
         self._unsent: list[bytes] = []
 
@@ -120,18 +122,33 @@ class CountyLookup:
             before = self.places.get(place, until_ms)
             self.places[place] = before and until_ms and max(before, until_ms)
 
+    def knows(self, kind: str) -> bool:
+        """Whether the rules of this node's ledger have a transaction type."""
+        home = self.node.home
+        rules = home.chain.rules if home else b""
+        return kind_under(self.node.registry, rules, kind, 1) is not None
+
+    def dealt_with(self, gaps: Iterable[tuple[str, int]]) -> None:
+        """Only these gaps, each by its place and end, no longer date the answer."""
+        self._dealt_with = list(gaps)
+
     def note_lost(self) -> None:
         """Add to a query's result the periods for which lost devices' records may be missing."""
         for lost in self.node.news.lost_periods(self.places):
             until, since = self.places[lost.place], self.since.get(lost.place)
             if not 0 < until <= lost.since and (since or 0) < lost.until:
-                is_open = not self._is_dealt_with(lost)
+                named = self._dealt_with
+                is_open = (
+                    not self._has_moved_on(lost)
+                    if named is None
+                    else (lost.place, lost.until) not in named
+                )
                 if is_open or since is not None:
                     self.lost[lost] = is_open
         if self.lost:
             self.result(LOST, codec.encode(list(self.lost)))
 
-    def _is_dealt_with(self, lost: LostPeriod) -> bool:
+    def _has_moved_on(self, lost: LostPeriod) -> bool:
         """Whether people have written about the thing since, at a place that keeps it."""
         node = self.node
         entries = [*self.entries.values(), *(e for s in self._unsent for e in node.logs.about(s))]

@@ -1,6 +1,6 @@
 """Track when each device last synced its data, and record that in the county server's ledger.
 
-``mesh/news.py`` defines the rows.
+``mesh/news.py`` defines the rows. The gaps that lost and restored devices leave are dated here too.
 
 A validator notes what it sees itself, on a line or a drive, and writes it into its anchor log once
 the row is an hour behind. So a connected device costs one renewal an hour, and a silent one none.
@@ -18,7 +18,8 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.engine import Instant
-from p2pmed.errors import OutOfReach, RottenRow
+from p2pmed.errors import DecodeError, OutOfReach, RottenRow
+from p2pmed.identity.revocation import Revocation
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.roles import CARERS
 from p2pmed.ledger.drafts import Draft
@@ -30,7 +31,14 @@ from p2pmed.ledger.stored import newest_time_ms
 from p2pmed.ledger.transaction import Entry
 from p2pmed.mesh.health import last_report
 from p2pmed.mesh.machine import kind_under
-from p2pmed.mesh.membership import MEMBERS, all_revocations, is_revoked, member, revocations_of
+from p2pmed.mesh.membership import (
+    MEMBERS,
+    ORDERLY,
+    all_revocations,
+    is_revoked,
+    member,
+    revocations_of,
+)
 from p2pmed.mesh.news import (
     AHEAD_MS,
     DEVICE_NEWS,
@@ -43,9 +51,11 @@ from p2pmed.mesh.news import (
     news_of,
 )
 from p2pmed.mesh.outcomes import log_end
+from p2pmed.mesh.restore_gaps import RESTORE_GAPS, LogGap
 from p2pmed.mesh.seats import nodes_of
 from p2pmed.node.core.component import Component
 from p2pmed.node.core.step import Turn
+from p2pmed.wire import codec
 from p2pmed.wire.codec import Text, TimeMs, Wire
 from p2pmed.world import Disk, Space, World, rows_under
 
@@ -58,20 +68,34 @@ LINE_MS: Final = 60_000
 RENEW_MS: Final = 3_600_000
 LOOK_MS: Final = 60_000
 SOON_MS: Final = 1_000
-GAP_MS_MIN: Final = 5 * LINE_MS
-"""A device with news this shortly before its revocation leaves no gap."""
 OFFICE_ROLES: Final = frozenset({"county", "authority"})
 """The county's own roles. A device with no other writes only through the county's ledger."""
 _SEEN: Final = b"heard from."
 """Key prefix in ``Space.LOCAL``, before a device: the time (8 bytes) for its next row."""
+_OWN_GAPS: Final = b"own gaps"
+"""Row of ``Space.LOCAL``: the ``LogGap`` of each of this home's latest restores."""
+OWN_GAPS_MAX: Final = 16
 
 
 class LostPeriod(Wire):
-    """A period for which the entries of a facility's revoked device never arrived."""
+    """A period for which the entries of a facility's lost or restored device are missing."""
 
     place: Text
     since: TimeMs
     until: TimeMs
+
+
+def own_gaps_on(disk: Disk) -> tuple[LogGap, ...]:
+    """The gaps of a home's own restores, which its ledger may not have yet."""
+    with suppress(RottenRow, DecodeError):  # the ledger has them too, as a rule
+        if raw := disk.get(Space.LOCAL, _OWN_GAPS):
+            return codec.decode(raw, tuple[LogGap, ...])
+    return ()
+
+
+def note_own_gap(disk: Disk, gap: LogGap) -> None:
+    """Stage the gap of a restore, before the node begins."""
+    disk.stage(Space.LOCAL, _OWN_GAPS, codec.encode([*own_gaps_on(disk), gap][-OWN_GAPS_MAX:]))
 
 
 def heard_from(state: Readable, disk: Disk, device: bytes) -> int:
@@ -130,6 +154,7 @@ class DeviceNews(Component):
         self._devices: dict[str, list[bytes]] = {}
         self._devices_of = -1
         """How many logs there were when ``_devices`` was made."""
+        self.own_gaps = own_gaps_on(world.disk)
 
     # --- this node ------------------------------------------------------------------------------
 
@@ -257,20 +282,64 @@ class DeviceNews(Component):
                     found.append((self.time_of(device), row.name))
         return sorted(each for each in found if now - each[0] > RENEW_MS)
 
+    # --- gaps -----------------------------------------------------------------------------------
+
     def lost_periods(self, places: Container[str]) -> Iterator[LostPeriod]:
-        """Yield the period of missing entries for each revoked device of these facilities."""
+        """Yield each period in which entries of these facilities' devices may be missing.
+
+        Two transactions say so: a restore's ``log.gap``, and a revocation that is not orderly.
+        """
         node, state = self._node, self._node.overlay.state()
-        for device in dict.fromkeys(each for each, _ in all_revocations(state)):
+
+        def place_of(device: bytes) -> str:
             row = member(state, device)
             is_concerned = row and row.place in places and not OFFICE_ROLES.issuperset(row.roles)
-            if row is None or not row.revoked or not is_concerned:
-                continue
-            names = revocations_of(state, device)
-            found = [e for n in names if (e := node.logs.ahead.get(n) or node.logs.find_intact(n))]
-            if found and all(each.author != device for each in found):  # else it revoked itself
-                since, until = self.time_of(device), min(each.envelope.wall for each in found)
-                if until - since > GAP_MS_MIN:
-                    yield LostPeriod(row.place, since, until)
+            return row.place if row and is_concerned else ""
+
+        for device in dict.fromkeys(each for each, _ in all_revocations(state)):
+            if place := place_of(device):
+                yield from self._lost_with(device, place)
+        gaps = {node.me + each.incarnation: each for each in self.own_gaps}
+        for key, gap in (gaps | dict(RESTORE_GAPS.scan(state))).items():
+            if place := place_of(key[:32]):
+                yield from self._left_of(gap, key[:32], place)
+
+    def _lost_with(self, device: bytes, place: str) -> Iterator[LostPeriod]:
+        """From a lost or stolen device's last news until its revocation."""
+        node, state = self._node, self._node.overlay.state()
+        names = revocations_of(state, device) if is_revoked(state, device) else ()
+        found = [e for n in names if (e := node.logs.ahead.get(n) or node.logs.find_intact(n))]
+        if any(each.author == device for each in found) or not any(map(self._tells_loss, found)):
+            return
+        until = min(each.envelope.wall for each in found)
+        # Only a line shows that nothing is missing: the device's own dates may be ahead.
+        if heard_from(self._final, self._disk, device) < until:
+            yield LostPeriod(place, min(self.time_of(device), until - 1), until)
+
+    def _tells_loss(self, revocation: Entry) -> bool:
+        body = self._node.registry.body(revocation)
+        return not (isinstance(body, Revocation) and body.reason in ORDERLY)
+
+    def _left_of(self, gap: LogGap, device: bytes, place: str) -> Iterator[LostPeriod]:
+        """What a restore's gap still is: a log has no holes, so it ends where entries came back."""
+        if gap.until <= gap.since:  # one of the two clocks was wrong, so no date can end it
+            yield LostPeriod(place, gap.until, gap.since + 1)
+            return
+        logs = self._node.logs
+
+        def end_of(log: Lane) -> int:
+            if is_side_log(log.key) or log.key.incarnation == gap.incarnation:
+                return 0
+            with suppress(OutOfReach, RottenRow):
+                if (first := logs.entry(log.key, 0)) and first.envelope.wall < gap.until:
+                    return self._counted(log)
+            return 0
+
+        state, now = self._node.overlay.state(), self._clock.wall_ms()
+        written, arrived = last_entry_times(state, logs, self._disk, device, end_of)
+        news = news_of(heard_ms=0, written_ms=written, arrived_ms=arrived, report=None, now_ms=now)
+        if (since := max(gap.since, news)) < gap.until:
+            yield LostPeriod(place, since, gap.until)
 
     # --- renewing the rows ----------------------------------------------------------------------
 
@@ -325,7 +394,9 @@ class DeviceNews(Component):
         """Record up to what time a disconnecting peer's entries have all arrived."""
         self._caught_up.discard(peer)
         if self.has_all_of(peer) and self.keeps_news_of(peer):
-            self._note(turn, peer, self._line_time(peer))
+            # This node has just ended a revoked device's line itself, so that line was alive.
+            is_cut = self._node.trust.is_revoked(peer)
+            self._note(turn, peer, self._line_time(peer) + LINE_MS * is_cut)
         self._soon(turn)
 
     def on_deadline(self, turn: Turn) -> None:

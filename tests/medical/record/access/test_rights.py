@@ -14,7 +14,7 @@ from p2pmed.medical.record.access.rights import CHANGES
 FAMILIES = ("access.", "card.", "patient.", "emergency.", "referral.", "consult.", "teaching.")
 NO_CHANGE = {
     *("patient.register", "emergency.key"),  # the beginning; no patient's
-    *("access.request", "emergency.ask"),  # they only ask
+    *("access.request", "emergency.ask", "patient.asked"),  # they only ask
     *("card.notice", "patient.visitor", "county.ask"),  # they carry or repeat, without keys
     *("emergency.review", "referral.accept"),
     *("consult.reply", "consult.withdraw", "consult.teach"),

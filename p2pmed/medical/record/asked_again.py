@@ -1,0 +1,62 @@
+"""``patient.asked``: after a gap, somebody has asked the patient about allergies and medicines.
+
+That ends the caution on her chart. The county dates her record and cannot open it, so the fact is
+in the clear; what she answered is an ordinary, encrypted record. It names the gaps that the asker
+was shown, so no clock decides. Implements ``spec/questions.md``, clause 7.6.
+"""
+
+from __future__ import annotations
+
+from typing import Annotated, Any, Final
+
+import msgspec
+
+from p2pmed.kinds.declaring import transaction
+from p2pmed.kinds.fields import check_optional_id
+from p2pmed.kinds.registry import Act, Kind
+from p2pmed.kinds.roles import CARERS
+from p2pmed.kinds.tables import Table
+from p2pmed.ledger.state import Readable, View
+from p2pmed.medical.record.patients import about_patient
+from p2pmed.medical.record.records import record_row
+from p2pmed.wire.codec import OptionalId, Text, TimeMs, Wire
+
+ASKED: Final = "patient.asked"
+GAPS_MAX: Final = 64
+"""In one transaction."""
+
+
+class PatientAsked(Wire):
+    """``patient.asked``: the subject was asked about what these gaps may have lost."""
+
+    gaps: Annotated[
+        tuple[tuple[Text, TimeMs], ...], msgspec.Meta(min_length=1, max_length=GAPS_MAX)
+    ]
+    """Each by its place and its end."""
+    answer: OptionalId
+    """The record of what she said; empty if she had nothing to add."""
+
+    def __post_init__(self) -> None:
+        check_optional_id("answer", self.answer)
+
+
+_ASKED: Final = Table("patient_asked", PatientAsked, b"pQ")
+"""Key: pseudonym (16) + the transaction's id (32)."""
+
+
+def gaps_asked_about(view: Readable, patient: bytes) -> list[tuple[str, int]]:
+    """The place and end of each gap that a patient was asked about.
+
+    An answer that was withdrawn, such as another patient's, does not count.
+    """
+    rows = ((row, record_row(view, row.answer)) for _, row in _ASKED.scan(view, patient))
+    return [gap for row, record in rows if not (record and record.retracted) for gap in row.gaps]
+
+
+@transaction(ASKED, PatientAsked, about_patient, ordered=False, roles=CARERS, since=10)
+def _asked(act: Act[PatientAsked], view: View) -> None:
+    """Refused unless the patient is registered."""
+    _ASKED.put(view, act.body, act.entry.envelope.subject, act.entry.id)
+
+
+KINDS: Final[tuple[Kind[Any], ...]] = (_asked,)

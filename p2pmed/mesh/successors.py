@@ -1,0 +1,138 @@
+"""``device.succeed``: a replacement takes the place of a revoked device.
+
+Ask ``is_or_succeeds`` wherever a right belongs to a device. The row gives standing and no key:
+only the old device's recovery words open what was encrypted to it.
+
+The county makes a replacement's kit before that laptop has a key. The row then names the kit, and
+means the first laptop that starts from it. Implements ``spec/identity.md``, clause 7.8.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any, Final
+
+from p2pmed.identity.credentials import covers
+from p2pmed.identity.revocation import may_revoke
+from p2pmed.identity.sealing import box_id
+from p2pmed.kinds.declaring import no_patient, transaction
+from p2pmed.kinds.reasons import Rejection
+from p2pmed.kinds.registry import Act, Checked, Kind, Member
+from p2pmed.kinds.roles import SUPERVISORS
+from p2pmed.kinds.tables import Newest, Table, put_newest
+from p2pmed.ledger.state import Readable, View
+from p2pmed.mesh.membership import INVITATION, MEMBERS, NAMED_KITS, FirstLaptop, member, standing
+from p2pmed.wire.codec import Bytes16, Bytes32, Text, Wire
+from p2pmed.wire.hashing import digest
+
+SUCCEED: Final = "device.succeed"
+LINE_MAX: Final = 16
+"""Replacements in a row that are followed."""
+
+
+class DeviceSucceed(Wire):
+    """``device.succeed``: ``successor`` may do what the revoked ``device`` could."""
+
+    device: Bytes32
+    place: Text
+    """The old device's; with ``box``, so that a ledger which has no log of it can keep the row."""
+    box: Bytes16
+    """The id of the old device's encryption key."""
+    successor: Bytes32
+    """A device of the same place, or a kit's key."""
+    is_kit: bool
+
+
+class _SuccessorRow(Newest):
+    device: Bytes32
+    successor: Bytes32
+    is_kit: bool
+
+
+_SUCCESSORS: Final = Table("device_successor", _SuccessorRow, b"cS")
+"""Key: digest of the place (32) + box id of the old device (16)."""
+
+
+def succession(device: bytes, old: Member, successor: bytes, *, is_kit: bool) -> DeviceSucceed:
+    """The transaction that puts ``successor`` in the place of ``device``, whose row is ``old``."""
+    return DeviceSucceed(device, old.place, box_id(old.box_key), successor, is_kit)
+
+
+def is_or_succeeds(view: Readable, who: Member, box: bytes) -> bool:
+    """Whether the key with the id ``box`` is this device's, or that of one which it succeeds."""
+    return box == box_id(who.box_key) or any(
+        each.box_key == who.box_key for _, each in successors(view, who.place, box)
+    )
+
+
+def acts_as(view: Readable, device: bytes, other: bytes) -> bool:
+    """``is_or_succeeds`` for two devices by their signing keys."""
+    if device == other:
+        return True
+    old = member(view, other)
+    who = member(view, device) if old and old.revoked else None
+    return bool(old and who and is_or_succeeds(view, who, box_id(old.box_key)))
+
+
+def successors(view: Readable, place: str, box: bytes) -> Iterator[tuple[bytes, Member]]:
+    """Yield the replacement of the device with this box id, then that one's, and so on."""
+    for _ in range(LINE_MAX):
+        row = _SUCCESSORS.get(view, _name(place), box)
+        if row is None or not _is_revoked_at(member(view, row.device), place, box):
+            return
+        kit = NAMED_KITS.get(view, row.successor) if row.is_kit else None
+        device = kit.device if kit else row.successor
+        if (new := member(view, device)) is None or new.place != place:
+            return
+        yield device, new
+        box = box_id(new.box_key)
+
+
+def succession_refs(view: Readable, device: bytes) -> list[bytes]:
+    """The transactions by which a device succeeds others, which its own must come after."""
+    if (who := member(view, device)) is None:
+        return []
+    rows = _SUCCESSORS.scan(view, _name(who.place))
+    own = box_id(who.box_key)
+    return [row.id for box, row in rows if box != own and is_or_succeeds(view, who, box)]
+
+
+def _is_revoked_at(old: Member | None, place: str, box: bytes) -> bool:
+    return old is not None and old.revoked and (old.place, box_id(old.box_key)) == (place, box)
+
+
+def _name(place: str) -> bytes:
+    return digest("successors", place.encode())
+
+
+def _check(act: Act[DeviceSucceed], view: View) -> Checked:
+    body, author = act.body, act.entry.author
+    if no_patient(act, view) or body.successor == body.device:
+        return Rejection.MALFORMED
+    # Both may revoke the device, and both may be in a thief's hands.
+    if author == body.device or act.member.name == INVITATION:
+        return Rejection.ISSUER_NOT_ABOVE
+    if (old := member(view, body.device)) is None:  # a village knows few of the county's devices
+        may = not SUPERVISORS.isdisjoint(act.member.roles) and covers(act.member.place, body.place)
+    elif (old.place, box_id(old.box_key)) != (body.place, body.box):
+        return Rejection.MALFORMED
+    else:
+        may = may_revoke(standing(author, act.member), standing(body.device, old))
+    return None if may else Rejection.ISSUER_NOT_ABOVE
+
+
+@transaction(SUCCEED, DeviceSucceed, _check, ordered=False, since=10)
+def _succeed(act: Act[DeviceSucceed], view: View) -> None:
+    """Refused `issuer_not_above` unless its author may revoke the old device, and is neither that
+    device nor an invitation. It counts once the old device is revoked; of two, the newer counts.
+    """
+    body, entry = act.body, act.entry
+    row = _SuccessorRow(entry.envelope.hlc, entry.id, body.device, body.successor, body.is_kit)
+    put_newest(_SUCCESSORS, view, row, _name(body.place), body.box)
+    if body.is_kit and NAMED_KITS.get(view, body.successor) is None:
+        # The village's own ledger has its new laptop's log before the county's.
+        started = (k for k, e in MEMBERS.scan(view) if e.issuer == body.successor and not e.revoked)
+        NAMED_KITS.put(view, FirstLaptop(next(started, b"")), body.successor)
+
+
+KINDS: Final[tuple[Kind[Any], ...]] = (_succeed,)

@@ -1,0 +1,75 @@
+"""What a replacement laptop still waits for: the lost one's records, and its rights.
+
+Until the records have come, it knows no card or patient, and must not call them false or unknown.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+from p2pmed.errors import Locked
+from p2pmed.identity.sealing import box_id
+from p2pmed.mesh.membership import MEMBERS
+from p2pmed.mesh.successors import SUCCEED, successors
+from p2pmed.node.access.recovery import taken_over
+from p2pmed.node.core.maintenance.findings import Finding
+from p2pmed.node.core.partial.sync_times import SyncTimes
+from p2pmed.node.joining.settling import own_replacement
+from p2pmed.sentences import say
+
+if TYPE_CHECKING:
+    from p2pmed.node.ports import Machine
+
+
+class AwaitedRecords:
+    """A home is a replacement by its kit, or by the recovery words that were entered."""
+
+    def __init__(self, node: Machine) -> None:
+        self._node = node
+        self._has_kit = bool(own_replacement(node.sessions.folder).ledger)
+        self._lost_keys = taken_over(node.sessions.folder)
+        self._is_over = not (self._has_kit or self._lost_keys)
+
+    @property
+    def is_waiting(self) -> bool:
+        """Whether the records have yet to come."""
+        self._is_over = self._is_over or self._have_come()
+        return not self._is_over
+
+    def _have_come(self) -> bool:
+        core = self._node.inner.core
+        if core.component(SyncTimes).received_ms:
+            return True
+        if self._has_kit:  # it continues the village's ledger once it has executed all of it
+            return core.home is not None and not core.succession.is_orphaned(core.home.ledger)
+        members = MEMBERS.scan(core.overlay.state())
+        return any(box_id(row.box_key) in self._lost_keys for _, row in members)
+
+
+def replacement_findings(node: Machine) -> Iterator[Finding]:
+    """That the records have not come, or that nobody has named this laptop as a successor."""
+    if node.desk.asking.awaits_records:
+        says = say("this laptop replaces a lost one, and that one's records have not come yet")
+        do = say("connect to the county, or carry a drive there and back; meanwhile ask patients")
+        yield Finding("county", "records_awaited", "warn", says, do)
+    elif old := _without_successor(node):
+        says = say("this laptop reads a lost one's records, but cannot yet do all that it could")
+        do = say(
+            "ask the county to run `p2pmed replace {0} {1}`", old.hex()[:8], node.key.hex()[:8]
+        )
+        yield Finding("county", "not_successor", "warn", says, do)
+
+
+def _without_successor(node: Machine) -> bytes:
+    """A revoked device of this place whose recovery words were entered here; or empty."""
+    with suppress(Locked):
+        if len(boxes := node.sessions.boxes()) > 1 and node.desk.knows(SUCCEED, 1):
+            state, place = node.state(), node.desk.scope.own_place
+            for device, row in MEMBERS.scan(state):
+                is_ours = row.revoked and row.place == place and box_id(row.box_key) in boxes
+                has_heir = is_ours and any(successors(state, place, box_id(row.box_key)))
+                if is_ours and not has_heir and device != node.key:
+                    return device
+    return b""

@@ -1,0 +1,279 @@
+"""Gaps that restores and thefts leave, and what a replacement laptop may do."""
+
+from __future__ import annotations
+
+import json
+import shutil
+from contextlib import asynccontextmanager
+from itertools import pairwise
+
+import pytest
+
+from p2pmed import open_node
+from p2pmed.errors import ConfigError, Conflict, Denied, NotFound
+from p2pmed.identity.sealing import box_id
+from p2pmed.medical import Demographics, PatientName
+from p2pmed.medical.record.consent import EPOCHS, grants
+from p2pmed.mesh.membership import member
+from p2pmed.mesh.successors import acts_as, succession
+from p2pmed.node.access.recovery import take_over, tell_words
+from p2pmed.node.admin import own_ledger
+from p2pmed.node.home.backup import back_up_stopped, restore_home
+from p2pmed.node.kits import answers, files
+from p2pmed.node.kits.starting import open_kit
+from p2pmed.testing import until
+from p2pmed.testing.homes import PASSPHRASE, local_network
+from p2pmed.web.pages.kits import slips_file
+from tests.node.test_kits import NURSE, ask, carry, county, laptop, prepared  # noqa: F401
+from tests.node.test_laptops import CLERK
+from tests.node.test_own_part import enrolled
+from tests.web.pages.test_two_places import signed_in
+
+NONE_KNOWN = {"coding": [{"system": "http://snomed.info/sct", "code": "716186003"}]}
+WEIGHT = {"resourceType": "Observation", "status": "final", "code": {"text": "Weight"}}
+
+
+async def answer(node, patient, code=NONE_KNOWN, **more):
+    said = {"resourceType": "AllergyIntolerance", "code": code, **more}
+    said["patient"] = {"reference": f"Patient/{patient.hex()}"}
+    return await node.patients.add(json.dumps(said).encode(), patient=patient)
+
+
+async def dated(node, patient):
+    """Whether her chart has a caution, and its gaps."""
+    await node.catch_up()
+    chart = await node.charts.show(patient)
+    assert not (chart.awaited and chart.must_not_have.state == "none")
+    return chart.awaited, chart.as_of.gaps
+
+
+def findings(node):
+    return [each.code for each in node.findings.now()]
+
+
+@pytest.fixture
+async def network():
+    async with local_network() as network:
+        yield network
+
+
+@asynccontextmanager
+async def running(home):
+    async with open_node(home, passphrase=PASSPHRASE, network=False) as node:
+        yield node
+
+
+async def exchange(network, *nodes):
+    for sender, receiver in pairwise(nodes):
+        await carry(sender, receiver, network.folder)
+        await receiver.catch_up()
+
+
+# --- gaps ---------------------------------------------------------------------------------------
+
+
+async def test_a_restore_leaves_a_gap_that_shrinks_and_ends_for_whoever_is_asked(network):
+    home, file = network.home("clinic", place="shan/mu"), network.folder / "backup"
+    async with running(network.home("hospital", place="shan")) as hospital:
+        await hospital.found_mesh()
+        async with running(home) as mu:
+            await exchange(network, hospital, mu)
+            patient, other = (await enrolled(mu)).patient, mu.patients.new_pseudonym()
+            await mu.patients.register(Demographics(patient=other, names=(PatientName(text="Lu"),)))
+            await mu.consent.grant(patient, hospital.keys.box_public)
+            before = (await answer(mu, patient)).entry.envelope.wall
+        back_up_stopped(home, file)
+        async with running(home) as mu:
+            passed_on = (await answer(mu, other, {"text": "Latex"})).entry.envelope.wall
+            await exchange(network, mu, hospital)
+            lost = (await answer(mu, patient, {"text": "Penicillin"})).entry.envelope.wall
+        shutil.rmtree(home)
+        restore_home(file, home)
+        async with running(home) as mu:
+            is_open, [gap] = await dated(mu, patient)
+            assert is_open
+            assert before < gap.since < passed_on <= lost < gap.until
+            await exchange(network, mu, hospital, mu)
+            for node in (mu, hospital):
+                is_open, [left] = await dated(node, patient)
+                assert is_open
+                assert (passed_on <= left.since <= lost, left.until) == (True, gap.until)
+            assert not (await dated(mu, (await enrolled(mu)).patient))[1], "she came later"
+
+            await mu.patients.add(json.dumps(WEIGHT).encode(), patient=patient)
+            await answer(mu, patient, recordedDate="2020-01-01")
+            await answer(
+                mu, patient, {"coding": [{**NONE_KNOWN["coding"][0], "code": "429625007"}]}
+            )
+            assert (await dated(mu, patient))[0], "a weight, old papers, and no allergy to food"
+            mistaken = await answer(mu, patient)
+            assert await dated(mu, patient) == (False, (left,))
+            await mu.patients.retract(mistaken.id, reason="wrong-patient")
+            assert (await dated(mu, patient))[0]
+            await answer(mu, patient)
+            await exchange(network, mu, hospital)
+            assert await dated(hospital, patient) == (False, (left,))
+
+            assert (await dated(mu, other))[0]
+            async with signed_in(mu) as pages:
+                path = f"{await pages.find('Lu')}/allergy"
+                assert 'name="same"' in await pages.get(path)
+                await pages.post(path, same="1")
+                assert 'name="same"' not in await pages.get(path)
+            assert not (await dated(mu, other))[0]
+
+
+async def test_a_move_leaves_no_gap_and_the_old_computer_closes_one(network):
+    home, file = network.home("clinic", place="shan/mu"), network.folder / "backup"
+    async with running(home) as old:
+        patient = (await enrolled(old)).patient
+        await answer(old, patient)
+    back_up_stopped(home, file)
+    restore_home(file, network.folder / "moved", moved=True)
+    async with running(network.folder / "moved") as moved:
+        assert await dated(moved, patient) == (False, ())
+    restore_home(file, network.folder / "restored")
+    async with running(network.folder / "restored") as new, running(home) as old:
+        assert (await dated(new, patient))[0]
+        await enrolled(old)
+        await exchange(network, old, new)
+        assert await dated(new, patient) == (False, ())
+
+
+async def test_only_a_loss_leaves_a_gap_however_soon_it_is_reported(network):
+    async with (
+        running(network.home("county", place="shan")) as office,
+        running(network.home("clinic", place="shan/mu")) as mu,
+        running(network.home("clinic", name="desk", place="shan/mu")) as desk,
+    ):
+        patient = (await enrolled(mu)).patient
+        await answer(mu, patient)
+        await exchange(network, desk, office)
+        assert (await ask(office, "general.revoke", device="desk", reason="superseded"))[
+            "is_orderly"
+        ]
+        await exchange(network, office, mu)
+        assert await dated(mu, patient) == (False, ())
+        await ask(office, "general.revoke", device="desk", reason="key_compromised")
+        await exchange(network, office, mu)
+        assert (await dated(mu, patient))[0]
+
+
+# --- replacements -------------------------------------------------------------------------------
+
+
+async def test_a_kits_laptop_waits_for_its_records_and_then_is_the_lost_one(
+    county,  # noqa: F811
+    laptop,  # noqa: F811
+    tmp_path,
+    monkeypatch,
+):
+    monkeypatch.setattr(own_ledger, "LOOK_S", 0.05)
+    [slip] = await prepared(county, "village\nMu\n")
+    old = await laptop(slip)
+    made, words = await enrolled(old), tell_words(old.sessions.folder, NURSE)
+    patient, reader = made.patient, county.keys.box_public
+    grant = await old.consent.grant(patient, reader)
+    await answer(old, patient, {"text": "Penicillin"})
+    await carry(old, county, tmp_path)
+    told = await ask(county, "kits.list")
+    assert told["kits"][0]["state"] == "in-use"
+    replaced = await county.kits.replace_laptop("Mu", tmp_path / "drive", CLERK)
+    [spare] = replaced.slips
+    assert (slip.least_version, spare.least_version) == ("0.5.0", "0.6.0")
+    assert "0.6.0" in slips_file([spare])
+    assert len(list(answers.too_new((e.name, e.least_version) for e in (slip, spare)))) == 1
+
+    new = await laptop(spare, "new", words=words)
+    scanned = await ask(new, "card.scan", card=made.card.text)
+    assert (scanned["elsewhere"], scanned["as_of"]["checked"]) == (True, False)
+    assert (await ask(new, "patient.list"))["record_incomplete"]
+    with pytest.raises(NotFound, match="have not come yet"):
+        await ask(new, "chart.show", patient="Mei")
+    assert "records_awaited" in findings(new)
+
+    await carry(county, new, tmp_path)
+    await until(lambda: not new.desk.asking.awaits_records, "its records", seconds=30)
+    await new.catch_up()
+    assert not {"records_awaited", "not_successor"} & {*findings(new)}
+    assert (await ask(new, "card.scan", card=made.card.text))["good"]
+    assert "Penicillin" not in str(await ask(new, "visits.inbox", patient=patient.hex()))
+    count = len(grants(new.state(), patient))
+    await new.consent.turning.run()
+    ended = await new.consent.revoke(patient, grant.id)
+    assert EPOCHS.get(new.state(), patient).recipients.count(box_id(old.keys.box_public)) == 0
+    given = await new.consent.grant(patient, reader)
+    assert len(grants(new.state(), patient)) == count + 1, "it needs no grant of its own"
+    listed = (await ask(new, "patient.readers", patient=patient.hex()))["readers"]
+    assert new.key.hex() in [each["device"] for each in listed]
+
+    finder = await laptop(spare, "finder", again=True)
+    for node in (new, finder):
+        await carry(node, county, tmp_path)
+    await county.catch_up()
+    assert [county.receipt(e.id).verdict.code for e in (ended, given)] == ["applied"] * 2
+    pairs = (new.key, old.key), (old.key, new.key), (finder.key, old.key)
+    assert [acts_as(county.state(), *each) for each in pairs] == [True, False, False]
+    await carry(county, old, tmp_path)
+    await old.catch_up()
+    with pytest.raises(Denied):
+        old.patients.ring(patient)
+
+
+async def test_a_named_successor_gets_other_clinics_patients_and_its_facilitys_key(network):
+    """Both keys had changed after the theft, before anybody knew of a replacement."""
+    homes = [network.home("clinic", name=name, place="shan/mu") for name in ("Mu", "desk", "new")]
+    take_over(homes[2], tell_words(homes[0], PASSPHRASE), PASSPHRASE)
+    async with (
+        running(network.home("county", place="shan")) as office,
+        running(network.home("clinic", name="Tam", place="shan/tam")) as tam,
+        running(homes[0]) as old,
+        running(homes[1]) as desk,
+        running(homes[2]) as new,
+    ):
+        assert "records_awaited" in findings(new)
+        theirs = (await enrolled(tam)).patient
+        await tam.consent.grant(theirs, old.keys.box_public)
+        await exchange(network, old, desk)
+        await desk.consent.facility.publish()
+        await exchange(network, tam, desk, office)
+        with pytest.raises(Conflict, match="not revoked"):
+            await ask(office, "general.replace", old="Mu", new="desk")
+        await ask(office, "general.revoke", device="Mu")
+        for node in (tam, desk):
+            await exchange(network, office, node)
+            await node.consent.turning.run()
+        ours = (await enrolled(desk)).patient
+        await exchange(network, tam, desk, new, office)
+        assert "not_successor" in findings(new)
+        with pytest.raises(Conflict, match="no working member"):
+            await ask(office, "general.replace", old="Mu", new="Tam")
+        by_itself = succession(old.key, member(new.state(), old.key), new.key, is_kit=False)
+        assert (await new.submit(by_itself)).verdict.code == "issuer_not_above"
+        assert (await ask(office, "general.replace", old="Mu", new="new"))["verdict"] == "applied"
+
+        for node in (tam, desk):
+            await exchange(network, office, node)
+            await node.consent.turning.run()
+            assert await node.consent.turning.run() == 0
+        await answer(tam, theirs, {"text": "Latex"})
+        await answer(desk, ours, {"text": "Latex"})
+        await exchange(network, tam, desk, new)
+        assert "not_successor" not in findings(new)
+        for patient in (theirs, ours):
+            assert "Latex" in (await new.charts.show(patient)).must_not_have.lines[0].text
+        assert box_id(old.keys.box_public) not in EPOCHS.get(tam.state(), theirs).recipients
+
+
+async def test_a_newer_versions_kit_says_so(county, tmp_path, monkeypatch):  # noqa: F811
+    encode = files._encode_contents
+    with monkeypatch.context() as later:
+        more = lambda e: files.cbor.encode([*files.cbor.decode(encode(e)), "", b"", [], 1])  # noqa: E731
+        later.setattr(files, "_encode_contents", more)
+        later.setattr("p2pmed.node.kits.service._least_version", lambda made, issuer: "")
+        [slip] = await prepared(county, "village\nMu\n")
+    [file] = files.kits_in(tmp_path / "drive")
+    for content in (file.read_bytes(), file.read_bytes().replace(b"kit-1", b"kit-2")):
+        file.write_bytes(content)
+        with pytest.raises(ConfigError, match="needs a newer version"):
+            open_kit([file], slip.code)
