@@ -624,8 +624,9 @@ class Arbitration:
         refs = await references(node, body, b"", ())
         # Signed above: the node finishes a draft in its own task, where another person is current.
         drafts = sealed_drafts(sealed, lambda e: replace(body, sealed=e), patient=name, refs=refs)
-        more = [Draft(body=e, refs=tuple(await references(node, e, b"", ()))) for e in then]
-        return (await node.submit_drafts([*drafts, *more]))[len(drafts) - 1]
+        for each in then:
+            drafts.append(Draft(body=each, refs=tuple(await references(node, each, b"", ()))))
+        return (await node.submit_drafts(drafts))[-1 - len(then)]
 
 
 def unfinished(desk: Desk) -> list[str]:
