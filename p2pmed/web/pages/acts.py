@@ -55,7 +55,7 @@ def add_acts(site: Site) -> None:
 
     async def form(request: web.Request) -> web.StreamResponse:
         function, act = _act(site, request)
-        usual = {
+        usual: dict[str, Any] = {
             each.name: each.usual
             for each in act.parameters
             if each.usual is not None and not asked(act, each)

@@ -298,8 +298,8 @@ def _inherited(
     if written.restricted:
         return note, *medicines
     filed = [parse(each.raw, "record") for each in written.filed if each.category in SENSITIVE]
-    names = {concept_text(each.get(MEDICINE)) for each in filed}
-    found = [each.ordered.medicine for each in given if each.text in names]
+    restricted = {concept_text(each.get(MEDICINE)) for each in filed}
+    found = [each.ordered.medicine for each in given if each.text in restricted]
     has_note = any(each["resourceType"] == "ClinicalImpression" for each in filed)
     return (note, *found) if has_note else tuple(found)
 

@@ -80,7 +80,10 @@ AMENDED: Final = "record.amend"
 RECORDS: Final = frozenset({"patient.register", "record.add", AMENDED})
 
 
-_RESTRICTIONS: Final = {None: NARROWEST, **{e: e if e in SENSITIVE else None for e in Category}}
+_RESTRICTIONS: Final[Mapping[Category | None, Category | None]] = {
+    None: NARROWEST,
+    **{e: e if e in SENSITIVE else None for e in Category},
+}
 """By the category under which a record was sealed; an unknown one counts as restricted."""
 
 

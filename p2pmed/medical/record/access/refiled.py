@@ -40,7 +40,7 @@ from p2pmed.medical.record.telling import Use, names_for
 from p2pmed.mesh.membership import member
 
 if TYPE_CHECKING:
-    from p2pmed.aio.receipts import Receipt
+    from p2pmed.functions.desk import Receipt
     from p2pmed.medical.ports import Ledger, Records
 
 
@@ -203,8 +203,9 @@ def own_filings(node: Records, patient: bytes, records: Iterable[bytes]) -> Iter
     entries = sorted(filter(None, map(node.find, records)), key=lambda e: (e.envelope.hlc, e.id))
     keys = list(closed_keys(node, patient)) if entries else []
     for entry in (each for each in entries if are_colleagues(node.desk, node.key, each.author)):
-        body = node.body(entry)
-        for key in keys if isinstance(body, RecordRefile) else ():
+        if not isinstance(body := node.body(entry), RecordRefile):
+            continue
+        for key in keys:
             with suppress(DecodeError):  # it has another key, or is about an own entry
                 yield open_own_filing(body, key, patient)
 
