@@ -36,7 +36,7 @@ def ticked(categories: Iterable[Category]) -> tuple[Category, ...]:
     """The chosen categories. Raises ``Invalid`` for a form without a tick, which would give all."""
     chosen = tuple(categories)
     if not chosen and is_on_page():
-        raise Invalid("what may they see?", hint="tick at least one part")
+        raise Invalid("nothing is ticked", hint="tick at least one part")
     return chosen
 
 
