@@ -135,7 +135,7 @@ def _converted(
         label = msgspec.structs.replace(said, unit=unit, directions=directions)
         return Substitute(prescribed=label, worth=worth, order=other)
     dose = exact(said.dose, "dose") / worth if said.dose else Fraction()
-    if (worth, said.unit) != (1, unit) and not _can_take(dose, unit):
+    if (worth != 1 or said.unit is not unit) and not _can_take(dose, unit):
         return None
     label = msgspec.structs.replace(said, unit=unit, dose=spelled(dose) if dose else "")
     return Substitute(prescribed=label, worth=worth)

@@ -151,6 +151,13 @@ class OrderedProduct(CheckedValue, kw_only=True):
 class Additive(OrderedProduct, kw_only=True):
     """A medicine that is mixed into an infusion, by default on the same schedule as the bag."""
 
+    if TYPE_CHECKING:  # mypy reads an inherited field as what the constructor takes
+        dose: DoseField = _NONE
+        unit: UnitField = _EMPTY
+        evening_dose: DoseField = _NONE
+        frequency: FrequencyField = _EMPTY
+        route: RouteField = _EMPTY
+
 
 class MedicationOrder(OrderedProduct, kw_only=True):
     """A medicine that is handed out or prescribed during a clinic visit.
@@ -171,6 +178,13 @@ class MedicationOrder(OrderedProduct, kw_only=True):
     """An infusion of an earlier visit, into which it is mixed."""
     formula: str = ""
     """The traditional formula of which it is an ingredient."""
+
+    if TYPE_CHECKING:  # mypy reads an inherited field as what the constructor takes
+        dose: DoseField = _NONE
+        unit: UnitField = _EMPTY
+        evening_dose: DoseField = _NONE
+        frequency: FrequencyField = _EMPTY
+        route: RouteField = _EMPTY
 
     def __post_init__(self) -> None:
         super().__post_init__()
