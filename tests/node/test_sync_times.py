@@ -15,7 +15,7 @@ from p2pmed import MeshPolicy
 from p2pmed.cli.doctor_peers import WARN, Line, without_repeats
 from p2pmed.functions.as_of import OWN
 from p2pmed.medical.supply.drugs.packs import Recall
-from p2pmed.node.core.partial.sync_times import SyncTimes
+from p2pmed.node.core.partial.sync_times import ASK_MS, STORE_MS, SyncTimes, received_on
 from p2pmed.node.operations import Arguments, operation_of
 from p2pmed.node.stick import exchanging
 from p2pmed.testing import local_network
@@ -380,5 +380,25 @@ def test_a_laptop_follows_another_place_only_when_told_and_leaves_with_all_it_di
                 assert [each["status"] for each in found] == ["destroyed", "held"]
             assert not county.discrepancies()
             assert all(e["present"] for e in (await ask(county, "mesh.villages"))["villages"])
+
+    skipping_time.run(story, 1)
+
+
+@pytest.mark.usefixtures("_far")
+def test_on_an_idle_line_the_answers_show_life_and_the_disk_follows_every_few_minutes():
+    async def story(move_wall):
+        async with village_and_county() as (_, county, mu):
+            await mu.sync.anchored()
+            await mu.sync.received()
+            await asyncio.sleep(200)
+            stored, clock = set(), mu.inner.world.clock
+            for _ in range(9):
+                await asyncio.sleep(40)
+                stored.add(on_disk := received_on(mu.desk.disk).time)
+                assert mu.sync.now().received_ms - on_disk <= STORE_MS
+                live = mu.inner.core.gossip._members.get(county.key)
+                assert live.is_far
+                assert clock.now() - live.heard_at <= ASK_MS + 1_000
+            assert len(stored) == 2
 
     skipping_time.run(story, 1)
