@@ -14,6 +14,7 @@ import skipping_time
 from p2pmed import MeshPolicy
 from p2pmed.cli.doctor_peers import WARN, Line, without_repeats
 from p2pmed.functions.as_of import OWN
+from p2pmed.gossip.messages import mark
 from p2pmed.medical.supply.drugs.packs import Recall
 from p2pmed.node.core.partial.sync_times import ASK_MS, STORE_MS, SyncTimes, received_on
 from p2pmed.node.operations import Arguments, operation_of
@@ -400,5 +401,19 @@ def test_on_an_idle_line_the_answers_show_life_and_the_disk_follows_every_few_mi
                 assert live.is_far
                 assert clock.now() - live.heard_at <= ASK_MS + 1_000
             assert len(stored) == 2
+
+    skipping_time.run(story, 1)
+
+
+def test_a_named_entry_that_does_not_come_dates_the_chart_before_the_time_is_old(monkeypatch):
+    async def story(move_wall):
+        async with village_and_county() as (_, county, mu):
+            await mu.sync.anchored()
+            await mu.sync.received()
+            assert mu.desk.asking.as_of_own() == OWN
+            never = mark(county.desk.own_log, 10_000)
+            monkeypatch.setattr(county.inner.core.sync_times, "_missing", lambda peer: [never])
+            await asyncio.sleep(ASK_MS / 1_000 + 15)
+            assert mu.desk.asking.as_of_own().time
 
     skipping_time.run(story, 1)
