@@ -417,3 +417,17 @@ def test_a_named_entry_that_does_not_come_dates_the_chart_before_the_time_is_old
             assert mu.desk.asking.as_of_own().time
 
     skipping_time.run(story, 1)
+
+
+def test_a_county_that_answers_without_its_quorum_is_named_as_the_cause(monkeypatch):
+    async def story(move_wall):
+        async with village_and_county() as (_, county, mu):
+            await mu.sync.anchored()
+            await mu.sync.received()
+            assert not mu.inner.core.sync_times.is_behind(county.key)
+            monkeypatch.setattr(county.inner.core.news, "is_current", lambda: False)
+            move_wall(4 * HOUR_MS)
+            await asyncio.sleep(70)
+            assert codes(mu) == ["county_behind"]
+
+    skipping_time.run(story, 1)
