@@ -107,9 +107,10 @@ def any_order(dice, day, number):
 def one_dose(order, dose):
     """In the product's unit; ``None`` for words."""
     counted, strength = PRODUCTS[order.medicine]
-    if isinstance(dose, str) or order.unit not in (counted, *UNITS):
+    unit = "g" if order.unit is Unit.GRAM else order.unit
+    if isinstance(dose, str) or unit not in (counted, *UNITS):
         return None
-    mass = UNITS.get(order.unit)
+    mass = UNITS.get(unit)
     return Fraction(dose) * Fraction(mass, strength or 1) if mass else Fraction(dose)
 
 
