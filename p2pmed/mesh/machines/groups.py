@@ -308,7 +308,7 @@ def _unquoted(sent: _SentEffect, arguments: bytes) -> Step:
     for key, raw in writes.items():
         if type(raw) is tuple:
             writes[key] = arguments[raw[0] : raw[1]]
-    return Step(*sent)
+    return Step(sent[0], writes, sent[2], sent[3], sent[4])
 
 
 def _quoted(writes: Writes, arguments: bytes) -> Mapping[bytes, bytes | _Quote | None]:
