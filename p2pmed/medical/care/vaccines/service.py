@@ -265,10 +265,11 @@ class Vaccines:
         people, oldest = list[ToVaccinate](), OWN
         async for each in self._desk.paced(found.people, 20):
             news = visiting.as_of(self._node, each.patient)
-            if news.is_current:
+            if news.is_current or news.gaps:
                 oldest = oldest.with_other(news)
+            if news.is_current:
                 people.append(each)
-            elif not late:
+            elif news.gaps or not late:  # no news will close a gap: somebody must call her
                 possible = tuple(replace(one, stand=Stand.POSSIBLE) for one in each.vaccines)
                 people.append(replace(each, vaccines=possible, missing=0))
         return replace(found, people=tuple(people), as_of=oldest)
