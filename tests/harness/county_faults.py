@@ -2,16 +2,22 @@
 
 from __future__ import annotations
 
+from types import SimpleNamespace
+
 import msgspec
 
 from p2pmed.functions import as_of
+from p2pmed.identity.revocation import RevocationReason
+from p2pmed.identity.sealing import box_id
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.state import VerdictStatus
 from p2pmed.medical.patient.consent import service as consent_service
 from p2pmed.medical.patient.consent.facility import Facility
-from p2pmed.medical.record import grant_sources, lost_keys
+from p2pmed.medical.record import grant_sources, lost_keys, standing
+from p2pmed.medical.record.access import parties
 from p2pmed.medical.record.keyring import EVERY_CATEGORY
-from p2pmed.medical.supply.drugs import county_lookups
+from p2pmed.medical.supply.drugs import county_lookups, packs
+from p2pmed.medical.supply.drugs.recall_calls import RecallCalls
 from p2pmed.mesh import machine
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.node import asking
@@ -22,7 +28,9 @@ from p2pmed.node.core.partial.device_news import DeviceNews
 from p2pmed.node.core.partial.sync_times import SyncTimes
 from p2pmed.node.core.partial.verdicts import CountyVerdicts
 from p2pmed.node.core.partial.visitor_rights import VisitorRights
+from p2pmed.node.home import restore_gap
 from p2pmed.node.kits import register
+from p2pmed.node.kits import service as kits_service
 from p2pmed.node.stick import exchanging
 from p2pmed.node.writing.submissions import Submissions
 from p2pmed.values import replace
@@ -33,6 +41,10 @@ PLANTED = {}
 
 PLANTED_ON_LINES = {}
 """The same for the episode ``a_bad_line``."""
+
+
+PLANTED_ON_LOSSES = {}
+"""By name: the episode of ``county_losses.py`` that notices it, and the function that plants it."""
 
 
 def planted(seed, among=PLANTED):
@@ -249,3 +261,52 @@ def what_is_decided_elsewhere_is_called_refused(patch):
         return VerdictStatus.APPLIED if code == "applied" else VerdictStatus.REFUSED
 
     patch.setattr(VerdictStatus, "of", of)
+
+
+# --- losses -------------------------------------------------------------------------------------
+
+
+@planted("an_old_backup", PLANTED_ON_LOSSES)
+def a_restore_leaves_no_gap(patch):
+    patch.setattr(restore_gap, "stage_gap", lambda *given: None)
+
+
+@planted("a_retirement", PLANTED_ON_LOSSES)
+def a_retired_laptop_is_called_lost(patch):
+    patch.setattr(DeviceNews, "_tells_loss", lambda news, revocation: True)
+
+
+@planted("a_replacement", PLANTED_ON_LOSSES)
+def a_stolen_laptop_is_revoked_as_superseded(patch):
+    def revocation(original, key):
+        draft = original(key)
+        return replace(draft, body=replace(draft.body, reason=RevocationReason.SUPERSEDED))
+
+    around(patch, kits_service, "_revocation", revocation)
+
+
+@planted("a_replacement", PLANTED_ON_LOSSES)
+def a_replacement_has_no_standing(patch):
+    patch.setattr(standing, "is_or_succeeds", lambda view, who, box: box == box_id(who.box_key))
+    patch.setattr(standing, "acts_as", lambda view, device, other: device == other)
+
+
+@planted("a_replacement", PLANTED_ON_LOSSES)
+def a_replacement_is_another_facility(patch):
+    patch.setattr(parties, "acts_as", lambda view, device, other: device == other)
+
+
+@planted("a_grant_runs_out", PLANTED_ON_LOSSES)
+def a_passed_on_grant_outlasts_its_source(patch):
+    for module in (grant_sources, consent_service):
+        patch.setattr(module, "within", lambda period, grants: period)
+
+
+@planted("a_retirement", PLANTED_ON_LOSSES)
+def a_handed_out_pack_stays_in_the_stock_list(patch):
+    patch.setattr(packs, "STOCK", SimpleNamespace(key=packs.STOCK.key, delete=lambda *given: None))
+
+
+@planted("a_retirement", PLANTED_ON_LOSSES)
+def the_recall_list_leaves_out_this_places_patients(patch):
+    patch.setattr(RecallCalls, "_given", lambda calls, gtin, lot: [])

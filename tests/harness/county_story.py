@@ -16,6 +16,7 @@ from random import Random
 
 import pytest
 import skipping_time
+from county_losses import Losses
 from county_truth import DAY_MS, Right, Rights
 from county_world import BAD_LINES, CLERK, Device, Site, Stalled, World
 from raw_copy import RawCopy
@@ -55,7 +56,12 @@ class Story:
         ]
         drawn = Random(f"{self.seed}/episodes").sample(every, EPISODES)
         drawn += [self.a_bad_line] * (self.seed % 5 == 1)
-        for episode in [getattr(self, only)] if only else drawn:
+        losses = Losses(self)
+        if self.seed % 5 == 4:
+            every = [losses.an_old_backup, losses.a_replacement, losses.a_retirement]
+            drawn += Random(f"{self.seed}/losses").sample([*every, losses.a_grant_runs_out], 2)
+        named = [getattr(self, each, None) or getattr(losses, each) for each in only.split()]
+        for episode in named or drawn:
             self.dice = Random(f"{self.seed}/{episode.__name__}")
             self.told.append(episode.__name__)
             yield episode
@@ -500,7 +506,7 @@ class Story:
         await self.world.do(patient.site.first, "patient.revoke", patient=patient.id, grant=grant)
         patient.rights.ended.add(grant)
 
-    async def grant(self, giver, patient, reader):
+    async def grant(self, giver, patient, reader, **more):
         """To a whole place where its laptops share a key, else to the one device."""
         world, is_shared = (
             self.world,
@@ -510,7 +516,8 @@ class Story:
         if is_shared:  # the county lists a facility's key within a minute
             await world.until(lambda: len(giver.node.desk.readers_at(reader.place)) == 1, "its key")
         to = f"place:{reader.place}" if is_shared else reader.key
-        grant = (await world.do(giver, "patient.grant", patient=patient.id, reader=to))["id"]
+        told = await world.do(giver, "patient.grant", patient=patient.id, reader=to, **more)
+        grant = told["id"]
         holders = frozenset(e.name for e in (reader.site.devices if is_shared else [reader]))
         patient.rights.grants[grant] = Right(holders, frozenset(patient.rights.of(giver.name)))
         await world.spread(giver.site)
@@ -585,8 +592,6 @@ class Story:
         await self.check_chart(other.first, own)
         if not site.devices:
             await world.replace(stolen)
-            own_grant = {"patient": own.id, "reader": site.first.key, "card": own.card}
-            await world.do(site.first, "patient.grant", **own_grant)
         elif is_first:
             await world.settle()
         await self.check_chart(site.first, own)
@@ -604,8 +609,17 @@ class Story:
     async def steal(self, stolen):
         await self.world.stop(stolen)
         stolen.site.devices.remove(stolen)
-        rest = [each.node for each in self.world.every if each.node]
-        self.truth.stolen(stolen.name, lambda name: any(e.find(bytes.fromhex(name)) for e in rest))
+        self.lose_work_of(stolen)
+
+    def lose_work_of(self, device):
+        """All that no running computer has."""
+        world, rest = self.world, [each.node for each in self.world.every if each.node]
+
+        def is_elsewhere(entry):
+            return any(each.find(bytes.fromhex(entry)) for each in rest)
+
+        self.truth.stolen(device.name, is_elsewhere)
+        world.written = [(by, e) for by, e in world.written if by is not device or is_elsewhere(e)]
 
     async def a_drive_turns_up(self, site, serial, patient):
         """It has a hand-over that the stolen laptop wrote before the theft."""
@@ -662,7 +676,7 @@ class Story:
 def faults_of(seed: int, only: str = "") -> list[str]:
     """What the judges find in one seed's county; if anything, its shape and story come first.
 
-    ``only`` names an episode that is played in place of the seed's three.
+    ``only`` names episodes that are played in place of the seed's three.
     """
 
     async def play(move_wall):

@@ -37,7 +37,7 @@ class Fact:
     received: float = NEVER
     """When it reached the county."""
     is_lost: bool = False
-    """It was on a laptop that was stolen, and nowhere else."""
+    """It was on a laptop that was stolen or broke, and nowhere else."""
 
 
 @dataclass
@@ -170,6 +170,10 @@ class Truth:
             holder = (answer["holder"] or {}).get("place")
             claim = f"{answer['status']} {holder}" if holder else None
             self.judge(thing, asker, answer, claim, last_step)
+
+    def shelf(self, lot: str, asker, answer: dict, *, packs: int) -> None:
+        listed = sum(each["packs"] for each in answer["lots"] if each["lot"] == lot)
+        self.require(listed == packs, lot, asker, f"lists {listed} packs, and has {packs}")
 
     def prescription(self, thing: str, asker, answer: dict) -> None:
         def meaning(facts):

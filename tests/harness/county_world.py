@@ -339,23 +339,37 @@ class World:
         await self.until(device.node.neighbours.now, "the visitor's link")
         return device
 
-    async def restore(self, device):
-        """Its disk breaks right after a backup."""
+    async def back_up(self, device):
+        file = device.home.with_suffix(f".{time.time_ns()}")
+        await device.ask("backup.make", file=str(file), same_disk=True)
+        return file
+
+    async def restore(self, device, backup=None):
+        """Its disk breaks; without a ``backup``, right after it has made one."""
         await self.stop(device)
-        back_up_stopped(device.home, file := device.home.with_suffix(f".{time.time_ns()}"))
+        if backup is None:
+            back_up_stopped(device.home, backup := device.home.with_suffix(f".{time.time_ns()}"))
         shutil.rmtree(device.home)
-        restore_home(file, device.home)
+        restore_home(backup, device.home)
         await self.start(device)
 
-    async def replace(self, stolen):
-        """A village whose only laptop is revoked gets another, and enters the recovery words."""
+    async def replace(self, stolen, meanwhile=None):
+        """A village whose only laptop is revoked gets another, and enters the recovery words.
+
+        ``meanwhile`` is called with the new one before its records can have come.
+        """
         site = stolen.site
         if site.origin == "kit":
             await self.from_kit(site, stolen.words)
         else:
-            take_over((device := self.enrol(site)).home, stolen.words, PASSPHRASE)
-            await self.start(device)
-            await self.qualify(device)
+            take_over(self.enrol(site).home, stolen.words, PASSPHRASE)
+            await self.start(site.first)
+        if meanwhile:
+            await meanwhile(site.first)
+        if site.origin != "kit":
+            await self.qualify(site.first)
+            await self.spread(site)
+            await self.do(self.county, "general.replace", old=stolen.key, new=site.first.key)
         await self.settle()
 
     async def promote(self, device):

@@ -8,7 +8,7 @@ from __future__ import annotations
 import os
 
 import pytest
-from county_faults import PLANTED, PLANTED_ON_LINES
+from county_faults import PLANTED, PLANTED_ON_LINES, PLANTED_ON_LOSSES
 from county_story import faults_of
 
 from p2pmed.node.operations import Arguments, operation_of
@@ -19,6 +19,9 @@ BAD_LINE_SEEDS = (15, 22)
 """A dead line with a visitor, and one that stalls on large frames."""
 GUARDIAN_SEEDS = {"its part": 267, "all logs": 25}
 """The visit is by a guardian's card, which is then blocked. By what the visited clinic holds."""
+LOSS_SEED = 4
+"""It has a village from a kit, a lone one by files, and one of two laptops without a line."""
+LOSSES = ("an_old_backup", "a_replacement", "a_retirement", "a_grant_runs_out")
 FIRST, END = map(int, os.environ.get("P2PMED_COUNTY_SEEDS", "0:1000").split(":"))
 
 
@@ -52,6 +55,24 @@ def test_a_restored_follower_goes_on_when_its_validator_is_stolen():
 @pytest.mark.parametrize("seed", BAD_LINE_SEEDS)
 def test_a_link_that_brings_nothing_moves_no_date(seed):
     assert not "\n".join(faults_of(seed, only="a_bad_line"))
+
+
+@pytest.mark.timeout(600)
+@pytest.mark.parametrize("episode", LOSSES)
+def test_a_place_goes_on_as_before_or_names_a_gap(episode):
+    assert not "\n".join(faults_of(LOSS_SEED, only=episode))
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(600)
+@pytest.mark.parametrize("fault", PLANTED_ON_LOSSES)
+def test_the_losses_of_ci_notice_a_planted_fault(fault, monkeypatch):
+    episode, plant = PLANTED_ON_LOSSES[fault]
+    plant(monkeypatch)
+    assert episode in LOSSES
+    found = faults_of(LOSS_SEED, only=episode)
+    assert found
+    print(fault, *found[2:], sep="\n  ")
 
 
 @pytest.mark.slow
