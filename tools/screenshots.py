@@ -39,6 +39,11 @@ from window import Browser, chromium  # noqa: E402
 from tests.medical.insurance.arbitration.court import PLACES, court  # noqa: E402
 
 UNNUMBERED = "MSH|^~\\&|||||||ORU^R01|1|P|2.5\rPID|1||||Wang^Mei||19850312|F\rOBX|1|NM|^Urea||7"
+NOTE = """name,unit,quantity,lot,expiry
+Metformin HCl tabs 500mg x 100,box,3,M41,2040-06
+GENTAMYCIN INJ 40MG/ML 2ML 10 amps,box,2,G7,2040-01
+Zinc sulphate 20 mg tablets,box,5,Z2,2040-09
+"""
 PICTURES = HERE / "docs" / "_static"
 PEOPLE = (
     ("Wang Mei", "王梅", "female", "1967-06-02", "High blood pressure"),
@@ -186,6 +191,17 @@ async def photograph(home: Path) -> None:
         await take(window, "sheet")
         await window.go(f"{origin}/p/{handles[0]}/give")
         await take(window, "later")
+        await photograph_note(window, origin, home.with_name("note.csv"))
+
+
+async def photograph_note(window: Browser, origin: str, file: Path) -> None:
+    """The products and packs that are proposed for a delivery note."""
+    await asyncio.to_thread(file.write_text, NOTE, encoding="utf-8")
+    await window.go(f"{origin}/tables/stock.delivery")
+    await window.type("[name=file]", str(file))
+    await window.press("#file button")
+    await window.find("[data-key^=pack]")
+    await take(window, "stock-table")
 
 
 async def photograph_china(home: Path) -> None:

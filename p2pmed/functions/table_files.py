@@ -42,11 +42,13 @@ _OTHER_NAMES: Final = {
 }
 """What else people call columns that a vaccine, a lot or a price must not silently lack."""
 _USUAL_NAMES: Final = {
-    "expiry": "exp(iry|iration)? date",
-    "lot": "(batch|lot) (no|number)|批次",
-    "name": "(product|item|drug|medicine) ?name",
-    "quantity": "stock|库存",
-    "amount": "price",
+    "expiry": "exp(iry|iration)? date|有效期至?|效期|(date de )?péremption",
+    "lot": "(batch|lot) (no|number)|批次|(生产)?批号|n[°o]? (de )?lot",
+    "name": "(product|item|drug|medicine) ?name|(药品|通用|商品)名称?|品名"
+    "|m[ée]dicament|d[ée]signation",
+    "quantity": "stock|库存|(库存|入库|实盘)?数量|qty|quantité",
+    "unit": "单位|unité",
+    "amount": "price|单价|零售价|prix",
 }
 """A preview proposes these names for a column."""
 
@@ -138,7 +140,8 @@ def find_table(
     names = {e: (re.escape(folded(e)), re.escape(folded(words.heading(e)))) for e in columns}
     declared = {e: Field(names=(*dict.fromkeys(own), usual.get(e, ""))) for e, own in names.items()}
     needs = tuple((name, *(e for of, e in instead if of == name)) for name in needed)
-    fields = Fields(kind=",".join(columns), fields=declared, needs=needs, lines_max=LINES_MAX)
+    kind = ",".join(columns).removesuffix(",per_units")  # layouts from before that column hold
+    fields = Fields(kind=kind, fields=declared, needs=needs, lines_max=LINES_MAX)
     try:
         table = table_in(normalize("NFC", text).translate(_SAME), fields, choices)
         table.read_columns(partial(_doubt, dates=dates, may_matter=may_matter))

@@ -36,6 +36,8 @@ from p2pmed.web.trust import trust_app
 if TYPE_CHECKING:
     from p2pmed.web.pages.site import Site
 
+FIELDS_MAX: Final = 10_000
+"""Of one form. A count of the stock sends two for each lot."""
 PORTS_TRIED: Final = 20
 """From the one in the settings on: several homes of one machine each take the next."""
 REQUEST_BYTES_MAX: Final = 1024 * 1024
@@ -73,7 +75,7 @@ async def serve_site(node: Node, port: int) -> AsyncIterator[tuple[Site | None, 
             fault = host_fault(request, bound)
         return problem(421, fault, f"ask http://{HOST}:{bound}") if fault else None
 
-    app = web.Application(client_max_size=REQUEST_BYTES_MAX)
+    app = web.Application(client_max_size=REQUEST_BYTES_MAX, client_max_fields=FIELDS_MAX)
     site = _add_routes(app, node, misdirected, is_shared=False)
     plain = trust_app(node, site)
     plain.on_response_prepare.append(_harden)

@@ -11,7 +11,7 @@ COLOURS = """const style = getComputedStyle(document.querySelector('.stop .butto
 return [style.color, style.backgroundColor]"""
 
 
-async def test_pack_sizes_are_asked_about_after_the_columns_and_a_recall_is_legible(
+async def test_pack_sizes_are_proposed_after_the_columns_and_a_recall_is_legible(
     browser, clinic, tmp_path, monkeypatch
 ):
     monkeypatch.setattr(pages, "WAIT_S", None)
@@ -23,8 +23,8 @@ async def test_pack_sizes_are_asked_about_after_the_columns_and_a_recall_is_legi
     for column, meaning in COLUMNS.items():
         await nurse.fill(f"[data-key='{column}']", meaning)
     await nurse.send("[value=preview]", "questions")
-    assert await browser.run("return document.querySelector('[data-key$=unpack]').value") == ""
-    await nurse.fill("[data-key$=unpack]", "yes")
+    assert await browser.run("return document.querySelector('[data-key^=pack]').value") == "24"
+    await nurse.fill("[data-key='/unlisted']", "yes")
     await nurse.send("[value=preview]", "preview")
     await nurse.press("[value=load]", "loaded")
     patient = (await node.patients.receive(family="Li", age="30")).patient

@@ -489,7 +489,7 @@ async def test_a_form_with_too_many_choices_or_parts_is_refused(clinic: Any) -> 
     for fields, is_multipart, bound in (
         ([("close_text", "a")] * 201, False, "than 200 values"),
         ([("open_text", "a" * 65_537)], True, "than 65536 characters"),
-        ([("title", "")] * 1_001, False, "than 1000 values"),
+        ([("title", "")] * 10_001, False, "than 10000 values"),
         ([("title", "")] * 10_001, True, "than 10000 values"),
     ):
         form = FormData(fields, default_to_multipart=is_multipart)

@@ -96,8 +96,14 @@ def _check_before_9(act: Act[TableWithdraw], view: View) -> Checked:
     return Rejection.MALFORMED if table and table.since >= 9 else _check_withdraw(act, view)
 
 
+def _check_before_10(act: Act[TableWithdraw], view: View) -> Checked:
+    table = BY_PREFIX.get(act.body.table)
+    return Rejection.MALFORMED if table and table.since >= 10 else _check_withdraw(act, view)
+
+
 KINDS: Final[tuple[Kind[Any], ...]] = (
     _layout,
     replace(_withdraw, check=_check_before_9, until=9),
-    replace(_withdraw, since=9),
+    replace(_withdraw, check=_check_before_10, since=9, until=10),
+    replace(_withdraw, since=10),
 )

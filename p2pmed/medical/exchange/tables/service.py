@@ -49,8 +49,8 @@ OPERATIONS: Final = {
     "logger": "cold.load",
 }
 """These read their file with a ``Run``."""
-REVERSED: Final = (*OPERATIONS, "stock.opening", "fraud.load")
-"""These publish no rows: their services have ``take_back``."""
+REVERSED: Final = (*OPERATIONS, "stock.opening", "stock.delivery", "stock.stocktake", "fraud.load")
+"""Their services have ``take_back``. A medicine that a stock table has added stays."""
 READERS: Final = {
     "register": "p2pmed.medical.patient.roster.lines:read_sheets",
     "statement": "p2pmed.medical.insurance.payments.statement_tables:read_statement_table",
@@ -174,13 +174,13 @@ class Tables:
         written = written_by(self._node.desk, found)
         if is_answered(self._node.state(), written):
             raise Conflict("this is signed or answered already", hint=hint)
-        if bodies := [body for each in written.items() for body in withdrawals(*each)]:
+        if found.kind in REVERSED:
+            told = await self._node.service(service).take_back(found)
+        elif bodies := [body for each in written.items() for body in withdrawals(*each)]:
             for each in await self._node.desk.submit_all(bodies):
                 if not each.verdict.applied:
                     raise Conflict(each.meaning)
             told = [say("taken back: {0}", found.summary.lines)]
-        elif found.kind in REVERSED:
-            told = await self._node.service(service).take_back(found)
         else:  # it was interrupted before its first row
             told = [say("taken back: {0}", 0)]
         await found.store(self._node.desk, "taken-back")

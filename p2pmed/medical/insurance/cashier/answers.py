@@ -23,7 +23,7 @@ class ReceiptLine(Discreet, kw_only=True):
     quantity: int
     """How many units."""
     listed: int | None
-    """The list price of one unit; ``None`` if none is known."""
+    """The list price of one unit, rounded up; ``None`` if none is known."""
     insurer: int
     """What the insurer pays, in minor units."""
     due: int | None
@@ -104,7 +104,7 @@ class BillLine(Discreet, kw_only=True):
     amount: str = ""
     """The quantity in words, with the record's own unit."""
     listed: int | None = None
-    """The list price of one unit."""
+    """The list price of one unit, rounded up."""
     insurer: int = 0
     """The insurer's part; 0 unless the claim has the line."""
     due: int | None = None
@@ -117,6 +117,8 @@ class BillLine(Discreet, kw_only=True):
     """Whether it is in the claim."""
     is_removed: bool = False
     """It was claimed or paid, and the record no longer has it."""
+    exact_price: tuple[int, int] | None = None
+    """If one unit costs no whole amount: the list price, and for how many units it is."""
 
     @property
     def left(self) -> int:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
+from fractions import Fraction
 from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.errors import Denied
@@ -17,12 +18,18 @@ from p2pmed.medical.care.visits import (
     charges_in,
     day_of_care,
 )
+from p2pmed.medical.catalogue.medicines import codes_of
 from p2pmed.medical.countries import country_of
 from p2pmed.medical.fhir.display.parts import plain
 from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.fhir.reading import status_of
 from p2pmed.medical.insurance.cashier.answers import BillLine, VisitBill
-from p2pmed.medical.insurance.cashier.prices import EarlierPrices, earlier_prices, list_prices
+from p2pmed.medical.insurance.cashier.prices import (
+    EarlierPrices,
+    UnitPrices,
+    earlier_prices,
+    list_prices,
+)
 from p2pmed.medical.insurance.cashier.receipts import ReceiptBook, total_of, visit_name
 from p2pmed.medical.insurance.cashier.visit_bill import PricedCharge, bill_lines, receipt_items
 from p2pmed.medical.insurance.cashier.words import NO_PRICE
@@ -31,7 +38,9 @@ from p2pmed.medical.patient.chart import origins_of
 from p2pmed.medical.record.operations import SURGERIES
 from p2pmed.medical.record.origins import event_in
 from p2pmed.medical.record.records import first_version
+from p2pmed.medical.supply.medicines import LIST
 from p2pmed.medical.supply.medicines.listing import medicines_at
+from p2pmed.medical.supply.prices import line_price
 from p2pmed.sentences import say
 from p2pmed.values import replace
 
@@ -49,7 +58,7 @@ class Bills:
         self._node, self._desk, self._drafts = node, node.desk, node.scheme.drafts
         self._receipts, self._many = receipts, many
         self._medicines = [*medicines_at(node.desk.state(), own_place(node.desk)).values()]
-        self._listed: dict[str, dict[str, int]] = {}
+        self._listed: dict[tuple[str, str], UnitPrices] = {}
         self._earlier: dict[str, EarlierPrices] = {}
 
     def visits(self, patient: bytes, opened: Opened) -> list[ChargedVisit]:
@@ -188,15 +197,16 @@ class Bills:
         charges = charges_in(gone, self._node.codes.catalogue())
         return {item for each in charges for item in receipt_items(each, secret)}
 
-    def _list_prices(self, found: ListedCharge, told: VisitClaim) -> dict[str, int]:
+    def _list_prices(self, found: ListedCharge, told: VisitClaim) -> UnitPrices:
         """The list price of one unit of a charge, by currency."""
         charge = found.charge
         if charge.quantity is None:
             return {}
-        item = charge.gtins[0] if charge.is_whole_pack else charge.name
+        code = next(iter(codes_of(charge.concept, LIST)), "")
+        item = (charge.gtins[0], "") if charge.is_whole_pack else (charge.name, code)
         if item not in self._listed:
             book = self._node.scheme.book
-            self._listed[item] = list_prices(self._desk, book, item, self._medicines)[1]
+            self._listed[item] = list_prices(self._desk, book, item[0], self._medicines, item[1])[1]
         asked = told.prices.get(found.item)
         if self._listed[item] or asked is None or not found.units:
             return self._listed[item]
@@ -228,7 +238,7 @@ class Bills:
         self,
         found: ListedCharge,
         items: tuple[str, ...],
-        listed: int | None,
+        listed: int | Fraction | None,
         earlier: EarlierPrices,
     ) -> PricedCharge:
         """Staff who read no records are shown only names that stand on a list of prices."""
@@ -243,7 +253,7 @@ class Bills:
             name=items[-2] if is_named else "",
             items=items if is_named else items[::-1],
             listed=listed,
-            proposed=proposed if listed is None else round(listed * much),
+            proposed=proposed if listed is None else line_price(listed, much),
         )
 
     def all_of(self, patient: bytes, opened: Opened, since: int) -> Iterator[VisitBill | None]:

@@ -13,11 +13,12 @@ from p2pmed.medical.care.visits import FEE
 from p2pmed.medical.countries import country_of
 from p2pmed.medical.fhir.secrecy import hints_at
 from p2pmed.medical.insurance.cashier.answers import PatientReceipt, ReceiptLine
-from p2pmed.medical.insurance.cashier.prices import earlier_prices, list_prices
+from p2pmed.medical.insurance.cashier.prices import UnitPrices, earlier_prices, list_prices
 from p2pmed.medical.insurance.cashier.receipts import ReceiptBook
 from p2pmed.medical.insurance.cashier.visit_bill import ITEM_MAX
 from p2pmed.medical.insurance.cashier.words import METHODS
 from p2pmed.medical.supply.medicines.listing import medicines_at
+from p2pmed.medical.supply.prices import line_price
 from p2pmed.values import Discreet, replace
 
 if TYPE_CHECKING:
@@ -92,7 +93,9 @@ def medicines_bill(
         count, last = charge.quantity, earlier.lines.get(charge.item)
         amount = last.paid * count // last.quantity if last else None
         amount = earlier.fee if charge.item == FEE else amount
-        amount = prices[earlier.currency] * count if earlier.currency in prices else amount
+        amount = (
+            line_price(prices[earlier.currency], count) if earlier.currency in prices else amount
+        )
         if paid := next((e for e in left if e.item in items and e.quantity == count), None):
             left.remove(paid)
         charges.append(replace(charge, amount=paid.paid if paid else amount, is_paid=bool(paid)))
@@ -109,7 +112,7 @@ def medicines_bill(
 
 def _listed(
     node: Records, given: Sequence[tuple[str, str, int]]
-) -> Iterator[tuple[MedicineCharge, dict[str, int], tuple[str, ...]]]:
+) -> Iterator[tuple[MedicineCharge, UnitPrices, tuple[str, ...]]]:
     """Each charge with its list prices by currency, and what a receipt may call it."""
     desk, book = node.desk, node.scheme.book
     rows = [*medicines_at(desk.state(), own_place(desk)).values()]

@@ -42,7 +42,7 @@ from p2pmed.medical.insurance.cashier.answers import (
 )
 from p2pmed.medical.insurance.cashier.bills import Bills, is_billed, operated_since
 from p2pmed.medical.insurance.cashier.medicines_bill import MedicinesBill, medicines_bill
-from p2pmed.medical.insurance.cashier.prices import list_prices
+from p2pmed.medical.insurance.cashier.prices import list_prices, of_line
 from p2pmed.medical.insurance.cashier.receipts import (
     SEE,
     ReceiptBook,
@@ -480,7 +480,7 @@ class Cashier:
                     raise Invalid(
                         say("line {0} is not whole", number), hint="what, how many, and the sum"
                     )
-                due = None if listed is None else listed * quantity
+                listed, due = of_line(listed, quantity)
                 taken = minor_units(amount, money_of, where) if amount else due or 0
                 sold.append(PaidLine(*_printed(item, name), quantity, listed, 0, due, taken))
             day = self._desk.days.this_day()

@@ -12,12 +12,15 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from fractions import Fraction
+from math import ceil
 from typing import Final
 
 from p2pmed.medical.care.visits import FEE, Charge, ChargeKind
 from p2pmed.medical.insurance.cashier.answers import BillLine
 from p2pmed.medical.insurance.cashier.rules import PaidLine
 from p2pmed.medical.insurance.scheme import Judged, ListedCharge
+from p2pmed.medical.supply.prices import line_price
 from p2pmed.values import Discreet, Mutable, replace
 from p2pmed.wire.hashing import digest
 
@@ -36,8 +39,8 @@ class PricedCharge(Discreet, kw_only=True):
     name: str
     items: tuple[str, ...]
     """What receipts may call it; a new one takes the first."""
-    listed: int | None
-    """The list price of one unit."""
+    listed: int | Fraction | None
+    """The exact list price of one unit."""
     proposed: int | None
     """For the whole line: by the list, or else by this facility's earlier sales."""
 
@@ -126,7 +129,7 @@ def _has(lines: Collection[BillLine], charge: PricedCharge) -> bool:
 
 
 def _line(priced: PricedCharge) -> BillLine:
-    charge = priced.found.charge
+    charge, listed = priced.found.charge, Fraction(priced.listed or 0)
     return BillLine(
         kind=charge.kind.value,
         record=charge.record,
@@ -134,7 +137,8 @@ def _line(priced: PricedCharge) -> BillLine:
         name=priced.name,
         quantity=charge.quantity or 1,
         amount=charge.amount,
-        listed=priced.listed,
+        listed=None if priced.listed is None else ceil(listed),
+        exact_price=(listed.numerator, listed.denominator) if listed.denominator > 1 else None,
     )
 
 
@@ -166,7 +170,11 @@ def _split(
             line = replace(line, quantity=units, amount="")
             own.append((replace(each, listed=judged.asked, proposed=judged.asked * rest), rest))
         listed = judged.listed
-        claimed.append(replace(line, listed=listed, insurer=insurer, due=due, is_claimed=True))
+        claimed.append(
+            replace(
+                line, listed=listed, exact_price=None, insurer=insurer, due=due, is_claimed=True
+            )
+        )
     claimed += [
         BillLine(
             kind="other",
@@ -230,8 +238,12 @@ def sale_lines(lines: Iterable[BillLine], at_most: int | None = None) -> Iterato
             paid = min(paid, at_most)
             units, at_most = units * (paid == each.left), at_most - paid
         is_listed = each.listed is not None and units and paid >= 0
-        allowed = (each.listed or 0) * units if is_listed else None
+        allowed = _list_price(each, units) if is_listed else None
         yield PaidLine(each.item, each.name, units, each.listed, 0, allowed, paid)
+
+
+def _list_price(line: BillLine, units: int) -> int:
+    return line_price(Fraction(*line.exact_price) if line.exact_price else line.listed or 0, units)
 
 
 def usual_fee(fees: Iterable[int]) -> int | None:

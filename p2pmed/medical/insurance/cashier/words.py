@@ -24,7 +24,7 @@ def bill(answer: Answer) -> list[str]:
             each["quantity"],
             say("no list price")
             if each["listed"] is None
-            else say("list price {0}", money(each["listed"], currency)),
+            else say("list price {0}", _list_price(each, answer)),
             say("insurer {0}", money(each["insurer"], currency)) if answer["claim"] else "",
             money(each["paid"], currency),
         )
@@ -127,3 +127,11 @@ def _takings(answer: Answer) -> list[str]:
             say_check("CAREFUL: receipts that do not open on this device: {0}", answer["closed"])
         )
     return lines
+
+
+def _list_price(line: Answer, receipt: Answer) -> str:
+    """That of one unit, or else that of the line, such as ``3.50 CNY / 100``."""
+    due, count, currency = line["due"], line["quantity"], receipt["currency"]
+    if receipt["claim"] or not (due and count) or due == line["listed"] * count:
+        return money(line["listed"], currency)
+    return f"{money(due, currency)} / {count}"

@@ -43,7 +43,6 @@ from p2pmed.medical.supply.drugs.rows import (
     unit_key,
 )
 from p2pmed.medical.supply.drugs.views import under_way
-from p2pmed.medical.supply.medicines.recalled_lots import Recalls
 from p2pmed.medical.supply.medicines.rules import pack_name
 from p2pmed.medical.supply.products import product_of
 
@@ -99,7 +98,7 @@ def lots_meant(desk: Desk, gtin: str, lot: str) -> tuple[LikeLot, ...]:
 
 def lots_on(desk: Desk, shelf: Sequence[bytes]) -> Iterator[ShelfLot]:
     """What lies on a shelf, by product and lot; what has left it is not there."""
-    state, today = Recalls(desk).marked(), desk.days.this_day()
+    state, today = desk.state(), desk.days.this_day()
     lots: dict[tuple[str, str], list[str]] = {}
     packs = [(pack, lot) for device in shelf for pack, lot in stock(state, device)]
     copies = {Pack(e.gtin, e.serial): e for _, e in COPIES.scan(state) if e.holder in shelf}
@@ -107,6 +106,7 @@ def lots_on(desk: Desk, shelf: Sequence[bytes]) -> Iterator[ShelfLot]:
     for pack, lot in sorted(packs, key=lambda each: (each[0].gtin, each[0].serial)):
         if pack in copies or not _is_away(state, pack):
             lots.setdefault((pack.gtin, lot), []).append(pack.serial)
+    state = _with_recalls(desk, has_packs=bool(lots))
     for (gtin, lot), serials in lots.items():
         expiry, recalled = lot_standing(state, gtin, lot)
         row = UNITS.get(state, unit_key(gtin, serials[0]))
@@ -127,6 +127,15 @@ def lots_on(desk: Desk, shelf: Sequence[bytes]) -> Iterator[ShelfLot]:
             set_aside=sum(each in (UnitStatus.SET_ASIDE, UnitStatus.SPOILT) for each in standings),
             unreleased=UnitStatus.UNRELEASED in standings,
         )
+
+
+def _with_recalls(desk: Desk, *, has_packs: bool) -> Readable:
+    """Imported late: an idle node without packs needs no starter list."""
+    if not has_packs:
+        return desk.state()
+    from p2pmed.medical.supply.medicines.recalled_lots import Recalls
+
+    return Recalls(desk).marked()
 
 
 def _is_away(state: Readable, pack: Pack) -> bool:

@@ -60,6 +60,8 @@ FUNCTION: Final = Function(
         "p2pmed.medical.supply.medicines.pages:add_medicine_pages",
         "p2pmed.medical.supply.medicines.rulebook.pages:add_rule_pages",
     ),
-    local=tuple(f"p2pmed.medical.supply.medicines.{e}" for e in ("regimens", "repeats")),
+    local=tuple(
+        f"p2pmed.medical.supply.medicines.{e}" for e in ("known_products", "regimens", "repeats")
+    ),
     hooks=("resolver",),
 )

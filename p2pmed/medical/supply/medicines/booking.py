@@ -22,6 +22,7 @@ from p2pmed.medical.supply.behind import is_behind
 from p2pmed.medical.supply.medicines import upkeep
 from p2pmed.medical.supply.medicines.checks import Finding
 from p2pmed.medical.supply.medicines.fhir import booking_of
+from p2pmed.medical.supply.medicines.old_items import is_counted_in
 from p2pmed.medical.supply.medicines.recalled_lots import Recalls
 from p2pmed.medical.supply.medicines.tables import Level
 from p2pmed.medical.supply.stockbook import (
@@ -44,7 +45,6 @@ from p2pmed.medical.supply.stockbook.patients import (
     tell_place,
     told_patient,
 )
-from p2pmed.medical.supply.stockbook.quantities import is_counted_in
 from p2pmed.medical.supply.stockbook.rules import COUNTS, MOVED, BookRow, goods_key
 from p2pmed.medical.supply.stockbook.undeducted import SUPPLIED
 from p2pmed.medical.supply.stockbook.views import entries_of_lot, lots_after

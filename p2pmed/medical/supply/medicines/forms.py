@@ -220,6 +220,8 @@ _SLOW: Final = re.compile(
     re.IGNORECASE,
 )
 _VOLUME: Final = re.compile(rf"(?<![\d.,/])(?<!/ )({NUMBER}) ?ml\b", re.IGNORECASE)
+BOXED: Final = "box"
+"""In place of a row's form: one piece is a pack of unknown size."""
 
 
 class MedicineProduct(Value, kw_only=True):
@@ -243,6 +245,8 @@ class MedicineProduct(Value, kw_only=True):
     """A capsule, or a tablet whose coat or slow release is lost when it is split."""
     is_oral_by_name: bool = False
     """Its name says a form such as tablets or syrup, even if it is counted in boxes."""
+    is_boxed: bool = False
+    """One piece is a pack of unknown size, so that no dose says how many are used."""
 
     @property
     def route(self) -> Route | None:
@@ -326,7 +330,7 @@ class MedicineProduct(Value, kw_only=True):
 
     def uses(self, dose: Dose) -> Fraction | None:
         """How much of the stock one dose uses up."""
-        if self.unit is Unit.PIECE and self.form is _UNKNOWN:  # a box or a bottle, perhaps
+        if self.is_boxed or (self.unit is Unit.PIECE and self.form is _UNKNOWN):  # perhaps a box
             return None
         units = self.units(dose)
         is_wasted = self.form.is_single_use and self.unit is not Unit.ML

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import re
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Container, Iterable, Mapping, Sequence
 from contextlib import suppress
 from functools import lru_cache
 from typing import Any, Final
@@ -26,9 +26,10 @@ from p2pmed.functions.table_files import LeftOut
 from p2pmed.ledger.state import Readable
 from p2pmed.medical.countries import country_at
 from p2pmed.medical.record.romanise import initials
-from p2pmed.medical.supply.medicines import starter
+from p2pmed.medical.supply.medicines import old_items, starter
 from p2pmed.medical.supply.medicines.alike import plainly
 from p2pmed.medical.supply.medicines.names import named_in, names_of
+from p2pmed.medical.supply.medicines.old_items import STOCK_BOOK
 from p2pmed.medical.supply.medicines.quantities import (
     NO_TABLET,
     SWALLOWED,
@@ -44,15 +45,22 @@ from p2pmed.medical.supply.medicines.rules import (
     Medicine,
     MedicineList,
     Translation,
+    joined_to,
     rows_of,
     taken_back,
 )
 from p2pmed.medical.supply.medicines.starter import LANGUAGES, StarterPart, code_for
 from p2pmed.medical.supply.medicines.tables import Substance
-from p2pmed.medical.supply.products import gtin_in, products, singular
-from p2pmed.medical.supply.stockbook import StockItem, items, own_place, shortened, stock_lists
+from p2pmed.medical.supply.products import gtin_in, products
+from p2pmed.medical.supply.stockbook import (
+    StockItem,
+    item_of,
+    items,
+    own_place,
+    shortened,
+)
 from p2pmed.medical.supply.stockbook import Unit as CountedIn
-from p2pmed.medical.supply.stockbook.quantities import is_pack_unit, read_quantity
+from p2pmed.medical.supply.stockbook.short_names import NAME_CHARS_MAX as ITEM_NAME_CHARS_MAX
 from p2pmed.sentences import say
 from p2pmed.values import Value
 
@@ -61,11 +69,7 @@ _FORM: Final = re.compile(
     r"|comprimidos?|gelules?|capsulas?|اقراص|كبسولات)\b|片|胶囊"
 )
 _PERCENT_FIRST: Final = re.compile(r"\A\s*([\d.,]+ ?[%％])(\D+)")
-_HAS_STRENGTH: Final = re.compile(r"\d ?(?:mg|mcg|[µμu]g|iu|毫克)(?![a-z])", re.IGNORECASE)
-_TAKEN_AS: Final = ("tab", "cap", "pill", "sachet", "ampoule", "vial", "dose", "suppositor", "片")
-"""How units begin in which only medicines are counted."""
 NAMES_MAX: Final = 5
-_STOCK_BOOK: Final = "the stock book"
 
 
 def listed(state: Readable, place: str) -> dict[str, Medicine]:
@@ -81,50 +85,107 @@ def listed(state: Readable, place: str) -> dict[str, Medicine]:
 
 def medicines_at(state: Readable, place: str) -> dict[str, Medicine]:
     """The whole list, by code."""
-    found, stocked = listed(state, place), {item.item: item for item in items(state)}
-    is_wider = not stocked.keys() <= found.keys()
-    tables = known_substances(state, place) if is_wider else {}
-    others = (each for each in found.values() if each.code not in stocked) if is_wider else ()
-    unstocked = {(_bare_name(each.name), each.unit): each for each in others}
-    solid = (each for each in found.values() if each.unit in SWALLOWED) if is_wider else ()
-    forms = {name: each.unit.value for each in solid for name in _bare_names(each)}
-    for code, item in stocked.items():
-        if code in found or (row := _of_item(item, tables)) is None:
-            continue
-        if alike := unstocked.pop((_bare_name(row.name), row.unit), None):
-            # The book has it under a code of its own: that is where its stock is.
-            gtins = (*found.pop(alike.code).gtins, *row.gtins)
-            row = msgspec.structs.replace(alike, code=code, gtins=gtins)
-        elif row.unit is Unit.PIECE and not NO_TABLET.search(f"{row.name} {item.units[0].one}"):
-            row = msgspec.structs.replace(row, form=forms.get(_bare_name(row.name), ""))
-        found[code] = row
-    coded = {gtin for each in found.values() for gtin in each.gtins}
-    unlisted = [each for each, certain in products(state) if certain and each.gtin not in coded]
-    by_name: dict[str, list[Medicine]] = {}
-    for row in found.values() if unlisted else ():
-        by_name.setdefault(_bare_name(row.name), []).append(row)
-    for product in unlisted:
-        unit = _unit(product.name, product.unit)
-        same = [row for row in by_name.get(_bare_name(product.name), ()) if row.unit is unit]
-        if len(same) == 1:
-            row = found[same[0].code]
-            found[row.code] = msgspec.structs.replace(row, gtins=(*row.gtins, product.gtin))
-        else:
-            found[product.gtin] = Medicine(
-                code=product.gtin, name=product.name, unit=unit, gtins=(product.gtin,)
-            )
+    rows = listed(state, place)
+    found = rows | _of_items(state, place, rows)
+    found |= _with_products(state, found)
     gone = (each for at in (place, "") for each in taken_back(state, at))
     return {each.code: each for each in gone if each.code not in found} | found
 
 
-def _of_item(item: StockItem, tables: Mapping[str, Substance]) -> Medicine | None:
-    """``None`` for gloves and the like."""
-    one = item.units[0].one
-    is_taken = one.casefold().startswith(_TAKEN_AS) or _HAS_STRENGTH.search(item.name)
-    if not is_taken and not named_in(item.name, tables):
+def _of_items(state: Readable, place: str, rows: Mapping[str, Medicine]) -> dict[str, Medicine]:
+    """Rows for the stock items that have none. One with a listed name gets that row's facts."""
+    stocked = {item.item: item for item in items(state)}
+    if stocked.keys() <= rows.keys():
+        return {}
+    tables = known_substances(state, place)
+    free = (each for each in rows.values() if not _is_stocked(stocked.get(each.code), each))
+    named = {(_bare_name(each.name), each.unit): each for each in free}
+    solid = (each for each in rows.values() if each.unit in SWALLOWED)
+    forms = {name: each.unit.value for each in solid for name in _bare_names(each)}
+    found = (
+        _of_own_item(item, tables, named, forms)
+        for item in stocked.values()
+        if item.item not in rows
+    )
+    return {row.code: row for row in filter(None, found)}
+
+
+def _is_stocked(item: StockItem | None, row: Medicine) -> bool:
+    return item is not None and old_items.is_counted_in(item, row.unit)
+
+
+def _of_own_item(
+    item: StockItem,
+    tables: Mapping[str, Substance],
+    named: dict[tuple[str, Unit], Medicine],
+    forms: Mapping[str, str],
+) -> Medicine | None:
+    if (row := old_items.row_of_item(item, tables)) is None:
         return None
-    unit = _unit(item.name, one)
-    return Medicine(code=item.item, name=item.name, unit=unit, gtins=item.gtins, source=_STOCK_BOOK)
+    if facts := named.pop((_bare_name(row.name), row.unit), None):
+        own = {"code": row.code, "gtins": (*facts.gtins, *row.gtins), "source": row.source}
+        return Medicine(**msgspec.structs.asdict(facts) | own)
+    if row.unit is Unit.PIECE and not NO_TABLET.search(f"{row.name} {item.units[0].one}"):
+        return msgspec.structs.replace(row, form=forms.get(_bare_name(row.name), ""))
+    return row
+
+
+def _with_products(state: Readable, rows: Mapping[str, Medicine]) -> dict[str, Medicine]:
+    """The rows that get the GTIN of a published product, and rows for the other products."""
+    coded = {gtin for each in rows.values() for gtin in each.gtins}
+    unlisted = [each for each, certain in products(state) if certain and each.gtin not in coded]
+    by_name, found = defaultdict[tuple[str, Unit], list[Medicine]](list), dict[str, Medicine]()
+    for row in rows.values() if unlisted else ():
+        by_name[_bare_name(row.name), row.unit].append(row)
+    for product in unlisted:
+        gtin, unit = product.gtin, old_items.unit_of_item(product.name, product.unit)
+        found |= _with_gtin(by_name.get((_bare_name(product.name), unit), ()), found, gtin) or {
+            gtin: Medicine(code=gtin, name=product.name, unit=unit, gtins=(gtin,))
+        }
+    return found
+
+
+def _with_gtin(
+    same: Sequence[Medicine], changed: Mapping[str, Medicine], gtin: str
+) -> dict[str, Medicine]:
+    rows = (changed.get(each.code, each) for each in same if len(without_twins(same)) == 1)
+    return {row.code: msgspec.structs.replace(row, gtins=(*row.gtins, gtin)) for row in rows}
+
+
+def stock_code(state: Readable, row: Medicine) -> str:
+    """The code under which a product's stock is kept in its own unit.
+
+    It is the row's, unless an earlier version has bound that code to boxes for good.
+    """
+    if old_items.is_counted_in(item_of(state, row.code), row.unit):
+        return row.code
+    return code_for(f"{row.code} in {row.unit}")
+
+
+def code_with_unit(name: str, unit: str) -> str:
+    """The code of a new product. Places that work apart never give one code two units."""
+    return code_for(name if unit_in(name) == unit else f"{name} {unit}")
+
+
+def twins_of(rows: Iterable[Medicine], row: Medicine) -> list[Medicine]:
+    """A row, and those that are the same product under a stock item's code or the list's."""
+    same = (each for each in rows if (each.name, each.unit) == (row.name, row.unit))
+    return [row, *(e for e in same if (e.source == STOCK_BOOK) != (row.source == STOCK_BOOK))]
+
+
+def without_twins(rows: Collection[Medicine]) -> list[Medicine]:
+    """Leave out the rows that only repeat a listed one under a stock item's code."""
+    own = {(each.name, each.unit) for each in rows if each.source != STOCK_BOOK}
+    return [e for e in rows if e.source != STOCK_BOOK or (e.name, e.unit) not in own]
+
+
+def offered(rows: Collection[Medicine], in_stock: Container[str]) -> list[Medicine]:
+    """The rows to pick from: each product once, and joined ones only while some is left."""
+    stocked = [e for e in rows if e.code in in_stock and (joined_to(e) or not e.withdrawn)]
+    codes = {each.code for each in stocked}
+    twins = {(each.name, each.unit) for each in stocked if each.source == STOCK_BOOK}
+    others = (e for e in without_twins(rows) if not (e.withdrawn or (e.name, e.unit) in twins))
+    return [*stocked, *(each for each in others if each.code not in codes)]
 
 
 def as_item(row: Medicine, others: Iterable[str] = ()) -> StockItem:
@@ -133,17 +194,6 @@ def as_item(row: Medicine, others: Iterable[str] = ()) -> StockItem:
     return StockItem(
         item=row.code, name=shortened(row.name, others), units=(unit,), gtins=row.gtins[:20]
     )
-
-
-def _unit(name: str, counted: str) -> Unit:
-    """A piece of what is a tablet by its name is a tablet; a box or a bottle is a piece."""
-    word = singular(counted.casefold())
-    is_spelled_otherwise = word not in tuple(Unit) and unit_in(counted) in SWALLOWED
-    if word in ("", Unit.PIECE) or (is_spelled_otherwise and not is_pack_unit(counted)):
-        by_name = unit_for(name, "", None)
-        is_solid = by_name is not Unit.ML and (unit_in(name) or _HAS_STRENGTH.search(name))
-        return by_name if is_solid or not word else Unit.PIECE
-    return Unit(word) if word in tuple(Unit) else Unit.PIECE
 
 
 def name_in(row: Medicine, language: str) -> str:
@@ -186,8 +236,8 @@ def meant(rows: Iterable[Medicine], text: str) -> list[Medicine]:
     rows, bare, whole = list(rows), _bare(text), " ".join(text.casefold().split())
     exact = [row for row in rows if whole in (row.code.casefold(), row.name.casefold())]
     found = exact or [row for row in rows if bare and bare in _bare_names(row)]
-    if not found and len(whole) > stock_lists.NAME_CHARS_MAX:  # the stock book has shortened it
-        code = stock_lists.code_for(whole)
+    if not found and len(whole) > ITEM_NAME_CHARS_MAX:  # the stock book has shortened it
+        code = old_items.code_for(whole)
         found = [row for row in rows if row.code == code]
     if found or not bare[-1:].isdecimal():
         return found
@@ -212,7 +262,13 @@ def one_of(
         codes = in_stock()
         stocked = [e for e in found if e.code in codes] or [e for e in boxed if e.code in codes]
         found = stocked or found
+    found = _the_listed(found)
     return found[0] if len(found) == 1 else None
+
+
+def _the_listed(rows: list[Medicine]) -> list[Medicine]:
+    """Another place's own item, or a joined one, does not make a listed name ambiguous."""
+    return [e for e in rows if e.source != STOCK_BOOK and not joined_to(e)] or rows
 
 
 class MedicineIndex:
@@ -231,26 +287,10 @@ class MedicineIndex:
     def meant(self, text: str) -> list[Medicine]:
         """The rows that a code or a name can mean."""
         bare, whole = _bare(text), " ".join(text.casefold().split())
-        names = bare, whole, stock_lists.code_for(whole)
+        names = bare, whole, old_items.code_for(whole)
         places = sorted({at for name in names for at in self._by_name.get(name, ())})
         found = meant((self._rows[at] for at in places), text)
         return found or (meant(self._rows, text) if bare[-1:].isdecimal() else [])
-
-
-def translated_code(index: MedicineIndex, name: str, counted: str) -> str:
-    """Find the code of the listed medicine that a stock line names in another language.
-
-    Empty unless one medicine fits the name, and is counted in that unit.
-    """
-
-    def is_counted_so(row: Medicine) -> bool:
-        with suppress(ConfigError):
-            return bool(read_quantity(f"1 {counted}", as_item(row)))
-        return _unit(name, counted) is row.unit is not Unit.PIECE
-
-    named = (row for row in index.meant(name) if _bare(name) != _bare_name(row.name))
-    found = [row for row in named if unit_in(name) in (None, row.unit) and is_counted_so(row)]
-    return found[0].code if len(found) == 1 else ""
 
 
 def _other_names(row: Medicine, tables: Mapping[str, Substance]) -> tuple[str, ...]:
@@ -316,7 +356,7 @@ class Choice(Value):
 
 def choices_at(state: Readable, place: str, language: str) -> list[Choice]:
     """The rows that are not withdrawn, by their names in a language."""
-    tables, rows = rules_at(state, place), medicines_at(state, place).values()
+    tables, rows = rules_at(state, place), without_twins(medicines_at(state, place).values())
     found = (
         Choice(row, row.unit, name_in(row, language), also_called(row, language, tables))
         for row in rows

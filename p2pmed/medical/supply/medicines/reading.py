@@ -20,6 +20,7 @@ from p2pmed.medical.fhir.display.parts import one_line
 from p2pmed.medical.supply.drugs import typed_code
 from p2pmed.medical.supply.medicines import starter
 from p2pmed.medical.supply.medicines.forms import (
+    BOXED,
     INJECTION,
     INSULIN,
     MICROGRAMS,
@@ -309,6 +310,8 @@ def product_of(
     """
     if row is not None:
         holds, unit = starter.holds(row.name), unit or row.unit
+        if row.form == BOXED:
+            return replace(product_named(row.name, unit), is_boxed=True)
         return product_named(row.name, unit, form=row.form, strength=row.strength, holds=holds)
     if unit is not None:
         return product_named(name, unit)

@@ -18,11 +18,13 @@ from p2pmed.ledger.state import Layer, Readable
 from p2pmed.medical.supply.drugs import LOTS, lot_key, recalled_lots
 from p2pmed.medical.supply.equipment import has_device_recalls, recalls_of_make
 from p2pmed.medical.supply.medicines import starter
-from p2pmed.medical.supply.medicines.names import OTHER, named_in
+from p2pmed.medical.supply.medicines.descriptions import describe
+from p2pmed.medical.supply.medicines.names import OTHER, named_in, names_of
 from p2pmed.medical.supply.medicines.rulebook.in_force import known_substances
 from p2pmed.medical.supply.medicines.rules import (
     Medicine,
     compared_lot,
+    joined_to,
     loose_recalls,
     rows_of,
     written_row,
@@ -49,7 +51,7 @@ class _Identity(Value):
     """What a code stands for."""
 
     codes: frozenset[str]
-    """The code itself, and the GTINs of its packs."""
+    """The code itself, the GTINs of its packs, and the code to which it was joined."""
     substances: frozenset[str]
     """Empty if they are not known."""
 
@@ -147,13 +149,21 @@ def is_recalled(desk: Desk, code: str, lot: str, place: str = "") -> bool:
 def _identity_of(state: Readable, place: str, code: str) -> _Identity:
     row = written_row(state, place, code) or starter.medicines_by_code().get(code)
     item = item_of(state, code)
-    codes = frozenset((code, *(row.gtins if row else ()), *(item.gtins if item else ())))
+    own = (*row.gtins, joined_to(row) or code) if row else ()
+    codes = {code, *own, *(item.gtins if item else ())}
     row = row or _row_of_packs(state, place, code)
     # All patent medicines have "other medicine" in them, which makes no two of them the same.
     substances = frozenset(row.ingredients if row else ()) - {OTHER}
     name = row.name if row else _name_of(state, code)
-    named = named_in(name, known_substances(state, place))
-    return _Identity(codes, substances or frozenset(each.code for each in named))
+    tables = known_substances(state, place)
+    substances = substances or frozenset(each.code for each in named_in(name, tables))
+    return _Identity(frozenset(codes if substances else codes | _stems(row, name)), substances)
+
+
+def _stems(row: Medicine | None, name: str) -> set[str]:
+    """A medicine of unknown substances goes by its name, without salt, strength, form and pack."""
+    described = (describe(each, {}) for each in (names_of(row) if row else (name,)))
+    return {f"?{key}" for each in described if each.form or each.has_strength for key in each.keys}
 
 
 def _row_of_packs(state: Readable, place: str, gtin: str) -> Medicine | None:

@@ -28,6 +28,8 @@ from p2pmed.wire.codec import Wire
 ROWS_MAX: Final = 200
 """In one transaction."""
 
+JOINED: Final = "joined to "
+"""Begins the source of a row that was withdrawn by a join; the other product's code follows."""
 NAME_CHARS_MAX: Final = 80
 Name = Annotated[str, msgspec.Meta(min_length=2, max_length=NAME_CHARS_MAX)]
 Short = Annotated[str, msgspec.Meta(max_length=40)]
@@ -140,6 +142,12 @@ def written_row(state: Readable, place: str, code: str) -> Medicine | None:
     """The row that an overseer, or else this place, has written under a code."""
     rows = (_LIST.get(state, f"{by}\0{code}".encode()) for by in ("", place))
     return next((row.medicine for row in rows if row), None)
+
+
+def joined_to(row: Medicine) -> str:
+    """The code of the product to which ``stock.join`` has moved a row's stock; else empty."""
+    is_joined = row.withdrawn and row.source.startswith(JOINED)
+    return row.source.removeprefix(JOINED) if is_joined else ""
 
 
 def compared_lot(lot: str) -> str:

@@ -116,7 +116,13 @@ from p2pmed.medical.supply.medicines.rulebook.in_force import known_substances, 
 from p2pmed.medical.supply.medicines.rulebook.rule import RULES_MAX, RuleKind
 from p2pmed.medical.supply.medicines.rulebook.service import CHARS_MAX, RULE_OWNERS, RuleKeeper
 from p2pmed.medical.supply.medicines.rulebook.sheet import SHEET
-from p2pmed.medical.supply.medicines.rules import Medicine, MedicineList, StarterAdopt, rows_of
+from p2pmed.medical.supply.medicines.rules import (
+    Medicine,
+    MedicineList,
+    StarterAdopt,
+    joined_to,
+    rows_of,
+)
 from p2pmed.medical.supply.medicines.several import must_be_one
 from p2pmed.medical.supply.medicines.skin_tests import record_if_positive
 from p2pmed.medical.supply.medicines.starter import StarterPart
@@ -132,7 +138,6 @@ from p2pmed.medical.supply.stockbook import (
     usable_stock,
 )
 from p2pmed.medical.supply.stockbook.packs import pack_of
-from p2pmed.medical.supply.stockbook.queries import item_of
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.qualifications import qualified
 from p2pmed.sentences import say
@@ -203,13 +208,12 @@ class Medicines:
         language: Annotated[str, Says(help="the names' language: zh, ar, fr or es", limit=8)] = "",
     ) -> MedicinesFound:
         """Find medicines on the list, with what is in stock."""
-        offered = (row for row in self.rows().values() if not row.withdrawn)
-        tables = self.tables
-        rows = listing.fitting(offered, text, tables)
+        tables, lying = self.tables, self.loose.lying(self.loose.store)
+        rows = listing.fitting(listing.offered(self.rows().values(), lying), text, tables)
         desk, state = self._node.desk, self._node.state()
         stock = usable_stock(desk, self.loose.waiting())
         there = {e.code: in_store(desk, stock, e.code, e.unit.value, e.gtins) for e in rows}
-        country, lying = country_at(state, self._place).code, self.loose.lying(self.loose.store)
+        country = country_at(state, self._place).code
         found = [
             ListedMedicine(
                 code=row.code,
@@ -226,7 +230,7 @@ class Medicines:
                 confirmed=bool(row.confirmed_by),
                 source=row.source,
                 dose_units=product_of(row, row.name).dose_units,
-                pack=pack_of(item_of(state, row.code), row.code, country),
+                pack=pack_of(desk, row.code, country),
                 also=listing.also_called(row, language, tables),
             )
             for row in rows
@@ -240,8 +244,12 @@ class Medicines:
 
         Of several forms, choose the one in ``unit``, else the only one in stock.
         """
-        found = listing.meant(self.rows().values(), text)
-        return listing.one_of(found, unit, lambda: self.loose.lying(self.loose.store))
+        rows, in_stock = self.rows(), partial(self.loose.lying, self.loose.store)
+        row = listing.one_of(listing.meant(rows.values(), text), unit, in_stock)
+        # A joined product's name leads on, once its stock has gone there. Its code stays its own.
+        if row and joined_to(row) in rows and text != row.code and row.code not in in_stock():
+            return rows[joined_to(row)]
+        return row
 
     def code_of(self, text: str) -> str:
         """The code of the listed medicine that a code, a name or a typed line means; else empty."""

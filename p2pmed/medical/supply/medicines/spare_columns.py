@@ -1,141 +1,123 @@
-"""Asks about a spreadsheet's unread columns that change what a medicine's line means. Pure.
+"""Find the columns of a spreadsheet that say a medicine's strength, form, pack or unit. Pure.
 
-A column that a program or command skips by choice raises no question. A page asks all the same,
-because *Leave out* is its only answer for a column of strengths or sizes.
+p2pmed's tables have no such fields, so these columns are not read otherwise. One that a program or
+command skips by choice stays unread. A page reads it all the same, because *Leave out* is its only
+answer for such a column.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Collection, Sequence
-from contextlib import suppress
-from decimal import Decimal
-from typing import Final, TypeAlias
+from collections.abc import Collection, Sequence
+from typing import Final
 
-from p2pmed.errors import ConfigError
-from p2pmed.functions.columns import DECIMALS
 from p2pmed.functions.importing.fields import SKIP, folded
 from p2pmed.functions.importing.mapping import Mapped, Row
-from p2pmed.functions.typed_numbers import decimal_mark, minor_units
 from p2pmed.medical.supply.medicines.forms import DoseUnit
-from p2pmed.medical.supply.medicines.pack_sizes import has_strength, pack_size
-from p2pmed.medical.supply.medicines.quantities import SWALLOWED, Unit
+from p2pmed.medical.supply.medicines.quantities import MASSES, in_symbols
 from p2pmed.medical.supply.medicines.reading import is_word_for
 from p2pmed.medical.supply.stockbook.quantities import is_pack_unit
 from p2pmed.sentences import say
 
-UnitOf: TypeAlias = Callable[[str], Unit | None]
-"""Finds the unit in which the medicine of this name is billed."""
-_PACK_HEAD: Final = re.compile("pack|包装", re.IGNORECASE)
-"""Marks a column whose bare numbers may be pack sizes."""
-_CONTAINERS: Final = (DoseUnit.SACHET, DoseUnit.AMPOULE, DoseUnit.PIECE)
+_DESCRIBES: Final = re.compile(
+    r"规格|剂型|含量|\A(?:strength|size|dosage|(?:dosage |pharmaceutical )?form(?:ulation)?s?"
+    r"|forme(?: \w+)?|pr[ée]sentation|concentration)\Z"
+)
+_PACK_HEAD: Final = re.compile("pack|包装|装量|conditionnement|colisage")
+"""Marks a column whose bare numbers are pack sizes."""
+_NOT_OF_A_PACK: Final = re.compile("price|cost|prix|价|qty|quantit|stock|数量")
+_UNIT_HEAD: Final = re.compile(r"\A(?:units?|uom|unité|(?:\w{2})?单位)\Z")
+_PACK_SUFFIX: Final = re.compile(
+    r"[ ,(（]*(?:(?:[*×＊]|(?<![a-z])x|(?<=[gl])x) ?\d+(?![\d.]| ?(?:m?g|ml|iu|μg))|\b(?:b|bte)/\d"
+    r"|\b(?:box|pack|bottle|tin|boîte|boite) (?:of|de) \d).*",
+    re.IGNORECASE,
+)
 
 
-def _is_skipped_by_choice(table: Mapped, at: int) -> bool:
+def has_strength(text: str) -> bool:
+    """Whether a text states a medicine's strength, such as ``250 mg`` or ``100 IU``."""
+    return bool(re.search(rf"\d ?(?:{MASSES}|iu)\b", in_symbols(text), re.IGNORECASE))
+
+
+def without_pack(text: str) -> str:
+    """``0.5g`` of ``0.5g*12片*2板``: a product is the same in every pack."""
+    return _PACK_SUFFIX.sub("", text)
+
+
+def is_skipped_by_choice(table: Mapped, at: int) -> bool:
+    """Whether a command or a remembered layout has said that a column is not to be read."""
     key = table.keys[at]
     is_skipped = folded(key) in table.choices.chosen or bool(table.choices.known(key))
     return is_skipped and not table.choices.is_on_page
 
 
-def add_strengths(table: Mapped, rows: Sequence[Row], taken: Collection[str] = ()) -> None:
-    """Offer to complete medicine names with the strengths in a spreadsheet's skipped column.
+class SpareColumns:
+    """The unread columns of one table that describe its medicines."""
 
-    It needs an answer if one name has several strengths, or is ``taken`` (in small letters).
+    def __init__(self, table: Mapped) -> None:
+        spare = [at for at in table.places[SKIP] if not is_skipped_by_choice(table, at)]
+        self._unit = next((at for at in spare if _has_units(table, at)), None)
+        others = [at for at in spare if at != self._unit]
+        self._packs = [at for at in others if _is_of_packs(table.keys[at])]
+        self._describing = [at for at in others if at in self._packs or _describes(table, at)]
+
+    @property
+    def read(self) -> list[int]:
+        """The places of these columns."""
+        return [*self._describing, *[self._unit] * (self._unit is not None)]  # type: ignore[list-item]
+
+    def description(self, row: Row) -> str:
+        """A line's strength, form and pack, as one text."""
+        cells = ((at, row.cells[at]) for at in self._describing)
+        return " ".join(f"*{e}" if at in self._packs and e.isdecimal() else e for at, e in cells)
+
+    def unit(self, row: Row) -> str:
+        """What a line counts or prices, such as ``box``; empty if no column says it."""
+        return "" if self._unit is None else row.cells[self._unit]
+
+
+def _is_of_packs(head: str) -> bool:
+    return bool(_PACK_HEAD.search(folded(head))) and not _NOT_OF_A_PACK.search(folded(head))
+
+
+def _has_units(table: Mapped, at: int) -> bool:
+    cells = [*filter(None, table.distinct(at))]
+    known = [e for e in cells if is_pack_unit(e) or any(is_word_for(e, u) for u in DoseUnit)]
+    is_called_so = _UNIT_HEAD.search(folded(table.keys[at]))
+    is_free = not _DESCRIBES.search(folded(table.keys[at])) and not table.places.get("unit")
+    return bool(known and is_free and (is_called_so or len(known) == len(cells)))
+
+
+def _strengths_in(table: Mapped, at: int) -> list[str]:
+    cells = [each for each in table.distinct(at) if each[:1].isdecimal()]
+    return cells if any(map(has_strength, cells)) else []
+
+
+def _describes(table: Mapped, at: int) -> bool:
+    return bool(_DESCRIBES.search(folded(table.keys[at])) or _strengths_in(table, at))
+
+
+def add_strengths(table: Mapped, rows: Sequence[Row], taken: Collection[str] = ()) -> None:
+    """Complete the names of a table's lines with the strengths in an unread column.
+
+    That needs an answer only if a bare name is ``taken`` (in small letters) by an earlier load.
     """
     name_at = table.places["name"][0]
     for at in list(table.places[SKIP]):
-        cells = [each for each in table.distinct(at) if each[:1].isdecimal()]
-        if not any(map(has_strength, cells)):
+        if not (bare := _without_strength(table, rows, at)):
             continue
-        strengths = {e: size.strength if (size := pack_size(e)) else e for e in cells}
-        named = ((e, e.cells[name_at], strengths.get(e.cells[at], "")) for e in rows)
-        bare = [(e, name, new) for e, name, new in named if not (new in name or has_strength(name))]
-        if not bare:
-            continue
-        names = {name.casefold() for _, name, _ in bare}
-        pairs = {(name + new.replace(" ", "")).casefold() for _, name, new in bare}
-        would_merge = len(pairs) > len(names) or not names.isdisjoint(taken)
-        proposed = "no" if _is_skipped_by_choice(table, at) else "" if would_merge else "yes"
+        is_taken = any(row.cells[name_at].casefold() in taken for row, _ in bare)
+        proposed = "no" if is_skipped_by_choice(table, at) else "" if is_taken else "yes"
         key = table.keys[at]
         asked = say("the column {0} has strengths: add them to the names?", key)
         if table.choices.ask(f"{key}/in-name", asked, ("yes", "no"), proposed) == "yes":
             table.places[SKIP].remove(at)
-            for row, name, new in bare:
-                row.cells[name_at] = f"{name} {new}"
+            for row, strength in bare:
+                row.cells[name_at] += f" {strength}"
 
 
-def _agrees(table: Mapped, at: int, name: str, question: str) -> bool:
-    key, proposed = f"{table.keys[at]}/{name}", "no" * _is_skipped_by_choice(table, at)
-    return table.choices.ask(key, question, ("yes", "no"), proposed, holds_for="file") == "yes"
-
-
-def unpack_boxes(table: Mapped) -> None:
-    """Offer to count a stock list's boxes in tablets, where an unread column has their size."""
-    for at in table.places[SKIP]:
-        boxed = [
-            (row, size)
-            for row in table.rows
-            if (size := pack_size(row.cells[at])) and not table.cell(row, "packs")
-            if is_pack_unit(unit := table.cell(row, "unit")) and not size.is_part(unit)
-            if re.fullmatch(r"\d{1,9}", table.cell(row, "quantity"))
-        ]
-        asked = say("the column {0} has pack sizes: count the packs in tablets?", table.keys[at])
-        for row, size in boxed if boxed and _agrees(table, at, "unpack", asked) else ():
-            unit_at, count_at = table.columns("unit", "quantity")
-            row.cells[unit_at] = size.unit.value
-            row.cells[count_at] = str(int(row.cells[count_at]) * size.count)
-
-
-def divide_pack_prices(table: Mapped, rows: Sequence[Row], unit_of: UnitOf) -> Sequence[Row]:
-    """Offer to convert prices per pack to prices per tablet; return the unconverted rows."""
-    mark, divided = decimal_mark(table.cell(each, "amount") for each in table.rows), set[int]()
-    for at in table.places[SKIP]:
-        packed = [(e, count) for e in rows if (count := _pack_count(table, e, at, unit_of)) > 1]
-        asked = say("the column {0} has pack sizes: divide the prices by them?", table.keys[at])
-        for row, count in packed if packed and _agrees(table, at, "divide", asked) else ():
-            currency, amount_at = table.cell(row, "currency").upper(), table.places["amount"][0]
-            with suppress(ConfigError):  # the line is asked about later
-                minor = Decimal(minor_units(row.cells[amount_at], currency, mark=mark)) / count
-                price = minor.scaleb(-DECIMALS.get(currency, 2))
-                row.cells[amount_at] = f"{price:.6f}".replace(".", mark or ".")
-                divided.add(row.number)
-        rows = [each for each in rows if each.number not in divided]
-    return rows
-
-
-def _pack_count(table: Mapped, row: Row, at: int, unit_of: UnitOf) -> int:
-    """The pack size in a cell; 0 if it has none, or the line is priced by the tablet or strip."""
-    size, cell = pack_size(row.cells[at]), row.cells[at]
-    is_number = _PACK_HEAD.search(table.keys[at]) and re.fullmatch(r"\d{1,5}", cell)
-    if not (size or is_number) or unit_of(table.cell(row, "name")) not in (*SWALLOWED, None):
-        return 0
-    if size is None:
-        return int(cell)
-    return 0 if any(size.is_part(row.cells[each]) for each in table.places[SKIP]) else size.count
-
-
-def ask_about_pack_prices(table: Mapped, rows: Sequence[Row], unit_of: UnitOf) -> None:
-    """Ask before a box's or bottle's price is taken for that of one tablet or millilitre."""
-
-    def is_other_unit(row: Row, word: str) -> bool:
-        unit = unit_of(table.cell(row, "name"))
-        return bool(unit and unit is not Unit.PIECE and not is_word_for(word, DoseUnit(unit.value)))
-
-    for at in table.places[SKIP]:
-        packs = set(filter(_is_container, table.distinct(at)))
-        doubted = [e for e in rows if e.cells[at] in packs and is_other_unit(e, e.cells[at])]
-        if not doubted:
-            continue
-        why = say("a price by name is that of one tablet or ml, but the line names a pack")
-        asked = say("line {0}: {1} (such lines: {2})", doubted[0].number, why, len(doubted))
-        key, proposed = f"{table.keys[at]}/packs", "keep" * _is_skipped_by_choice(table, at)
-        if table.choices.ask(key, asked, (SKIP, "keep"), proposed, holds_for="file") == SKIP:
-            _leave_out(table, {each.number for each in doubted}, why)
-
-
-def _leave_out(table: Mapped, numbers: Collection[int], why: str) -> None:
-    table.drop(lambda row: row.number in numbers, why)
-
-
-def _is_container(word: str) -> bool:
-    return is_pack_unit(word) or any(is_word_for(word, each) for each in _CONTAINERS)
+def _without_strength(table: Mapped, rows: Sequence[Row], at: int) -> list[tuple[Row, str]]:
+    """The lines whose name lacks the strength that a column has, each with that strength."""
+    strengths = {each: without_pack(each) for each in _strengths_in(table, at)}
+    named = ((row, table.cell(row, "name"), strengths.get(row.cells[at], "")) for row in rows)
+    return [(row, new) for row, name, new in named if not (new in name or has_strength(name))]

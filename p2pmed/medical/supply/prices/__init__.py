@@ -12,10 +12,11 @@ from p2pmed.exports import on_demand
 from p2pmed.functions.function import GOODS, Function
 
 if TYPE_CHECKING:  # what other functions may import
-    from p2pmed.medical.supply.prices.rules import listed_price
+    from p2pmed.medical.supply.prices.comparing import line_price
+    from p2pmed.medical.supply.prices.rules import listed_price, loose_price
     from p2pmed.medical.supply.prices.table_file import loose_gtin
 
-__all__ = ["FUNCTION", "listed_price", "loose_gtin"]
+__all__ = ["FUNCTION", "line_price", "listed_price", "loose_gtin", "loose_price"]
 if not TYPE_CHECKING:
     __getattr__ = on_demand(globals())
 

@@ -36,4 +36,9 @@ def times_usual(amount: int, known: Sequence[int]) -> Fraction | None:
 
 def part_of(amount: int, units: int, quantity: int) -> int:
     """What ``quantity`` out of a pack of ``units`` for ``amount`` costs, half a minor unit up."""
-    return int(Fraction(amount * quantity, units) + Fraction(1, 2))
+    return line_price(Fraction(amount, units), quantity)
+
+
+def line_price(of_one: int | Fraction, quantity: int | Fraction) -> int:
+    """What a line of a bill costs at an exact unit price: rounded once, half a minor unit up."""
+    return int(of_one * quantity + Fraction(1, 2))

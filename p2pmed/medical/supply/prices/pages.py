@@ -9,9 +9,10 @@ from aiohttp import web
 from p2pmed.functions.columns import money
 from p2pmed.functions.finding import own_place
 from p2pmed.medical.pages.storeroom import Button, add_room
-from p2pmed.medical.supply.medicines.listing import choices_at
-from p2pmed.medical.supply.prices.rules import listed_price
-from p2pmed.medical.supply.prices.table_file import loose_gtin
+from p2pmed.medical.supply.medicines.listing import choices_at, medicines_at, twins_of
+from p2pmed.medical.supply.medicines.old_items import STOCK_BOOK
+from p2pmed.medical.supply.medicines.rules import Medicine
+from p2pmed.medical.supply.prices.rules import ListPrice, LoosePrice, listed_price, loose_price
 from p2pmed.web.pages.rights import may_write
 from p2pmed.web.pages.site import Site
 
@@ -23,11 +24,19 @@ def add_prices(site: Site) -> None:
         desk = site.node.desk
         state, place, day = desk.state(), own_place(desk), desk.days.this_day()
         offered = choices_at(state, place, site.language(request))
+        rows = medicines_at(state, place).values()
+        own = [each for each in rows if each.source == STOCK_BOOK]
+
+        def price_of(row: Medicine, gtin: str) -> ListPrice | LoosePrice | None:
+            if gtin:
+                return listed_price(state, gtin, place, day)
+            return loose_price(state, (each.code for each in twins_of(own, row)), place, day)
+
         prices = [
             (each, gtin, price)
             for each in offered
             for gtin in ("", *each.row.gtins)
-            if (price := listed_price(state, gtin or loose_gtin(each.row), place, day))
+            if (price := price_of(each.row, gtin))
         ]
         sets = may_write(site.node, "price.list")
         return {"offered": offered, "prices": prices, "sets": sets, "money": money}

@@ -6,13 +6,23 @@ no patient: who got a pack is sealed, and what it cost is not.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
+from fractions import Fraction
 from typing import Annotated, Any, Final
 
 import msgspec
 
-from p2pmed.kinds.declaring import Family, well_formed
-from p2pmed.kinds.fields import Amount, Currency, Day, Gtin, check_gtin, period_fault
+from p2pmed.kinds.declaring import Family, transaction, well_formed
+from p2pmed.kinds.fields import (
+    Amount,
+    Code,
+    Currency,
+    Day,
+    Gtin,
+    check_gtin,
+    gtin_check_digit,
+    period_fault,
+)
 from p2pmed.kinds.published import Published
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
@@ -20,9 +30,11 @@ from p2pmed.kinds.roles import CARERS, OVERSEERS, Role, roles
 from p2pmed.kinds.tables import Newest, Table, put_newest
 from p2pmed.ledger.state import Readable, View
 from p2pmed.wire.codec import Bytes32, Text, TimeMs, Wire
+from p2pmed.wire.hashing import digest
 
 PRICES_MAX: Final = 500
 """In one transaction."""
+PER_MAX: Final = 10**9
 
 
 class ListPrice(Wire):
@@ -47,6 +59,40 @@ class PriceList(Wire):
     """``price.list``: these prices hold."""
 
     prices: Annotated[tuple[ListPrice, ...], msgspec.Meta(min_length=1, max_length=PRICES_MAX)]
+
+    @property
+    def fault(self) -> str:
+        """The first price that cannot be."""
+        return next((each.fault for each in self.prices if each.fault), "")
+
+
+class LoosePrice(Wire):
+    """What so many units of a listed medicine may cost at a place, for some time."""
+
+    code: Code
+    per: Annotated[int, msgspec.Meta(ge=1, le=PER_MAX)]
+    """How many tablets or other units the amount is for."""
+    place: Text
+    amount: Amount
+    currency: Currency
+    since: Day
+    until: Day
+
+    @property
+    def fault(self) -> str:
+        """A period that is over before it begins."""
+        return period_fault(self.since, self.until)
+
+    @property
+    def of_one(self) -> Fraction:
+        """The exact price of one unit."""
+        return Fraction(self.amount, self.per)
+
+
+class LoosePrices(Wire):
+    """``price.loose``: these prices hold."""
+
+    prices: Annotated[tuple[LoosePrice, ...], msgspec.Meta(min_length=1, max_length=PRICES_MAX)]
 
     @property
     def fault(self) -> str:
@@ -81,6 +127,12 @@ class _ListedRow(Newest):
     price: ListPrice
 
 
+class _LooseRow(Newest):
+    price: LoosePrice
+
+
+_LOOSE: Final = Published("loose_price", _LooseRow, b"pL", since=10)
+"""Key: code + 00 + place + 00 + first day (4)."""
 _LISTED: Final = Published("list_price", _ListedRow, b"pl")
 """Key: GTIN (14) + place + 00 + first day (4)."""
 _PAID: Final = Table("paid_price", PaidRow, b"py")
@@ -90,14 +142,44 @@ _transaction: Final = Family(everywhere=True, since=5)
 
 def listed_price(view: Readable, gtin: str, place: str, day: int) -> ListPrice | None:
     """The list price that holds at a place on a day: of the nearest place, the latest."""
-    found = [
-        row
-        for row in (each.price for _, each in _LISTED.scan(view, gtin.encode("ascii")))
-        if row.since <= day
-        and (not row.until or day < row.until)
-        and (row.place in ("", place) or place.startswith(f"{row.place}/"))
-    ]
-    return max(found, key=lambda row: (len(row.place), row.since), default=None)
+    rows = (row for _, row in _LISTED.scan(view, gtin.encode("ascii")))
+    found = max((e for e in rows if _holds(e.price, place, day)), key=_rank, default=None)
+    return found.price if found else None
+
+
+def loose_price(view: Readable, codes: Iterable[str], place: str, day: int) -> LoosePrice | None:
+    """The same for units of a medicine that has these codes, by either type of transaction."""
+    rows = list[_LooseRow]()
+    for code in codes:
+        rows += (row for _, row in _LOOSE.scan(view, f"{code}\0".encode()))
+        for _, row in _LISTED.scan(view, unit_gtin(code).encode("ascii")):
+            _, *terms = msgspec.structs.astuple(row.price)
+            rows.append(_LooseRow(row.hlc, row.id, LoosePrice(code, 1, *terms)))
+    found = max((e for e in rows if _holds(e.price, place, day)), key=_rank, default=None)
+    return found.price if found else None
+
+
+def unit_gtin(code: str) -> str:
+    """The key in ``price.list`` of one unit of a medicine: a GTIN of GS1's range for local use."""
+    first = f"029{int.from_bytes(digest('stock', code.encode()), 'big') % 10**10:010}"
+    return first + gtin_check_digit(first)
+
+
+def in_oldest_form(price: LoosePrice) -> ListPrice | LoosePrice:
+    """A price that is a whole amount for one unit goes into ``price.list``, which all read."""
+    if price.of_one.denominator != 1:
+        return price
+    terms = price.place, int(price.of_one), price.currency, price.since, price.until
+    return ListPrice(unit_gtin(price.code), *terms)
+
+
+def _holds(price: ListPrice | LoosePrice, place: str, day: int) -> bool:
+    is_here = price.place in ("", place) or place.startswith(f"{price.place}/")
+    return is_here and price.since <= day and (not price.until or day < price.until)
+
+
+def _rank(row: _ListedRow | _LooseRow) -> tuple[int, int, int, bytes]:
+    return len(row.price.place), row.price.since, row.hlc, row.id
 
 
 def paid_at(view: Readable, gtin: str, link: bytes) -> PaidRow | None:
@@ -118,6 +200,17 @@ def _list(act: Act[PriceList], view: View) -> None:
         place, since = each.place.encode(), each.since.to_bytes(4, "big")
         row = _ListedRow(hlc=act.entry.envelope.hlc, id=act.entry.id, price=each)
         put_newest(_LISTED, view, row, each.gtin.encode("ascii"), place, b"\x00", since)
+
+
+@transaction("price.loose", LoosePrices, well_formed, everywhere=True, roles=OVERSEERS, since=10)
+def _loose(act: Act[LoosePrices], view: View) -> None:
+    """Its periods must begin before they end. Of it and a price list, the latest price of the
+    nearest place holds.
+    """
+    for each in act.body.prices:
+        row = _LooseRow(hlc=act.entry.envelope.hlc, id=act.entry.id, price=each)
+        key = f"{each.code}\0{each.place}\0".encode()
+        put_newest(_LOOSE, view, row, key, each.since.to_bytes(4, "big"))
 
 
 def _check_paid(act: Act[PaidPrice], view: View) -> Checked:
@@ -149,4 +242,4 @@ def _paid(act: Act[PaidPrice], view: View) -> None:
     _PAID.put(view, row, body.gtin.encode("ascii"), body.link)
 
 
-KINDS: Final[tuple[Kind[Any], ...]] = (_list, _paid)
+KINDS: Final[tuple[Kind[Any], ...]] = (_list, _paid, _loose)

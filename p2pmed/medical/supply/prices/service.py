@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from fractions import Fraction
 from functools import partial
-from typing import Annotated, Any, Final, TypeAlias
+from typing import Annotated, Any, Final, TypeAlias, TypeVar
 
 from p2pmed.errors import Invalid, NotFound
 from p2pmed.functions.answers import Written
@@ -24,23 +25,30 @@ from p2pmed.medical.supply.medicines.listing import (
     MedicineIndex,
     medicines_at,
     spelled_out,
+    twins_of,
     unlisted,
 )
+from p2pmed.medical.supply.medicines.quantities import Unit
 from p2pmed.medical.supply.medicines.rules import ROWS_MAX, Medicine, MedicineList, pack_name
-from p2pmed.medical.supply.prices.comparing import part_of, times_usual, usual
+from p2pmed.medical.supply.medicines.table_products import Decided, decided
+from p2pmed.medical.supply.prices.comparing import line_price, part_of, times_usual, usual
 from p2pmed.medical.supply.prices.rules import (
     PRICES_MAX,
     ListPrice,
+    LoosePrice,
+    LoosePrices,
     PaidPrice,
     PriceList,
+    in_oldest_form,
     listed_price,
+    loose_price,
     paid_at,
     paid_for,
+    unit_gtin,
 )
 from p2pmed.medical.supply.prices.table_file import (
     SHEET,
     loose_gtin,
-    medicines_to_add,
     named_in,
     read_prices,
 )
@@ -48,9 +56,9 @@ from p2pmed.medical.supply.products import product_of
 from p2pmed.mesh.asks import Thing
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.mesh.questions import Lookup
-from p2pmed.request import current
 from p2pmed.sentences import say, say_amount, say_check, say_count
 from p2pmed.values import Moment, Value, replace
+from p2pmed.wire.codec import Wire
 
 __all__ = ["Chain", "Compared", "ListedPrices", "Prices"]
 
@@ -67,6 +75,8 @@ Gtin: TypeAlias = Annotated[str, Says(help="the GTIN; or all that the scanner re
 Named: TypeAlias = Annotated[str, Says(help="the GTIN, a scan, or a medicine of the list")]
 Money: TypeAlias = Annotated[str, Says(help="a pack's price, such as 250.00", limit=24)]
 Currency: TypeAlias = Annotated[str, Says(help="such as CNY; else that of the list", limit=3)]
+Per: TypeAlias = Annotated[int, Says(help="for so many tablets or other units", limit=100_000)]
+T = TypeVar("T")
 
 
 class ListedPrices(Written, kw_only=True):
@@ -104,6 +114,8 @@ class Compared(Value, kw_only=True):
     """Neither over the list nor unusual."""
     unit: str = ""
     """What the price is for, such as ``tablet``; empty for a pack."""
+    per: int = 1
+    """For how many of that unit the amounts are."""
 
 
 class Link(Value, kw_only=True):
@@ -160,10 +172,17 @@ def compared_lines(answer: Mapping[str, Any]) -> list[str]:
     """A price beside the listed and the usual one."""
     currency, amount = answer["currency"], answer["amount"]
     name, price = answer["name"] or answer["gtin"], money(amount, currency)
-    unit = answer.get("unit")
+    unit, per = answer.get("unit"), answer.get("per", 1)
     lines = [say("{0}: {1} a pack", name, price)]
     lines = (
-        [say("{0}: {1} is the price of {2}", name, price, say_amount(1, unit, " "))]
+        [
+            say(
+                "{0}: {1} is the price of {2}",
+                name,
+                price,
+                say_amount(per, Unit(unit).word(per), " "),
+            )
+        ]
         if unit
         else lines
     )
@@ -197,6 +216,24 @@ def chain_lines(answer: Mapping[str, Any]) -> list[str]:
     return columns(rows, empty=say("this pack is unknown here"))
 
 
+def _key(price: ListPrice | LoosePrice) -> tuple[str, str, int]:
+    """Of two lines with one key, the first counts."""
+    gtin = price.gtin if isinstance(price, ListPrice) else unit_gtin(price.code)
+    return gtin, price.place, price.since
+
+
+def _of_one(price: ListPrice | LoosePrice) -> int | Fraction:
+    return price.amount if isinstance(price, ListPrice) else price.of_one
+
+
+def _terms(price: ListPrice | LoosePrice) -> tuple[object, ...]:
+    return _of_one(price), price.currency, price.until
+
+
+def _only(kind: type[T], prices: Sequence[object]) -> list[T]:
+    return [each for each in prices if isinstance(each, kind)]
+
+
 class Prices:
     """``node.prices``: list prices of medicines, and what was paid along the supply chain."""
 
@@ -218,42 +255,72 @@ class Prices:
     ) -> ListedPrices:
         """Publish what packs may cost, by place and period. An authority or a county does that.
 
-        For a medicine of the list in place of a GTIN, it is the price of one tablet or other unit.
+        For a medicine of the list in place of a GTIN, it is the price of one tablet or other unit,
+        or of as many as the column ``per_units`` says.
         """
         paths = [row.place.split("/") for _, row in MEMBERS.scan(self._desk.state())]
         places = {"/".join(parts[:end]) for parts in paths for end in range(len(parts) + 1)}
         self._desk.days.must_be_sure()
-        rows = self._rows()
-        added = await self._to_add(table, rows)
-        rows += added
+        products = decided()
+        rows = [*({row.code: row for row in self._rows()} | products.new_rows).values()]
         found, left_out = await self._desk.reading(
             table, lambda desk: read_prices(desk, places, rows, table)
         )
-        cut = partial(self._desk.by_size, len(table), in_transactions)
-        bodies = [
-            *await cut(PriceList, found, PRICES_MAX),
-            *await cut(MedicineList, added, ROWS_MAX),
-        ]
-        first = {(each.gtin, each.place, each.since): each for each in reversed(found)}
+        first = {_key(each): each for each in reversed(found)}
         return ListedPrices(
-            receipt=await write_table(self._desk, SHEET, bodies, len(found)),
+            receipt=await write_table(
+                self._desk,
+                SHEET,
+                await self._bodies([*first.values()], products, table),
+                len(found),
+            ),
             prices=len(found),
             left_out=left_out,
-            overruled=sum(first[each.gtin, each.place, each.since] != each for each in found),
+            overruled=sum(_terms(first[_key(each)]) != _terms(each) for each in found),
             unknown_places=tuple(sorted({each.place for each in found} - places)),
         )
 
+    async def _bodies(
+        self, prices: Sequence[ListPrice | LoosePrice], products: Decided, table: str
+    ) -> list[Wire]:
+        """An earlier version's stock item with a line's very name keeps getting its price."""
+        loose = {_key(each): each for each in prices if isinstance(each, LoosePrice)}
+        priced = {each.code for each in loose.values()}
+        again = (
+            replace(e, code=row.code)
+            for e in loose.values()
+            for row in products.namesakes.get(e.code, ())
+        )
+        every = [*map(in_oldest_form, ({_key(each): each for each in again} | loose).values())]
+        every += (each for each in prices if isinstance(each, ListPrice))
+        cut = partial(self._desk.by_size, len(table), in_transactions)
+        return [
+            *await cut(PriceList, _only(ListPrice, every), PRICES_MAX),
+            *await cut(LoosePrices, _only(LoosePrice, every), PRICES_MAX),
+            *await cut(
+                MedicineList,
+                [e for code, e in products.new_rows.items() if code in priced],
+                ROWS_MAX,
+            ),
+        ]
+
     @act(ADMINISTRATOR, example=f"{PACK} 250.00", does="Save")
-    async def set(self, medicine: Named, amount: Money, *, currency: Currency = "") -> Written:
+    async def set(
+        self, medicine: Named, amount: Money, *, currency: Currency = "", per: Per = 1
+    ) -> Written:
         """Set or change one price, from today on, for this place and all that lie in it.
 
-        Of a medicine that is named, it is the price of one tablet or other unit.
+        Of a medicine that is named, it is the price of ``per`` tablets or other units.
         """
-        desk, (gtin, _) = self._desk, self._product(medicine)
+        desk, (gtin, row) = self._desk, self._product(medicine, per)
         desk.days.must_be_sure()
-        money_of, day = self._currency(gtin, currency), desk.days.this_day()
-        price = gtin, own_place(desk), minor_units(amount.strip(), money_of), money_of, day, 0
-        return Written(receipt=await desk.submit(built(lambda: PriceList((ListPrice(*price),)))))
+        money_of, day = self._currency(self._listed(gtin, row), currency), desk.days.this_day()
+        terms = own_place(desk), minor_units(amount.strip(), money_of), money_of, day, 0
+        price = (
+            in_oldest_form(LoosePrice(row.code, per, *terms)) if row else ListPrice(gtin, *terms)
+        )
+        body = PriceList((price,)) if isinstance(price, ListPrice) else LoosePrices((price,))
+        return Written(receipt=await desk.submit(built(lambda: body)))
 
     @act(ANYBODY, example=f"{PACK} 250.00 --quantity 21", words=compared_lines, good="good")
     def check(
@@ -263,25 +330,26 @@ class Prices:
         *,
         currency: Currency = "",
         quantity: Annotated[int, Says(help="how many tablets or doses", limit=1_000_000)] = 0,
+        per: Per = 1,
     ) -> Compared:
         """Is this price right? Ask before you pay.
 
-        Of a medicine that is named, it is the price of one tablet or other unit.
+        Of a medicine that is named, it is the price of ``per`` tablets or other units.
         """
-        state, (key, row) = self._desk.state(), self._product(gtin)
-        listed = listed_price(state, key, own_place(self._desk), self._desk.days.this_day())
-        money_of = self._currency(key, currency)
+        state, (key, row) = self._desk.state(), self._product(gtin, per)
+        money_of = self._currency(listed := self._listed(key, row), currency)
         asked = minor_units(amount.strip(), money_of)
         known = [each.amount for each in paid_for(state, key) if each.currency == money_of]
         median, times = usual(known), times_usual(asked, known)
-        units = product.units if (product := product_of(state, key)) else int(bool(row))
+        units = product.units if (product := product_of(state, key)) else per * bool(row)
         if quantity and not units:
             raise Invalid.of("quantity", "nobody has published how many are in a pack")
-        may = listed.amount if listed and listed.currency == money_of else None
+        may = line_price(_of_one(listed), per) if listed and listed.currency == money_of else None
         return Compared(
             gtin=key,
             name=row.name if row else pack_name(state, own_place(self._desk), key),
             unit=row.unit.word(1) if row else "",
+            per=per,
             amount=asked,
             currency=money_of,
             listed=may,
@@ -311,7 +379,7 @@ class Prices:
         steps = pedigree(self._desk.state(), code.gtin, code.serial)
         if not steps:
             raise NotFound("this pack is unknown here", hint="take it in first")
-        money_of = self._currency(code.gtin, currency)
+        money_of = self._currency(self._listed(code.gtin, None), currency)
         body = built(
             lambda: PaidPrice(
                 gtin=code.gtin,
@@ -341,29 +409,22 @@ class Prices:
             as_of=as_of,
         )
 
-    def _product(self, text: str) -> tuple[str, Medicine | None]:
+    def _product(self, text: str, per: int) -> tuple[str, Medicine | None]:
         """The key of a pack's price; or of a named medicine's, with its row."""
         rows = self._rows()
         row = named_in(MedicineIndex(rows), spelled_out(rows, text), text)
         if row is None and text[:1].isalpha() and not text.startswith("http"):
             raise unlisted(rows, text)
+        if per < 1 or (per > 1 and row is None):
+            raise Invalid.of("per", "it is a number from 1, and only for a medicine of the list")
         return read_code(self._desk, loose_gtin(row) if row else text).gtin, row
 
-    async def _to_add(self, table: str, rows: list[Medicine]) -> list[Medicine]:
-        """In a preview, ask whether the names that the medicine list lacks are put on it."""
-        if (run := current().load) is None or not run.choices.is_shown:
-            return []
-        if not (new := await self._desk.reading(table, lambda e: medicines_to_add(e, rows, table))):
-            return []
-        asked = say(
-            "{0} is not on the medicine list (such names: {1}). Add them, each with its price "
-            "for one tablet or other unit?",
-            new[0].name,
-            len(new),
-        )
-        answer = run.choices.ask("/unlisted", asked, ("yes", "no"), holds_for="file")
-        run.choices.settle()
-        return new if answer == "yes" else []
+    def _listed(self, gtin: str, row: Medicine | None) -> ListPrice | LoosePrice | None:
+        """Today's price of a pack, or of a named medicine."""
+        state, here = self._desk.state(), (own_place(self._desk), self._desk.days.this_day())
+        if row is None:
+            return listed_price(state, gtin, *here)
+        return loose_price(state, (each.code for each in twins_of(self._rows(), row)), *here)
 
     def _rows(self) -> list[Medicine]:
         return list(medicines_at(self._desk.state(), own_place(self._desk)).values())
@@ -378,11 +439,8 @@ class Prices:
             currency=paid.currency if paid else "",
         )
 
-    def _currency(self, gtin: str, typed: str) -> str:
+    def _currency(self, listed: ListPrice | LoosePrice | None, typed: str) -> str:
         """As it was typed, or the price list's or country's. Raises ``ConfigError`` without any."""
-        listed = listed_price(
-            self._desk.state(), gtin, own_place(self._desk), self._desk.days.this_day()
-        )
         found = typed.strip().upper() or (listed or country_of(self._desk)).currency
         if not found:
             raise Invalid.of("currency", "which?", hint="such as --currency CNY")

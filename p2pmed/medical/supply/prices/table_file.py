@@ -3,73 +3,84 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection
-from contextlib import suppress
+from collections.abc import Collection, Iterable
 from decimal import ROUND_HALF_UP, Decimal
+from fractions import Fraction
 from functools import partial
 from typing import Final
 
-from p2pmed.errors import ConfigError, Invalid, InvalidTransaction
+from p2pmed.errors import Invalid
 from p2pmed.functions.columns import DECIMALS
 from p2pmed.functions.desk import Days, Desk
-from p2pmed.functions.finding import calendar_day, own_place
-from p2pmed.functions.importing.cells import Cells
-from p2pmed.functions.importing.fields import SKIP
+from p2pmed.functions.finding import calendar_day
+from p2pmed.functions.importing.cells import Cells, read_each
 from p2pmed.functions.importing.mapping import Mapped, Row
-from p2pmed.functions.importing.spellings import respell
 from p2pmed.functions.sheet_tables import LIST_LINES_MAX, Sheet
 from p2pmed.functions.table_files import LeftOut
 from p2pmed.functions.typed_numbers import decimal_mark, decimal_meanings
-from p2pmed.kinds.fields import check_types, gtin_check_digit
-from p2pmed.medical.supply.medicines.listing import MedicineIndex, medicines_at, row_for
-from p2pmed.medical.supply.medicines.quantities import Unit, unit_in
-from p2pmed.medical.supply.medicines.rulebook.in_force import known_substances
-from p2pmed.medical.supply.medicines.rules import NAME_CHARS_MAX, Medicine, MedicineList
-from p2pmed.medical.supply.medicines.spare_columns import (
-    add_strengths,
-    ask_about_pack_prices,
-    divide_pack_prices,
+from p2pmed.medical.supply.medicines.known_products import KnownProducts
+from p2pmed.medical.supply.medicines.listing import MedicineIndex, without_twins
+from p2pmed.medical.supply.medicines.rules import NAME_CHARS_MAX, Medicine
+from p2pmed.medical.supply.medicines.table_products import (
+    PACK_MAX,
+    LineKind,
+    ProductStep,
+    TableOf,
+    accept_released,
+    is_answered,
 )
-from p2pmed.medical.supply.prices.rules import ListPrice
+from p2pmed.medical.supply.prices.rules import PER_MAX, ListPrice, LoosePrice, unit_gtin
 from p2pmed.medical.supply.products import gtin_in
 from p2pmed.sentences import say
-from p2pmed.wire.hashing import digest
 
 
-def _prepare(table: Mapped, listed: Collection[Medicine] = ()) -> None:
-    index = MedicineIndex(listed if table.places[SKIP] else ())
-
-    def unit_of(name: str) -> Unit | None:
-        return next((row.unit for row in index.meant(name)), unit_in(name))
-
-    if by_name := [e for e in table.rows if table.cell(e, "name") and not table.cell(e, "gtin")]:
-        undivided = divide_pack_prices(table, by_name, unit_of)
-        table.choices.settle()
-        add_strengths(table, by_name)
-        ask_about_pack_prices(table, undivided, unit_of)
-        table.choices.settle()
-    _offer_rounding(table)
+def _prepare(table: Mapped, known: KnownProducts | None = None) -> None:
+    if is_answered(table, "/round", "yes"):
+        _round(table)
+    by_name = [e for e in table.rows if table.cell(e, "name") and not table.cell(e, "gtin")]
+    lines = ProductStep(table, known, TableOf.PRICES).run(by_name) if known else []
+    if any(each.size > 1 for each in lines) and not table.places["per_units"]:
+        table.add_column("per_units")
+    for line in lines:
+        _rewrite(table, line, known)
     _ask_about_repeats(table)
+    accept_released(table)
 
 
-def _offer_rounding(table: Mapped) -> None:
-    """Offer to round prices such as 0.035 to the currency's smallest unit, but never to zero."""
+def _rewrite(table: Mapped, line: LineKind, known: KnownProducts | None) -> None:
+    """Name the product so that it means no other, and say for how many the amount is."""
+    assert known is not None
+    assert line.product is not None
+    row = line.product
+    is_plain = row.code in known.rows and without_twins(known.called(row.name)) == [row]
+    is_plain |= row.code not in known.rows and not known.called(row.name)
+    for each in line.rows:
+        each.cells[table.places["name"][0]] = row.name if is_plain else row.code
+        if line.size > 1 and not table.cell(each, "per_units"):
+            each.cells[table.places["per_units"][0]] = str(line.size)
+
+
+def _fine_exponents(cells: Iterable[str], decimals: int) -> set[int]:
+    """The numbers of decimals, negated, that a table's prices have beyond the currency's own.
+
+    15.000 may be fifteen thousand, unless a price such as 0.035 has as many decimals.
+    """
+    plain = (e[0].as_tuple().exponent for e in map(decimal_meanings, cells) if len(e) == 1)
+    return {int(each) for each in plain if int(each) < -decimals}
+
+
+def _round(table: Mapped) -> None:
+    """For the released answer ``amount/round=yes``: round prices such as 0.035, but not to zero."""
     currencies = {table.cell(row, "currency").upper() for row in table.rows}
-    step = Decimal(10) ** -max((DECIMALS.get(each, 2) for each in currencies), default=2)
-    mark = decimal_mark(cells := [table.cell(row, "amount") for row in table.rows])
-    # 15.000 may be fifteen thousand, unless a price such as 0.035 has as many decimals.
-    exponents = {e[0].as_tuple().exponent for e in map(decimal_meanings, cells) if len(e) == 1}
-    too_fine = {each for each in exponents if int(each) < step.adjusted()}
-
-    def rounded(cell: str) -> str:
+    decimals = max((DECIMALS.get(each, 2) for each in currencies), default=2)
+    mark = decimal_mark(cells := table.distinct(at := table.places["amount"][0]))
+    fine, rounded = _fine_exponents(cells, decimals), {}
+    for cell in cells:
         meant = decimal_meanings(cell, mark)
-        if len(meant) != 1 or meant[0].as_tuple().exponent not in too_fine:
-            return cell
-        price = (meant[0] / step).to_integral_value(ROUND_HALF_UP) * step
-        is_readable = price == meant[0] and len(decimal_meanings(cell)) == 1
-        return cell if is_readable or not price else f"{price:f}".replace(".", mark or ".")
-
-    respell(table, "amount", "round", rounded)
+        if len(meant) == 1 and meant[0].as_tuple().exponent in fine:
+            price = meant[0].quantize(Decimal(10) ** -decimals, ROUND_HALF_UP)
+            rounded[cell] = f"{price:f}".replace(".", mark or ".") if price else cell
+    table.rewrite(at, rounded)
 
 
 def _ask_about_repeats(table: Mapped) -> None:
@@ -80,21 +91,26 @@ def _ask_about_repeats(table: Mapped) -> None:
         earlier = first.setdefault(
             (product, table.cell(row, "place"), table.cell(row, "from")), row
         )
-        if product and table.cell(earlier, "amount") != table.cell(row, "amount"):
+        if product and _per_unit(table, earlier) != _per_unit(table, row):
             repeats.append((row, say("line {0} has another price for it", earlier.number)))
     table.ask_about("/repeats", repeats)
 
 
+def _per_unit(table: Mapped, row: Row) -> object:
+    """What a line's price is compared by: two packs of one product may cost the same a tablet."""
+    cell, per = table.cell(row, "amount"), table.cell(row, "per_units") or "1"
+    meant = decimal_meanings(cell)
+    return meant[0] / int(per) if len(meant) == 1 and per.isdecimal() and int(per) else (cell, per)
+
+
 SHEET: Final[Sheet] = Sheet(
     vocabulary="prices",
-    columns=("gtin", "amount", "currency", "place", "from", "until", "name"),
+    columns=("gtin", "amount", "currency", "place", "from", "until", "name", "per_units"),
     needed=("gtin", "amount", "currency"),
     example="gtin,amount,currency,from\n09506000134352,250.00,CNY,2027-01-01\n",
     lines_max=LIST_LINES_MAX,
     prepare=_prepare,
-    prepare_at=lambda desk: partial(
-        _prepare, listed=medicines_at(desk.state(), own_place(desk)).values()
-    ),
+    prepare_at=lambda desk: partial(_prepare, known=KnownProducts(desk)),
     amounts=("amount",),
     dates=("from", "until"),
     instead=(("gtin", "name"),),
@@ -104,13 +120,12 @@ SHEET: Final[Sheet] = Sheet(
 
 def loose_gtin(row: Medicine) -> str:
     """The key of the price of one tablet, or other unit: a GTIN of GS1's range for local use."""
-    first = f"029{int.from_bytes(digest('stock', row.code.encode()), 'big') % 10**10:010}"
-    return first + gtin_check_digit(first)
+    return unit_gtin(row.code)
 
 
 def named_in(listed: MedicineIndex, text: str, where: str) -> Medicine | None:
     """The medicine that ``text`` names in words. Raises ``ConfigError`` if several fit."""
-    named = listed.meant(text) if any(map(str.isalpha, text)) else []
+    named = without_twins(listed.meant(text)) if any(map(str.isalpha, text)) else []
     if len(named) > 1:
         raise Invalid(
             say("{0}: it could be {1}", where, ", ".join(e.name for e in named)), field="gtin"
@@ -126,41 +141,45 @@ def _is_name(line: Cells) -> bool:
     return _product_column(line) == "name" or bool(re.search(r"[^\W\d]{4}", line["gtin"]))
 
 
-def medicines_to_add(desk: Desk, listed: Collection[Medicine], text: str) -> list[Medicine]:
-    """Rows for the names of a price list that the medicine list lacks.
-
-    A name that no row can have, or whose code is taken, gets none: its line is refused later.
-    """
-    tables = known_substances(desk.state(), source := own_place(desk))
-    names = (line[_product_column(line)] for line in SHEET.find(text).rows if _is_name(line))
-    codes, found = {each.code for each in listed}, dict[str, Medicine]()
-    index = MedicineIndex(listed)
-    for name in (each for each in dict.fromkeys(names) if not index.meant(each)):
-        with suppress(ConfigError, InvalidTransaction):
-            row = row_for(name, tables, source=source)
-            check_types(MedicineList(medicines=(row,)))
-            if row.code not in codes:
-                found.setdefault(row.code, row)
-    return list(found.values())
-
-
 def read_prices(
     desk: Desk, places: Collection[str], listed: Collection[Medicine], text: str
-) -> tuple[tuple[ListPrice, ...], LeftOut]:
+) -> tuple[tuple[ListPrice | LoosePrice, ...], LeftOut]:
     """Parse a price table, and report the skipped rows too.
 
     Raises ``ConfigError``, which names the line.
     """
-    return SHEET.read(text, partial(_read_price, desk.days, places, MedicineIndex(listed)))
+    table = SHEET.find(text)
+    fine = _fine_exponents((row["amount"] for row in table.rows), 0)
+    read = partial(_read_price, desk.days, places, MedicineIndex(listed), fine)
+    return tuple(read_each(table.rows, read)), table.left_out
 
 
 def _read_price(
-    days: Days, places: Collection[str], listed: MedicineIndex, line: Cells
-) -> ListPrice:
+    days: Days, places: Collection[str], listed: MedicineIndex, fine: Collection[int], line: Cells
+) -> ListPrice | LoosePrice:
     """Without a first day it holds from today. A place is spelled as in ``places``.
 
     In place of a GTIN may stand a ``listed`` medicine.
     """
+    row = _medicine_of(listed, line)
+    gtin = "" if row else gtin_in(line["gtin"], line.where)
+    place = "/".join(filter(None, map(str.strip, line["place"].split("/"))))
+    alike = {each for each in places if each.casefold() == place.casefold()}
+    amount, per = _exactly(line, fine) if row else (line.amount("amount", needed=True) or 0, 1)
+    terms = (
+        alike.pop() if len(alike) == 1 else place,
+        amount,
+        line.currency,
+        *_period(days, line),
+    )
+    price = LoosePrice(row.code, per, *terms) if row else ListPrice(gtin, *terms)
+    if price.fault:
+        raise Invalid(say("{0}: it ends before it begins", line.where))
+    return price
+
+
+def _medicine_of(listed: MedicineIndex, line: Cells) -> Medicine | None:
+    """``None`` if the line is about a pack's GTIN."""
     column = _product_column(line)
     row = named_in(listed, line[column], line.where)
     if row is None and _is_name(line):
@@ -170,16 +189,22 @@ def _read_price(
             )
         said = say("no medicine of the list is called {0}", repr(line[column][:60]))
         raise Invalid(said, hint="write its GTIN, or its name as the list has it", field=column)
-    place = "/".join(filter(None, map(str.strip, line["place"].split("/"))))
-    alike = {each for each in places if each.casefold() == place.casefold()}
-    price = ListPrice(
-        gtin=loose_gtin(row) if row else gtin_in(line["gtin"], line.where),
-        place=alike.pop() if len(alike) == 1 else place,
-        amount=line.amount("amount", needed=True) or 0,
-        currency=line.currency,
-        since=calendar_day(days, line["from"], "from") if line["from"] else days.this_day(),
-        until=calendar_day(days, line["until"], "until") + 1 if line["until"] else 0,
-    )
-    if price.fault:
-        raise Invalid(say("{0}: it ends before it begins", line.where))
-    return price
+    return row
+
+
+def _period(days: Days, line: Cells) -> tuple[int, int]:
+    since = calendar_day(days, line["from"], "from") if line["from"] else days.this_day()
+    return since, calendar_day(days, line["until"], "until") + 1 if line["until"] else 0
+
+
+def _exactly(line: Cells, fine: Collection[int]) -> tuple[int, int]:
+    """A whole amount, and for how many units it is: 0.035 for one is 7 fen for two."""
+    per, decimals = line.count("per_units"), DECIMALS.get(line.currency, 2)
+    if per is not None and not 0 < per <= PACK_MAX:
+        raise Invalid(say("{0}: not a whole number", "per_units"), field="per_units")
+    meant = decimal_meanings(line["amount"], line.mark)
+    exponent = int(meant[0].as_tuple().exponent) if len(meant) == 1 else 0
+    if exponent not in fine or exponent >= -decimals or not 0 <= meant[0] < PACK_MAX:
+        return line.amount("amount", needed=True) or 0, per or 1
+    amount = (Fraction(meant[0]) * 10**decimals).limit_denominator(PER_MAX // PACK_MAX)
+    return amount.numerator, amount.denominator * (per or 1)

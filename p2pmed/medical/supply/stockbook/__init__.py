@@ -77,8 +77,8 @@ if TYPE_CHECKING:  # what other functions may import
         is_party,
     )
     from p2pmed.medical.supply.stockbook.sharing import moves_of
+    from p2pmed.medical.supply.stockbook.short_names import shortened
     from p2pmed.medical.supply.stockbook.signing import Second, Signed, second_signed, who
-    from p2pmed.medical.supply.stockbook.stock_lists import shortened
     from p2pmed.medical.supply.stockbook.undeducted import copy_recorded, supplied_row
     from p2pmed.medical.supply.stockbook.usable import NO_STOCK, in_store, usable_stock
     from p2pmed.medical.supply.stockbook.views import moves_of_gift
@@ -167,7 +167,10 @@ FUNCTION: Final = Function(
     context="records",
     needs=("medicines",),
     kinds=("p2pmed.medical.supply.stockbook.rules",),
-    views=("p2pmed.medical.supply.stockbook.views:BOOK",),
+    views=(
+        "p2pmed.medical.supply.stockbook.views:BOOK",
+        "p2pmed.medical.supply.stockbook.views:NAMED",
+    ),
     has_state_views=True,
     local=tuple(f"p2pmed.medical.supply.stockbook.{e}" for e in ("undeducted", "waiting")),
     undone="p2pmed.medical.supply.stockbook.views:is_taken_back",

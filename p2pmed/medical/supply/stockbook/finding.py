@@ -14,10 +14,12 @@ from p2pmed.functions.finding import own_place
 from p2pmed.medical.countries import national_pack
 from p2pmed.medical.supply.drugs import is_hibcc, pack_readings, typed_code, typed_expiry
 from p2pmed.medical.supply.medicines.listing import medicines_at
+from p2pmed.medical.supply.medicines.old_items import code_for
 from p2pmed.medical.supply.stockbook.answers import ON_ITS_WAY
+from p2pmed.medical.supply.stockbook.own_packs import item_at
 from p2pmed.medical.supply.stockbook.queries import item_of, items
 from p2pmed.medical.supply.stockbook.rules import End, Kept, StockItem
-from p2pmed.medical.supply.stockbook.stock_lists import NAME_CHARS_MAX, code_for
+from p2pmed.medical.supply.stockbook.short_names import NAME_CHARS_MAX
 from p2pmed.sentences import say
 from p2pmed.values import Value, replace
 
@@ -60,7 +62,8 @@ def find_goods(desk: Desk, text: str, lot: str = "", expiry: str = "") -> Goods:
     refuse_hibcc(text)
     found = _scanned(desk, text) if _SCAN.match(text.strip()) else _named(desk, text)
     last = typed_expiry(expiry, desk.days) if expiry else found.expiry
-    return replace(found, lot=typed_code(lot) or found.lot, expiry=last)
+    item = item_at(desk, found.code)
+    return replace(found, item=item, lot=typed_code(lot) or found.lot, expiry=last)
 
 
 def refuse_hibcc(text: str) -> None:
@@ -131,7 +134,8 @@ def _translated(desk: Desk, wanted: str) -> StockItem | None:
     """The one medicine in the book that the list calls so in some language."""
     rows = medicines_at(desk.state(), own_place(desk)).values()
     codes = [e.code for e in rows if wanted in (each.name.casefold() for each in e.names)]
-    return item_of(desk.state(), codes[0]) if len(codes) == 1 else None
+    booked = [item for code in codes if (item := item_of(desk.state(), code))]
+    return booked[0] if len(booked) == 1 else None
 
 
 def find_end(desk: Desk, text: str, place: str) -> End:

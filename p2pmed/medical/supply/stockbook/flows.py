@@ -20,7 +20,8 @@ from p2pmed.medical.supply.drugs import (
 )
 from p2pmed.medical.supply.stockbook.keeping import is_held
 from p2pmed.medical.supply.stockbook.queries import expiry_of, item_of
-from p2pmed.medical.supply.stockbook.rules import Kept
+from p2pmed.medical.supply.stockbook.reasons import JOINED
+from p2pmed.medical.supply.stockbook.rules import Kept, Move
 from p2pmed.medical.supply.stockbook.views import first_days, moves_since, passed
 from p2pmed.values import Value
 
@@ -149,7 +150,7 @@ def loose_changes(
     for day, move in since:
         came, went = passed(move, place)
         other = (move.source if came else move.target).kind
-        is_received = came and other in (Kept.OUTSIDE, Kept.WAY)
+        is_received = came and _is_delivery(move)
         measure = "received" if is_received else _MEASURE.get(other, "adjusted")
         if came != went:
             moves.append((day, move.item, move.lot, move.quantity * (came - went), measure))
@@ -187,3 +188,8 @@ def pack_changes(desk: Desk, place: str, first: int) -> Iterator[tuple[str, str,
                 is_barred=pack.is_barred,
             )
             yield pack.gtin, pack.name, change
+
+
+def _is_delivery(move: Move) -> bool:
+    """A join brings nothing: the goods were here under another code."""
+    return move.source.kind in (Kept.OUTSIDE, Kept.WAY) and move.reason != JOINED

@@ -18,6 +18,7 @@ from p2pmed.medical.supply.drugs import OrderLine, full_months, to_order
 from p2pmed.medical.supply.medicines.rules import Medicine, pack_name
 from p2pmed.medical.supply.products import product_of, singular
 from p2pmed.medical.supply.stockbook.flows import loose_changes, pack_changes, recent_need
+from p2pmed.medical.supply.stockbook.own_packs import item_at
 from p2pmed.medical.supply.stockbook.queries import item_of
 from p2pmed.medical.supply.stockbook.undeducted import last_days
 from p2pmed.medical.supply.stockbook.usable import NO_STOCK, usable_stock
@@ -89,7 +90,7 @@ class Orders:
 
     def _box(self, code: str) -> int:
         """How much is in the largest unit of a loose item; 0 if it has only one unit."""
-        item = item_of(self._desk.state(), code) if code else None
+        item = item_at(self._desk, code) if code else None
         size = max(each.size for each in item.units) if item else 1
         return size if size > 1 else 0
 

@@ -20,6 +20,7 @@ from p2pmed.medical.supply.behind import is_behind
 from p2pmed.medical.supply.medicines import words
 from p2pmed.medical.supply.stockbook import Why, items
 from p2pmed.medical.supply.stockbook.answers import ON_ITS_WAY
+from p2pmed.medical.supply.stockbook.quantities import is_outer_pack
 from p2pmed.medical.supply.stockbook.sheet_pages import (
     DELIVERY_LINES,
     DELIVERY_LINES_MAX,
@@ -60,6 +61,7 @@ def add_supplies(site: Site) -> None:
         Button("stock.count", at="source", fixed={"reason": "count"}),
         Button("stock.count", at="source", fixed={"reason": "used"}, value="used"),
         Button("medicines.recall", medicine="item", fixed={"reason": "other"}),
+        Button("stock.join"),
         undo,
     ]
     receiving = [Button("stock.receive", receive_all, value="deliver"), came, name, ADD_MEDICINE]
@@ -109,6 +111,8 @@ async def _item_shown(site: Site, request: web.Request) -> dict[str, Any]:
     return {
         "line": line,
         "is_medicine": line.code in node.medicines.rows(),
+        "offered": node.medicines.find(language=site.language(request)).medicines,
+        "is_boxed": line.code in node.medicines.rows() and is_outer_pack(line.figures.unit),
         "is_behind": is_behind(node.desk),
         "may_recall": may_write(node, "drug.recall"),
         "places": sorted(node.desk.adopted()),

@@ -12,9 +12,7 @@ from typing import Final
 
 from p2pmed.errors import Invalid
 from p2pmed.functions.typed_numbers import whole_number
-from p2pmed.medical.supply.medicines.forms import DoseUnit, container_of
-from p2pmed.medical.supply.medicines.quantities import in_symbols
-from p2pmed.medical.supply.medicines.reading import is_word_for
+from p2pmed.medical.supply.medicines.forms import container_of
 from p2pmed.medical.supply.products import singular
 from p2pmed.medical.supply.stockbook.rules import QUANTITY_MAX, StockItem, Unit
 from p2pmed.sentences import say, say_amount
@@ -23,7 +21,9 @@ _QUANTITY: Final = re.compile(r"\A(\d+(?:[.,\s\u066c]\d+)*)\s*(\D.*)?\Z", re.DOT
 _UNIT: Final = re.compile(r"\A([^=/\d]+)(?:/([^=/\d]+))?(?:=(\d{1,10}))?\Z", re.ASCII | re.DOTALL)
 _PACKS: Final = (Unit(one="box", many="boxes", size=1), Unit(one="bottle", many="bottles", size=1))
 _MEANS: Final = {
-    **dict.fromkeys(("box", "boxes", "盒", "boîte", "boîtes", "caja", "cajas", "علبة"), ("box",)),
+    **dict.fromkeys(
+        ("box", "boxes", "盒", "boîte", "boîtes", "boite", "bte", "caja", "cajas", "علبة"), ("box",)
+    ),
     **dict.fromkeys(("flacon", "flacons", "frasco", "frascos", "زجاجة"), ("bottle",)),
     **dict.fromkeys(("bottle", "bottles"), ("bottle",)),
     "瓶": ("bottle", "vial", "ampoule", "piece"),
@@ -34,10 +34,19 @@ _MEANS: Final = {
     "毫升": ("ml",),
 }
 """The units of a medicine that a word can mean, the likeliest first."""
-_OUTER_PACKS: Final = ("carton", "case", "blister", "strip", "tin", "jar", "plaquette", "板", "箱")
+_OUTER_PACKS: Final = (
+    "carton",
+    "case",
+    "blister",
+    "strip",
+    "tin",
+    "jar",
+    "plaquette",
+    "板",
+    "箱",
+    "件",
+)
 """Beside the box, what holds several of any medicine."""
-_MEASURES: Final = (DoseUnit.ML, DoseUnit.GRAM, DoseUnit.MG, DoseUnit.DROP, DoseUnit.PUFF)
-_CONTAINERS: Final = (DoseUnit.SACHET, DoseUnit.AMPOULE, DoseUnit.PIECE)
 _HISSING: Final = ("s", "x", "ch", "sh")
 
 
@@ -97,32 +106,10 @@ def pack_in(text: str, item: StockItem | None) -> Unit | None:
     return next((each for each in _PACKS if each.one in _MEANS.get(word, ())), None)
 
 
-def is_counted_in(item: StockItem | None, unit: str) -> bool:
-    """Whether the stock book counts an item in the ``unit`` in which a medicine is handed out.
-
-    A clinic's own word for a tablet, sachet or ampoule is believed, unless it is known to name a
-    measure or a pack of several. Millilitres and grams must be named. Anything can be a piece.
-    """
-    if item is None or unit in (item.units[0].one, DoseUnit.PIECE):
-        return True
-    word = singular(item.units[0].one.casefold().removesuffix("."))
-    symbol = (
-        "ml" if word.startswith(("millilit", "mililit")) else in_symbols(f"1{word}")[1:].strip()
-    )
-    if is_word_for(symbol, DoseUnit(unit)):
-        return True
-    if unit in _MEASURES or any(is_word_for(symbol, each) for each in _MEASURES):
-        return False
-    return not _holds_several(word, is_swallowed=unit in (DoseUnit.TABLET, DoseUnit.CAPSULE))
-
-
-def _holds_several(text: str, *, is_swallowed: bool) -> bool:
-    """A pack or a bottle is one sachet or ampoule, but never one tablet."""
-    words = [*map(singular, re.findall(r"[^\W\d]+", text))]
-    if any(word in _OUTER_PACKS or _MEANS.get(word) == ("box",) for word in words):
-        return True
-    is_container = any(is_word_for(text, each) for each in _CONTAINERS) or "packet" in words
-    return is_swallowed and (is_container or is_pack_unit(text))
+def is_outer_pack(text: str) -> bool:
+    """Whether a unit such as ``box`` holds several of any medicine, unlike a bottle."""
+    words = map(singular, re.findall(r"[^\W\d]+", text.casefold()))
+    return any(word in _OUTER_PACKS or _MEANS.get(word) == ("box",) for word in words)
 
 
 def is_pack_unit(text: str) -> bool:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from enum import StrEnum
+from typing import Final
 
 from p2pmed.medical.supply.stockbook.rules import End, Kept
 
@@ -30,6 +31,8 @@ class Why(StrEnum):
     """A count differs from the book."""
 
 
+JOINED: Final = "joined"
+"""The reason of the movements by which stock gets another product's code. Nobody picks it."""
 _BY_TARGET = {
     Kept.WAY: Why.SENT,
     Kept.OUTSIDE: Why.SENT,

@@ -25,7 +25,7 @@ from p2pmed.medical.parts import delegate
 from p2pmed.medical.record.records import RECORDS
 from p2pmed.medical.supply.behind import BEHIND, is_behind
 from p2pmed.medical.supply.medicines.asked import Because, Second
-from p2pmed.medical.supply.medicines.listing import as_item
+from p2pmed.medical.supply.medicines.listing import as_item, stock_code
 from p2pmed.medical.supply.medicines.order_values import MedicationOrder
 from p2pmed.medical.supply.stockbook import words
 from p2pmed.medical.supply.stockbook.answers import Book, CountedShelf, Moved, Named, Stocks
@@ -36,7 +36,9 @@ from p2pmed.medical.supply.stockbook.finding import (
     find_goods,
     refuse_hibcc,
 )
+from p2pmed.medical.supply.stockbook.joining import Joins
 from p2pmed.medical.supply.stockbook.keeping import which_lot
+from p2pmed.medical.supply.stockbook.monthly_tables import MonthlyTables
 from p2pmed.medical.supply.stockbook.moving import (
     Asked,
     ExpiryInDoubt,
@@ -46,6 +48,7 @@ from p2pmed.medical.supply.stockbook.moving import (
     record,
 )
 from p2pmed.medical.supply.stockbook.opening import OpeningStock
+from p2pmed.medical.supply.stockbook.own_packs import items_used_here
 from p2pmed.medical.supply.stockbook.packs import with_pack
 from p2pmed.medical.supply.stockbook.publishing import StockNorms, write
 from p2pmed.medical.supply.stockbook.quantities import counted, read_quantity, read_unit, units_text
@@ -117,11 +120,16 @@ class Stockbook:
         self._desk = node.desk
         self._norms = StockNorms(node.desk)
         self._opening = OpeningStock(node.desk)
+        self._monthly = MonthlyTables(node)
+        self._joins = Joins(node)
 
     norms = delegate("_norms", StockNorms.norms)
     publish = delegate("_norms", StockNorms.publish)
     publish_file = delegate("_norms", StockNorms.publish_file)
     opening = delegate("_opening", OpeningStock.opening)
+    delivery = delegate("_monthly", MonthlyTables.delivery)
+    stocktake = delegate("_monthly", MonthlyTables.stocktake)
+    join = delegate("_joins", Joins.join)
     take_back = delegate("_opening", OpeningStock.take_back)
 
     @act(STOCK, example='gloves-m "Gloves, medium" --unit glove --pack box=100')
@@ -309,12 +317,33 @@ class Stockbook:
         state, row = self._desk.state(), self._node.medicines.row_of(text)
         if row is None:
             return find_goods(self._desk, text, lot, expiry)
-        if item_of(state, row.code) is None:
-            if any(text.strip().casefold() in each.name.casefold() for each in items(state)):
-                return find_goods(self._desk, text, lot, expiry)
+        code = stock_code(state, row)
+        is_open = item_of(state, code) is None or code != row.code
+        # This place goes on with an item of its own. Another place's boxes do not bind it.
+        if is_open and (own := self._own_item(text, row.code)):
+            return find_goods(self._desk, own, lot, expiry)
+        if item_of(state, code) is None:
             listed = (each.name for each in self._node.medicines.rows().values())
-            await write(self._desk, as_item(row, (*listed, *(e.name for e in items(state)))))
-        return find_goods(self._desk, row.code, lot, expiry)
+            item = as_item(row, (*listed, *(each.name for each in items(state))))
+            await write(self._desk, replace(item, item=code))
+        return find_goods(self._desk, code, lot, expiry)
+
+    def _own_item(self, text: str, listed: str) -> str:
+        """What finds the item that this place has used for a listed medicine; empty if none."""
+        state, used, rows = (
+            self._desk.state(),
+            items_used_here(self._desk),
+            self._node.medicines.rows(),
+        )
+        if listed in used:  # in boxes; after a join it has the medicine under its other code
+            return listed * (stock_code(state, rows[listed]) not in used)
+        named = (e for e in items(state) if text.strip().casefold() in e.name.casefold())
+        own = [
+            e.item
+            for e in named
+            if e.item in used and not (e.item in rows and rows[e.item].withdrawn)
+        ]
+        return own[0] if len(own) == 1 else text * bool(own)
 
     @act(STOCK, example="gloves-m 280", words=words.counted)
     async def count(

@@ -6,9 +6,11 @@ it, so that sending the form again writes nothing twice.
 
 from __future__ import annotations
 
+import csv
 from collections.abc import Awaitable, Callable, Mapping, MutableMapping
 from functools import partial
-from typing import Final
+from io import StringIO
+from typing import Final, TypeAlias
 
 from p2pmed.errors import Conflict, Invalid, P2pmedError
 from p2pmed.functions.finding import own_place
@@ -18,10 +20,12 @@ from p2pmed.medical.pages.storeroom import Form, Told, told_of
 from p2pmed.medical.supply.medicines.reading import product_of
 from p2pmed.medical.supply.stockbook import words
 from p2pmed.medical.supply.stockbook.finding import find_end
-from p2pmed.medical.supply.stockbook.quantities import pack_in
-from p2pmed.medical.supply.stockbook.waiting import amount_on
+from p2pmed.medical.supply.stockbook.monthly_tables import taken
+from p2pmed.medical.supply.stockbook.own_packs import item_at
+from p2pmed.medical.supply.stockbook.quantities import pack_in, read_quantity
+from p2pmed.medical.supply.stockbook.waiting import shelves_now
 from p2pmed.sentences import say
-from p2pmed.values import Discreet
+from p2pmed.values import Discreet, replace
 from p2pmed.web.pages.site import Site
 
 DELIVERY_LINES: Final = 20
@@ -30,6 +34,9 @@ DELIVERY_LINES_MAX: Final = 500
 LINE_FIELDS: Final = ("item", "quantity", "counted", "pack", "lot", "expiry", "sure", "new")
 COUNTED: Final = "count "
 """How the name of a count's field begins; the item's code and the lot follow."""
+COUNTED_SINGLY_MAX: Final = 20
+"""More lots are written as one stock-take: each single count reads the whole store."""
+_Lines: TypeAlias = Mapping[tuple[str, ...], Callable[[], Awaitable[Told]]]
 
 
 class Partly(Discreet, kw_only=True):
@@ -96,22 +103,43 @@ async def count_all(site: Site, typed: Form) -> Told:
 
     A lot that has moved since the page was shown is refused: it may have been counted before that.
     """
-    desk = site.node.desk
+    desk, names = site.node.desk, [e for e in typed if e.startswith(COUNTED) and typed[e]]
+    store, table = find_end(desk, "store", own_place(desk)), [("item", "lot", "quantity")]
+    amounts = {
+        (e.item, e.lot): e.quantity for e in shelves_now(desk, store.place) if e.end == store
+    }
 
     async def count(name: str) -> Told:
         code, _, lot = name.removeprefix(COUNTED).partition(" ")
-        there = amount_on(desk, find_end(desk, "store", own_place(desk)), code, lot)
-        if typed[f"shown {name}"] not in ("", str(there)):
+        if typed[f"shown {name}"] not in ("", str(amounts.get((code, lot), 0))):
             raise Conflict("some came or went while you counted: look at the shelf again")
-        return told_of(await site.node.stock.count(code, typed[name], lot=lot), words.counted)
+        if len(names) <= COUNTED_SINGLY_MAX:
+            return told_of(await site.node.stock.count(code, typed[name], lot=lot), words.counted)
+        table.append((code, lot, str(read_quantity(typed[name], item_at(desk, code)))))
+        return Told(done=True)
 
-    names = (name for name in typed if name.startswith(COUNTED) and typed[name])
-    return await _each(typed, {(name,): partial(count, name) for name in names})
+    return await _with_table(site, typed, {(e,): partial(count, e) for e in names}, table)
 
 
-async def _each(
-    typed: Form, lines: Mapping[tuple[str, ...], Callable[[], Awaitable[Told]]]
+async def _with_table(
+    site: Site, typed: Form, lines: _Lines, table: list[tuple[str, str, str]]
 ) -> Told:
+    """Write the lines of a count; those that only add themselves to ``table``, all together."""
+    assert isinstance(typed, MutableMapping)
+    sent, told = dict(typed), await _each(typed, lines)
+    if not table[1:]:
+        return told
+    csv.writer(text := StringIO()).writerows(table)
+    try:
+        written = told_of(await site.node.stock.stocktake(text.getvalue()), taken)
+    except P2pmedError:
+        typed.update(sent)  # nothing that was typed is lost
+        raise
+    is_partly = isinstance(told.found, Partly)
+    return replace(told, found=replace(told.found, written=written)) if is_partly else written
+
+
+async def _each(typed: Form, lines: _Lines) -> Told:
     """Write each line, which is named by its fields."""
     if not lines:
         raise Invalid("how many?", hint="write a whole number")

@@ -13,8 +13,9 @@ from p2pmed.medical.supply.stockbook.answers import Book, Low, Lying, Step
 from p2pmed.medical.supply.stockbook.finding import Goods, end_text
 from p2pmed.medical.supply.stockbook.lineage import warm_percent
 from p2pmed.medical.supply.stockbook.norms import norm
+from p2pmed.medical.supply.stockbook.own_packs import item_at
 from p2pmed.medical.supply.stockbook.quantities import counted
-from p2pmed.medical.supply.stockbook.queries import item_of, least_of
+from p2pmed.medical.supply.stockbook.queries import least_of
 from p2pmed.medical.supply.stockbook.rules import (
     COUNTS,
     MOVED,
@@ -73,7 +74,7 @@ def low_at(
         return
     stock = usable_stock(desk, unbooked, "" if place == own_place(desk) else place)
     for code, least in minimums.items():
-        item, row = item_of(state, code), medicines.get(code)
+        item, row = item_at(desk, code, place), medicines.get(code)
         gtins = (*(item.gtins if item else ()), *(row.gtins if row else ()))
         there = in_store(desk, stock, code, item.units[0].one if item else "", gtins)[0] or 0
         if there < least:
@@ -149,7 +150,7 @@ def _by_clock(entry: tuple[bytes, BookRow]) -> tuple[int, bytes]:
 def _steps(desk: Desk, place: str, code: str, entry_id: bytes, row: BookRow) -> Iterator[Step]:
     for move in row.moves:
         if code in ("", move.item):
-            item = item_of(desk.state(), move.item)
+            item = item_at(desk, move.item, place)
             yield Step(
                 id=entry_id,
                 day=day_text(row.day),
@@ -167,7 +168,7 @@ def _steps(desk: Desk, place: str, code: str, entry_id: bytes, row: BookRow) -> 
 
 def _lying(desk: Desk, place: str, lot: LooseLot) -> Lying:
     shelf = lot.shelf
-    item = item_of(desk.state(), shelf.item)
+    item = item_at(desk, shelf.item, shelf.end.place)
     days = shelf.expiry - desk.days.this_day()
     is_soon = bool(shelf.expiry) and 0 <= days < norm(desk.state(), "stock.soon-days")
     return Lying(

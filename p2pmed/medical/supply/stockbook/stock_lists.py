@@ -7,59 +7,115 @@ from __future__ import annotations
 
 import re
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection
+from contextlib import suppress
 from functools import cache
 from itertools import chain
 from typing import TYPE_CHECKING, Final
 
+from p2pmed.errors import ConfigError
 from p2pmed.functions.importing.mapping import Mapped, Row
 from p2pmed.functions.importing.spellings import respell
+from p2pmed.functions.typed_numbers import typed_number
 from p2pmed.kinds.fields import SET_82
-from p2pmed.medical.supply.medicines.spare_columns import add_strengths, unpack_boxes
+from p2pmed.medical.supply.medicines.known_products import KnownProducts
+from p2pmed.medical.supply.medicines.old_items import code_for
+from p2pmed.medical.supply.medicines.table_products import (
+    LineKind,
+    ProductStep,
+    TableOf,
+    accept_released,
+)
+from p2pmed.medical.supply.stockbook.quantities import pack_in
+from p2pmed.medical.supply.stockbook.short_names import NAME_CHARS_MAX, short_names
 from p2pmed.sentences import say
-from p2pmed.wire.hashing import digest
 from p2pmed.wire.keyboards import plainly
 
 if TYPE_CHECKING:
     from p2pmed.medical.supply.stockbook.rules import StockItem
 
-NAME_CHARS_MAX: Final = 40
-"""Of an item's name in the ledger."""
-CODE_CHARS_MAX: Final = 64
-TAIL_CHARS_MAX: Final = 28
-"""How much of its end a shortened name keeps, to differ from another."""
-_STRENGTH: Final = re.compile(r"\d[\d.,]* ?[^\W\d]*%?(?: ?[/+] ?[\d.,]* ?[^\W\d]*%?)*")
-"""The first number of a name, with its unit: ``250 mg/5 ml``."""
 _CONTAINER: Final = re.compile(
     r"(?<![a-z])(box|bottle|vial|ampoule|tube|strip|sachet|bag|roll|tin|jar)\b", re.IGNORECASE
 )
 
 
-def code_for(name: str) -> str:
-    """The code of an item that a list only names: its words, and a hash where they lose some."""
-    plain = name.casefold()
-    words = "-".join(re.findall("[a-z0-9]+", plain))
-    if words == plain.replace(" ", "-") and len(words) <= CODE_CHARS_MAX:
-        return words
-    return f"{words[:40]}-{digest('stock', plain.encode()).hex()[:6]}".lstrip("-")
+def prepare(
+    table: Mapped, known: KnownProducts | None = None, of: TableOf = TableOf.OPENING
+) -> None:
+    """Ask about a stock table's products, names, units and lots, and rewrite its lines.
 
-
-def prepare(table: Mapped, booked: Collection[StockItem] = ()) -> None:
-    """Ask about a stock list's names, units and lots, and rewrite its lines by the answers.
-
-    ``booked`` are the items that the stock book has already.
+    Without what a place has ``known``, as for a sample's layout, no product is asked about.
     """
-    if table.places["name"] and not table.places["unit"]:
+    if table.places["name"] and not table.places["unit"] and of is TableOf.OPENING:
         table.ask_for_all("unit")
+    if known is not None:
+        _in_base_units(table, known, of)
     if table.places["name"]:
-        unpack_boxes(table)
-        uncoded = [each for each in table.rows if not table.cell(each, "item")]
-        add_strengths(table, uncoded, {each.name.casefold() for each in booked})
-        _fit_names(table, booked)
+        _fit_names(table, known.items.values() if known else ())
     respell(table, "unit", "sizes", _without_size)
     respell(table, "lot", "spaces", lambda lot: "".join(lot.split()))
     respell(table, "lot", "signs", _without_signs)
-    _add_up(table)
+    if of is TableOf.OPENING:  # the others add such lines up by themselves
+        _add_up(table)
+    accept_released(table)
+
+
+def _in_base_units(table: Mapped, known: KnownProducts, of: TableOf) -> None:
+    """Give each medicine's line the code, name and unit of its product."""
+    # A program's opening stock keeps the codes that it has chosen, and may use them later.
+    keeps_codes = of is TableOf.OPENING and not table.choices.is_on_page
+
+    def is_asked(row: Row) -> bool:
+        code = table.cell(row, "item")
+        if code in known.items and code not in known.rows:  # a supply
+            return False
+        return not (code and keeps_codes) and bool(table.cell(row, "name") or code in known.rows)
+
+    lines = ProductStep(table, known, of).run([*filter(is_asked, table.rows)])
+    for field in ("item", "name", "unit", "packs") if lines else ():
+        if not table.places[field]:
+            table.add_column(field)
+    owners = {each.name.casefold(): each.item for each in known.items.values()}
+    for line in lines:
+        assert line.product is not None
+        _rewrite(table, line, known, _own_name(line.product.name, line.product.code, owners))
+
+
+def _own_name(name: str, code: str, owners: dict[str, str]) -> str:
+    """Shorten a long name so that no other item has it, and note in ``owners`` whose it is."""
+    if len(name) <= NAME_CHARS_MAX:
+        return name
+    free = [each for each in short_names(name) if owners.get(each.casefold(), code) == code]
+    short = min(free, key=lambda each: each.casefold() not in owners, default=name)
+    owners[short.casefold()] = code
+    return short
+
+
+def _rewrite(table: Mapped, line: LineKind, known: KnownProducts, short: str) -> None:
+    assert line.product is not None
+    row, item = line.product, known.items.get(line.product.code)
+    is_as_booked = item and line.size == 1 and line.word in (item.units[0].one, item.units[0].many)
+    name, unit = (
+        (item.name, item.units[0].one) if item and is_as_booked else (short, row.unit.value)
+    )
+    pack = pack_in(f"1 {line.word}", None) if line.size > 1 else None
+    cells = {"item": row.code, "name": name, "unit": unit}
+    for each in line.rows:
+        cells["quantity"] = _times(table.cell(each, "quantity"), line.size)
+        cells["packs"] = f"{pack.one}={line.size}" if pack else table.cell(each, "packs")
+        for field, cell in cells.items():
+            each.cells[table.places[field][0]] = cell
+
+
+def _times(quantity: str, size: int) -> str:
+    """Two and a half boxes of 24 are 60. What is no such number stays, and is asked about later."""
+    found = re.match(r"\d[\d\s.,]*(?=\D*\Z)", quantity)
+    with suppress(ConfigError):
+        number = typed_number(found[0].strip(), "quantity") if found else None
+        if number is not None:
+            units = number * size
+            return str(units) if units.denominator == 1 else f"{float(units):g}"
+    return f"{quantity} × {size}" if found and size > 1 else quantity
 
 
 def _without_signs(lot: str) -> str:
@@ -119,7 +175,7 @@ def _rename(
             return names[code], code
         free = [
             e
-            for e in _short_names(name, given, with_code=name in coded)
+            for e in short_names(name, given, with_code=name in coded)
             if e.casefold() not in taken
         ]
         # In older books, an item without a code of its own has that of its short name.
@@ -135,40 +191,10 @@ def _rename(
             row.cells[at], row.cells[code_at] = fit(name, row.cells[code_at])
 
 
-def shortened(name: str, others: Iterable[str] = ()) -> str:
-    """Shorten an item's name to the stock book's limit, keeping the strength.
-
-    ``…`` shows where the name was cut. It differs from how the names in ``others`` are shortened.
-    """
-    if len(name) <= NAME_CHARS_MAX:
-        return name
-    taken = {shortened(each).casefold() for each in others if each != name}
-    return next((e for e in _short_names(name) if e.casefold() not in taken), name)
-
-
-def _short_names(name: str, code: str = "", *, with_code: bool = False) -> Iterator[str]:
-    """Yield ways to shorten a name, the best first. None keeps half of a number."""
-    mark = f" ({code[:20] or code_for(name)[-6:]})"
-    words = name.split()
-    strength = found[0] if (found := _STRENGTH.search(name)) else ""
-    kept = strength if found and found.end() >= NAME_CHARS_MAX else ""
-    kept = kept or (words[-1] if words[-1][:1].isdecimal() else "")  # a size, such as 2-0
-    long_tail = name[-TAIL_CHARS_MAX - 1 :].partition(" ")[2]
-    tails = (" ".join(words[-tail:]) for tail in (1, 2))
-    ends = (kept, long_tail if kept and kept in long_tail else "", "", *tails, mark)
-    for end in ends[-1:] if with_code else ends:
-        room = NAME_CHARS_MAX - len(end)
-        start = name[:room] if len(name) <= room else name[: max(room - 1, 0)]
-        if start != name:
-            start = re.sub(r"[\d.,/ ]*$", "", start) + "…"
-        if len(start + end) <= NAME_CHARS_MAX:
-            yield start + end
-
-
 def _add_up(table: Mapped) -> None:
     """Lines that differ only in their quantity are one lot on several shelves."""
     at, same = table.places["quantity"][0], defaultdict[tuple[str, ...], list[Row]](list)
-    others = [name for name in table.fields.fields if name not in ("quantity", "name")]
+    others = [name for name in table.fields.fields if name not in ("quantity", "name", "packs")]
     for row in (each for each in table.rows if re.fullmatch(r"\d{1,9}", each.cells[at])):
         cells = (table.cell(row, each) for each in others)
         same[(table.cell(row, "name").casefold(), *cells)].append(row)

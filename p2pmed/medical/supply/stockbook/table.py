@@ -20,8 +20,8 @@ from p2pmed.medical.supply.products import singular
 from p2pmed.medical.supply.stockbook.answers import ON_ITS_WAY, Low, Lying
 from p2pmed.medical.supply.stockbook.norms import norm
 from p2pmed.medical.supply.stockbook.orders import Orders, unit_of
+from p2pmed.medical.supply.stockbook.own_packs import item_at
 from p2pmed.medical.supply.stockbook.quantities import counted, plural, read_unit
-from p2pmed.medical.supply.stockbook.queries import item_of
 from p2pmed.medical.supply.stockbook.rules import StockItem
 from p2pmed.medical.supply.stockbook.undeducted import last_days
 from p2pmed.medical.supply.stockbook.usable import UsableStock
@@ -80,7 +80,7 @@ def stock_table(node: Records, language: str) -> list[StockLine]:
     booked = first_days(desk, own_place(desk), shelved=False)
     for parts in _by_medicine((*orders.packs(), *orders.medicines(), *orders.supplies()), rows):
         code, gtins = parts[0].code or parts[0].gtin, [e.gtin for e in parts if not e.code]
-        item = item_of(state, code) if parts[0].code else None
+        item = item_at(desk, code) if parts[0].code else None
         each = orders.joined(parts) if parts[1:] else parts[0]
         row = rows.get(each.code) or by_name.get(each.name)
         lots, packs = lying[each.code], [pack for gtin in gtins for pack in packed[gtin]]

@@ -16,10 +16,10 @@ from typing import Final
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import own_place
 from p2pmed.medical.supply.drugs import packs_at
+from p2pmed.medical.supply.medicines.old_items import is_counted_in
 from p2pmed.medical.supply.medicines.recalled_lots import Recalls
 from p2pmed.medical.supply.products import product_of, singular
 from p2pmed.medical.supply.stockbook.keeping import is_held
-from p2pmed.medical.supply.stockbook.quantities import is_counted_in
 from p2pmed.medical.supply.stockbook.queries import Shelf, item_of
 from p2pmed.medical.supply.stockbook.rules import Kept
 from p2pmed.medical.supply.stockbook.waiting import Unbooked, shelves_now

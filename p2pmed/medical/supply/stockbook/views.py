@@ -10,7 +10,8 @@ from p2pmed.functions.desk import Desk
 from p2pmed.functions.views import Row, View
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.supply.stockbook.queries import history
-from p2pmed.medical.supply.stockbook.rules import MOVED, SHELVES, BookRow, Move, held_in
+from p2pmed.medical.supply.stockbook.rules import MOVED, SHELVES, BookRow, Move, StockItem, held_in
+from p2pmed.wire import codec
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
@@ -41,6 +42,21 @@ BOOK: Final = View(
     state=_rows,
 )
 """``shelved``: the movement changed what the place has on its shelves."""
+
+
+def _named_rows(desk: Desk, entry: Entry) -> Iterator[Row]:
+    if isinstance(body := desk.body(entry), StockItem):
+        yield "stock_named", body.item, entry.author, entry.envelope.hlc, codec.encode(body)
+
+
+NAMED: Final = View(
+    name="stock items by author",
+    tables={"stock_named": "item TEXT, author BLOB, hlc INT, body BLOB"},
+    indexes=("stock_named (item, hlc)",),
+    kinds=("stock.item",),
+    transaction=_named_rows,
+)
+"""The ledger keeps only the newest for a code; ``own_packs.py`` asks for each place's."""
 
 
 def _entries(desk: Desk, where: str, *values: Any) -> list[tuple[bytes, BookRow]]:

@@ -50,9 +50,8 @@ async def test_boxes_of_a_stated_size_become_the_listed_capsules(opened_at, size
     await node.medicines.country("cn")
     await node.medicines.adopt()
     text = f"name,规格,unit,quantity,lot\n阿莫西林胶囊,{size},{unit},10,K\n"
-    keys = asked(await node.tables.preview("stock.opening", text))
-    assert keys == ["规格/unpack"] * (unit == "盒")
-    await node.tables.load("stock.opening", text, choose=tuple(f"{key}=yes" for key in keys))
+    assert (await node.tables.preview("stock.opening", text)).ready
+    await node.tables.load("stock.opening", text, choose=("规格/unpack=yes",))  # as for 0.6.0
     await node.medicines.give(await person(node, "Li"), "阿莫西林胶囊 0.25g", "1", times=3, days=1)
     assert [each.quantity for each in node.stock.show().lying] == [left]
 
@@ -74,12 +73,14 @@ async def test_a_column_of_strengths_also_gives_a_bottles_size_but_notes_do_not(
 async def test_a_packs_price_is_divided_by_its_size(opened, head, cells, key):
     node = await opened("Office", "county", "shan")
     text = f"name,{head},amount,currency\nZifi 500 mg tablet,{cells},9.60,CNY\n"
-    assert asked(await node.tables.preview("price.publish", text)) == [f"{key}/divide"]
+    assert asked(await node.tables.preview("price.publish", text)) == ["/unlisted"]
     await node.tables.load("price.publish", text, choose=(f"{key}/divide=yes", "/unlisted=yes"))
     assert node.prices.check("Zifi 500 mg tablet", "1").listed == 20
 
 
-@pytest.mark.parametrize(("unit", "keys"), [("支", ["Unit/packs"]), ("ml", []), ("Acme", [])])
+@pytest.mark.parametrize(
+    ("unit", "keys"), [("支", ["pack:Zifi water · 支", "/pack"]), ("ml", []), ("Acme", [])]
+)
 async def test_a_price_in_another_unit_than_the_lists_is_asked_about(opened, unit, keys):
     node = await opened("Office", "county", "shan")
     await node.medicines.add("Zifi water", unit="ml")

@@ -128,8 +128,8 @@ async def test_another_programs_stock_list_is_asked_about_and_loaded(opened_at):
     )
     choose = ["expiry/months=yes"]
     shown = await node.tables.preview("stock.opening", text, choose=(*choose,))
-    assert asked(shown) == ["unit/all", "name/long", "/repeats"]
-    choose += ["unit/all=piece", "name/long=yes", "/repeats=yes"]
+    assert asked(shown) == ["unit/all", "/unlisted", "/repeats"]
+    choose += ["unit/all=piece", "/unlisted=yes", "/repeats=yes"]
     shown = await node.tables.preview("stock.opening", text, choose=(*choose,))
     assert asked(shown) == ["/unread"]
     assert {"quantity@many", "quantity@-1"} <= {each.key for each in shown.choices}

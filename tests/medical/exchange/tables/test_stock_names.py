@@ -71,8 +71,8 @@ async def test_strengths_in_a_spare_column_are_asked_about_and_other_columns_nam
     node = await opened_at("Mu")
     text = "name,Strength,quantity,unit,lot,Supplier\nWarfarin,1 mg,5,tablet,A,X\n"
     same, other = (f"{text}Warfarin,{each},7,tablet,B,Y\n" for each in ("1MG", "5 mg"))
-    assert (await node.tables.preview("stock.opening", same)).ready
-    assert asked(await node.tables.preview("stock.opening", other)) == ["Strength/in-name"]
+    for each in (same, other):
+        assert asked(await node.tables.preview("stock.opening", each)) == ["/unlisted"]
     loaded = await node.tables.load("stock.opening", other, choose=("Strength/in-name=yes",))
     assert stock(node) == {"Warfarin 1 mg": 5, "Warfarin 5 mg": 7}
     assert "CAREFUL: columns that were not read: Supplier" in loaded.told
@@ -123,7 +123,7 @@ async def test_a_second_files_strength_is_asked_about_unless_its_column_is_skipp
     tables = (await opened_at("Mu")).tables
     text = "name,规格,quantity,unit,lot\n阿莫西林胶囊,{},5,粒,{}\n".format
     await tables.load("stock.opening", "name,quantity,unit,lot\n阿莫西林胶囊,5,粒,A\n")
-    assert asked(await tables.preview("stock.opening", text("0.5g", "B"))) == ["规格/in-name"]
+    assert asked(await tables.preview("stock.opening", text("0.5g", "B")))[0] == "规格/in-name"
     assert (await tables.preview("stock.opening", text("0.5g", "B"), choose=("规格=skip",))).ready
 
 
@@ -134,10 +134,10 @@ async def test_a_price_lists_strengths_and_packs_are_asked_about(opened):
         "Zifi tablet,200 mg,tablet,0.20,CNY\nZifi tablet,400 mg,box of 100,40.00,CNY\n"
     )
     shown = await node.tables.preview("price.publish", text)
-    assert asked(shown) == ["Strength/in-name", "Unit/packs"]
+    assert asked(shown) == ["/unlisted"]
     choose = ("Strength/in-name=yes", "Unit/packs=skip", "/unlisted=yes")
-    assert (await node.tables.load("price.publish", text, choose=choose)).answer["prices"] == 2
-    assert node.prices.check("Zifi tablet 200 mg", "1").listed == 20
+    assert (await node.tables.load("price.publish", text, choose=choose)).answer["prices"] == 3
+    assert [node.prices.check(f"Zifi tablet {e}00 mg", "1").listed for e in "24"] == [20, 40]
 
 
 @pytest.mark.parametrize(
@@ -148,7 +148,7 @@ async def test_a_price_lists_strengths_and_packs_are_asked_about(opened):
         ("Amoxicillin 250mg caps", "Caps", 47),
         ("阿莫西林胶囊 0.25g", "盒", 50),
         ("Amoxicillin 250 mg capsule", "box", 50),
-        ("Amoxicillin 250mg", "EA", 50),
+        ("Amoxicillin 250mg", "EA", 47),
         ("Amoxicillin 200 mg tablet", "strip", 50),
     ],
 )
@@ -215,23 +215,34 @@ async def test_stock_under_a_listed_code_drops_only_in_the_lists_unit(
 
 
 @pytest.mark.parametrize("mark", ".,")
-async def test_one_answer_rounds_all_prices_but_none_to_zero(opened, mark):
+@pytest.mark.parametrize(
+    ("choose", "listed"),
+    [((), [2_500, 133_333, 250_000, 400]), (("amount/round=yes",), [3_000, 133_000, 250_000, 400])],
+)
+async def test_a_fine_price_is_exact_unless_a_program_asks_to_round(opened, mark, choose, listed):
     node = await opened("Office", "county", "shan")
     prices = {"Zifi": "0.025", "Zafa": "1.3333333333333333", "Zofo": "2.500", "Zufu": "0.004"}
     lines = (f"{name} tablet;{price.replace('.', mark)};CNY\n" for name, price in prices.items())
-    text, choose = "name;amount;currency\n" + "".join(lines), ("/unlisted=yes", "/unread=skip")
-    assert asked(await node.tables.preview("price.publish", text)) == ["amount/round"]
-    assert asked(await node.tables.preview("price.publish", text, choose=choose)) == ["/empty"]
-    loaded = await node.tables.load("price.publish", text, choose=(*choose, "amount/round=yes"))
-    assert loaded.answer["prices"] == 3
-    assert [node.prices.check(f"{e} tablet", "1").listed for e in [*prices][:3]] == [3, 133, 250]
+    text = "name;amount;currency\n" + "".join(lines)
+    await node.tables.load("price.publish", text, choose=("/unlisted=yes", *choose))
+    assert [node.prices.check(f"{e} tablet", "1", per=1_000).listed for e in prices] == listed
 
 
-@pytest.mark.parametrize("other", ["15.125", "3.1000"])
-async def test_rounding_is_not_offered_for_possible_thousands_or_for_zeros(opened, other):
-    node = await opened("Office", "county", "shan")
-    text = f"name,amount,currency\nZifi tablet,2.50,CNY\nZafa tablet,{other},CNY\n"
-    assert "amount/round" not in asked(await node.tables.preview("price.publish", text))
+async def test_the_newer_of_an_exact_and_a_whole_price_holds_and_can_be_taken_back(opened_at):
+    node, name = await opened_at("Office", ["county", "clinic"], "shan"), "Zifi tablet"
+    await node.medicines.add(name)
+    await node.prices.set(name, "0.05", currency="CNY")
+    text = f"name,amount,currency,place,per_units\n{name},3.50,CNY,shan,100\n"
+    loaded = await node.tables.load("price.publish", text)
+    sold = (await node.cashier.sell(lines=(f"{name}:30",))).issued
+    assert (sold.total, sold.over, sold.left) == (105, 0, 0)
+    await node.tables.undo(loaded.load)
+    assert node.prices.check(name, "1", per=100).listed == 500
+    await node.prices.set(name, "1.40", per=100)
+    await node.catch_up()
+    assert node.prices.check(name, "1", per=100).listed == 140
+    with pytest.raises(ConfigError, match=r"15\.125"):  # it may be thousands
+        await node.prices.publish(f"name,amount,currency\n{name},15.125,CNY\n")
 
 
 async def test_one_answer_drops_the_signs_that_no_lot_can_have(opened_at):

@@ -1,0 +1,128 @@
+"""What a place knows when it loads a table: its list, its own items, and its earlier answers.
+
+Rows of ``Space.LOCAL``: ``table.product.`` + the fingerprint of a line's words -> the code of the
+product that a person has said it is, a space, and how many are in one.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from contextlib import suppress
+from functools import cached_property
+from typing import Final
+
+from p2pmed.errors import ConfigError, InvalidTransaction
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.finding import own_place
+from p2pmed.functions.local import LocalTable
+from p2pmed.kinds.fields import check_types
+from p2pmed.medical.supply.medicines import listing
+from p2pmed.medical.supply.medicines.descriptions import Described
+from p2pmed.medical.supply.medicines.matching import ProductFinder, unit_of_new
+from p2pmed.medical.supply.medicines.names import names_of
+from p2pmed.medical.supply.medicines.old_items import STOCK_BOOK, code_for, is_counted_in
+from p2pmed.medical.supply.medicines.quantities import Unit
+from p2pmed.medical.supply.medicines.rulebook.in_force import known_substances
+from p2pmed.medical.supply.medicines.rules import Medicine, MedicineList, joined_to
+from p2pmed.medical.supply.stockbook import StockItem, items
+from p2pmed.medical.supply.stockbook.own_packs import item_at, items_used_here
+
+ANSWERS: Final = LocalTable(b"table.product.", erased="never")
+
+
+class KnownProducts:
+    """A snapshot for one table. It is made on the event loop, and may be read in a thread."""
+
+    def __init__(self, desk: Desk) -> None:
+        state, self.place = desk.state(), own_place(desk)
+        self.rows = listing.medicines_at(state, self.place)
+        self.tables = known_substances(state, self.place)
+        self.used_here = items_used_here(desk)
+        self.items: dict[str, StockItem] = {each.item: each for each in items(state)}
+        self.item_names = {each.name.casefold() for each in self.items.values()}
+        own = (item_at(desk, code) for code in self.used_here if code in self.rows)
+        self.packs = {item.item: item.units[1:] for item in own if item}
+        """By product, those that this place has named."""
+        self._answers = dict(ANSWERS.rows(desk.disk))
+        standing = [each for each in self.rows.values() if not each.withdrawn]
+        self._listed = [each for each in standing if each.source != STOCK_BOOK]
+        self.finder = ProductFinder(self._listed, self.tables)
+
+    def remembered(self, key: bytes) -> tuple[Medicine | None, int]:
+        """The product and pack that were confirmed for a line's words, if it is still offered."""
+        code, _, size = self._answers.get(key, b"").decode().partition(" ")
+        row = self.rows.get(code)
+        return (row, int(size)) if row and not row.withdrawn else (None, 0)
+
+    def named(self, text: str) -> Medicine | None:
+        """The one product that a person means by a code or a name."""
+        rows = listing.without_twins(self._index.meant(text)) if text else []
+        own = [each for each in rows if each.source != STOCK_BOOK] or rows
+        return self.successor(own[0]) if len(own) == 1 else None
+
+    def successor(self, row: Medicine) -> Medicine:
+        """The product to which a row was joined, or else the row."""
+        return self.rows.get(joined_to(row), row)
+
+    def proposed(self, name: str, line: Described, word: str, *, is_stock: bool) -> Medicine | None:
+        """The product that a line probably is.
+
+        Stock goes on under the code that this place has used for that name, or it would be there
+        twice. Another place's own item comes last, and only if it is not counted in boxes.
+        """
+        exact = self.called(name)
+        ours = [e for e in exact if is_stock and (e.code in self.used_here or joined_to(e))]
+        listed = [each for each in exact if each.source != STOCK_BOOK]
+        if found := self._of_that_form((*ours, *listed), line, word):
+            return self.successor(found)
+        found = self.finder.fitting(line, word) or self._abbreviated(name, line, word)
+        return found or self._of_that_form(
+            tuple(filter(self._is_counted_singly, exact)), line, word
+        )
+
+    def called(self, name: str) -> list[Medicine]:
+        """The rows that have exactly this name, also if the stock book has shortened it."""
+        whole = " ".join(name.casefold().split())
+        by_code = self.rows.get(code_for(whole))
+        is_shortened = by_code and "…" in by_code.name
+        return [*self._by_name.get(whole, ()), *([by_code] if by_code and is_shortened else ())]
+
+    def new_row(self, name: str, line: Described, word: str) -> Medicine | None:
+        """A row for a line that is on no list; ``None`` if no row can have that name."""
+        with suppress(ConfigError, InvalidTransaction):
+            unit = unit_of_new(line, word) or listing.row_for(name, self.tables).unit
+            code = listing.code_with_unit(" ".join(name.split()), unit)
+            row = listing.row_for(name, self.tables, code=code, unit=unit, source=self.place)
+            check_types(MedicineList(medicines=(row,)))
+            known = self.rows.get(code, row)
+            return known if known.unit is row.unit and not known.withdrawn else row
+        return None
+
+    def _abbreviated(self, name: str, line: Described, word: str) -> Medicine | None:
+        """``Amoxicillin 125``, as a person may type it anywhere."""
+        rows = [each for each in self._index.meant(name) if each.source != STOCK_BOOK]
+        row = self._of_that_form(tuple(rows), line, word) if len(rows) == 1 else None
+        return row if row and not (row.withdrawn or line.has_strength) else None
+
+    def _of_that_form(
+        self, rows: tuple[Medicine, ...], line: Described, word: str
+    ) -> Medicine | None:
+        """The first row that a column of forms or strengths does not contradict."""
+        return next((e for e in rows if self.finder.is_compatible(line, word, e)), None)
+
+    def _is_counted_singly(self, row: Medicine) -> bool:
+        item = self.items.get(row.code)
+        is_piece = row.unit is Unit.PIECE and item and item.units[0].one != Unit.PIECE
+        return is_counted_in(item, row.unit) and not is_piece
+
+    @cached_property
+    def _index(self) -> listing.MedicineIndex:
+        return listing.MedicineIndex(self.rows.values())
+
+    @cached_property
+    def _by_name(self) -> dict[str, list[Medicine]]:
+        found = defaultdict(list)
+        for row in self.rows.values():
+            for name in dict.fromkeys(each.casefold() for each in (*names_of(row), row.code)):
+                found[name].append(row)
+        return found

@@ -1,0 +1,182 @@
+"""Find the listed medicine that a line of a table describes, and how many are in its pack. Pure.
+
+Rule: substances, strength and form must all agree. A salt, a maker, a language and a pack may
+differ. Where several rows fit equally, none is proposed.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Mapping
+from functools import cached_property
+from math import prod
+from typing import Final
+
+from p2pmed.medical.supply.medicines import starter
+from p2pmed.medical.supply.medicines.descriptions import Described, describe, spellings_in
+from p2pmed.medical.supply.medicines.forms import DoseUnit
+from p2pmed.medical.supply.medicines.names import names_of
+from p2pmed.medical.supply.medicines.old_items import is_outer_pack, is_word_of
+from p2pmed.medical.supply.medicines.quantities import Unit
+from p2pmed.medical.supply.medicines.reading import is_word_for, product_of
+from p2pmed.medical.supply.medicines.rules import Medicine
+from p2pmed.medical.supply.medicines.tables import Substance
+from p2pmed.medical.supply.products import singular
+from p2pmed.values import replace
+
+_UNITS: Final = {
+    "tablet": Unit.TABLET,
+    "capsule": Unit.CAPSULE,
+    "sachet": Unit.SACHET,
+    "injection": Unit.AMPOULE,
+    **dict.fromkeys(("suspension", "syrup", "liquid"), Unit.ML),
+}
+"""By form; all others are counted in pieces."""
+_FORMS: Final = {unit: form for form, unit in _UNITS.items()}
+_BAG_ML: Final = 50
+_STRIPS: Final = ("板", "strip", "blister", "plaquette")
+
+
+class ProductFinder:
+    """Compares descriptions with the rows of a list."""
+
+    def __init__(self, rows: Iterable[Medicine], tables: Mapping[str, Substance]) -> None:
+        self._rows, self._tables = list(rows), tables
+
+    def describe(self, text: str) -> Described:
+        """Read a text by this place's names of substances."""
+        return describe(text, self._spellings)
+
+    def alike(self, line: Described) -> list[Medicine]:
+        """The rows with a line's substances, in any strength and form."""
+        return [row for row, _ in self._with_keys(line)]
+
+    def fitting(self, line: Described, word: str = "") -> Medicine | None:
+        """The one row that a line describes; ``word`` is the unit in which the line counts."""
+        line = line if line.form else replace(line, form=self.describe(word).form)
+        found = [(row, its) for row, its in self._with_keys(line) if _fits(line, its, row)]
+        # Of "0.9%" and "0.9% 250 ml", the one whose name says as much as the line.
+        best = [e for e, _ in found if bool(self.describe(e.name).ml) == bool(line.ml)]
+        rows = best if len(found) > 1 else [row for row, _ in found]
+        return rows[0] if len(rows) == 1 else None
+
+    def is_compatible(self, line: Described, word: str, row: Medicine) -> bool:
+        """Whether nothing in a line contradicts a row that has the line's name."""
+        its, form = self._of_row(row), line.form or self.describe(word).form
+        # 粒 and "tab" are also said of the other form.
+        is_swallowed = not line.form and {form, its.form} == {"tablet", "capsule"}
+        if form and its.form and form != its.form and not is_swallowed:
+            return False
+        is_compared = line.has_strength and its.has_strength
+        return line.kinds <= its.kinds and (not is_compared or _is_as_strong(line, its))
+
+    def _with_keys(self, line: Described) -> list[tuple[Medicine, Described]]:
+        found = (each for key in sorted(line.keys) for each in self._by_key.get(key, ()))
+        return [*{row.code: (row, its) for row, its in found}.values()]
+
+    @cached_property
+    def _spellings(self) -> Mapping[str, str]:
+        return spellings_in(self._tables)
+
+    @cached_property
+    def _by_key(self) -> dict[str, list[tuple[Medicine, Described]]]:
+        found = defaultdict(list)
+        for row in self._rows:
+            its = self._of_row(row)
+            for key in sorted(its.keys):
+                found[key].append((row, its))
+        return found
+
+    def _of_row(self, row: Medicine) -> Described:
+        """Only one of a row's names may say that it is coated."""
+        held = starter.holds(row.name)
+        more = held.words() if held and held.unit in (DoseUnit.ML, DoseUnit.IU) else ""
+        own = self.describe(f"{row.name} {row.form} {more}")
+        if not own.has_strength:
+            own = self.describe(f"{row.name} {row.strength} {row.form} {more}")
+        names = [self.describe(each) for each in names_of(row)]
+        return replace(
+            own,
+            keys=frozenset(key for each in names for key in each.keys),
+            kinds=own.kinds.union(*(each.kinds for each in names)),
+            form=own.form or _FORMS.get(row.unit, ""),
+        )
+
+
+def _fits(line: Described, its: Described, row: Medicine) -> bool:
+    if line.kinds != its.kinds or not _is_same_form(line, its):
+        return False
+    # A dose takes whole ampoules, bags and sachets, so their size is part of the product.
+    if its.form in ("injection", "sachet") and line.ml and its.ml and line.ml != its.ml:
+        return False
+    if its.has_strength:
+        return _is_as_strong(line, its)
+    if its.form == "injection" and its.ml:
+        return line.ml == its.ml
+    # The starter list's mixtures have no strength, and their boxes show a weight.
+    return not line.has_strength or row.code in starter.medicines_by_code()
+
+
+def _is_same_form(line: Described, its: Described) -> bool:
+    """A line that says no form is taken for a tablet or capsule, if it has no volume either."""
+    if line.form:
+        return line.form == its.form
+    is_solid = not (line.ml or line.mass.per_ml or line.iu.per_ml)
+    if not its.has_strength:
+        return not line.mass.per_ml  # the herb by the gram is not its granules
+    return is_solid == (its.form in ("tablet", "capsule"))
+
+
+def _is_as_strong(line: Described, its: Described) -> bool:
+    for own, other in ((line.mass, its.mass), (line.iu, its.iu)):
+        if own.per_ml and other.per_ml:
+            return own.per_ml == other.per_ml
+        if own.whole and other.whole:  # co-trimoxazole 400/80 is also called 480
+            return {*own.whole} == {*other.whole} or own.whole == (sum(other.whole),)
+    return False
+
+
+def unit_of_new(line: Described, word: str) -> Unit | None:
+    """In what a new product is counted; ``None`` if neither its form nor the line's unit says."""
+    if line.form == "injection" and (line.ml or 0) >= _BAG_ML:
+        return Unit.PIECE
+    if line.form:
+        return _UNITS.get(line.form, Unit.PIECE)
+    words = (word, *(each for _, each in line.counts))
+    units = (unit for each in words for unit in Unit if is_word_for(each, DoseUnit(unit.value)))
+    return next((unit for unit in units if unit is not Unit.PIECE), None)
+
+
+def units_in_one(line: Described, word: str, row: Medicine) -> int:
+    """How many of a product's units are in one ``word``, by the line alone; 0 if it does not say.
+
+    Without a word, it is the whole pack that the line describes.
+    """
+    if word and is_word_of(word, row.unit):
+        return 1
+    counts = _counted(line, word, row)
+    if row.unit is Unit.ML:
+        is_whole = line.ml and line.ml.denominator == 1 and _is_bottle(line)
+        return int(line.ml or 0) * prod(counts or ()) if is_whole and counts is not None else 0
+    is_one_in_a_box = product_of(row, row.name).is_container and counts is not None
+    return prod(counts) if counts else int(is_one_in_a_box)
+
+
+def _is_bottle(line: Described) -> bool:
+    """The 5 ml of ``125 mg/5 ml`` are a spoon."""
+    return line.ml != 5 or not line.has_strength or bool(line.counts)
+
+
+def _counted(line: Described, word: str, row: Medicine) -> list[int] | None:
+    """The numbers of a pack that lie inside one ``word``; ``None`` if they are not known."""
+    word, counts = singular(word.casefold()), line.counts
+    words = [singular(each) for _, each in counts]
+    if word and word in words:  # 12片*2板, counted in 板
+        counts = counts[: words.index(word)]
+    elif word in _STRIPS:  # how many are in the box says nothing of a strip
+        return None
+    elif row.unit is Unit.ML and word and not is_outer_pack(word):  # one bottle or vial
+        return []
+    if product_of(row, row.name).is_container:  # the puffs or pills in it are no units
+        return [count for count, each in counts if is_word_for(each, DoseUnit.PIECE)]
+    return [count for count, _ in counts]

@@ -1,0 +1,355 @@
+"""A delivery note and a stock-take from a spreadsheet.
+
+Rule: every line is checked before the first is written. Lines of one lot are added up. A delivery
+is known by its note's number, or else by its lines, so that loading it twice doubles nothing.
+"""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+from functools import partial
+from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
+
+from p2pmed.errors import Conflict, Invalid
+from p2pmed.functions.answers import Written
+from p2pmed.functions.columns import verdict_lines
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.finding import built, own_place
+from p2pmed.functions.function import Says, act
+from p2pmed.functions.importing.cells import Cells, read_each
+from p2pmed.functions.importing.choices import fingerprint
+from p2pmed.functions.importing.publishing import write_table
+from p2pmed.functions.partly_saved import reached
+from p2pmed.functions.roles import STOCK
+from p2pmed.functions.sheet_tables import LIST_CHARS_MAX, Sheet
+from p2pmed.functions.table_files import LeftOut, left_out_lines
+from p2pmed.medical.supply.medicines.rules import compared_lot
+from p2pmed.medical.supply.medicines.table_products import Decided, TableOf, decided
+from p2pmed.medical.supply.stockbook.keeping import unfit
+from p2pmed.medical.supply.stockbook.lot_names import DATED_NUMBER_MAX, dated_lot, lot_number
+from p2pmed.medical.supply.stockbook.quantities import counted
+from p2pmed.medical.supply.stockbook.queries import expiry_of
+from p2pmed.medical.supply.stockbook.reasons import Why
+from p2pmed.medical.supply.stockbook.rules import (
+    Counted,
+    End,
+    Kept,
+    Move,
+    StockCount,
+    StockItem,
+    StockMove,
+    held_in,
+)
+from p2pmed.medical.supply.stockbook.sharing import shares
+from p2pmed.medical.supply.stockbook.table_lines import StockTableLine, StockTableLines, stock_sheet
+from p2pmed.medical.supply.stockbook.views import moves_of_lot
+from p2pmed.medical.supply.stockbook.waiting import shelves_now, unbooked
+from p2pmed.request import current
+from p2pmed.sentences import say, say_check
+from p2pmed.values import Value
+
+if TYPE_CHECKING:
+    from p2pmed.medical.ports import Records
+
+LOTS_AT_ONCE: Final = 40
+"""In one transaction, which leaves room for the movements of several gifts in each."""
+TOLD_MAX: Final = 200
+DELIVERY: Final = stock_sheet("stock.delivery", TableOf.STOCK)
+STOCKTAKE: Final = stock_sheet("stock.stocktake", TableOf.STOCK)
+_Goods: TypeAlias = tuple[str, str]
+"""An item's code, and a lot's name in the book."""
+
+
+class DeliveryLoaded(Written, kw_only=True):
+    """A delivery note that was loaded; the receipt is that of its last entry."""
+
+    items: int
+    """Those that had no name before."""
+    lots: int
+    """How many lots were written."""
+    known: tuple[str, ...]
+    """Lots of this note that were loaded before."""
+    unfit: tuple[str, ...]
+    """Lots that are expired, recalled or set aside."""
+    left_out: LeftOut
+
+
+class LotDifference(Value, kw_only=True):
+    """A lot of which a stock-take found more or less than expected."""
+
+    item: str
+    lot: str
+    counted: str
+    """What was counted, with its unit."""
+    book: str
+    """What should have been there."""
+    difference: int
+    """Counted, less what the book said."""
+
+
+class StocktakeLoaded(Written, kw_only=True):
+    """A stock-take that was loaded; the receipt is that of its last entry."""
+
+    items: int
+    """Those that had no name before."""
+    lots: int
+    """How many lots were counted."""
+    differences: tuple[LotDifference, ...]
+    """The lots that differ from the book."""
+    not_counted: int
+    """How many other lots the book has in the store. They stay as they are."""
+    left_out: LeftOut
+
+
+class _Lots:
+    """A table's lines, added up by the lots of the book."""
+
+    def __init__(self, desk: Desk, lines: StockTableLines, *, is_count: bool) -> None:
+        self._desk, self.lines, self._is_count = desk, lines, is_count
+        self.store = End(place=own_place(desk), kind=Kept.STORE)
+        self.amounts: dict[_Goods, int] = {}
+        self.items: dict[str, StockItem] = {}
+        self.dates: dict[_Goods, int] = {}
+        self.lying = defaultdict[str, dict[str, int]](dict)
+        for each in shelves_now(desk, self.store.place):
+            if each.end == self.store:
+                self.lying[each.item][each.lot] = each.quantity
+
+    def add(self, row: Cells) -> None:
+        """Raises ``ConfigError``."""
+        line = self.lines.read(row)
+        goods = line.item.item, self._lot(line)
+        self.items[line.item.item] = line.item
+        self.amounts[goods] = self.amounts.get(goods, 0) + line.quantity
+        if line.expiry and not self._date(*goods):
+            self.dates[goods] = line.expiry
+
+    def named(self, goods: _Goods) -> str:
+        """For people."""
+        return f"{self.items[goods[0]].name} {goods[1]}".strip()
+
+    def _date(self, item: str, lot: str) -> int:
+        return self.dates.get((item, lot)) or expiry_of(self._desk.state(), item, lot)
+
+    def _lot(self, line: StockTableLine) -> str:
+        """The book keeps one date for a lot, so another date makes another lot."""
+        code, number = line.item.item, line.number
+        if self._is_count and (found := self._counted_lot(line)) is not None:
+            return found
+        if line.expiry in (0, known := self._date(code, number)) or not known:
+            return number
+        if len(number) > DATED_NUMBER_MAX:
+            raise Invalid(
+                say("a lot number of over {0} characters takes one expiry date", DATED_NUMBER_MAX)
+            )
+        return dated_lot(number, line.expiry)
+
+    def _counted_lot(self, line: StockTableLine) -> str | None:
+        """The lot in the store that a count's line means; ``None`` if it is a further one."""
+        code, lying = line.item.item, self.lying[line.item.item]
+        wanted = compared_lot(line.number)
+        lots = [e for e in lying if not wanted or compared_lot(lot_number(e)) == wanted]
+        lots = [each for each in lots if self._date(code, each) == line.expiry] or lots
+        if line.number in lying and (line.number in lots or not lots):
+            return line.number
+        if len(lots) > 1:
+            raise Invalid.of("lot", "which one? There are {0}", ", ".join(sorted(lots)))
+        return lots[0] if lots else None
+
+
+def _read(
+    desk: Desk, sheet: Sheet, text: str, products: Decided, *, is_asked: bool
+) -> tuple[_Lots, LeftOut]:
+    table, lines = sheet.find(text), StockTableLines(desk, products, names_items=is_asked)
+    lots = _Lots(desk, lines, is_count=sheet is STOCKTAKE)
+    read_each(table.rows, lots.add)
+    return lots, table.left_out
+
+
+def _move(lots: _Lots, goods: _Goods, quantity: int, other: End, **more: Any) -> Move:
+    """Into the store, or out of it if ``quantity`` is negative."""
+    source, target = (other, lots.store) if quantity > 0 else (lots.store, other)
+    return Move(
+        item=goods[0],
+        lot=goods[1],
+        quantity=abs(quantity),
+        source=source,
+        target=target,
+        expiry=lots.dates.get(goods, 0),
+        **more,
+    )
+
+
+def _parts(goods: Sequence[_Goods]) -> Iterator[Sequence[_Goods]]:
+    return (goods[at : at + LOTS_AT_ONCE] for at in range(0, len(goods), LOTS_AT_ONCE))
+
+
+def _deliveries(desk: Desk, lots: _Lots, note: str) -> tuple[list[StockMove], list[_Goods]]:
+    """The entries of a delivery, and those of its lots that the book has from this note already."""
+    note = note or f"delivery {fingerprint(sorted(lots.amounts.items()))[:8]}"
+    outside, bodies = End(place=lots.store.place, kind=Kept.OUTSIDE), []
+
+    def is_booked(item: str, lot: str) -> bool:
+        moves = (e for row in moves_of_lot(desk, outside.place, lot, item) for e in row.moves)
+        return any((e.item, e.lot, e.evidence) == (item, lot, note) for e in moves)
+
+    known = {goods: None for goods in lots.amounts if is_booked(*goods)}
+    said = {"reason": Why.RECEIVED, "gift": b"", "evidence": note}
+    for part in _parts([e for e, many in lots.amounts.items() if many and e not in known]):
+        moves = tuple(_move(lots, each, lots.amounts[each], outside, **said) for each in part)
+        day = desk.days.this_day()
+        bodies.append(built(partial(StockMove, day=day, moves=moves, told=(), first=False)))
+    return bodies, [*known]
+
+
+def _counts(desk: Desk, lots: _Lots) -> list[StockCount]:
+    """What is missing is taken from a lot's gifts by their shares."""
+    loss, held = (
+        End(place=lots.store.place, kind=Kept.LOSS),
+        defaultdict[_Goods, Counter[bytes]](Counter),
+    )
+    for each in held_in(desk.state(), loss.place):
+        held[each.item, each.lot][each.gift] += each.quantity * (each.end == lots.store)
+
+    def moves(goods: _Goods) -> Iterator[Move]:
+        missing = held[goods].total() - lots.amounts[goods]
+        parts = shares(held[goods].items(), missing) if missing >= 0 else {b"": missing}
+        for gift, part in parts.items():
+            yield _move(lots, goods, -part, loss, reason=Why.COUNT, gift=gift, evidence="")
+
+    return [
+        built(
+            partial(
+                StockCount,
+                day=desk.days.this_day(),
+                at=lots.store,
+                counted=tuple(Counted(*each, lots.amounts[each]) for each in part),
+                moves=tuple(move for each in part for move in moves(each)),
+            )
+        )
+        for part in _parts([*lots.amounts])
+    ]
+
+
+def _differences(lots: _Lots) -> Iterator[LotDifference]:
+    for (code, lot), there in lots.amounts.items():
+        item, book = lots.items[code], lots.lying[code].get(lot, 0)
+        if there != book:
+            yield LotDifference(
+                item=item.name,
+                lot=lot,
+                counted=counted(item, there),
+                book=counted(item, book),
+                difference=there - book,
+            )
+
+
+def delivered(answer: Mapping[str, Any]) -> list[str]:
+    """A loaded delivery note for people."""
+    lines = [say("lots booked: {0}; new items: {1}", answer["lots"], answer["items"])]
+    if known := ", ".join(answer["known"]):
+        lines.append(say_check("CAREFUL: in the book already, and left as they are: {0}", known))
+    if barred := ", ".join(answer["unfit"]):
+        lines.append(say_check("CAREFUL: expired, recalled or set aside: {0}", barred))
+    return [*lines, *left_out_lines(answer), *verdict_lines(answer)]
+
+
+def taken(answer: Mapping[str, Any]) -> list[str]:
+    """A loaded stock-take for people."""
+    differences = answer["differences"]
+    lines = [say("lots counted: {0}; with a difference: {1}", answer["lots"], len(differences))]
+    if answer["not_counted"]:
+        lines.append(
+            say("lots that were not counted, and stay as they are: {0}", answer["not_counted"])
+        )
+    lines += (
+        say("{0} {1}: counted {2}; in the book {3}", e["item"], e["lot"], e["counted"], e["book"])
+        for e in differences[:TOLD_MAX]
+    )
+    return [*lines, *left_out_lines(answer), *verdict_lines(answer)]
+
+
+class MonthlyTables:
+    """The part of ``node.stock`` that loads delivery notes and stock-takes."""
+
+    def __init__(self, node: Records) -> None:
+        self._node, self._desk = node, node.desk
+
+    async def _lots(self, sheet: Sheet, table: str) -> tuple[_Lots, LeftOut]:
+        is_asked = current().load is not None
+        read = partial(_read, sheet=sheet, text=table, products=decided(), is_asked=is_asked)
+        return await self._desk.reading(table, read)
+
+    @act(STOCK, example="delivery.xlsx", words=delivered)
+    async def delivery(
+        self,
+        table: Annotated[
+            str,
+            Says(
+                form="table",
+                sheet=DELIVERY,
+                limit=LIST_CHARS_MAX,
+                help="a table with a line for each item and lot",
+            ),
+        ],
+        *,
+        evidence: Annotated[
+            str,
+            Says(help="what shows it: a delivery note's number; it names no patient", limit=160),
+        ] = "",
+    ) -> DeliveryLoaded:
+        """Load a delivery note into the store.
+
+        A lot that was loaded from the same note before is not added again.
+        """
+        desk, (lots, left_out) = self._desk, await self._lots(DELIVERY, table)
+        moves, known = await desk.reading(table, lambda there: _deliveries(there, lots, evidence))
+        if not moves:
+            hint = "if the same goods have come again, give the new note's number (--evidence)"
+            raise Conflict.of("table", "the book has all of this already", hint=hint)
+        count = sum(len(each.moves) for each in moves)
+        receipt = await write_table(desk, DELIVERY, [*lots.lines.bodies(), *moves], count)
+        return DeliveryLoaded(
+            receipt=receipt,
+            items=len(lots.lines.new_items),
+            lots=count,
+            known=tuple(map(lots.named, known)),
+            unfit=tuple(lots.named(each) for each in lots.amounts if unfit(desk, *each)),
+            left_out=left_out,
+        )
+
+    @act(STOCK, example="counted.xlsx", words=taken)
+    async def stocktake(
+        self,
+        table: Annotated[
+            str,
+            Says(
+                form="table",
+                sheet=STOCKTAKE,
+                limit=LIST_CHARS_MAX,
+                help="a table with a line for each item and lot",
+            ),
+        ],
+    ) -> StocktakeLoaded:
+        """Load a count of the store.
+
+        The stock book is adjusted, and keeps the differences. A lot that the table lacks is not
+        counted.
+        """
+        desk, (lots, left_out) = self._desk, await self._lots(STOCKTAKE, table)
+        if (run := current().load) is None or run.writes:
+            reached(say("what patients got today"), say("load the table again"))
+            for code in sorted(lots.items.keys() & {item for _, item, _ in unbooked(desk)}):
+                await self._node.medicines.loose.book(item=code)
+        counts = await desk.reading(table, partial(_counts, lots=lots))
+        bodies = [*lots.lines.bodies(), *counts]
+        lying = ((code, lot) for code, some in lots.lying.items() for lot in some if some[lot])
+        return StocktakeLoaded(
+            receipt=await write_table(desk, STOCKTAKE, bodies, len(lots.amounts)),
+            items=len(lots.lines.new_items),
+            lots=len(lots.amounts),
+            differences=tuple(_differences(lots)),
+            not_counted=sum(each not in lots.amounts for each in lying),
+            left_out=left_out,
+        )

@@ -1,0 +1,247 @@
+"""Read the lines of an opening stock, a delivery note or a stock-take: item, amount, lot and date.
+
+A line that has passed ``medicines/table_products.py`` names its product by its code. A direct call
+has only the line's own words, and takes them for a listed medicine only if name and unit agree.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from collections.abc import Mapping
+from functools import cached_property, partial
+
+from p2pmed.errors import Conflict, Invalid, NotFound
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.finding import built, own_place
+from p2pmed.functions.importing.cells import Cells
+from p2pmed.functions.importing.publishing import in_transactions
+from p2pmed.functions.sheet_tables import LIST_LINES_MAX, Sheet
+from p2pmed.medical.supply.drugs import typed_code, typed_expiry
+from p2pmed.medical.supply.medicines import listing, old_items
+from p2pmed.medical.supply.medicines.known_products import KnownProducts
+from p2pmed.medical.supply.medicines.quantities import Unit as MedicineUnit
+from p2pmed.medical.supply.medicines.quantities import unit_in
+from p2pmed.medical.supply.medicines.rulebook.in_force import known_substances
+from p2pmed.medical.supply.medicines.rules import ROWS_MAX, Medicine, MedicineList
+from p2pmed.medical.supply.medicines.table_products import Decided, TableOf
+from p2pmed.medical.supply.medicines.tables import Substance
+from p2pmed.medical.supply.products import gtin_in
+from p2pmed.medical.supply.stockbook.own_packs import has_own_packs, item_at, items_used_here
+from p2pmed.medical.supply.stockbook.packs import with_packs
+from p2pmed.medical.supply.stockbook.quantities import counted, read_quantity, read_unit
+from p2pmed.medical.supply.stockbook.queries import items
+from p2pmed.medical.supply.stockbook.rules import StockItem, Unit
+from p2pmed.medical.supply.stockbook.stock_lists import prepare
+from p2pmed.sentences import say
+from p2pmed.values import Value, replace
+from p2pmed.wire.codec import Wire
+
+
+def stock_sheet(operation: str, of: TableOf) -> Sheet:
+    """The three tables have the same columns, so one remembered layout serves all."""
+    return Sheet(
+        vocabulary="opening",
+        columns=("item", "name", "unit", "packs", "gtin", "quantity", "lot", "expiry"),
+        needed=("item", "quantity"),
+        example="item,name,unit,packs,quantity,lot,expiry\n"
+        'gloves-m,"Gloves, medium",glove,box=100,3 boxes,L1,2038-06\n'
+        "gauze,Gauze 10 cm,roll,,40,,\n",
+        lines_max=LIST_LINES_MAX,
+        counts=("quantity",),
+        dates=("expiry",),
+        instead=(("item", "name"),),
+        prepare=partial(prepare, of=of),
+        prepare_at=lambda desk: partial(prepare, known=KnownProducts(desk), of=of),
+        loaded_by=operation,
+    )
+
+
+class StockTableLine(Value, kw_only=True):
+    """One line, in the book's terms."""
+
+    item: StockItem
+    quantity: int
+    number: str
+    """The lot's printed number."""
+    expiry: int
+
+
+class StockTableLines:
+    """Reads one table's lines, and collects the items and list rows that they need."""
+
+    def __init__(self, desk: Desk, decided: Decided, *, names_items: bool) -> None:
+        """Unless it ``names_items``, a new item needs a code of its own in the line."""
+        self._desk, self._state, self._place = desk, desk.state(), own_place(desk)
+        self._new_rows, self._names_items = decided.new_rows, names_items
+        self._rows = listing.medicines_at(self._state, self._place) | decided.new_rows
+        self._booked = {item.item for item in items(self._state)}
+        self._items: dict[str, StockItem] = {}
+        self._by_code = defaultdict[str, list[str]](list)
+        self._by_name = defaultdict[str, list[str]](list)
+        for item in items(self._state):
+            self._index(item)
+        self._changed: dict[str, StockItem] = {}
+
+    @property
+    def new_items(self) -> list[StockItem]:
+        """Those that had no name before."""
+        return [each for each in self._changed.values() if each.item not in self._booked]
+
+    def bodies(self) -> list[Wire]:
+        """What is written before the table's own entries."""
+        rows = [row for code, row in self._new_rows.items() if code in self._items]
+        return [*self._changed.values(), *in_transactions(MedicineList, rows, ROWS_MAX)]
+
+    def read(self, row: Cells) -> StockTableLine:
+        """Raises ``ConfigError``."""
+        medicine = self._medicine(row)
+        item = self._of_medicine(medicine, row) if medicine else self._own_item(row)
+        quantity = row["quantity"] if medicine else _with_unit(row)
+        line = StockTableLine(
+            item=item,
+            number=_lot(row["lot"]),
+            quantity=read_quantity(quantity, item),
+            expiry=typed_expiry(row["expiry"], self._desk.days) if row["expiry"] else 0,
+        )
+        if item != self._item(item.item):
+            if item.item not in self._items and item.item not in self._booked:
+                self._index(item)
+            self._items[item.item] = self._changed[item.item] = item
+        return line
+
+    def _index(self, item: StockItem) -> None:
+        self._by_code[item.item.casefold()].append(item.item)
+        self._by_name[item.name.casefold()].append(item.item)
+
+    def _item(self, code: str) -> StockItem | None:
+        """With this place's packs, and what earlier lines have added."""
+        if code not in self._items and (item := item_at(self._desk, code)):
+            self._items[code] = item
+        return self._items.get(code)
+
+    # --- a medicine in its own unit -------------------------------------------------------------
+
+    def _medicine(self, row: Cells) -> Medicine | None:
+        """The product of a line that counts its base units."""
+        word, name = row["unit"], " ".join(row["name"].split())
+        if row["item"]:
+            found = [*filter(None, [self._rows.get(row["item"])])]
+        else:
+            own = self._used_here.intersection(self._by_name[name.casefold()])
+            found = [] if own else self._listed.meant(name)
+        found = [e for e in found if self._counts(e, word) and (row["item"] or _may_be(e, name))]
+        return found[0] if len(found) == 1 else None
+
+    def _counts(self, row: Medicine, word: str) -> bool:
+        """A code that is bound to boxes means boxes, unless the line says tablets."""
+        item = self._item(row.code)
+        if item and word in ("", *(e for unit in item.units for e in (unit.one, unit.many))):
+            return bool(word in ("", item.units[0].one) and old_items.is_counted_in(item, row.unit))
+        is_worded = row.unit is not MedicineUnit.PIECE or word in ("", row.unit)
+        return is_worded and (not word or old_items.is_word_of(word, row.unit))
+
+    def _of_medicine(self, row: Medicine, cells: Cells) -> StockItem:
+        code = listing.stock_code(self._state, row)
+        item = self._item(code) or replace(listing.as_item(row, self._names), item=code)
+        gtins = (gtin_in(cells["gtin"], code),) if cells["gtin"] else ()
+        item = replace(item, gtins=tuple(dict.fromkeys((*item.gtins, *gtins))))
+        return built(lambda: with_packs(item, _packs(cells)))
+
+    @cached_property
+    def _listed(self) -> listing.MedicineIndex:
+        rows = listing.listed(self._state, self._place).values()
+        return listing.MedicineIndex(each for each in rows if not each.withdrawn)
+
+    @cached_property
+    def _used_here(self) -> set[str]:
+        return items_used_here(self._desk)
+
+    @cached_property
+    def _names(self) -> list[str]:
+        return [each.name for each in self._rows.values()]
+
+    # --- a supply, or a medicine in a unit of the line's own ------------------------------------
+
+    def _own_item(self, row: Cells) -> StockItem:
+        """The item whose code or whole name the line has, or the new one that it describes."""
+        code, name = row["item"], " ".join(row["name"].split())
+        by_name = self._by_name[(name or code).casefold()]
+        if name and not code:
+            code = by_name[0] if by_name else self._code_for(name, row["unit"])
+        by_code = self._by_code[code.casefold()]
+        if name and by_name and not {*by_name} & {*by_code}:
+            raise Conflict.of("name", "the item {0} is called so", by_name[0])
+        known = next(filter(None, map(self._item, (code, *by_code, *by_name))), None)
+        return self._known(known, name, row) if known else self._new(code, name, row)
+
+    def _code_for(self, name: str, unit: str) -> str:
+        """A medicine's code implies its unit. One that an earlier version made stays."""
+        code = old_items.code_for(name)
+        is_medicine = old_items.is_medicine(name, unit, self._tables)
+        if code in self._booked or not (unit and is_medicine):
+            return code
+        counted_in = old_items.unit_of_item(name, unit)
+        is_single = counted_in is not MedicineUnit.PIECE and old_items.is_word_of(unit, counted_in)
+        return listing.code_with_unit(name, counted_in if is_single else read_unit(unit).one)
+
+    @cached_property
+    def _tables(self) -> Mapping[str, Substance]:
+        return known_substances(self._state, self._place)
+
+    def _known(self, item: StockItem, name: str, row: Cells) -> StockItem:
+        packs = _packs(row)
+        if has_own_packs(self._state, item, self._place):
+            item = with_packs(item, packs)
+        gtins = {gtin_in(row["gtin"], item.item)} if row["gtin"] else set()
+        is_same = name.casefold() in ("", item.name.casefold())
+        if not (is_same and {*packs} <= {*item.units} and gtins <= {*item.gtins}):
+            raise Conflict(
+                say("{0} is known as {1}, counted as {2}", item.item, item.name, counted(item, 1)),
+                hint="leave name, packs and gtin empty if that is meant",
+            )
+        return item
+
+    def _new(self, code: str, name: str, row: Cells) -> StockItem:
+        if not (name and row["unit"] and (self._names_items or row["item"])):
+            raise NotFound.of(
+                "item",
+                "nothing is called {0} here",
+                repr((row["item"] or name)[:40]),
+                hint="give a new item a name and a unit"
+                if self._names_items
+                else "`p2pmed tables load` asks which product it is",
+            )
+        units = (read_unit(row["unit"]), *_packs(row))
+        gtins = (gtin_in(row["gtin"], code),) if row["gtin"] else ()
+        item = built(lambda: StockItem(item=code, name=name, units=units, gtins=gtins))
+        if item.fault:
+            raise Invalid(item.fault)
+        return item
+
+
+def _may_be(row: Medicine, name: str) -> bool:
+    """A name is looked up without its form, and a capsule is no tablet."""
+    return unit_in(name) in (None, row.unit)
+
+
+def _packs(row: Mapping[str, str]) -> list[Unit]:
+    return [read_unit(each) for each in row["packs"].replace(";", ",").split(",") if each]
+
+
+def _lot(cell: str) -> str:
+    """Raises ``ConfigError`` for a long number whose last digits a spreadsheet has lost."""
+    if re.fullmatch(r"\d([.,]\d+)?[Ee]\+\d+", cell):
+        raise Invalid.of(
+            "lot",
+            "the spreadsheet has shortened it to {0}",
+            cell[:20],
+            hint="give the column the format Text and type it again, or save the table as .xlsx",
+        )
+    return typed_code(cell)
+
+
+def _with_unit(row: Mapping[str, str]) -> str:
+    """A bare number counts the line's unit, which may be a pack of an item that is known."""
+    unit = read_unit(row["unit"]).one if row["unit"] else ""
+    return f"{row['quantity']} {unit}" if row["quantity"][-1:].isdecimal() else row["quantity"]
