@@ -34,7 +34,8 @@ async def test_a_device_joins_and_leaves_the_search(opened_at, meet):
 
 
 async def test_a_rebate_is_ended(opened_at, meet):
-    maker, payee = await opened_at("maker", "pharmacy", "shan/m"), await opened_at("payee")
+    maker = await opened_at("maker", "pharmacy", "shan/m", holds_all=True)
+    payee = await opened_at("payee")
     await meet(maker, payee)
     today, terms = maker.desk.days.this_day(), f"gtin,currency,per_pack\n{GTIN},CNY,5\n"
     contract = await maker.rebates.offer(payee.key, terms, start=today, end=today + 9)

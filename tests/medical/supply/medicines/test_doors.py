@@ -336,6 +336,7 @@ async def test_without_the_fact_every_door_gives(node: Any, door: str) -> None:
 
 WRITERS = {
     "care/prescriptions/fhir.py": "shows what prescription.issue and prescription.give wrote",
+    "care/prescriptions/origins.py": "asks which restriction an order inherits, and writes nothing",
     "care/prescriptions/service.py": "prescription.issue, prescription.give",
     "care/vaccines/service.py": "vaccines.give; elsewhere, skip and correct give nothing",
     "care/vaccines/counting.py": "the day's sum of doses, without patients",
