@@ -478,7 +478,8 @@ async def test_lent_keys_open_only_while_a_recorded_emergency_is_open(
     await hospital.sessions.unlock_default(PASSPHRASE)
     assert await is_shown(hospital, patient) == [True, True]
     told = [each for each in hospital.reads.of(patient) if each.author == hospital.key]
-    assert [(each.purpose, each.grants) for each in told] == [("ETREAT", (event.opening,))] * 2
+    # In each session: the timeline, and the search for her restricted diagnoses.
+    assert [(each.purpose, each.grants) for each in told] == [("ETREAT", (event.opening,))] * 4
     await meet(desk, hospital)
     await desk.emergency.close(event.opening)
     await meet(desk, hospital)
