@@ -359,5 +359,5 @@ def test_a_policy_names_each_category_once(desk: Desk) -> None:
     desk.ok(desk.clinic, FacilityPolicy(rows=(row,)), (), b"")
     found = policy_of(desk.ward.view, "Mu")
     assert found[Category.GENERAL] == (Audience.DEVICE, Audience.FACILITY)
-    assert found[Category.HIV_STI] == (Audience.DEVICE, Audience.EMERGENCY)
+    assert found[Category.HIV_STI] == (Audience.DEVICE, Audience.FACILITY, Audience.EMERGENCY)
     assert policy_of(desk.ward.view, "Li")[Category.GENERAL] != found[Category.GENERAL]

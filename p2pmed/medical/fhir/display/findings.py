@@ -187,7 +187,9 @@ def _family(members: Members) -> Iterator[str]:
 def _impression(members: Members) -> Iterator[str]:
     lines = summary.splitlines() if isinstance(summary := members.get("summary"), str) else ()
     # On one line, "Stop metformin" and "no fever" would read as one sentence.
-    yield "; ".join(filter(None, map(plain, lines))) if lines[1:] else worded(members, "summary")
+    # A note that we worded keeps its lines, and its translation.
+    is_typed = lines[1:] and "_summary" not in members
+    yield "; ".join(filter(None, map(plain, lines))) if is_typed else worded(members, "summary")
     for each in objects(members.get("finding")):
         yield concept_text(each.get("itemCodeableConcept"))
 
