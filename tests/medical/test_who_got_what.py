@@ -52,6 +52,8 @@ async def publish(county: Any) -> None:
     """Tables of an office: they know no patient."""
     await county.products.publish(f"gtin,name,unit,units\n{GTIN},Amoxicillin 250 mg,tablet,100\n")
     await county.prices.publish(f"gtin,amount,currency\n{GTIN},250.00,CNY\n")
+    await county.medicines.adopt()
+    await county.prices.set("Zinc 20 mg tablet", "3.50", currency="CNY", per=100)
     await county.prescriptions.publish(example())
     await county.vaccines.publish(since=0)
     await county.cold.publish()

@@ -19,7 +19,7 @@ FUNCTION: Final = Function(
     local=("p2pmed.medical.care.phones.lists",),
     places=CLINICS,
     context="records",
-    needs=("charts", "closing", "search", "timelines", "tokens", "vaccines", "visits"),
+    needs=("charts", "search", "timelines", "tokens", "vaccines", "visits"),
     erase="p2pmed.medical.care.phones.lists:erase",
     pages=(
         "p2pmed.medical.care.phones.pages:add_phones",

@@ -124,7 +124,8 @@ def _of_own_item(
         return None
     if facts := named.pop((_bare_name(row.name), row.unit), None):
         own = {"code": row.code, "gtins": (*facts.gtins, *row.gtins), "source": row.source}
-        return Medicine(**msgspec.structs.asdict(facts) | own)
+        fields: dict[str, Any] = msgspec.structs.asdict(facts) | own
+        return Medicine(**fields)
     if row.unit is Unit.PIECE and not NO_TABLET.search(f"{row.name} {item.units[0].one}"):
         return msgspec.structs.replace(row, form=forms.get(_bare_name(row.name), ""))
     return row
