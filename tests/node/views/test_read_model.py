@@ -255,7 +255,7 @@ async def test_a_locked_device_says_that_a_copy_is_left_until_it_is_unlocked(pai
     await until(lambda: node.key in receipts(node.state(), shred), "the receipt")
     assert receipts(node.state(), shred)[node.key].left == 1
     answered = [{"name": "Ward", "left": 1}, {"name": "Desk", "left": 0}]
-    assert erasure_words._done(answered) == "copies are left on Ward"
+    assert erasure_words._done({"answered": answered}) == "copies are left on Ward"
     await pair.stack.aclose()
     await pair.start()
     assert receipts(pair.node.state(), shred)[node.key].left == 0
