@@ -12,6 +12,7 @@ from p2pmed.functions.as_of import AsOf
 from p2pmed.functions.notes import has_field
 from p2pmed.functions.roles import ANYBODY
 from p2pmed.request import OperationCall, running_call, way_in
+from p2pmed.values import replace
 
 if TYPE_CHECKING:
     from p2pmed.functions.function import Act
@@ -64,7 +65,7 @@ def _note_completeness(
     awaited = [each for each in patients if timelines.is_awaited(each)]
     as_of, asking = None, node.desk.asking
     if awaited and asking.has_county and act and act.reads_to == "list" and act.roles == ANYBODY:
-        awaited, as_of = [], asking.as_of_own()
+        awaited, as_of = [], _as_of_list(node, awaited[0])
     if as_of is None and (dated := patients[:1] if is_one else awaited):
         as_of = reduce(AsOf.with_other, map(timelines.as_of, dated))
     if as_of and "as_of" not in call.notes and not has_field(answer, "as_of"):
@@ -72,3 +73,10 @@ def _note_completeness(
         call.as_of = as_of
     if not has_field(answer, "awaited") and (awaited or any(map(timelines.keyless, patients))):
         call.notes["record_incomplete"] = True
+
+
+def _as_of_list(node: Any, awaited: bytes) -> AsOf:
+    """The county's last news. A loss at this place may have taken registrations, so it is named."""
+    own, gaps = node.desk.scope.own_place, node.timelines.as_of(awaited).gaps
+    dated: AsOf = node.desk.asking.as_of_own()
+    return replace(dated, gaps=tuple(each for each in gaps if each.place == own))
