@@ -27,7 +27,7 @@ async def main() -> None:
         receipt = mu.receipt(saved.receipt.id)
         print(f"the visit is {receipt.level}")
         await receipt.replicated(2, timeout=10)
-        print(f"the visit is {receipt.level}")
+        print("the visit is on two computers")  # by now it may be final too
         place = await receipt.final(timeout=10)
         print(f"the visit is {receipt.level} at height {place.height}: {place.verdict.code}")
 

@@ -21,7 +21,7 @@ PUBLIC = {"p2pmed", "p2pmed.consensus", "p2pmed.medical", "p2pmed.testing"}
 SHOWN = {
     "village_clinic.py": [
         "the visit is stored",
-        "the visit is replicated(2)",
+        "the visit is on two computers",
         "the visit is final at height",
         "Tam sees: Encounter, Observation, Patient",
         "Keng sees: sealed, sealed, sealed",
