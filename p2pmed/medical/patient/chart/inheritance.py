@@ -169,10 +169,14 @@ def _restricted_visits(
     found, later = dict[str, Category](), dict[str, str]()
     for each in entries:
         is_event = each.members.get("resourceType") == "Encounter"
+        is_source = each.names[0] in now and (is_event or names_illness(each.members))
+        # An empty id means "no visit". As a key it would match every visit that follows none.
+        if not ((is_event or is_source) and (event := event_in(each.members))):
+            continue
         if is_event:
-            later[event_in(each.members)] = origin_in(each.members).follows
-        if each.names[0] in now and (is_event or names_illness(each.members)):
-            found.setdefault(event_in(each.members), now[each.names[0]])
+            later[event] = origin_in(each.members).follows
+        if is_source:
+            found.setdefault(event, now[each.names[0]])
     return {name: found[first] for name, first in later.items() if first in found} | found
 
 

@@ -89,6 +89,24 @@ async def test_a_restricted_visit_does_not_close_ordinary_treatments_for_good(pl
     assert [each for each in ("31 tablets", "10 tablets", "Riboflavin") if each in read] == []
 
 
+@pytest.mark.parametrize("illness", ["HIV disease", "Leprosy"], ids=["by words", "by hand"])
+async def test_a_restricted_diagnosis_of_no_visit_restricts_no_visit(places, meet, illness):
+    clinic, north, patient = places
+    visit = partial(clinic.visits.record, patient, because="checked")
+    await visit(diagnoses=["Hypertension"], gives=["Amlodipine 5 mg, 30 tablets"], at=days_ago(40))
+    added = await clinic.patients.add(found("Condition", illness, patient), patient=patient)
+    if illness == "Leprosy":
+        assert (await clinic.closing.close(patient, added.id)).copies == 0
+    assert (await clinic.closing.exposed()).entries == ()
+
+    saved = await visit(diagnoses=["Cough"], gives=["Zinc 20 mg, 5 tablets"], note="Drink more")
+    assert saved.closed == ()
+    await meet(clinic, north)
+    read = await read_at(north, patient)
+    assert [each for each in ("Amlodipine", "Zinc", "Drink more") if each not in read] == []
+    assert illness not in read
+
+
 async def test_the_visit_form_says_that_refills_are_closed(places):
     clinic, _, patient = places
     async with pages_of(clinic) as site:
