@@ -121,6 +121,8 @@ class StoredRows:
         self._long: dict[bytes, bytes | None] = {}
         self._scanned: dict[bytes, list[tuple[bytes, bytes]]] = {}
         """Short answers of ``scan`` for a table or one patient's rows, which are asked often."""
+        self._has_rows: dict[bytes, bool] = {}
+        """By table. Rules look each transaction up in some that are empty on most ledgers."""
         self.held: list[HeldState] = []
         """The state as it was after some blocks, the oldest first, while peers read it."""
         self.watched: dict[tuple[bytes, object], dict[bytes, None]] = {}
@@ -134,9 +136,21 @@ class StoredRows:
         except KeyError:
             if key in self._long:
                 return self._long[key]
+            if not self._may_have_rows(key[:OF_A_TABLE]):
+                return None
             value = self._disk.get(Space.STATE, self._ledger + key)
             self._keep(key, value)
             return value
+
+    def _may_have_rows(self, table: bytes) -> bool:
+        if table not in self._has_rows:
+            start = self._ledger + table
+            try:
+                found = bool(self._disk.scan(Space.STATE, start, start + b"\xff" * 257, limit=1))
+            except RottenRow:  # only the reader of that row is to meet it
+                found = True
+            self._has_rows[table] = found
+        return self._has_rows[table]
 
     def load(self, keys: Sequence[bytes]) -> None:
         """Prefetch ledger state rows with small values into the cache; keys are of one length."""
@@ -194,6 +208,7 @@ class StoredRows:
         tables = {key[:OF_A_TABLE]: None for key in changes}
         for table in tables:
             scanned.pop(table, None)
+            self._has_rows[table] = True
         for watch, written in list(self.watched.items()):
             prefix = watch[0]
             if len(prefix) < OF_A_TABLE or prefix[:OF_A_TABLE] in tables:

@@ -153,6 +153,11 @@ class StagedMap:
         return self._open_bytes + self._flight_bytes
 
     @property
+    def open_rows(self) -> int:
+        """How many rows the next commit writes."""
+        return sum(map(len, self._open.values()))
+
+    @property
     def dirty(self) -> bool:
         """Whether anything was staged since the last seal."""
         return bool(self._open)

@@ -11,6 +11,9 @@ BRIEF_BYTES: Final = 1024 * 1024
 BRIEF_BYTES_A_S: Final = 100_000_000
 """Under load, commits up to this size run on the event loop if the disk writes at this rate. A
 thread waits for the interpreter's lock after each statement, which a busy loop keeps for 5 ms."""
+BRIEF_ROWS: Final = 128
+"""More rows are those of single transactions. Written in a thread, they let the next block grow:
+on the loop a block had a third fewer, and the rate fell by an eighth."""
 STALL_S: Final = 0.1
 QUICK_S: Final = 0.003
 """A flush that is this short holds the event loop for less than a slice of the node's driver.
@@ -37,9 +40,10 @@ class Pace:
         """Seconds beyond those of ``BRIEF_BYTES_A_S``, and sizes."""
         self._late: deque[float] = deque(maxlen=SAMPLES)
 
-    def is_brief(self, size: int) -> bool:
+    def is_brief(self, size: int, rows: int = 1) -> bool:
         """Whether a commit of ``size`` bytes may run on the event loop's thread."""
-        return (self.is_quick and size <= SMALL_BYTES) or (self._takes_load and size <= BRIEF_BYTES)
+        is_bearable = size <= BRIEF_BYTES and rows <= BRIEF_ROWS
+        return (self.is_quick and size <= SMALL_BYTES) or (self._takes_load and is_bearable)
 
     def note(self, seconds: float, size: int) -> None:
         """Writing and flushing ``size`` bytes of rows took so long."""

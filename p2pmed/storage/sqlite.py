@@ -248,7 +248,8 @@ class SqliteDisk:
     def commits_at_once(self) -> bool:
         """Whether a commit would now run on the event loop's thread."""
         is_busy = self._writing or self._turn.locked() or self._journal.is_full(2)
-        return self._pace.is_brief(self.staged_bytes) and not is_busy and not self._scrubbing
+        is_brief = self._pace.is_brief(self.staged_bytes, self._staged.open_rows)
+        return is_brief and not is_busy and not self._scrubbing
 
     async def commit(self) -> int:
         """Make everything staged before the call durable; return the rows this call wrote.
@@ -303,7 +304,7 @@ class SqliteDisk:
             with self._breaking("committing"):
                 while self._journal.is_full(2) and (piece := self._journal.next_piece(sys.maxsize)):
                     await self._write(piece)
-                at_once = self._pace.is_brief(batch.size_bytes)
+                at_once = self._pace.is_brief(batch.size_bytes, len(batch))
                 piece, is_tiny = self._journal.append(batch), batch.size_bytes <= TINY_BYTES
                 took = await self._write(piece, at_once=at_once, is_tiny=is_tiny)
                 self._pace.note(took, batch.size_bytes)

@@ -75,3 +75,16 @@ def test_a_repeated_scan_sees_what_was_written_since() -> None:
                 value,
                 b"new",
             )
+
+
+def test_an_empty_table_is_read_from_the_disk_once_until_it_gets_a_row(monkeypatch) -> None:
+    disk = MemoryDisk()
+    StoredRows(disk, bytes(32)).write(b"ab old", b"1")
+    rows, asked, get = StoredRows(disk, bytes(32)), [], MemoryDisk.get
+    monkeypatch.setattr(MemoryDisk, "get", lambda *given: asked.append(given) or get(*given))
+    assert [rows.get(b"aa" + bytes([each])) for each in range(9)] == [None] * 9
+    assert not asked
+    assert rows.get(b"ab old") == b"1"
+    rows.write(b"aa new", b"2")
+    rows._cache.clear()
+    assert rows.get(b"aa new") == b"2"

@@ -337,6 +337,7 @@ def test_under_load_a_quick_disk_takes_large_commits_on_the_loop(
         is_brief,
         False,
     ]
+    assert [judged.is_brief(200_000, rows) for rows in (128, 129)] == [is_brief, False]
 
 
 def test_a_merge_that_was_cut_off_goes_on():
