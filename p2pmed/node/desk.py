@@ -443,7 +443,12 @@ class NodeDesk:
 
     def verdict_status(self, entry: Entry) -> VerdictStatus:
         """Return whether this ledger applied a transaction, rejected it, or does not judge it."""
-        return self._node.receipt(entry.id).verdict.status
+        verdict = self._node.receipt(entry.id).verdict
+        # A village that holds only its part lacks what others' transactions refer to.
+        lacks = verdict.code == Rejection.REFERENCE_MISSING and self.scope.held
+        if lacks and self.is_judged_elsewhere(entry.author):
+            return VerdictStatus.ELSEWHERE
+        return verdict.status
 
     @property
     def network(self) -> bytes:

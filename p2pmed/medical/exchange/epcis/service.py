@@ -121,14 +121,15 @@ class Epcis:
         query = read_query({"orderBy": "eventTime", **asked}, self.index.prefixes)
         found: list[Seen] = []
         numbers = self.index.find(query)
+        more = len(numbers)
         for number in numbers:
-            event = await self.index.read(number)
+            event, more = await self.index.read(number), more - 1
             if event is not None:
                 found.append(words.seen(event))
             codes = sum(len(each.about) for each in found)
             if len(found) >= min(TOLD_MAX, query.first or TOLD_MAX) or codes >= CODES_TOLD_MAX:
                 break
-        return FoundEvents(events=tuple(found), more=max(0, len(numbers) - len(found)))
+        return FoundEvents(events=tuple(found), more=more)
 
     @act(STOCK, example="0614141000005")
     async def place(
