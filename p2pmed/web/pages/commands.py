@@ -15,7 +15,14 @@ from p2pmed.sentences import say
 
 COMMAND: Final = re.compile(r"`(?:p2pmed )?([^`]+)`")
 RENEW: Final = say("Renew this computer’s credential")
-PAGES: Final = {"drives": "/backups", "kits": "/kits", "staff": "/staff", "update": "/updates"}
+PAGES: Final = {
+    "discrepancies": "/mesh",
+    "drives": "/backups",
+    "kits": "/kits",
+    "peers": "/mesh",
+    "staff": "/staff",
+    "update": "/updates",
+}
 """Functions whose commands have a page of their own, which is shown in place of a form."""
 
 

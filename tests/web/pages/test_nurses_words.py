@@ -25,7 +25,7 @@ from p2pmed.node.functions import functions, not_offered
 from p2pmed.node.stick import words as stick_words
 from p2pmed.sentences import say
 from p2pmed.web import catalogues
-from p2pmed.web.pages.commands import COMMAND
+from p2pmed.web.pages.commands import COMMAND, linked
 from p2pmed.web.pages.field_words import called, offered
 from p2pmed.web.pages.languages import Language
 from p2pmed.web.pages.staff_wording import FOR_STAFF
@@ -154,6 +154,15 @@ def test_programs_and_pages_get_each_their_own_words(code):
         assert not technical_in(language.told(text))
         assert "bed.take" not in language.told(text)
     assert (language.told(titled("drug.dispense")) == "hand-over of a pack") == (code == "en")
+
+
+@pytest.mark.parametrize("command", ["peers", "discrepancies"])
+async def test_a_nurse_who_follows_a_daily_notice_reads_no_technical_form(clinic, command):
+    await clinic.node.service("staff").add("Ma Aye", words=PASSPHRASE, roles=(StaffRole.NURSE,))
+    await clinic.post("/signin", person="Ma Aye", words=PASSPHRASE, to="/find")
+    [link] = re.findall('href="(.*?)"', linked(f"see `p2pmed {command}`", str))
+    page = await clinic.get(link)
+    assert (link, technical_on(link, page)) == ("/mesh", [])
 
 
 def test_a_title_belongs_to_one_type():
