@@ -102,7 +102,7 @@ class Results:
         if getattr(act.answer, "__name__", "") == "Receipt":
             yield f"Result: {_receipt(act.wrote)}."
         elif act.answer in self._uses and act.answer not in self._shared:
-            yield from self._described(act.answer, page, "Result: ")
+            yield from self._described(act.answer, page, "Result: ", act.help)
         else:
             yield f"Result: {type_text(act.answer, partial(self._link, page))}."
 
@@ -117,14 +117,17 @@ class Results:
                 yield f"### {title}"
                 yield from self._described(each, page, "")
 
-    def _described(self, result: type, page: str, before: str) -> Iterator[str]:
+    def _described(self, result: type, page: str, before: str, said: str = "") -> Iterator[str]:
+        """The class's summary is left out where the operation has ``said`` the same."""
         also = (
             f" It has the fields of {_receipt(result.named)}."
             if issubclass(result, Written)
             else ""
         )
-        yield f"{before}{cell(summary(result))}{also}"
-        if fields := fields_of(result):
+        fields, told = fields_of(result), cell(summary(result))
+        is_repeated = fields and _repeats(told, said)
+        yield f"{before.rstrip()}{also}" if is_repeated else f"{before}{told}{also}"
+        if fields:
             yield _table(FIELDS, (self._row(each, page) for each in fields))
 
     def _row(self, field: Field, page: str) -> str:
@@ -136,6 +139,12 @@ class Results:
         at, title = self._places[result]
         file = "" if at == page else f"{at}.md"
         return f"[{result.__name__}]({file}#{title.lower().replace(' ', '-')})"
+
+
+def _repeats(sentence: str, said: str) -> bool:
+    """Whether at least half of a sentence's longer words have been ``said``."""
+    words, known = (set(re.findall("[a-z]{4,}", each.lower())) for each in (sentence, said))
+    return bool(known) and 2 * len(words & known) >= len(words)
 
 
 def _receipt(id_name: str) -> str:
