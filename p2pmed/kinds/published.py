@@ -109,15 +109,18 @@ class Offers(Table[RowT]):
         prefix: bytes,
         author: Callable[[RowT], bytes],
         is_answered: Callable[[Readable, bytes], bool],
+        acting_for: Callable[[Readable, bytes], list[bytes]] = lambda view, author: [author],
     ) -> None:
+        """``acting_for`` gives the devices that may withdraw in an author's name."""
         super().__init__(name, row, prefix)
-        self._author, self.is_answered = author, is_answered
+        self._author, self.is_answered, self._acting_for = author, is_answered, acting_for
         OFFERS_BY_PREFIX[prefix] = self
 
     def is_withdrawn(self, view: Readable, offer: bytes) -> bool:
         """Whether its author took it back, in time or not."""
         row = self.get(view, offer) if any(view.scan(WITHDRAWN.key(self.prefix))) else None
-        return bool(row and WITHDRAWN.get(view, self.prefix, self._author(row), offer))
+        devices = self._acting_for(view, self._author(row)) if row else ()
+        return any(WITHDRAWN.get(view, self.prefix, each, offer) for each in devices)
 
     def is_listed(self, view: Readable, offer: bytes) -> bool:
         """Whether it is still offered, or somebody relies on it."""

@@ -9,7 +9,7 @@ means the first laptop that starts from it. Implements ``spec/identity.md``, cla
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any, Final
 
 from p2pmed.identity.credentials import covers
@@ -88,13 +88,44 @@ def successors(view: Readable, place: str, box: bytes) -> Iterator[tuple[bytes, 
         box = box_id(new.box_key)
 
 
+def with_successors(view: Readable, device: bytes) -> list[bytes]:
+    """A device, its replacement, that one's, and so on."""
+    old = member(view, device)
+    later = successors(view, old.place, box_id(old.box_key)) if old and old.revoked else ()
+    return [device, *(key for key, _ in later)]
+
+
+def in_office(view: Readable, device: bytes) -> bytes:
+    """The device itself, or its latest replacement: the one for which new keys are encrypted."""
+    return with_successors(view, device)[-1]
+
+
+def with_predecessors(view: Readable, device: bytes) -> list[bytes]:
+    """A device, and then those that it succeeds, the latest first."""
+    return [device, *(row.device for row in _succeeded(view, device))]
+
+
+def continued(view: Readable, device: bytes, has_begun: Callable[[bytes], bool]) -> bytes:
+    """The key under which a device keeps something that has one owner, such as a journal.
+
+    That is its own, unless it has begun none and a predecessor has.
+    """
+    line = with_predecessors(view, device)
+    return next(filter(has_begun, line), device) if len(line) > 1 else device
+
+
 def succession_refs(view: Readable, device: bytes) -> list[bytes]:
     """The transactions by which a device succeeds others, which its own must come after."""
+    return [row.id for row in _succeeded(view, device)]
+
+
+def _succeeded(view: Readable, device: bytes) -> list[_SuccessorRow]:
     if (who := member(view, device)) is None:
         return []
     rows = _SUCCESSORS.scan(view, _name(who.place))
     own = box_id(who.box_key)
-    return [row.id for box, row in rows if box != own and is_or_succeeds(view, who, box)]
+    found = (row for box, row in rows if box != own and is_or_succeeds(view, who, box))
+    return sorted(found, key=lambda row: row.hlc, reverse=True)
 
 
 def _is_revoked_at(old: Member | None, place: str, box: bytes) -> bool:

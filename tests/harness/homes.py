@@ -16,6 +16,7 @@ import pytest
 from county_post import CountyPost
 
 from p2pmed import Config, MeshPolicy
+from p2pmed.node.access.recovery import take_over
 from p2pmed.node.core.partial.scope import VILLAGE_ROLES
 from p2pmed.node.home.setup import create_network, init_home, self_enrol
 from p2pmed.node.node import Node, open_node
@@ -112,11 +113,18 @@ async def opened_at(
     async with AsyncExitStack() as stack:
 
         async def make(
-            name: str, role: Any = "clinic", place: str = "shan/mu", *, holds_all: bool = False
+            name: str,
+            role: Any = "clinic",
+            place: str = "shan/mu",
+            *,
+            holds_all: bool = False,
+            words: str = "",
         ) -> Node:
             home, roles = tmp_path / name, [role] if isinstance(role, str) else list(role)
             holds_all = holds_all or _all_hold_all(request)
             _enrol(care_authority, home, name, roles, place, holds_all=holds_all)
+            if words:  # a lost device's recovery words
+                take_over(home, words, PASSPHRASE)
             return await stack.enter_async_context(
                 open_node(home, passphrase=PASSPHRASE, network=False)
             )

@@ -18,6 +18,7 @@ from p2pmed.medical.insurance.claims.answers import Claim
 from p2pmed.medical.insurance.claims.spelled_rules import spelled_rule
 from p2pmed.medical.insurance.claims.views import unsettled
 from p2pmed.medical.node_types import Node
+from p2pmed.medical.offices import stands_for
 from p2pmed.medical.pages.links import branches
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.supply.drugs.answers import RecalledLot
@@ -146,7 +147,9 @@ def _page(
         may_settle=may_write(node, "claim.adjudicate"),
         may_recall=may_write(node, "drug.recall"),
         open_claims=len(node.scheme.book.to_do()),
-        has_contracts=any(row.terms.insurer == node.key for _, row in PRODUCTS.scan(node.state())),
+        has_contracts=any(
+            stands_for(node.desk, row.terms.insurer) for _, row in PRODUCTS.scan(node.state())
+        ),
         may_insure=may_write(node, "policy.issue"),
         may_publish=may_write(node, "price.list"),
         stopped=stopped,
@@ -176,7 +179,7 @@ def _contracts(node: Node) -> list[Contract]:
             pays=spelled_rule(row.terms.allowed),
         )
         for product, row in PRODUCTS.scan(node.state())
-        if row.terms.hospital == node.key and not row.approved
+        if stands_for(node.desk, row.terms.hospital) and not row.approved
     ]
 
 

@@ -15,8 +15,9 @@ from p2pmed.functions.finding import DIGITS_MIN, find_one
 from p2pmed.identity.keys import short_id
 from p2pmed.identity.keystore import KEYSTORE_BYTES_MAX, open_keystore
 from p2pmed.identity.persons import PersonKeys
+from p2pmed.kinds.registry import Member
 from p2pmed.mesh.membership import MEMBERS, member
-from p2pmed.sentences import say
+from p2pmed.sentences import joined, say
 from p2pmed.storage.given import read_given
 from p2pmed.wire.typed_codes import is_same_code, read_hex
 from p2pmed.world import Space
@@ -56,6 +57,14 @@ def find_entry_id(node: Writing, text: str, *, also: Iterable[bytes] = ()) -> by
     return rows[0]
 
 
+def _several(named: list[tuple[bytes, Member]]) -> ConfigError:
+    keys = (
+        say("{0} (revoked)", key.hex()[:8]) if row.revoked else key.hex()[:8] for key, row in named
+    )
+    hint = say("give the first digits of the key instead: {0}", joined(", ", keys))
+    return ConfigError(say("{0} devices are called so", len(named)), hint=hint)
+
+
 def find_device(desk: Desk, text: str, *, working_first: bool = False) -> bytes:
     """A member's device key by its name, its short number, or the first digits of the key.
 
@@ -73,10 +82,7 @@ def find_device(desk: Desk, text: str, *, working_first: bool = False) -> bytes:
     if len(named) == 1:
         return named[0]
     if len(named) > 1:
-        raise ConfigError(
-            say("{0} devices are called so", len(named)),
-            hint="give the first digits of the key instead",
-        )
+        raise _several([(key, row) for key, row in members if key in named])
     digits = read_hex(wanted)
     if len(digits) < DIGITS_MIN or not set(digits) <= set("0123456789abcdef"):
         raise _no_member(desk, wanted)

@@ -18,6 +18,8 @@ from p2pmed.functions.partly_saved import note_saved
 from p2pmed.kinds.fields import check_fields, check_types
 from p2pmed.ledger.drafts import Draft, LocalRows
 from p2pmed.ledger.transaction import Entry
+from p2pmed.limits import REFS_MAX
+from p2pmed.mesh.successors import succession_refs
 from p2pmed.node.core import events
 from p2pmed.node.core.logs.admission import Admission
 from p2pmed.node.writing.repeats import books, noting
@@ -68,7 +70,7 @@ class Submissions:
         await node.desk.check_public_texts([*whole, (drafts[-1].subject, said)])
         if node.inner.core.answers.kept:
             await node.desk.before_writing(drafts)
-        signed = tuple(self._attributed(draft) for draft in drafts)
+        signed = tuple(self._attributed(draft) for draft in self._as_successor(drafts, said))
         local = noting(node, signed, local)
         for application in node.applications:
             local = application.before_write(node, bodies, signed, local)
@@ -83,6 +85,18 @@ class Submissions:
             note_saved(receipts)
         for application in self._node.applications:
             application.after_write(self._node, receipts)
+
+    def _as_successor(self, drafts: Sequence[Draft], said: Wire) -> Sequence[Draft]:
+        """What every ledger judges comes after the transactions that made its author a successor.
+
+        Else a village could refuse it before it knows for whom the author acts.
+        """
+        desk, first = self._node.desk, drafts[0]
+        if not desk.kind_of(said).everywhere:
+            return drafts
+        inherited = filter(desk.is_in_logs, succession_refs(desk.so_far, desk.key))
+        refs = (*first.refs, *(each for each in inherited if each not in first.refs))
+        return [replace(first, refs=refs), *drafts[1:]] if len(refs) <= REFS_MAX else drafts
 
     def _attributed(self, draft: Draft) -> Draft:
         """``draft`` as an act of whoever is at the device, unless it names somebody."""

@@ -27,6 +27,7 @@ from p2pmed.medical.insurance.arbitration.texts import (
     Statement,
     decide,
 )
+from p2pmed.medical.offices import stands_for
 from p2pmed.medical.record.access.patient_keys import Hand
 from p2pmed.medical.record.category_keys import Category, CategoryKey
 from p2pmed.medical.record.decided_entries import sealed_category
@@ -34,6 +35,7 @@ from p2pmed.medical.record.sealed import open_body
 from p2pmed.medical.record.telling import key_of_one, told_key
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.postponing import all_postponed
+from p2pmed.mesh.successors import acts_as
 from p2pmed.values import Discreet
 from p2pmed.wire import cbor, codec
 from p2pmed.wire.codec import Wire
@@ -107,13 +109,13 @@ class DisputeFile:
         node, matter = self._node, self.matter
         if self.speaker:
             return Side.PATIENT if self.speaker.person == matter.speaker else ""
-        if side := rules.side_of(matter, node.key, member(self._state, node.key)):
+        if side := rules.side_of(self._state, matter, node.key, member(self._state, node.key)):
             return side
         person = node.sessions.person
         is_seated = bool(self.panels) and person in self.panels[-1].people
         if is_seated and not rules.unfit(self._state, matter, person, self.now):
             return ARBITER
-        return OFFICE if node.key == matter.office else ""
+        return OFFICE if stands_for(node.desk, matter.office) else ""
 
     @cached_property
     def _secrets(self) -> Mapping[bytes, Any]:
@@ -208,7 +210,8 @@ class DisputeFile:
     def _lacks_step(self) -> bool:
         """Whether a step of the office waits here for what it rests on."""
         waiting = (name for name, row in all_postponed(self._state) if row.kind in OFFICE_STEPS)
-        entries = (e for e in map(self._node.find, waiting) if e and e.author == self.matter.office)
+        found = filter(None, map(self._node.find, waiting))
+        entries = (each for each in found if acts_as(self._state, each.author, self.matter.office))
         return any(getattr(self._node.body(each), "dispute", b"") == self.id for each in entries)
 
     def _stage_by_steps(self) -> Stage:
@@ -278,9 +281,9 @@ class DisputeFile:
         found = {}
         if role in (OFFICE, ARBITER):
             needs_one = stage in (Stage.PANEL, Stage.APPEALED)
-            if self._node.key == matter.office and stage is Stage.TO_CLOSE:
+            if stands_for(self._node.desk, matter.office) and stage is Stage.TO_CLOSE:
                 found["close"] = True
-            elif self._node.key == matter.office and (is_running or needs_one):
+            elif stands_for(self._node.desk, matter.office) and (is_running or needs_one):
                 found["seat"] = needs_one or self.is_overdue
             if role == ARBITER and stage is Stage.VOTES:
                 voters = (each.people for each in self.of(Step.VOTE, self.panels[-1]))

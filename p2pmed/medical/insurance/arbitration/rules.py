@@ -29,6 +29,7 @@ from p2pmed.medical.record.sealed import Sealed
 from p2pmed.medical.record.telling import Told
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.qualifications import ARBITER_SCOPES, is_registered, qualifications, qualified
+from p2pmed.mesh.successors import acts_as
 from p2pmed.wire import cbor
 from p2pmed.wire.codec import Bytes32, OptionalId, Text, TimeMs, Wire
 from p2pmed.wire.hashing import digest
@@ -214,10 +215,10 @@ def steps(view: Readable, dispute: bytes, *which: Step) -> list[StepRow]:
     return sorted(found, key=lambda row: (row.hlc, row.id))
 
 
-def side_of(matter: Matter, device: bytes, known: Member | None) -> Side | None:
+def side_of(view: Readable, matter: Matter, device: bytes, known: Member | None) -> Side | None:
     """For which party a device speaks. A patient has no device, and speaks by a signature."""
     found = None
-    if device == matter.insurer:
+    if matter.insurer and acts_as(view, device, matter.insurer):
         found = Side.INSURER
     elif known and known.place == matter.provider and not CARERS.isdisjoint(known.roles):
         found = Side.PROVIDER
@@ -227,7 +228,7 @@ def side_of(matter: Matter, device: bytes, known: Member | None) -> Side | None:
 def is_partial(view: Readable, matter: Matter, device: bytes) -> bool:
     """Whether a device is the provider's or the insurer's, who both have a stake in a claim."""
     known, head = member(view, device), claim_head(view, matter.claim) if matter.claim else None
-    if known is None or (head is not None and device == head.insurer):
+    if known is None or (head is not None and acts_as(view, device, head.insurer)):
         return True
     return known.place == matter.provider and not CARERS.isdisjoint(known.roles)
 
@@ -295,7 +296,10 @@ def _check_open(act: Act[DisputeOpen], view: View) -> Checked:
             return Rejection.CLAIM_UNKNOWN
         if head.provider != matter.provider or matter.insurer not in (b"", head.insurer):
             return Rejection.REFERENCE_MISMATCH
-    if not matter.speaker and side_of(matter, act.entry.author, act.member) != matter.claimant:
+    if (
+        not matter.speaker
+        and side_of(view, matter, act.entry.author, act.member) != matter.claimant
+    ):
         return Rejection.NOT_THE_PARTY
     office = member(view, matter.office)
     if office is None or OVERSEERS.isdisjoint(office.roles):
@@ -321,10 +325,10 @@ def _open(act: Act[DisputeOpen], view: View) -> None:
         note_dispute(view, row.matter.claim, act.entry.id, has_ended=False)
 
 
-def _speaker(act: Act[Submission], matter: Matter) -> Side | None:
+def _speaker(act: Act[Submission], view: View, matter: Matter) -> Side | None:
     body = act.body
     if body.word is None:
-        return side_of(matter, act.entry.author, act.member)
+        return side_of(view, matter, act.entry.author, act.member)
     said = body.dispute, int(body.step), body.panel, body.sealed.commitment
     is_patient = body.word.signer == matter.speaker and _holds(act, body.word, *said)
     return Side.PATIENT if is_patient else None
@@ -342,7 +346,7 @@ def _check_submit(act: Act[Submission], view: View) -> Checked:
         return Rejection.MALFORMED
     if row is None or (on_decision and _panel(view, body.dispute, body.panel) is None):
         return Refused.UNKNOWN
-    side = _speaker(act, row.matter)
+    side = _speaker(act, view, row.matter)
     if side is None or (body.step is Step.WITHDRAW and side != row.matter.claimant):
         return Rejection.NOT_THE_PARTY
     return None
@@ -367,7 +371,7 @@ def _submit(act: Act[Submission], view: View) -> None:
     """
     row = DISPUTES.get(view, act.body.dispute)
     assert row is not None  # the check has read it
-    _note(act, view, act.body.step, side=_speaker(act, row.matter), panel=act.body.panel)
+    _note(act, view, act.body.step, side=_speaker(act, view, row.matter), panel=act.body.panel)
     if row.matter.insurer and act.body.step is Step.WITHDRAW:
         note_dispute(view, row.matter.claim, act.body.dispute, has_ended=True)
 
@@ -378,7 +382,7 @@ def _check_seat(act: Act[PanelSeat], view: View) -> Checked:
         return Rejection.MALFORMED
     if row is None:
         return Refused.UNKNOWN
-    if act.entry.author != row.matter.office:
+    if not acts_as(view, act.entry.author, row.matter.office):
         return Rejection.NOT_THE_PARTY
     own = steps(view, body.dispute, Step.PANEL, Step.CLOSE)
     if any(each.step is Step.CLOSE and each.appeal >= body.appeal for each in own):
@@ -440,7 +444,7 @@ def _check_close(act: Act[DisputeClose], view: View) -> Checked:
     panels = steps(view, body.dispute, Step.PANEL)
     if row is None or not panels:
         return Refused.UNKNOWN
-    if act.entry.author != row.matter.office:
+    if not acts_as(view, act.entry.author, row.matter.office):
         return Rejection.NOT_THE_PARTY
     if body.order is not None and not row.matter.insurer:
         return Rejection.MALFORMED

@@ -23,6 +23,7 @@ from p2pmed.identity.persons import Countersignature
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.roles import OVERSEERS
 from p2pmed.ledger.drafts import Draft
+from p2pmed.ledger.lane import is_side_log
 from p2pmed.medical.care.surgery import surgery_row
 from p2pmed.medical.care.surgery.service import OperationId
 from p2pmed.medical.insurance.arbitration import matters, rules, words
@@ -51,6 +52,7 @@ from p2pmed.medical.insurance.arbitration.texts import (
     Statement,
 )
 from p2pmed.medical.insurance.scheme import ClaimId, Order, Status
+from p2pmed.medical.offices import holder_of, stands_for
 from p2pmed.medical.record.access.case_texts import sealed_drafts
 from p2pmed.medical.record.access.patient_keys import Hand, at_hand
 from p2pmed.medical.record.access.restricting import decide_entry
@@ -58,7 +60,7 @@ from p2pmed.medical.record.decided_entries import DecidedEntry, contents_of, sea
 from p2pmed.medical.record.keyring import Wrapped
 from p2pmed.medical.record.sealed import Sealed, seal_body
 from p2pmed.medical.record.telling import tell_key
-from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.mesh.membership import MEMBERS
 from p2pmed.mesh.qualifications import is_registered, qualified
 from p2pmed.sentences import say
 from p2pmed.storage.given import local_path
@@ -229,7 +231,7 @@ class Arbitration:
         judged, is_patient = matters.read_claim(self._node, claim, card), card is not None
         if judged is None:
             raise self._unopened(claim)
-        claimant = Side.INSURER if judged.insurer == self._desk.key else Side.PROVIDER
+        claimant = Side.INSURER if stands_for(self._desk, judged.insurer) else Side.PROVIDER
         claimant = Side.PATIENT if is_patient else claimant
         respondent = against or (Side.PROVIDER if claimant is Side.INSURER else Side.INSURER)
         if respondent in (claimant, Side.PATIENT):
@@ -579,7 +581,7 @@ class Arbitration:
         return self._node.sessions.countersign(PURPOSE, rules.signed(self._desk.key, *said))
 
     def _box(self, device: bytes) -> bytes:
-        known = member(self._desk.state(), device)
+        known = holder_of(self._desk.state(), device)
         if known is None:
             raise NotFound("no such device is known here")
         return known.box_key
@@ -605,6 +607,14 @@ class Arbitration:
         with self._node.reader.nameless():
             return await decide_entry(self._node, whose, text, typed=secret_in_text)
 
+    def _office_opening(self, body: Wire) -> list[bytes]:
+        """A computer that gets all logs at once must know the office before it judges a dispute."""
+        if not isinstance(body, rules.DisputeOpen):
+            return []
+        logs = self._desk.logs
+        own = (each.key for each in logs.of_author(body.matter.office) if not is_side_log(each.key))
+        return [*filter(None, (logs.id_at(each, 0) for each in own))][:1]
+
     async def _write(
         self, make: Callable[[Sealed], Wire], text: DecidedEntry[TextT], key: bytes, name: bytes,
         then: Sequence[Wire] = (),
@@ -621,7 +631,7 @@ class Arbitration:
         verdict = self._desk.held_back.verdict(body, name)
         if not verdict.applied:
             raise Conflict(say(self._desk.meaning(verdict.code)), code="refused")
-        refs = await references(node, body, b"", ())
+        refs = await references(node, body, b"", self._office_opening(body))
         # Signed above: the node finishes a draft in its own task, where another person is current.
         drafts = sealed_drafts(sealed, lambda e: replace(body, sealed=e), patient=name, refs=refs)
         for each in then:
@@ -635,6 +645,8 @@ def unfinished(desk: Desk) -> list[str]:
     count = sum(
         not rules.steps(state, key, Step.CLOSE, Step.WITHDRAW)
         for key, row in rules.DISPUTES.scan(state)
-        if row.matter.provider == place or desk.key in (row.matter.office, row.matter.insurer)
+        if row.matter.provider == place
+        or stands_for(desk, row.matter.office)
+        or stands_for(desk, row.matter.insurer)
     )
     return [say("end the disputes that are still open: {0}", count)] if count else []

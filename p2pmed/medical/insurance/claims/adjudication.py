@@ -26,6 +26,7 @@ from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable
 from p2pmed.medical.record.records import record_row
+from p2pmed.mesh.successors import with_successors
 from p2pmed.wire.codec import Bytes32, OptionalId, TimeMs, Wire
 
 CONDITIONS_MAX: Final = 16
@@ -195,7 +196,9 @@ def _is_approved(view: Readable, product: bytes) -> bool:
     return bool((row := product_row(view, product)) and row.approved)
 
 
-PRODUCTS: Final = Offers("product", ProductRow, b"pr", lambda row: row.terms.insurer, _is_approved)
+PRODUCTS: Final = Offers(
+    "product", ProductRow, b"pr", lambda row: row.terms.insurer, _is_approved, with_successors
+)
 """Key: id of the publish transaction (32)."""
 PRODUCT_NAMES: Final = Table("product_name", NamedRow, b"pn")
 """Key: insurer (32) + version (4) + code."""

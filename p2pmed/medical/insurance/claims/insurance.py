@@ -48,6 +48,7 @@ from p2pmed.medical.insurance.claims.adjudication import (
 )
 from p2pmed.medical.record.records import first_version, record_row
 from p2pmed.mesh.membership import member
+from p2pmed.mesh.successors import acts_as, with_successors
 from p2pmed.values import replace
 
 Visit: TypeAlias = Callable[[Readable, bytes], bytes]
@@ -88,7 +89,7 @@ def _product_name(body: ProductPublish) -> tuple[bytes, ...]:
 
 def _check_publish(act: Act[ProductPublish], view: View) -> Checked:
     body = act.body
-    if body.insurer != act.entry.author:
+    if not acts_as(view, act.entry.author, body.insurer):
         return Rejection.NOT_THE_PARTY
     earlier = PRODUCT_NAMES.get(view, *_product_name(body))
     if earlier is not None and not PRODUCTS.is_withdrawn(view, earlier.id):
@@ -122,7 +123,7 @@ def _check_approve(act: Act[ProductApprove], view: View) -> Checked:
     row = product_row(view, act.body.product)
     if row is None:
         return Rejection.PRODUCT_UNKNOWN
-    if row.terms.hospital != act.entry.author:
+    if not acts_as(view, act.entry.author, row.terms.hospital):
         return Rejection.NOT_THE_PARTY
     return Rejection.PRODUCT_APPROVED if row.approved else None
 
@@ -151,7 +152,7 @@ def _check_policy(act: Act[PolicyIssue], view: View) -> Checked:
     product = product_row(view, body.product)
     if product is None:
         return Rejection.PRODUCT_UNKNOWN
-    if product.terms.insurer != act.entry.author:
+    if not acts_as(view, act.entry.author, product.terms.insurer):
         return Rejection.NOT_THE_PARTY
     if not product.approved:
         return Rejection.PRODUCT_NOT_COSIGNED
@@ -336,10 +337,11 @@ def _check_adjudicate(act: Act[ClaimAdjudicate], view: View) -> Checked:
 
 
 def parties(view: Readable, row: ClaimRow) -> tuple[bytes, ...]:
-    """Who may sign an adjudication: the two that published the rule."""
+    """Who may sign an adjudication: the two that published the rule, or their successors."""
     policy = policy_row(view, row.body.policy)
     product = product_row(view, policy.product) if policy else None
-    return (product.terms.insurer, product.terms.hospital) if product else ()
+    both = (product.terms.insurer, product.terms.hospital) if product else ()
+    return tuple(device for party in both for device in with_successors(view, party))
 
 
 @transaction(

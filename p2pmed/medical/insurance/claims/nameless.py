@@ -42,6 +42,7 @@ from p2pmed.medical.insurance.claims.adjudication import (
 from p2pmed.medical.insurance.claims.insurance import enter_claim
 from p2pmed.medical.insurance.claims.late_claims import HOUR_MS, within_day
 from p2pmed.medical.insurance.claims.views import claims_under
+from p2pmed.medical.offices import holder_of
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.envelope import Envelope
 from p2pmed.medical.record.keyring import Category, KeyRing, Wrapped
@@ -179,7 +180,7 @@ def nameless_claim(
     held = [key for key in desk.ring(patient) if key.category is Category.INSURANCE]
     oldest = min(held, key=lambda key: (key.epoch, key.key_id))  # it made ``name`` too
     firsts = [first_version(state, encounter) for encounter in encounters]
-    boxes = [row.box_key for key in readers if (row := member(state, key)) is not None]
+    boxes = [row.box_key for key in readers if (row := holder_of(state, key)) is not None]
     return NamelessClaim(
         policy=policy,
         visits=tuple(oldest.mac(cbor.encode(["p2pmed/1 visit", policy, each])) for each in firsts),

@@ -79,6 +79,7 @@ from p2pmed.medical.insurance.claims.views import claims_under, policies_of
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.medical.record.records import RECORDS, record_row
+from p2pmed.mesh.successors import continued
 from p2pmed.sentences import say
 from p2pmed.values import Value
 from p2pmed.wire.codec import Wire
@@ -138,6 +139,12 @@ def _terms_file(desk: Desk, table: Mapping[str, Any]) -> _TermsFile:
     return _TermsFile(*read_sheet(table, SHEET, lambda terms: _terms(desk, terms)))
 
 
+def _insurer_of(state: Readable, device: bytes) -> bytes:
+    """The key under which a device publishes. Members' names and waiting periods go by it."""
+    insurers = {row.terms.insurer for _, row in PRODUCTS.scan(state)}
+    return continued(state, device, insurers.__contains__)
+
+
 def _terms(desk: Desk, terms: Mapping[str, Any]) -> ProductPublish:
     """A product as its insurer writes it down; this device is the insurer."""
     unknown = sorted(set(terms) - set(PRODUCT_FIELDS))
@@ -156,7 +163,7 @@ def _terms(desk: Desk, terms: Mapping[str, Any]) -> ProductPublish:
         lambda: ProductPublish(
             product=given.text("product"),
             version=given.number("version", 1),
-            insurer=desk.key,
+            insurer=_insurer_of(desk.state(), desk.key),
             hospital=hospital,
             conditions=checked,
             allowed=terms.get("allowed"),
@@ -263,7 +270,8 @@ class Claims:
                 hint="update the program of every seat: `p2pmed mesh status` shows which lack it",
                 code="older-rules",
             )
-        return InsuredName(name=insured_name(self._desk.ring(patient), insurer))
+        known_as = _insurer_of(self._desk.state(), insurer)
+        return InsuredName(name=insured_name(self._desk.ring(patient), known_as))
 
     @act(BILLING, example="3f2a 5d01 --encounter 88e2 --line consult:1:1500", words=words.written)
     async def submit(

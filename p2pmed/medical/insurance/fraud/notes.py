@@ -11,11 +11,12 @@ from p2pmed.functions.desk import Receipt
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.insurance.fraud.facts import Fact, Sort
 from p2pmed.medical.insurance.fraud.rules import NOTES, FraudNote, Note, Review
+from p2pmed.medical.offices import holder_of, stands_for
 from p2pmed.medical.record.access.case_texts import sealed_drafts
 from p2pmed.medical.record.category_keys import Category
 from p2pmed.medical.record.sealed import open_body, seal_body
 from p2pmed.medical.record.telling import key_of_one, tell_key, told_key
-from p2pmed.mesh.membership import member
+from p2pmed.mesh.successors import acts_as, with_predecessors
 from p2pmed.wire import codec
 
 if TYPE_CHECKING:
@@ -29,7 +30,7 @@ OF_CLINICS: Final = (Sort.DIED, Sort.PHONE, Sort.COMMON_PHONE)
 
 async def write(node: Records, to: bytes, note: Note, load: str = "") -> Receipt:
     """Seal a note for one device; those of a table bear the id of its load."""
-    entropy, reader = node.desk.entropy, member(node.state(), to)
+    entropy, reader = node.desk.entropy, holder_of(node.state(), to)
     if reader is None:
         raise NotFound("no such device is known here")
     key, name = entropy.token(32), bytes.fromhex(load) or entropy.token(16)
@@ -69,11 +70,13 @@ def _decoded(raw: bytes) -> Note | None:
 
 def _opened(node: Records, *, short_by: bytes = b"") -> Iterator[tuple[Entry, bytes]]:
     """``short_by``: only that device's notes that fit one transaction."""
-    rows = sorted((row.hlc, row.id) for _, row in NOTES.scan(node.state(), node.key))
+    state = node.state()
+    readers = with_predecessors(state, node.key)
+    rows = sorted((row.hlc, row.id) for each in readers for _, row in NOTES.scan(state, each))
     for entry in filter(None, (node.find(name) for _, name in rows)):
         body, name = node.body(entry), entry.envelope.subject
         assert isinstance(body, FraudNote)  # its row says so
-        if short_by and (body.sealed.parts or entry.author != short_by):
+        if short_by and (body.sealed.parts or not acts_as(state, short_by, entry.author)):
             continue
         key = told_key(
             body.told, node.desk.secrets(), domain=DOMAIN, network=node.network, name=name
@@ -94,7 +97,8 @@ def facts_in(node: Records, notes: Iterable[tuple[Entry, Note]], places: set[str
     newest: dict[tuple[bytes, Sort], list[Fact]] = {}
     for entry, note in notes:
         is_provider = node.desk.describe(entry.author).place in places
+        author = node.key if stands_for(node.desk, entry.author) else entry.author
         for sort in note.replaces:
-            if entry.author == node.key or (is_provider and sort in OF_CLINICS):
-                newest[entry.author, sort] = [each for each in note.facts if each.sort is sort]
+            if author == node.key or (is_provider and sort in OF_CLINICS):
+                newest[author, sort] = [each for each in note.facts if each.sort is sort]
     return [each for some in newest.values() for each in some]

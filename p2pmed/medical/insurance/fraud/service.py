@@ -36,8 +36,10 @@ from p2pmed.medical.insurance.fraud.table_file import (
 )
 from p2pmed.medical.insurance.scheme import HEADS, Judged, Status
 from p2pmed.medical.insurance.scheme.book import by_family
+from p2pmed.medical.offices import stands_for
 from p2pmed.medical.record.terms import person_of_resource
 from p2pmed.mesh.membership import member
+from p2pmed.mesh.successors import acts_as
 from p2pmed.sentences import say
 from p2pmed.values import Moment, asdict, replace
 from p2pmed.wire import cbor
@@ -120,7 +122,7 @@ class Fraud:
             await give_way()
             with suppress(Denied):
                 for family, keys in node.scheme.book.families_of(patient):
-                    if family.insurer == insurer:
+                    if acts_as(node.state(), insurer, family.insurer):
                         names[patient] = keys.name.hex()
         if not names:
             raise NotFound("no patient of this place is insured there")
@@ -159,7 +161,9 @@ class Fraud:
             raise Invalid.of("until", "it ends before it begins")
         async with self._searching:
             await self._node.catch_up()
-            products = (e for e in self._node.scheme.book.products() if e.insurer == self._desk.key)
+            products = (
+                e for e in self._node.scheme.book.products() if stands_for(self._desk, e.insurer)
+            )
             if place and all(place not in each.places for each in products):
                 raise Invalid(say("{0}: {1} is in none of your products", "place", repr(place)))
             cares, closed = await self._cares(first, last)
@@ -221,7 +225,7 @@ class Fraud:
         own = [
             (e.family, key)
             for key, e in heads
-            if e.insurer == self._desk.key and e.hlc >> 16 >= since_ms
+            if stands_for(self._desk, e.insurer) and e.hlc >> 16 >= since_ms
         ]
         for family, claims in by_family(own).items():
             await give_way()
@@ -243,7 +247,9 @@ class Fraud:
 
     def _facts(self, told: Sequence[tuple[Entry, Note]]) -> Iterator[Fact]:
         """Those that were loaded or told, and the changes of class that the products show."""
-        products = [e for e in self._node.scheme.book.products() if e.insurer == self._desk.key]
+        products = [
+            e for e in self._node.scheme.book.products() if stands_for(self._desk, e.insurer)
+        ]
         places = {path for each in products for path in each.places}
         yield from notes.facts_in(self._node, told, places)
         for old, new in pairwise(products):

@@ -16,6 +16,7 @@ from p2pmed.medical.insurance.fraud.rules import FACTS_MAX
 from p2pmed.medical.insurance.fraud.signs import PHONE_FAMILIES
 from p2pmed.medical.insurance.scheme import NAMES
 from p2pmed.medical.insurance.scheme.book import Book
+from p2pmed.medical.offices import stands_for
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.sentences import say
 
@@ -48,7 +49,7 @@ def shared_phones(members: Mapping[str, str], common: set[str], prefix: str) -> 
 
 def read_facts(desk: Desk, text: str) -> tuple[Fact, ...]:
     """The facts of a table, about what this insurer knows. Raises ``ConfigError`` with the line."""
-    products = [each.terms for each in Book(desk).products() if each.insurer == desk.key]
+    products = [each.terms for each in Book(desk).products() if stands_for(desk, each.insurer)]
     places = {e.place.casefold(): e.place for _, e in MEMBERS.scan(desk.state()) if e.place}
     return facts_of(
         text,

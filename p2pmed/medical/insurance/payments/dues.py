@@ -7,12 +7,15 @@ auditor has not. The tag tells what is booked, so only claims with a new decisio
 from __future__ import annotations
 
 from collections.abc import AsyncIterator, Callable, Container
+from functools import cache
 from typing import TYPE_CHECKING
 
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import day_at, own_place
 from p2pmed.medical.insurance.claims import CLAIMS, policy_row, product_row
 from p2pmed.medical.insurance.payments.bookkeeping import Due, Received
+from p2pmed.medical.insurance.payments.rules import books_for, books_of
+from p2pmed.medical.offices import stands_for
 from p2pmed.mesh.membership import member
 from p2pmed.values import Discreet, replace
 from p2pmed.wire.hashing import digest
@@ -56,21 +59,27 @@ class Dues:
     async def insurers(self) -> set[bytes]:
         """Those who have decided a claim of this facility."""
         decided = {insurer async for insurer, *_ in self._desk.paced(self._book.decisions())}
-        return decided | {insurer async for insurer, _ in self._flat()}
+        decided |= {insurer async for insurer, _ in self._flat()}
+        return set(map(self._books(), decided))
+
+    def _books(self) -> Callable[[bytes], bytes]:
+        """From an insurer's key to its journal's, for one reading."""
+        return cache(lambda insurer: books_for(self._desk.state(), insurer))
 
     async def of(
         self, insurer: bytes, key_of: Callable[[str], bytes], booked: Container[bytes]
     ) -> Found:
         """``key_of`` gives the key of a provider's tags; ``booked`` are sources to leave out."""
-        place, is_own = own_place(self._desk), insurer == self._desk.key
+        place, books = own_place(self._desk), self._books()
+        is_own = insurer == books_of(self._desk.state(), self._desk.key)
         claims, new, dues = dict[bytes, bytes](), dict[tuple[bytes, bytes], set[bytes]](), []
-        parties, closed = dict[bytes, str](), 0
+        parties, insurers, closed = dict[bytes, str](), dict[bytes, bytes](), 0
         async for by, party, family, claim, decision in self._desk.paced(self._book.decisions()):
-            if by == insurer and (is_own or party == place):
+            if books(by) == insurer and (is_own or party == place):
                 claims[_tag(key_of(party), claim)] = claim
                 if decision not in self._free and _tag(key_of(party), decision) not in booked:
                     new.setdefault((family, claim), set()).add(decision)
-                    parties[claim] = party
+                    parties[claim], insurers[claim] = party, by
         families: dict[bytes, list[tuple[bytes, bytes]]] = {}
         for named in new:
             families.setdefault(named[0], []).append(named)
@@ -104,10 +113,10 @@ class Dues:
                 )
                 for each in moving
             ]
-            is_twice = len(movements) > 1 and self._book.was_decided_twice(family, insurer)
+            is_twice = len(movements) > 1 and self._book.was_decided_twice(family, insurers[claim])
             dues += _as_totals(own) if is_twice else own
         async for by, due in self._flat():
-            if by == insurer:
+            if books(by) == insurer:
                 key = key_of(due.party)
                 claims[_tag(key, due.claim)] = due.claim
                 dues.append(replace(due, source=_tag(key, due.source), claim=_tag(key, due.claim)))
@@ -127,7 +136,7 @@ class Dues:
             author = member(state, row.author)
             if not product or not author:
                 continue
-            if product.terms.insurer != desk.key and author.place != place:
+            if author.place != place and not stands_for(desk, product.terms.insurer):
                 continue
             entry = desk.find(row.adjudicated)
             if entry and desk.news_ms() is not None and not desk.receipt(entry.id).final_place:
@@ -147,8 +156,9 @@ class Dues:
 
     async def premiums(self, key: bytes) -> AsyncIterator[Received]:
         """The premiums that were received for this device, an insurer, tagged under ``key``."""
+        books, own = self._books(), books_of(self._desk.state(), self._desk.key)
         async for each in self._desk.paced(await self._book.premiums()):
-            if each.insurer == self._desk.key:
+            if books(each.insurer) == own:
                 yield Received(
                     source=_tag(key, each.id),
                     currency=each.currency,

@@ -30,6 +30,7 @@ from p2pmed.medical.insurance.payments.rules import (
     at,
     entry_hash,
 )
+from p2pmed.mesh.successors import with_predecessors
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes32, Text, Wire
 
@@ -92,10 +93,9 @@ def open_seal(
     state: Readable, insurer: bytes, quarter: int, reader: bytes, secrets: Secrets
 ) -> SealContents | None:
     """A seal's contents, for the insurer and for the auditors with whom it was shared."""
-    row, share = (
-        SEALS.get(state, insurer, at(quarter)),
-        SHARES.get(state, insurer, at(quarter), reader),
-    )
+    row = SEALS.get(state, insurer, at(quarter))
+    shares = (SHARES.get(state, insurer, at(quarter), e) for e in with_predecessors(state, reader))
+    share = next(filter(None, shares), None)
     if root := root_key(state, insurer, secrets):
         key = seal_key(root, quarter)
     else:
@@ -139,6 +139,8 @@ class Journal:
         self.tag_key = b""
         """For a provider, once it has read a part."""
         self._key_of, self._entries, self.last = key_of, 0, b""
+        self._names = [insurer]
+        """What the parts may be bound to: a village may not know that a predecessor began."""
         self._own, self._hashes, self._extracts = own, set[bytes](), list[bytes]()
 
     def _begin_again(self) -> None:
@@ -169,6 +171,7 @@ class Journal:
         if [key for key, _ in rows[:done]] != self._extracts:
             self._begin_again()
             return True
+        self._names = with_predecessors(state, self.insurer)
         for key, raw in rows[done : done + EXTRACTS_AT_ONCE]:
             for part in EXTRACTS.read(raw).parts:
                 self._open(part)
@@ -181,7 +184,8 @@ class Journal:
             return
         self.tag_key = key[sealing.KEY_BYTES :] or self.tag_key
         key = key[: sealing.KEY_BYTES]
-        opened = decrypt(key, part.sealed, self.insurer, Postings) if key else None
+        tried = (decrypt(key, part.sealed, name, Postings) for name in self._names if key)
+        opened = next(filter(None, tried), None)
         if opened is None or any(each.party != part.to for each in opened.postings):
             self.closed += 1
         else:

@@ -25,6 +25,7 @@ from p2pmed.medical.pages.downloads import download
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.storeroom import Button, Form, Told, add_room, told_of
 from p2pmed.mesh.membership import member
+from p2pmed.mesh.successors import with_predecessors
 from p2pmed.values import asdict, replace
 from p2pmed.web.pages.rights import members_with
 
@@ -109,12 +110,13 @@ async def _books(site: Site) -> dict[str, Any]:
 
 async def _seals(site: Site) -> dict[str, Any]:
     now = quarter_of(site.node.desk.days.this_day())
-    sealed = journal_row(site.node.state(), site.node.key).sealed
+    sealed = journal_row(site.node.state(), site.node.payments.own_books).sealed
     return {
         "found": site.node.payments.seals(),
         "quarters": [quarter_text(each) for each in range(now - 1, max(sealed, now - 9), -1)],
         "auditors": members_with(site.node, *OVERSEERS),
-        "own": site.node.key,
+        "own": site.node.payments.own_books,
+        "readers": with_predecessors(site.node.state(), site.node.key),
     }
 
 

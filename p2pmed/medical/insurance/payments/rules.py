@@ -8,6 +8,7 @@ the same one, with or without a quorum.
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Annotated, Any, Final, TypeAlias
 
 import msgspec
@@ -19,6 +20,7 @@ from p2pmed.kinds.tables import Newest, Table, put_newest
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.insurance.parties import Readers
 from p2pmed.mesh.extracts import EXTRACTED_BYTES_MAX, Extract, address, address_all, extract_kind
+from p2pmed.mesh.successors import continued, in_office
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes16, Bytes32, OptionalId, Text, Wire
 from p2pmed.wire.hashing import digest
@@ -178,8 +180,27 @@ def entry_hash(entry: JournalEntry) -> bytes:
     return digest("journal entry", codec.encode(entry))
 
 
+def books_of(state: Readable, device: bytes) -> bytes:
+    """The key under which the journal stands that a device writes: a successor goes on with it."""
+    return continued(state, device, partial(_has_books, state))
+
+
+def books_for(state: Readable, insurer: bytes) -> bytes:
+    """The key of the journal for an insurer's claims; a successor may have begun it."""
+    return insurer if _has_books(state, insurer) else books_of(state, in_office(state, insurer))
+
+
+def _has_books(state: Readable, device: bytes) -> bool:
+    """A village may know a journal only by its extracts or seals."""
+    return any(any(state.scan(table.key(device))) for table in (JOURNALS, SEALS, EXTRACTS))
+
+
+def _books(act: Act[Any], view: Readable) -> bytes:
+    return books_of(view, act.entry.author)
+
+
 def _check_post(act: Act[JournalEntry], view: View) -> Checked:
-    journal = journal_row(view, act.entry.author)
+    journal = journal_row(view, _books(act, view))
     if len(act.entry.raw) > EXTRACTED_BYTES_MAX:
         return Rejection.MALFORMED
     if act.body.after != journal.last:
@@ -189,7 +210,7 @@ def _check_post(act: Act[JournalEntry], view: View) -> Checked:
 
 
 def _apply_post(act: Act[JournalEntry], view: View) -> None:
-    insurer, body = act.entry.author, act.body
+    insurer, body = _books(act, view), act.body
     journal, own = journal_row(view, insurer), entry_hash(body)
     ENTRIES.put(view, EntryRow(hash=own, entry=body), insurer, at(journal.entries))
     for part in body.parts:
@@ -202,11 +223,11 @@ def _apply_post(act: Act[JournalEntry], view: View) -> None:
 
 def _keep_post(act: Act[JournalEntry], view: View, note: bytes) -> None:
     clock = act.entry.envelope.hlc.to_bytes(8, "big")
-    EXTRACTS.put(view, act.body, act.entry.author, clock, entry_hash(act.body))
+    EXTRACTS.put(view, act.body, _books(act, view), clock, entry_hash(act.body))
 
 
 def _check_seal(act: Act[QuarterSeal], view: View) -> Checked:
-    journal = journal_row(view, act.entry.author)
+    journal = journal_row(view, _books(act, view))
     if len(act.entry.raw) > EXTRACTED_BYTES_MAX:
         return Rejection.MALFORMED
     if act.body.quarter <= journal.sealed:
@@ -215,7 +236,7 @@ def _check_seal(act: Act[QuarterSeal], view: View) -> Checked:
 
 
 def _apply_seal(act: Act[QuarterSeal], view: View) -> None:
-    insurer, body = act.entry.author, act.body
+    insurer, body = _books(act, view), act.body
     journal = journal_row(view, insurer)
     before = SEALS.get(view, insurer, at(journal.sealed))
     covered = [before.hash if before else bytes(32)]
@@ -227,18 +248,18 @@ def _apply_seal(act: Act[QuarterSeal], view: View) -> None:
 
 
 def _keep_seal(act: Act[QuarterSeal], view: View, whole: bytes) -> None:
-    key = act.entry.author, at(act.body.quarter)
+    key = _books(act, view), at(act.body.quarter)
     if whole and SEALS.get(view, *key) is None:
         SEALS.put(view, SealRow(id=act.entry.id, hash=whole, seal=act.body), *key)
 
 
 def _check_share(act: Act[SealShare], view: View) -> Checked:
-    is_sealed = SEALS.get(view, act.entry.author, at(act.body.quarter)) is not None
+    is_sealed = SEALS.get(view, _books(act, view), at(act.body.quarter)) is not None
     return None if is_sealed else Rejection.REFERENCE_MISMATCH
 
 
 def _apply_share(act: Act[SealShare], view: View) -> None:
-    SHARES.put(view, act.body, act.entry.author, at(act.body.quarter), act.body.auditor)
+    SHARES.put(view, act.body, _books(act, view), at(act.body.quarter), act.body.auditor)
 
 
 def _apply_attest(act: Act[Attestation], view: View) -> None:
@@ -249,7 +270,8 @@ def _apply_attest(act: Act[Attestation], view: View) -> None:
         place=act.member.place,
         is_auditor=not OVERSEERS.isdisjoint(act.member.roles),
     )
-    put_newest(ATTESTED, view, row, act.body.insurer, at(act.body.quarter), act.entry.author)
+    insurer = books_of(view, act.body.insurer)
+    put_newest(ATTESTED, view, row, insurer, at(act.body.quarter), act.entry.author)
 
 
 def _apply_account(act: Act[PayTo], view: View) -> None:

@@ -67,6 +67,8 @@ from p2pmed.medical.insurance.payments.rules import (
     SealRow,
     SealShare,
     at,
+    books_for,
+    books_of,
     entry_hash,
     journal_row,
     last_sealed,
@@ -251,7 +253,7 @@ class Payments:
 
         The insurer sees all its providers, and a provider all its insurers.
         """
-        desk, insurers = self._desk, {self._desk.key}
+        desk, insurers = self._desk, {self.own_books}
         if not self.is_insurer():
             insurers = {key for key, _ in JOURNALS.scan(desk.state())} | await self._dues.insurers()
             insurers |= {key[:32] for key, _ in EXTRACTS.scan(desk.state())}
@@ -493,7 +495,7 @@ class Payments:
     @act(ADMINISTRATOR, words=words.trial_balance)
     async def books(self) -> answers.TrialBalance:
         """Show the insurer's balances, and the lines of statements that are open."""
-        funds, sealed = await self._own(), journal_row(self._desk.state(), self._desk.key).sealed
+        funds, sealed = await self._own(), journal_row(self._desk.state(), self.own_books).sealed
         left, matched = list[answers.BankLine](), list[answers.BankLine]()
         for books in funds.books:
             left += showing.lines_in(books, books.open_lines, {})
@@ -527,7 +529,7 @@ class Payments:
             desk.days.must_be_sure()
             if last >= quarter_of(desk.days.this_day()):
                 raise Conflict(say("{0} is not over yet", quarter_text(last)))
-            if last <= (sealed := journal_row(desk.state(), desk.key).sealed):
+            if last <= (sealed := journal_row(desk.state(), self.own_books).sealed):
                 raise Conflict(say("the books are sealed up to {0}", quarter_text(sealed)))
             name = funds.of(funds.currency(currency)).books.currency if unreported else ""
             for each, keeper in funds.keepers.items():
@@ -536,9 +538,9 @@ class Payments:
             balances = await desk.by_size(funds.size, balances_of, funds.books, last)
 
             def closing(root: bytes, after: bytes) -> list[Wire]:
-                keys = sealed_keys(desk.state(), desk.key, root, last, funds.books)
+                keys = sealed_keys(desk.state(), self.own_books, root, last, funds.books)
                 contents = SealContents(keys=keys, balances=balances)
-                sealed = encrypt(seal_key(root, last), contents, desk.key, desk.entropy)
+                sealed = encrypt(seal_key(root, last), contents, self.own_books, desk.entropy)
                 return [
                     QuarterSeal(last, after, sealed),
                     *(self._share(root, last, e) for e in auditors),
@@ -556,8 +558,8 @@ class Payments:
     async def share(self, quarter: QuarterName, auditor: DeviceKey) -> Written:
         """Let an auditor read a sealed quarter and those before it."""
         desk = self._desk
-        self._seal(desk.key, _quarter(quarter))
-        root = root_key(desk.state(), desk.key, desk.secrets())
+        self._seal(self.own_books, _quarter(quarter))
+        root = root_key(desk.state(), self.own_books, desk.secrets())
         return Written(receipt=await desk.submit(self._share(root, _quarter(quarter), auditor)))
 
     @act(ADMINISTRATOR, words=words.seals)
@@ -584,6 +586,7 @@ class Payments:
         No posting names a patient, a policy or an item.
         """
         desk, last = self._desk, _quarter(quarter)
+        insurer = books_for(desk.state(), insurer)
         seal = showing.seal_of(desk, insurer, self._seal(insurer, last))
         contents = open_seal(desk.state(), insurer, last, desk.key, desk.secrets())
         if contents is None:
@@ -627,11 +630,18 @@ class Payments:
         """Check a sealed quarter and sign the result, as its auditor or as a provider."""
         found = await self.check(insurer, quarter)
         agrees = found.good and not disagree
-        body = Attestation(insurer, _quarter(quarter), found.seal.hash, agrees)
+        body = Attestation(
+            books_for(self._desk.state(), insurer), _quarter(quarter), found.seal.hash, agrees
+        )
         receipt = await self._desk.submit(body)
         return answers.Attestation(receipt=receipt, agrees=agrees, findings=found.findings)
 
     # --- reading and writing the journal ---------------------------------------------------
+
+    @property
+    def own_books(self) -> bytes:
+        """The key under which this insurer's journal stands: its own, or a predecessor's."""
+        return books_of(self._desk.state(), self._desk.key)
 
     def is_insurer(self) -> bool:
         """Whether this device keeps books of its own."""
@@ -665,16 +675,17 @@ class Payments:
     async def _journal(self, insurer: bytes) -> Journal:
         """All postings for the insurer; for anybody else those of the own facility."""
         desk, secrets, place = self._desk, self._desk.secrets(), own_place(self._desk)
-        root = root_key(desk.state(), insurer, secrets) if insurer == desk.key else b""
+        is_own = insurer == self.own_books
+        root = root_key(desk.state(), insurer, secrets) if is_own else b""
 
         def key_of(part: JournalPart) -> bytes | None:
-            if insurer == desk.key:
+            if is_own:
                 return root and part_key(quarter_key(root, part.quarter), part)
             return unwrap_key(part.readers, desk.secrets()) if place == part.to != "" else None
 
         name = insurer, (*sorted(secrets), root and quarter_key(root, 0))
         if name not in self._journals:
-            self._journals[name] = Journal(insurer, key_of, own=insurer != desk.key)
+            self._journals[name] = Journal(insurer, key_of, own=not is_own)
         return await self._caught_up(self._journals[name])
 
     async def _caught_up(self, journal: Journal) -> Journal:
@@ -685,8 +696,9 @@ class Payments:
     async def _funds(self, insurer: bytes) -> _Funds:
         """The books as they will be when all that is settled is written."""
         desk, journal = self._desk, await self._journal(insurer)
-        root = root_key(desk.state(), insurer, desk.secrets()) if insurer == desk.key else b""
-        if insurer == desk.key and not journal.last:
+        is_own = insurer == self.own_books
+        root = root_key(desk.state(), insurer, desk.secrets()) if is_own else b""
+        if is_own and not journal.last:
             root = desk.entropy.token(KEY_BYTES)
         sealed = last_sealed(desk.state(), insurer)
         funds = _Funds(journal, root, sealed, desk.days.this_day())
@@ -701,8 +713,8 @@ class Payments:
     async def _own(self) -> _Funds:
         if not self.is_insurer():
             raise Denied("only an insurer keeps these books", hint="see `p2pmed payments owed`")
-        funds = await self._funds(self._desk.key)
-        if not funds.root or (await self._journal(self._desk.key)).closed:
+        funds = await self._funds(self.own_books)
+        if not funds.root or (await self._journal(self.own_books)).closed:
             raise Denied("the journal does not open with this device's keys")
         async for each in self._dues.premiums(tag_key(funds.root, "")):
             funds.of(each.currency).premium(each)
@@ -732,7 +744,7 @@ class Payments:
         new = [each for keeper in funds.keepers.values() for each in keeper.new]
         parties = dict.fromkeys(each.party for _, each in new)
         readers = {party: desk.readers_at(party) for party in parties if party}
-        parts = parts_of(new, root, desk.key, readers.__getitem__, desk.entropy)
+        parts = parts_of(new, root, self.own_books, readers.__getitem__, desk.entropy)
         first = () if after else wrap_key(root, [own.box_key])
         entries = await desk.by_size(len(new) * POSTING_BYTES, entries_of, parts, after, first)
         more = then(root, entry_hash(entries[-1]) if entries else after) if then else []

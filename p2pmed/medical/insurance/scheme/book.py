@@ -38,9 +38,11 @@ from p2pmed.medical.insurance.scheme.sealed import (
     unlock,
 )
 from p2pmed.medical.insurance.scheme.terms import Product, unpacked
+from p2pmed.medical.offices import stands_for
 from p2pmed.medical.record.envelope import Envelope
 from p2pmed.medical.record.keyring import Wrapped
 from p2pmed.medical.record.shredding import is_erased
+from p2pmed.mesh.successors import acts_as, with_predecessors
 from p2pmed.wire.compressed import PLAIN_BYTES_MAX
 
 KEY: Final = sealing.KEY_BYTES
@@ -128,9 +130,9 @@ class Book:
     def insured_here(self, family: bytes) -> Family | None:
         """A family of which this device is the insurer."""
         keys = self._unwrap((each.told for each in self._entries(family)), family)
-        return next(
-            filter(None, (self._family(family, self._desk.key, k[:KEY]) for k in keys)), None
-        )
+        insurers = with_predecessors(self._desk.state(), self._desk.key)
+        found = (self._family(family, each, key[:KEY]) for key in keys for each in insurers)
+        return next(filter(None, found), None)
 
     def families_of(self, patient: bytes) -> list[tuple[Family, MemberKeys]]:
         """The families in which a patient is or was insured.
@@ -178,7 +180,7 @@ class Book:
                     continue
                 opened = opened or self._family(family, row.body.insurer, claimed.family_key)
                 name = claimed.bill.member
-                if row.body.insurer == self._desk.key and name not in tag_keys:
+                if stands_for(self._desk, row.body.insurer) and name not in tag_keys:
                     told = (each.told for each in self._entries(family) if each.name == name)
                     own = (k for k in self._unwrap(told, family) if k[:KEY] == claimed.family_key)
                     tag_keys[name] = next(own, b"")[KEY:]
@@ -192,7 +194,7 @@ class Book:
     ) -> Iterator[bytes]:
         if member and (door := unlock(member.key, row.body.door, Key)):
             yield door.key
-        if row.body.insurer == self._desk.key:
+        if stands_for(self._desk, row.body.insurer):
             yield from (each[:KEY] for each in self._unwrap(row.body.told, row.body.family))
         yield from (key for key, _ in self._kept(claim))
         for _, shown in rules.SHOWN.scan(self._desk.state(), claim):
@@ -217,7 +219,7 @@ class Book:
         if row is None:
             return None
         own = [e for e in facts(state, rules.SETTLED, family) if e[1].body.claim == claim]
-        own = [each for each in own if each[1].by.author == row.body.insurer]
+        own = [each for each in own if acts_as(state, each[1].by.author, row.body.insurer)]
         own.sort(key=lambda each: each[1].body.turn)
         for key in self._unwrap(row.body.told, family):
             movements, owed, reserve, sums = [], 0, 0, None
@@ -235,8 +237,9 @@ class Book:
 
     def was_decided_twice(self, family: bytes, insurer: bytes) -> bool:
         """Whether an insurer used a turn of this family twice, as a restored device does."""
-        rows = (row for _, row in rules.SETTLED.scan(self._desk.state(), family))
-        turns = [row.body.turn for row in rows if row.by.author == insurer]
+        state = self._desk.state()
+        rows = (row for _, row in rules.SETTLED.scan(state, family))
+        turns = [row.body.turn for row in rows if acts_as(state, row.by.author, insurer)]
         return len(set(turns)) < len(turns)
 
     def key(self, claim: bytes) -> bytes | None:
@@ -301,16 +304,17 @@ class Book:
         """Family and id of this insurer's or this place's claims that wait for the insurer."""
         state, place = self._desk.state(), own_place(self._desk)
         heads = sorted(rules.OPEN.scan(state), key=lambda each: each[1].hlc)
-        own = (e for e in heads if e[1].insurer == self._desk.key or e[1].provider == place)
+        insurers = with_predecessors(state, self._desk.key)
+        own = (e for e in heads if e[1].insurer in insurers or e[1].provider == place)
         found = dict.fromkeys((row.family, claim) for claim, row in own)
         for claim, (because, row) in rules.last_orders(state).items():
             head = rules.claim_head(state, claim)
             assert head is not None  # an order without one is left out
             if row.place is not None and (head.family, claim) in found:
                 del found[head.family, claim]
-            elif (
-                self._desk.key == head.insurer or place == head.provider
-            ) and not views.is_carried_out(self._desk, because, head.insurer):
+            elif (head.insurer in insurers or place == head.provider) and not views.is_carried_out(
+                self._desk, because, head.insurer
+            ):
                 found[head.family, claim] = None
         return list(found)
 

@@ -34,6 +34,7 @@ from p2pmed.medical.insurance.scheme.rules import Age, Award, Claimed, Insured, 
 from p2pmed.medical.insurance.scheme.sealed import unlock
 from p2pmed.medical.insurance.scheme.settling import Decision, Waiting, decide, is_ready
 from p2pmed.medical.insurance.scheme.terms import Product
+from p2pmed.mesh.successors import acts_as, with_successors
 from p2pmed.values import Discreet, replace
 
 RowT = TypeVar("RowT", bound=rules.Fact[Any])
@@ -60,7 +61,8 @@ def has_signed(state: Readable, product: Product, place: str) -> bool:
 
 def reported(state: Readable, insurer: bytes, place: str) -> int:
     """The last day whose claims from a place are all sent, or no longer waited for."""
-    rows = (rules.REPORTED.get(state, by, place.encode()) for by in (rules.ITSELF, insurer))
+    authors = rules.ITSELF, *with_successors(state, insurer)
+    rows = (rules.REPORTED.get(state, by, place.encode()) for by in authors)
     return max((row.day for row in rows if row), default=0)
 
 
@@ -70,7 +72,7 @@ def facts(state: Readable, table: Table[RowT], family: bytes) -> list[tuple[byte
 
 
 def _is_party(state: Readable, product: Product, by: rules.By) -> bool:
-    return by.author == product.insurer or has_signed(state, product, by.place)
+    return has_signed(state, product, by.place) or acts_as(state, by.author, product.insurer)
 
 
 def premiums(state: Readable, products: Products, family: bytes) -> Iterator[Premium]:
@@ -90,7 +92,7 @@ def premiums(state: Readable, products: Products, family: bytes) -> Iterator[Pre
                 currency=product.currency,
                 day=body.day,
                 receipt=body.receipt,
-                taken_by="" if row.by.author == product.insurer else row.by.place,
+                taken_by="" if acts_as(state, row.by.author, product.insurer) else row.by.place,
                 first_day=policy.body.start,
                 last_day=add_months(policy.body.start, product.terms.dues.months) - 1,
             )
@@ -163,7 +165,7 @@ class Family:
         return groups
 
     def _signs(self, row: rules.Fact[Any]) -> bool:
-        return row.by.author == self.insurer
+        return acts_as(self._state, row.by.author, self.insurer)
 
     def _ages(self, members: Sequence[Insured]) -> list[tuple[bytes, Age]]:
         return [(e.name, age) for e in members if (age := unlock(self.key, e.child, Age))]

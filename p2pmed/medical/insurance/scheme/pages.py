@@ -24,8 +24,9 @@ from p2pmed.medical.insurance.scheme.asked import VISIT_KINDS
 from p2pmed.medical.insurance.scheme.family import has_signed, reported
 from p2pmed.medical.insurance.scheme.judged import Judged, Status
 from p2pmed.medical.insurance.scheme.reasons import who_text
-from p2pmed.medical.insurance.scheme.rules import MEMBERS_MAX
+from p2pmed.medical.insurance.scheme.rules import MEMBERS_MAX, insurer_of
 from p2pmed.medical.insurance.scheme.service import LISTED_MAX
+from p2pmed.medical.offices import stands_for
 from p2pmed.medical.pages.find import by_card
 from p2pmed.medical.pages.form_page import Fields, FormPage, add_form
 from p2pmed.medical.pages.person import Person
@@ -245,14 +246,16 @@ async def _desk(site: Site, request: web.Request, typed: Form) -> dict[str, Any]
     is_insurer, yesterday = may_write(node, "scheme.settle"), node.desk.days.this_day() - 1
     waiting = scheme.book.waiting(AT_ONCE_MAX)
     uncertain = [each for each in waiting if each.status is Status.UNCERTAIN]
-    ready = [e for e in waiting if e.status is not Status.UNCERTAIN and e.insurer == node.key]
+    ready = [
+        e for e in waiting if e.status is not Status.UNCERTAIN and stands_for(node.desk, e.insurer)
+    ]
     sums = Counter[str]()
     for each in ready:
         sums[each.currency] += 0 if each.ordered else each.insurer_pays
     offers = scheme.products().products
     signs = any(place in each.signed for each in offers)
     silent = Counter(
-        one for each in uncertain if each.insurer == node.key for one in each.waits_for
+        one for each in uncertain if stands_for(node.desk, each.insurer) for one in each.waits_for
     )
     changed = await scheme.drafts.all_changed()
     return {
@@ -267,13 +270,13 @@ async def _desk(site: Site, request: web.Request, typed: Form) -> dict[str, Any]
         "silent": [
             (one, count)
             for one, count in silent.items()
-            if reported(node.state(), node.key, one) < yesterday
+            if reported(node.state(), insurer_of(node.state(), node.key), one) < yesterday
         ],
         "last": [each for each in scheme.book.newest(LAST_SHOWN) if each.movements],
         "offers": offers,
         "place": place,
         "to_report": day_text(yesterday)
-        if signs and reported(node.state(), node.key, place) < yesterday
+        if signs and reported(node.state(), insurer_of(node.state(), node.key), place) < yesterday
         else "",
         "unpaid": scheme.policies(unpaid=True).policies[:LISTED_MAX]
         if is_insurer and site.may("scheme.policies")
@@ -332,7 +335,7 @@ async def _claim(site: Site, request: web.Request, typed: Form) -> dict[str, Any
     node = site.node
     claim = node.scheme.show(site.handles.patient(request.match_info["claim"]))
     assert isinstance(claim, Judged)  # one was named
-    is_insurer = claim.insurer == node.key
+    is_insurer = stands_for(node.desk, claim.insurer)
     others = (key for _, key in node.scheme.book.to_do() if key != claim.claim)
     is_own = claim.provider == own_place(node.desk)
     return {

@@ -25,6 +25,7 @@ from p2pmed.medical.insurance.scheme.judged import Order
 from p2pmed.medical.insurance.scheme.pricing import Bill, Use
 from p2pmed.medical.record.keyring import Wrapped
 from p2pmed.mesh.extracts import EXTRACTED_BYTES_MAX, Addressed, Extract, address, extract_kind
+from p2pmed.mesh.successors import acts_as, continued, with_successors
 from p2pmed.wire.codec import ERASABLE, Bytes16, Bytes32, Labelled, Text, Wire
 from p2pmed.wire.compressed import TABLE_BYTES_MAX
 from p2pmed.wire.hashing import hash_bytes
@@ -305,7 +306,9 @@ def _is_agreed(view: Readable, product: bytes) -> bool:
     return any(AGREED.scan(view, product))
 
 
-PRODUCTS: Final = Offers("scheme_product", ProductRow, b"Ip", lambda e: e.by.author, _is_agreed)
+PRODUCTS: Final = Offers(
+    "scheme_product", ProductRow, b"Ip", lambda e: e.by.author, _is_agreed, with_successors
+)
 AGREED: Final = Table("scheme_agreed", DayRow, b"Ia")
 """Key: product + place."""
 POLICIES: Final = Table("scheme_policy", PolicyRow, b"Io")
@@ -380,6 +383,15 @@ def receipt_key(place: str, number: str) -> bytes:
     return hash_bytes(f"{place}\n{number.casefold()}".encode())
 
 
+def insurer_of(state: Readable, device: bytes) -> bytes:
+    """The key under which a device publishes products. Families' numbers are derived from it."""
+
+    def has_product(key: bytes) -> bool:
+        return any(row.by.author == key for _, row in PRODUCTS.scan(state))
+
+    return continued(state, device, has_product)
+
+
 def _by(act: Act[Any]) -> By:
     return By(author=act.entry.author, place=act.member.place, hlc=act.entry.envelope.hlc)
 
@@ -394,7 +406,8 @@ def _kept(table: Table[Any]) -> Callable[[Act[Any], View], None]:
 
 
 def _product(act: Act[SchemeProduct], view: View) -> None:
-    PRODUCTS.put(view, ProductRow(_by(act), act.body), act.entry.id)
+    by = replace(_by(act), author=insurer_of(view, act.entry.author))
+    PRODUCTS.put(view, ProductRow(by, act.body), act.entry.id)
 
 
 def _agree(act: Act[SchemeAgree], view: View) -> None:
@@ -423,7 +436,7 @@ def _claim(act: Act[SchemeClaim], view: View) -> None:
     CLAIMS.put(view, ClaimRow(by, body), body.family, act.entry.id)
     head = Head(body.family, body.insurer, by.place, by.author, by.hlc)
     HEADS.put(view, head, act.entry.id)
-    if _SIGNED.get(view, act.entry.id, body.insurer) is None:
+    if all(_SIGNED.get(view, act.entry.id, e) is None for e in with_successors(view, body.insurer)):
         OPEN.put(view, head, act.entry.id)
 
 
@@ -436,7 +449,9 @@ def _check_settle(act: Act[SchemeSettle], view: View) -> Checked:
 def _settle(act: Act[SchemeSettle], view: View) -> None:
     """A place that is new to the family gets the decisions before this one, too."""
     rows = SETTLED.scan(view, act.body.family) if len(act.body.to) > 1 else ()
-    earlier = [(key, row.body.to) for key, row in rows if row.by.author == act.entry.author]
+    earlier = [
+        (key, row.body.to) for key, row in rows if acts_as(view, act.entry.author, row.by.author)
+    ]
     new = [place for place in act.body.to if all(place not in to for _, to in earlier)]
     for key, _ in earlier:
         address(view, act.entry, new, Addressed(key))
@@ -448,7 +463,7 @@ def _keep_decision(act: Act[SchemeSettle], view: View, note: bytes = b"") -> Non
     _kept(SETTLED)(act, view)
     _SIGNED.put(view, DayRow(), act.body.claim, act.entry.author)
     head = OPEN.get(view, act.body.claim)
-    if head and head.insurer == act.entry.author:
+    if head and acts_as(view, act.entry.author, head.insurer):
         OPEN.delete(view, act.body.claim)
 
 

@@ -87,6 +87,7 @@ from p2pmed.medical.insurance.scheme.sealed import as_lent
 from p2pmed.medical.insurance.scheme.settling import Waiting, steps
 from p2pmed.medical.insurance.scheme.table_file import SHEET, terms_at
 from p2pmed.medical.insurance.scheme.terms import Product, Terms, packed
+from p2pmed.medical.offices import stands_for
 from p2pmed.medical.record.access.refiled import closed_since
 from p2pmed.medical.record.case_keys import RecordKey
 from p2pmed.medical.record.keyring import Category
@@ -143,8 +144,9 @@ class Scheme:
 
     async def _packed(self, terms: Terms) -> SchemeProduct:
         self._insuring.must_be_known()
+        insurer = rules.insurer_of(self._desk.state(), self._desk.key)
         for each in self.book.products():
-            if (each.insurer, each.code) != (self._desk.key, terms.code):
+            if (each.insurer, each.code) != (insurer, terms.code):
                 continue
             if each.terms.version >= terms.version:
                 told = say("version {0} of {1} is published", each.terms.version, terms.code)
@@ -423,7 +425,7 @@ class Scheme:
 
     def veiled(self, claim: Judged, patient: bytes | None = None) -> Judged:
         """A claim that tells a secret has no lines for a provider's staff who read no records."""
-        if claim.insurer == self._desk.key:
+        if stands_for(self._desk, claim.insurer):
             return claim
         later = self.closed_later(claim.claim, patient, claim.first_day)
         claim = replace(claim, closed=True) if later else claim
@@ -603,7 +605,9 @@ class Scheme:
         async with self._one_by_one:
             today, named, state = self._insuring.day(None), set(claims), self._desk.state()
             heads = ((f, c, rules.claim_head(state, c)) for f, c in self.book.to_do())
-            to_do = by_family((f, c) for f, c, h in heads if h and h.insurer == self._desk.key)
+            to_do = by_family(
+                (f, c) for f, c, h in heads if h and stands_for(self._desk, h.insurer)
+            )
             if not to_do or not named <= {claim for some in to_do.values() for claim in some}:
                 self._must_be_insurer(named)
             bodies, unjudged = list[SchemeSettle](), set[bytes]()
@@ -639,7 +643,7 @@ class Scheme:
     def _must_be_insurer(self, claims: set[bytes]) -> None:
         for claim in claims:
             self._ours(claim)
-        if all(each.insurer != self._desk.key for each in self.book.products()):
+        if not any(stands_for(self._desk, each.insurer) for each in self.book.products()):
             raise Invalid(say("The insurer settles it, at its own computer."))
 
     def _must_not_be_arbitrated(self, family: bytes, claim: bytes) -> None:
@@ -651,7 +655,7 @@ class Scheme:
 
     def _ours(self, claim: bytes) -> tuple[Family, Opened, Waiting]:
         head = rules.claim_head(self._desk.state(), claim)
-        if head is None or head.insurer != self._desk.key:
+        if head is None or not stands_for(self._desk, head.insurer):
             raise Invalid(say("The insurer settles it, at its own computer."))
         family, opened = self.book.open(head.family, [claim])
         waiting = family.waiting(opened[0]) if family else None
@@ -752,7 +756,7 @@ class Scheme:
         found = self.book.claim(claim)
         if found is None:
             raise Invalid("this claim is closed to this device")
-        if found.insurer != self._desk.key:
+        if not stands_for(self._desk, found.insurer):
             self.audit([claim])
         return self.veiled(found)
 
@@ -828,7 +832,7 @@ class Scheme:
             *self.book.waiting(LISTED_MAX),
             *self.book.newest(LISTED_MAX),
         )
-        self.audit(each.claim for each in found if each.insurer != self._desk.key)
+        self.audit(each.claim for each in found if not stands_for(self._desk, each.insurer))
         return Listed(
             claims=tuple({each.claim: self.veiled(each) for each in found}.values()),
             undone=tuple(each.claim for each in undone),
@@ -897,7 +901,8 @@ class Scheme:
         size = sum(map(len, files.values()))
         export = await desk.by_size(size, Export, files, currency, paths)
         lines, empty = await desk.by_size(size, export.compared)
-        own = {each.code: each.terms for each in self.book.products() if each.insurer == desk.key}
+        insurer = rules.insurer_of(desk.state(), desk.key)
+        own = {each.code: each.terms for each in self.book.products() if each.insurer == insurer}
         new = []
         for each in export.products.values():
             before = own.get(each.code)
@@ -933,7 +938,7 @@ class Scheme:
     ) -> Shares:
         """Divide a fixed fund among providers by their settled claims, and write nothing."""
         found, weights = self._insuring.product(product), Counter[str]()
-        if found.insurer != self._desk.key:
+        if not stands_for(self._desk, found.insurer):
             raise Invalid(say("The insurer settles it, at its own computer."))
         versions = {
             e.id for e in self.book.products() if (e.insurer, e.code) == (found.insurer, found.code)

@@ -13,6 +13,7 @@ from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.insurance.scheme.rules import HEADS, SETTLED
 from p2pmed.medical.record.access.opening import REFILED
 from p2pmed.medical.record.records import RecordAmend, RecordRetract, all_versions, record_row
+from p2pmed.mesh.successors import acts_as, with_predecessors
 
 PAGE: Final = 500
 SENT: Final = View(
@@ -113,21 +114,29 @@ def decisions(desk: Desk, place: str) -> Iterator[tuple[bytes, str, bytes, bytes
     They are fetched a page at a time, so the caller may let other tasks run in between.
     """
     desk.views.query(DECIDED, "SELECT 1")  # a query brings only its own view up to date
-    sql = """SELECT insurer, provider, family, claim, decided.key, hlc FROM scheme_sent AS sent
-             CROSS JOIN scheme_decided AS decided ON claim = sent.key AND author = insurer
-             WHERE (insurer = ?1 OR provider = ?2) AND hlc >= ?3 AND (hlc > ?3 OR decided.key > ?4)
+    sql = """SELECT author, insurer, provider, family, claim, decided.key, hlc
+             FROM scheme_sent AS sent CROSS JOIN scheme_decided AS decided ON claim = sent.key
+             WHERE (instr(?1, insurer) OR provider = ?2)
+             AND hlc >= ?3 AND (hlc > ?3 OR decided.key > ?4)
              ORDER BY hlc, decided.key LIMIT ?5"""
     hlc, key = 0, b""
-    while rows := desk.views.query(SENT, sql, (desk.key, place, hlc, key, PAGE)):
-        yield from ((*row[:4], row[4][-32:]) for row in rows)
-        key, hlc = rows[-1][4:]
+    while rows := desk.views.query(SENT, sql, (_own_keys(desk), place, hlc, key, PAGE)):
+        state = desk.state()
+        yield from [(*row[1:5], row[5][-32:]) for row in rows if acts_as(state, *row[:2])]
+        key, hlc = rows[-1][5:]
+
+
+def _own_keys(desk: Desk) -> bytes:
+    """The keys of this device and its predecessors in one value, for SQL's ``instr``."""
+    return b"".join(with_predecessors(desk.state(), desk.key))
 
 
 def newest(desk: Desk, place: str, most: int) -> list[tuple[bytes, bytes]]:
     """Family and id of the last claims to this device or from ``place``."""
-    sql = """SELECT family, key FROM scheme_sent WHERE insurer = ? OR provider = ?
+    sql = """SELECT family, key FROM scheme_sent WHERE instr(?, insurer) OR provider = ?
              ORDER BY hlc DESC LIMIT ?"""
-    return [(family, key) for family, key in desk.views.query(SENT, sql, (desk.key, place, most))]
+    rows = desk.views.query(SENT, sql, (_own_keys(desk), place, most))
+    return [(family, key) for family, key in rows]
 
 
 def sent_since(desk: Desk, place: str, hlc: int) -> list[bytes]:
@@ -138,5 +147,7 @@ def sent_since(desk: Desk, place: str, hlc: int) -> list[bytes]:
 
 def is_carried_out(desk: Desk, order: bytes, insurer: bytes) -> bool:
     """Whether the insurer has signed a decision because of this order."""
-    sql = "SELECT 1 FROM scheme_decided WHERE because = ? AND author = ?"
-    return bool(desk.views.query(DECIDED, sql, (order, insurer)))
+    rows = desk.views.query(
+        DECIDED, "SELECT author FROM scheme_decided WHERE because = ?", (order,)
+    )
+    return any(acts_as(desk.state(), author, insurer) for (author,) in rows)

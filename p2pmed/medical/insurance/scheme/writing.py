@@ -33,14 +33,14 @@ from p2pmed.medical.insurance.scheme.sealed import (
     sums_key,
 )
 from p2pmed.medical.insurance.scheme.settling import Step
+from p2pmed.medical.offices import holder_of
 from p2pmed.medical.record.access.medicine_names import named, open_keys
 from p2pmed.medical.record.telling import Use, names_for
-from p2pmed.mesh.membership import member
 from p2pmed.sentences import say
 
 
 def _box(desk: Desk, device: bytes) -> bytes:
-    row = member(desk.state(), device)
+    row = holder_of(desk.state(), device)
     if row is None or row.revoked:
         raise NotFound(say("the insurer's device is not known here, or was revoked"))
     return row.box_key

@@ -19,6 +19,7 @@ from p2pmed.kinds.roles import OVERSEERS, STAFF
 from p2pmed.kinds.tables import Newest, Table, put_newest
 from p2pmed.ledger.state import View
 from p2pmed.medical.public_health.feedback.slips import QUESTIONS, SEALED_BYTES, Secret, mark_of
+from p2pmed.mesh.successors import acts_as
 from p2pmed.values import replace
 from p2pmed.wire.codec import Bytes32, Text, Wire
 
@@ -158,9 +159,8 @@ def _account(act: Act[FeedbackAccount], view: View) -> None:
 
 
 def _check_result(act: Act[FeedbackResult], view: View) -> Checked:
-    body, council = act.body, act.entry.author
-    box = BOXES.get(view, body.box)
-    if box is None or box.council != council:
+    body, box = act.body, BOXES.get(view, act.body.box)
+    if box is None or not acts_as(view, act.entry.author, council := box.council):
         return Rejection.NOT_THE_PARTY
     if 0 < len(body.secrets) < BATCH_MIN:
         return FeedbackRefusal.FEW
@@ -182,15 +182,14 @@ def _result(act: Act[FeedbackResult], view: View) -> None:
     """Refused `not_the_party` from another device than the box's, `feedback_too_few` with one to
     nine slips, and `feedback_slip_spent`.
     """
-    body, council = act.body, act.entry.author
-    box = BOXES.get(view, body.box)
+    body, box = act.body, BOXES.get(view, act.body.box)
     assert box is not None  # checked
     pairs = zip(box.tally, body.tally, strict=True)
     tally = tuple((a[0] + b[0], a[1] + b[1], a[2] + b[2]) for a, b in pairs)
     answers = box.answers + len(body.secrets)
     BOXES.put(view, replace(box, answers=answers, tally=tally, returned=body.returned), body.box)
     for secret in body.secrets:
-        SLIPS.put(view, SlipRow(body.box, True), council, mark_of(council, secret))
+        SLIPS.put(view, SlipRow(body.box, True), box.council, mark_of(box.council, secret))
 
 
 KINDS: Final[tuple[Kind[Any], ...]] = (_box, _bag, _account, _result)

@@ -26,6 +26,7 @@ from p2pmed.identity.credentials import covers
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.roles import OVERSEERS
 from p2pmed.ledger.drafts import Draft
+from p2pmed.medical.offices import holder_of, stands_for
 from p2pmed.medical.public_health.feedback import rules, slips, words
 from p2pmed.medical.public_health.feedback.answers import (
     SlipBox,
@@ -39,6 +40,7 @@ from p2pmed.medical.public_health.feedback.rows import WEEK
 from p2pmed.medical.public_health.feedback.rules import BAG_SLOTS, BOXES, SLIPS, BoxRow
 from p2pmed.medical.public_health.feedback.slips import QUESTIONS, Slip, Tick
 from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.mesh.successors import with_predecessors
 from p2pmed.sentences import say
 
 if TYPE_CHECKING:
@@ -80,7 +82,7 @@ class Feedback:
         since = desk.days.this_day() - 2 * LATE_DAYS
         rows = [e for _, e in BOXES.scan(desk.state()) if covers(place, e.place) and e.day > since]
         rows.sort(key=lambda each: each.hlc, reverse=True)
-        come = await self._answers([each for each in rows if each.council == desk.key])
+        come = await self._answers([each for each in rows if stands_for(desk, each.council)])
         return SlipBoxes(
             collects=self._week() is not None,
             waiting=len(self._waiting(_OUT)),
@@ -191,7 +193,7 @@ class Feedback:
         """Take a slip that was filled in, anywhere but at the facility that it is about."""
         desk, ticks = self._desk, (respect, explained, waiting, medicines, harm)
         secret, box = self._slip(slip)
-        is_own, council = box.council == desk.key, member(desk.state(), box.council)
+        is_own, council = stands_for(desk, box.council), holder_of(desk.state(), box.council)
         if not any(ticks) and not text.strip():
             raise Invalid("nothing was answered")
         if council is None or council.revoked:
@@ -287,7 +289,7 @@ class Feedback:
 
     def _own(self, box: bytes) -> BoxRow:
         row = BOXES.get(self._desk.state(), box)
-        if row is None or row.council != self._desk.key:
+        if row is None or not stands_for(self._desk, row.council):
             raise Denied(say("only the council that printed this box can do that"))
         return row
 
@@ -299,8 +301,10 @@ class Feedback:
         return self._account(row) is not None or self._desk.days.this_day() > row.day + OPEN_DAYS
 
     def _row(self, slip: Slip) -> rules.SlipRow | None:
-        key = self._desk.key
-        return SLIPS.get(self._desk.state(), key, slips.mark_of(key, slip.secret))
+        state = self._desk.state()
+        councils = with_predecessors(state, self._desk.key)
+        rows = (SLIPS.get(state, each, slips.mark_of(each, slip.secret)) for each in councils)
+        return next(filter(None, rows), None)
 
     def _new(self, every: list[Slip]) -> list[Slip]:
         return [e for e in _first(every) if (row := self._row(e)) and not row.is_spent]

@@ -25,6 +25,7 @@ from p2pmed.functions.upkeep import PAUSE_S, Upkeep
 from p2pmed.identity import sealing
 from p2pmed.identity.credentials import covers
 from p2pmed.ledger.drafts import Draft
+from p2pmed.medical.offices import stands_for
 from p2pmed.medical.oversight.reports.definitions import SHEET, read_lines
 from p2pmed.medical.oversight.reports.rules import ReportDefine
 from p2pmed.medical.public_health.shares import COUNTERS
@@ -117,7 +118,7 @@ class Sums:
             return found
         if desk.key not in board.numbers or self._has("sum.give", question):
             is_enough = len(found.gave) >= steps.GIVERS_MIN
-            return replace(found, may_close=asked.device == desk.key and is_enough)
+            return replace(found, may_close=stands_for(desk, asked.device) and is_enough)
         try:
             self._spend(asked, board)
         except ConfigError as error:
@@ -182,7 +183,7 @@ class Sums:
         """Fix the list of contributions; clinics that give later are left out."""
         async with self._writing:
             desk, asked = self._node.desk, self._asked(question)
-            if asked.device != desk.key:
+            if not stands_for(desk, asked.device):
                 raise Denied(say("only the device that asked can close a sum"))
             if self._has("sum.close", question) or not showing.is_open(asked, desk.days.this_day()):
                 raise Conflict(say("this sum is closed"))

@@ -17,6 +17,7 @@ from p2pmed.medical.public_health.sums.rules import (
     Step,
     SumPart,
 )
+from p2pmed.mesh.successors import acts_as
 from p2pmed.sentences import say
 
 
@@ -26,7 +27,8 @@ def board_of(desk: Desk, asked: QuestionRow) -> steps.Board:
     QUESTIONS.must_be_open(state, asked.id)
     for _, row in STEPS.scan(state, asked.id):
         if (entry := desk.find(row.id)) and (body := desk.body(entry)):
-            said.append(steps.Said(row.id, row.device, cast("Step", body)))
+            device = asked.device if acts_as(state, row.device, asked.device) else row.device
+            said.append(steps.Said(row.id, device, cast("Step", body)))
     offers = {at: one for at in asked.question.roll if (one := OFFERS.get(state, at))}
     return steps.Board(asked, offers, said)
 

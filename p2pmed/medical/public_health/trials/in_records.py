@@ -21,7 +21,14 @@ from p2pmed.medical.fhir.json import parse, spelled
 from p2pmed.medical.fhir.labels import NARROWEST, meta_of
 from p2pmed.medical.public_health.trials import packets
 from p2pmed.medical.public_health.trials.outline import outline
-from p2pmed.medical.public_health.trials.rules import STEPS, TRIALS, TrialEntry, TrialRow, What
+from p2pmed.medical.public_health.trials.rules import (
+    STEPS,
+    TRIALS,
+    TrialEntry,
+    TrialRow,
+    What,
+    replaced_parties,
+)
 from p2pmed.medical.public_health.trials.tally import Board
 from p2pmed.medical.record.access.medicine_names import closed_keys, named, open_keys
 from p2pmed.medical.record.access.refiled import filing_of, opening_key
@@ -77,7 +84,7 @@ def _board_of(node: Records, row: TrialRow, name: bytes) -> Board:
     """A trial with one participant's steps, so that opening a record reads nobody else's."""
     own = (STEPS.get(node.state(), row.id, each.id) for each in node.desk.logs.about(name))
     general = (each for each in outline(node.state(), row.id) if not each.name)
-    return Board(row, [*general, *filter(None, own)], ())
+    return Board(row, [*general, *filter(None, own)], (), replaced_parties(node.state(), row))
 
 
 async def _notes(node: Records, patient: bytes, entries: Sequence[Entry]) -> list[Result]:

@@ -16,9 +16,10 @@ from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, always
 from p2pmed.kinds.roles import OVERSEERS, STAFF
 from p2pmed.kinds.tables import Newest, Table
-from p2pmed.ledger.state import View
+from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.public_health.shares import are_points
 from p2pmed.medical.public_health.trials.packets import HOLDERS, THRESHOLD, Packet, Wrapped
+from p2pmed.mesh.successors import with_successors
 from p2pmed.wire.codec import ERASABLE, Bytes32, OptionalId, Text, Wire
 
 VISITS_MAX: Final = 100
@@ -201,6 +202,12 @@ OUTLINE: Final = Table("trial_outline", Newest, b"To")
 REPORTED: Final = Table("trial_reported", Newest, b"Tp")
 """Safety reports. Key: trial + participant's name + id."""
 NAMELESS: Final = bytes(NAME_BYTES)
+
+
+def replaced_parties(state: Readable, row: TrialRow) -> dict[bytes, bytes]:
+    """By each successor of the sponsor, the board or a holder: the key of that party."""
+    parties = row.sponsor, row.terms.board, *row.terms.holders
+    return {heir: each for each in parties for heir in with_successors(state, each)[1:]}
 
 
 def _check(act: Act[Any], view: View) -> Checked:

@@ -17,6 +17,7 @@ from p2pmed.kinds.registry import Member
 from p2pmed.kinds.roles import OVERSEERS
 from p2pmed.medical.care.forms import Filled, Questionnaire
 from p2pmed.medical.care.forms.service import checked_form
+from p2pmed.medical.offices import holder_of, stands_for
 from p2pmed.medical.public_health.trials import packets, rules, showing, words
 from p2pmed.medical.public_health.trials.answers import (
     SafetyReports,
@@ -35,7 +36,7 @@ from p2pmed.medical.public_health.trials.site import ConsentBy, SafetyGrade, Tri
 from p2pmed.medical.public_health.trials.tally import ESCROW_DAYS, Board
 from p2pmed.medical.record.envelope import Secret
 from p2pmed.medical.record.shredding import is_erased
-from p2pmed.mesh.membership import member
+from p2pmed.mesh.successors import with_predecessors
 from p2pmed.sentences import error_text, joined, say
 from p2pmed.storage.given import local_path
 from p2pmed.storage.new_file import write_new
@@ -217,7 +218,8 @@ class Trials:
     def reports(self) -> SafetyReports:
         """Read the safety reports of the trials whose sponsor or board this device is."""
         rows = (row for _, row in TRIALS.scan(self._desk.state()))
-        ours = [self._outline(e.id) for e in rows if self._desk.key in (e.sponsor, e.terms.board)]
+        mine = with_predecessors(self._desk.state(), self._desk.key)
+        ours = [self._outline(e.id) for e in rows if e.sponsor in mine or e.terms.board in mine]
         found = [report for each in ours for report in showing.safety(self._node, each)]
         found.sort(key=lambda each: (each.forwarded, not each.until, each.until, each.day))
         return SafetyReports(reports=tuple(found))
@@ -247,7 +249,9 @@ class Trials:
         """The file with all that opens here."""
         board, desk = await self._mine(trial, "reveal"), self._desk
         secrets = (
-            list(desk.secrets().values()) if desk.key == board.sponsor else self._escrow(board)
+            list(desk.secrets().values())
+            if stands_for(desk, board.sponsor)
+            else self._escrow(board)
         )
         items, steps = list[Item](), board.committed
         # In parts: the garbage collector stops the loop to look through all that is kept at once.
@@ -442,7 +446,8 @@ class Trials:
         steps = [each async for _, each in desk.rows(STEPS, trial)]
         names = desk.paced(dict.fromkeys(each.name for each in steps if each.name))
         erased = {name async for name in names if is_erased(desk.state(), name)}
-        return await desk.by_size(len(steps) * STEP_BYTES, Board, row, steps, erased)
+        replaced = rules.replaced_parties(desk.state(), row)
+        return await desk.by_size(len(steps) * STEP_BYTES, Board, row, steps, erased, replaced)
 
     async def site(self, trial: bytes) -> TrialSite:
         """A trial as this facility's devices work with it."""
@@ -467,7 +472,8 @@ class Trials:
         state, row = self._desk.state(), self._row(trial)
         steps = list(outline(state, trial))
         names = dict.fromkeys(each.name for each in steps if each.name)
-        return Board(row, steps, {name for name in names if is_erased(state, name)})
+        erased = {name for name in names if is_erased(state, name)}
+        return Board(row, steps, erased, rules.replaced_parties(state, row))
 
     async def _mine(self, trial: bytes, act: str) -> Board:
         if act not in showing.may(self._desk, board := await self.board(trial)):
@@ -475,7 +481,7 @@ class Trials:
         return board
 
     def _member(self, device: bytes) -> Member:
-        if (known := member(self._desk.state(), device)) is None or known.revoked:
+        if (known := holder_of(self._desk.state(), device)) is None or known.revoked:
             raise NotFound(say("{0}: no member here has this device", device.hex()[:8]))
         return known
 
@@ -514,9 +520,9 @@ class Trials:
 
     def _share(self, board: Board) -> bytes:
         terms, secrets = board.terms, list(self._desk.secrets().values())
-        if self._desk.key not in terms.holders:
+        if (me := board.party(self._desk.key)) not in terms.holders:
             raise Denied("in this trial, this device cannot do that now")
-        at = terms.holders.index(self._desk.key)
+        at = terms.holders.index(me)
         for share in packets.unwrapped([terms.shares[at]], secrets, terms.points[0]):
             if packets.is_share(share, at + 1, terms.points):
                 return share

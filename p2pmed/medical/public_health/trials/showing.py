@@ -32,7 +32,7 @@ FORWARD_DAYS: Final = {SafetyGrade.DEATH: 7, SafetyGrade.DANGER: 7, SafetyGrade.
 
 def may(desk: Desk, board: Board) -> Iterator[str]:
     """The acts that this device can do now."""
-    me, terms, today = desk.key, board.terms, desk.days.this_day()
+    me, terms, today = board.party(desk.key), board.terms, desk.days.this_day()
     if me == board.sponsor:
         yield "amend"
     if me in (board.sponsor, terms.board):
@@ -151,7 +151,7 @@ def _shown(desk: Desk, board: Board, entry: Entry, day: int, said: dict[str, Any
         until=day_text(day + days) if days else "",
         forwarded=is_done,
         overdue=bool(days and not is_done and desk.days.this_day() > day + days),
-        may_forward=desk.key == board.sponsor and not is_done and not why,
+        may_forward=board.party(desk.key) == board.sponsor and not is_done and not why,
         retracted=why,
         began=str(said.get("began", ""))[:10],
     )

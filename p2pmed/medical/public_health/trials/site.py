@@ -18,6 +18,7 @@ from p2pmed.functions.finding import built, day_of, day_text, find_one, own_plac
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.fhir.json import Number, spelled
 from p2pmed.medical.fhir.secrecy import hints_at
+from p2pmed.medical.offices import holder_of
 from p2pmed.medical.public_health.trials import packets, words
 from p2pmed.medical.public_health.trials.answers import TrialParticipant, TrialVisit, TrialWritten
 from p2pmed.medical.public_health.trials.in_records import (
@@ -521,7 +522,7 @@ class TrialSite:
         item, is_safety = packets.salted(content, desk.entropy), what == What.SAFETY
         is_told = is_safety or (target is not None and target.what == What.SAFETY)
         told = (board.sponsor, *([board.terms.board] if is_told else ()))
-        readers = [each.box_key for device in told if (each := member(desk.state(), device))]
+        readers = [each.box_key for device in told if (each := holder_of(desk.state(), device))]
         decided = await decide_entry(
             self._node,
             seat.patient,

@@ -7,8 +7,10 @@ Rule: no secret key is used here. Each due form is in exactly one count. Impleme
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Collection, Container, Iterable, Iterator, Sequence
+from collections.abc import Collection, Container, Iterable, Iterator, Mapping, Sequence
 from typing import Final
+
+from msgspec.structs import replace
 
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.public_health.trials.answers import TrialCounts, TrialGap
@@ -104,8 +106,17 @@ def _retractions(entries: Sequence[Step]) -> dict[bytes, Step]:
 class Board:
     """A trial with the steps that count."""
 
-    def __init__(self, row: TrialRow, steps: Iterable[Step], erased: Container[bytes]) -> None:
-        """``erased`` are the names of participants who were erased."""
+    def __init__(
+        self,
+        row: TrialRow,
+        steps: Iterable[Step],
+        erased: Container[bytes],
+        replaced: Mapping[bytes, bytes],
+    ) -> None:
+        """``erased`` are the names of participants who were erased; for ``replaced`` see
+        ``rules.replaced_parties``.
+        """
+        self._replaced = replaced
         self.id, self.sponsor, self.terms = row.id, row.sponsor, row.terms
         self._erased = erased
         self._steps = sorted(steps, key=lambda e: (e.hlc, e.id))
@@ -113,7 +124,7 @@ class Board:
         self.approved = {each.about for each in self.steps(What.APPROVAL, (row.terms.board,))}
         self.holding = {each.device for each in self.steps(What.HOLDING, row.terms.holders)}
         self.releases = self.steps(What.RELEASE, row.terms.holders)
-        given = Counter(to for to, _ in dict.fromkeys((e.about, e.device) for e in self.releases))
+        given = Counter(to for to, _ in {(self.party(e.about), e.device) for e in self.releases})
         self.openers = {row.sponsor, *(to for to, n in given.items() if n >= THRESHOLD)}
         self.reveals = self.steps(What.REVEAL, self.openers)
         self.sites = {site for each in self.versions for site in each.sites}
@@ -131,8 +142,13 @@ class Board:
         }
 
     def steps(self, what: What, devices: Collection[bytes]) -> list[Step]:
-        """Those of one sort that these devices wrote."""
-        return [each for each in self._steps if each.what == what and each.device in devices]
+        """Those of one sort that these parties wrote; a successor's count as its party's."""
+        found = (e for e in self._steps if e.what == what and self.party(e.device) in devices)
+        return [replace(each, device=self.party(each.device)) for each in found]
+
+    def party(self, device: bytes) -> bytes:
+        """The key by which the trial's terms name a device, or the one that it has replaced."""
+        return self._replaced.get(device, device)
 
     @property
     def in_force(self) -> Step | None:

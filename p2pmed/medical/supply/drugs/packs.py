@@ -70,6 +70,7 @@ from p2pmed.medical.supply.drugs.rows import (
 from p2pmed.medical.supply.products import is_maker
 from p2pmed.mesh.discrepancies import record_discrepancy
 from p2pmed.mesh.membership import member
+from p2pmed.mesh.successors import acts_as
 from p2pmed.values import replace
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes32, OptionalId, Wire
@@ -288,7 +289,7 @@ def _check_recall_1(act: Act[Recall], view: View) -> Checked:
     row = LOTS.get(view, lot_key(act.body.gtin, act.body.lot))
     if row is None or not OVERSEERS.isdisjoint(act.member.roles):
         return Rejection.LOT_ALREADY_RECALLED if row is not None and row.recalled else None
-    if row.maker and row.maker != act.entry.author:
+    if row.maker and not acts_as(view, act.entry.author, row.maker):
         return Rejection.NOT_THE_PARTY
     return Rejection.LOT_ALREADY_RECALLED if row.recalled else None
 
@@ -309,11 +310,12 @@ def _recall(act: Act[Recall], view: View) -> None:
     """
     named = lot_key(act.body.gtin, act.body.lot)
     row = LOTS.get(view, named)
+    maker, author = row.maker if row else b"", act.entry.author
     recalled = LotRow(
-        maker=row.maker if row else b"",
+        maker=maker,
         expiry=row.expiry if row else 0,
         recall=act.entry.id,
-        recalled_by=act.entry.author,
+        recalled_by=maker if maker and acts_as(view, author, maker) else author,
         # Where two recall a lot that nobody knows, it is stopped whichever of them makes it.
         official=not OVERSEERS.isdisjoint(act.member.roles) or _seconds(act, row),
     )

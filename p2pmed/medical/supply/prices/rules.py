@@ -29,6 +29,7 @@ from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.roles import CARERS, OVERSEERS, Role, roles
 from p2pmed.kinds.tables import Newest, Table, put_newest
 from p2pmed.ledger.state import Readable, View
+from p2pmed.mesh.successors import acts_as
 from p2pmed.wire.codec import Bytes32, Text, TimeMs, Wire
 from p2pmed.wire.hashing import digest
 
@@ -215,7 +216,8 @@ def _loose(act: Act[LoosePrices], view: View) -> None:
 
 def _check_paid(act: Act[PaidPrice], view: View) -> Checked:
     known = paid_at(view, act.body.gtin, act.body.link)
-    return Rejection.NOT_THE_PARTY if known and known.by != act.entry.author else None
+    is_anothers = known and not acts_as(view, act.entry.author, known.by)
+    return Rejection.NOT_THE_PARTY if is_anothers else None
 
 
 def _before_paid(body: PaidPrice, state: Readable) -> tuple[bytes, ...]:

@@ -1,0 +1,218 @@
+"""A replacement holds its predecessor's office: as an insurer, a council, a sponsor or a maker."""
+
+from __future__ import annotations
+
+import pytest
+from homes import PASSPHRASE
+
+from p2pmed.errors import ConfigError, Denied
+from p2pmed.identity.sealing import box_id
+from p2pmed.medical.insurance.arbitration.rules import CLAIM_SCOPE
+from p2pmed.medical.insurance.payments.books import first_day, quarter_of, quarter_text
+from p2pmed.medical.public_health.feedback.slips import Tick
+from p2pmed.mesh.membership import member
+from p2pmed.node.access.recovery import tell_words
+from tests.medical.insurance.arbitration.court import (
+    PLACES,
+    PRODUCT,
+    arbiter,
+    court,
+    insured,
+    qualify,
+)
+from tests.medical.insurance.claims.test_operations_claims import TERMS, VISIT
+from tests.medical.public_health.trials import test_trials as trials
+
+GTIN = "09506000134352"
+
+
+@pytest.fixture
+async def replaced(opened_at, meet, ask):
+    """The authority revokes a device and names its successor, which has the recovery words."""
+    by = await opened_at("Authority", "authority", "shan")
+
+    async def replace(old, *others):
+        was, words = member(old.state(), old.key), tell_words(old.sessions.folder, PASSPHRASE)
+        new = await opened_at(f"{was.name} 2", was.roles, was.place, words=words)
+        await meet(new, by, *others)
+        await ask(by, "general.revoke", device=old.key.hex())
+        told = await ask(by, "general.replace", old=old.key.hex(), new=new.key.hex())
+        assert told["verdict"] == "applied"
+        await meet(new, by, *others)
+        return new
+
+    return replace
+
+
+async def owed(node):
+    return [(each.owed, each.in_transit) for each in (await node.payments.owed()).owed]
+
+
+@pytest.mark.parametrize("has_paid", [True, False])
+async def test_an_insurers_successor_settles_pays_and_seals(
+    opened_at, meet, replaced, monkeypatch, has_paid
+):
+    it = await court({name: await opened_at(*where) for name, where in PLACES.items()}, meet, 0)
+    old, clinic, office = it.insurer, it.clinic, it.office
+    li = await insured(clinic, "Li")
+    await clinic.visits.record(li.patient, diagnoses=("Broken wrist",))
+    waiting = (await clinic.scheme.claim(li.patient, items=("xray",))).receipt.id
+    if has_paid:
+        await old.payments.pay()
+    await it.meet()
+    new = await replaced(old, office, clinic)
+
+    await clinic.visits.record(it.patient, diagnoses=("Cough",))
+    await insured(clinic, "Zhao")
+    later = (await clinic.scheme.claim(it.patient)).receipt
+    assert box_id(old.keys.box_public) not in {e.grantee for e in clinic.body(later.entry).told}
+    await meet(new, office, clinic)
+    assert len(new.scheme.policies().policies) == 3
+    assert set((await new.scheme.settle()).claims) == {waiting, later.id}
+    paid = (await new.payments.pay()).payments
+    assert [each.amount for each in paid] == [5_400 if has_paid else 9_600]
+    with pytest.raises(ConfigError, match="version 1 of basic is published"):
+        await new.scheme.publish(PRODUCT)
+    await new.scheme.publish(PRODUCT + "version,,,2\n")
+    quarter = quarter_of(new.desk.days.this_day())
+    monkeypatch.setattr(type(new.desk.days), "this_day", lambda _: first_day(quarter + 1))
+    await new.payments.seal(quarter_text(quarter), auditors=(office.key,))
+    await meet(new, office, clinic)
+
+    assert [each.insurer for each in clinic.scheme.book.products()] == [old.key] * 2
+    assert (clinic.scheme.show(waiting).insurer_pays, clinic.scheme.book.to_do()) == (4_200, [])
+    assert await owed(clinic) == await owed(new) == [(9_600, 9_600)]
+    for checker in (clinic, office):
+        assert (await checker.payments.attest(new.key, quarter_text(quarter))).agrees
+    await meet(new, office, clinic)
+    assert len(new.payments.seals().seals[0].attested) == 2
+
+
+async def test_a_dispute_goes_on_when_its_office_and_its_insurer_are_replaced(
+    opened_at, meet, replaced
+):
+    it = await court({name: await opened_at(*where) for name, where in PLACES.items()}, meet, 1)
+    desk = await opened_at("Disputes", "regulator", "shan/law")
+    await qualify(it, CLAIM_SCOPE)
+    await meet(desk, it.office, it.clinic, it.insurer, it.north)
+    asked = {"claim": it.claim, "office": desk.key, "words": "Urgent", "amount": "72.00"}
+    dispute = (await it.clinic.arbitration.open(**asked)).id
+    await meet(desk, it.office, it.clinic, it.insurer, it.north)
+    insurer = await replaced(it.insurer, it.office, it.clinic, it.north)
+    desk = await replaced(desk, it.office, it.clinic, it.north)
+    everybody = desk, insurer, it.office, it.clinic, it.north
+
+    await insurer.arbitration.evidence(dispute, words="Half is the rule")
+    await meet(*everybody)
+    await desk.arbitration.seat(dispute, arbiters=tuple(it.people.values()))
+    await meet(*everybody)
+    async with arbiter(it, "Dr Hla") as acts:
+        await acts.vote(dispute, reasons="It was", amount="72.00")
+    await meet(*everybody)
+    await insurer.arbitration.accept(dispute)
+    await meet(*everybody)
+    await desk.arbitration.close(dispute)
+    await meet(*everybody)
+    await insurer.scheme.settle()
+    await meet(*everybody)
+    assert it.clinic.scheme.show(it.claim).insurer_pays == 7_200
+
+
+@pytest.mark.holds_all
+async def test_successors_approve_issue_and_settle_a_product_of_two(opened_at, meet, replaced, ask):
+    office = await opened_at("Office", "county", "shan")
+    old = await opened_at("Insurer", "insurer", "shan/town")
+    hospital = await opened_at("County hospital", "hospital", "shan/county")
+    await meet(office, old, hospital)
+    product = (await ask(old, "claim.product", terms=TERMS))["product"]
+    await meet(office, old, hospital)
+    insurer = await replaced(old, office, hospital)
+    hospital = await replaced(hospital, office, insurer)
+    patient = (await ask(hospital, "patient.register", family="Wang"))["patient"]
+    visit = (await ask(hospital, "patient.add", patient=patient, fhir=VISIT))["id"]
+    assert (await ask(hospital, "claim.approve", product=product))["verdict"] == "applied"
+    await meet(office, insurer, hospital)
+    term = {"start": "2020-01-01", "end": "2099-12-31", "members": [patient]}
+    policy = (await ask(insurer, "claim.policy", product=product, **term))["policy"]
+    await meet(office, insurer, hospital)
+    care = {"patient": patient, "policy": policy, "encounters": [visit]}
+    claim = (await ask(hospital, "claim.submit", **care, lines=["consult:1:1000"]))["claim"]
+    await meet(office, insurer, hospital)
+    settled = await ask(insurer, "claim.adjudicate", claim=claim)
+    assert (settled["verdict"], settled["allowed"]) == ("applied", 800)
+    assert (await ask(insurer, "claim.product", terms=TERMS))["verdict"] == "product_exists"
+
+
+async def test_a_councils_successor_counts_the_slips_of_its_boxes(opened_at, meet, replaced):
+    office, mu = (
+        await opened_at("Office", "county", "shan"),
+        await opened_at("Mu", place="shan/t/mu"),
+    )
+    old = await opened_at("Council", "regulator", "shan/t")
+    pharmacy = await opened_at("Pharmacy", "pharmacy", "shan/town")
+    await meet(office, old, mu, pharmacy)
+    await pharmacy.feedback.collect()
+    printed = await old.feedback.print("shan/t/mu", 50)
+    box, codes = printed.receipt.id, printed.codes
+    await meet(office, old, mu, pharmacy)
+    for code in codes[:5]:
+        await pharmacy.feedback.answer(code, respect=Tick.NO)
+    new = await replaced(old, office, mu, pharmacy)
+    for node, code in zip([pharmacy] * 4 + [new], codes[5:], strict=False):
+        await node.feedback.answer(code, respect=Tick.YES)
+    await pharmacy.feedback.send()
+    await mu.feedback.account(box, 40, 2, 30)
+    await meet(office, new, mu, pharmacy)
+    with pytest.raises(Denied):
+        await office.feedback.publish(box, 5)
+    await new.feedback.publish(box, 5)
+    await meet(office, new, mu)
+    [seen] = (await mu.feedback.boxes()).boxes
+    assert (seen.answers, seen.questions[0].yes) == (10, 5)
+
+
+@pytest.mark.holds_all
+async def test_a_trial_and_a_recall_go_on_when_the_maker_is_replaced(
+    opened_at, meet, replaced, ask
+):
+    old = await opened_at("Maker", "manufacturer", "shan/maker")
+    holders = [await opened_at(name, role, f"shan/{name}") for name, role, _ in trials.PLACES[1:5]]
+    holders.append(office := await opened_at("Office", "county", "shan"))
+    board, site, *_ = holders
+    await meet(old, *holders)
+    said = "Zinc", trials.PROTOCOL, trials.FORM, "I agree.", old.desk.days.this_day() + 200
+    parties = {"board": board.key, "holders": tuple(each.key for each in holders)}
+    trial = (await old.trials.register(*said, days=(0,), sites=("shan/Mu",), **parties)).id
+    lot = {"gtin": GTIN, "lot": "L1"}
+    await ask(old, "drugs.commission", serials=["S1"], expiry="2090-03-31", **lot)
+    await meet(old, *holders)
+    sponsor = await replaced(old, office, *holders[:-1])
+    holders[0] = board = await replaced(board, office, sponsor, *holders[1:-1])
+
+    await board.trials.approve(trial, 1)
+    for each in holders:
+        await each.trials.hold(trial)
+    await meet(sponsor, *holders)
+    patient = await trials.person(site)
+    await site.trials.consent(patient, trial, 1, trials.ConsentBy.PATIENT)
+    await site.trials.fill(patient, trial, 1, {"healed": "no"})
+    await meet(sponsor, site)
+    await sponsor.trials.announce(whole := await sponsor.trials.file(trial))
+    await ask(sponsor, "drugs.recall", reason="contamination", **lot)
+    await meet(sponsor, site)
+    checked = await site.trials.checked(whole)
+    assert (checked.good, checked.counts.revealed) == (True, 1)
+    assert (await site.trials.show(trial)).state == "revealed"
+    assert (await ask(site, "drugs.verify", gtin=GTIN, serial="S1"))["status"] == "recalled"
+
+
+async def test_a_name_of_two_devices_is_answered_with_their_keys(opened_at, meet, ask):
+    office, old = await opened_at("Office", "county", "shan"), await opened_at("Mu")
+    new = await opened_at("MU", place="shan/mu")
+    await meet(office, old, new)
+    await ask(office, "general.revoke", device=old.key.hex())
+    with pytest.raises(ConfigError, match="2 devices") as refused:
+        await ask(office, "general.revoke", device="Mu")
+    assert f"{old.key.hex()[:8]} (revoked)" in refused.value.hint
+    assert new.key.hex()[:8] in refused.value.hint
+    assert refused.value.hint.count("revoked") == 1
