@@ -57,10 +57,9 @@ def find_entry_id(node: Writing, text: str, *, also: Iterable[bytes] = ()) -> by
     return rows[0]
 
 
-def _several(named: list[tuple[bytes, Member]]) -> ConfigError:
-    keys = (
-        say("{0} (revoked)", key.hex()[:8]) if row.revoked else key.hex()[:8] for key, row in named
-    )
+def _several(members: dict[bytes, Member], named: list[bytes]) -> ConfigError:
+    digits = {key.hex()[:8]: members[key].revoked for key in named}
+    keys = (say("{0} (revoked)", each) if digits[each] else each for each in digits)
     hint = say("give the first digits of the key instead: {0}", joined(", ", keys))
     return ConfigError(say("{0} devices are called so", len(named)), hint=hint)
 
@@ -82,7 +81,7 @@ def find_device(desk: Desk, text: str, *, working_first: bool = False) -> bytes:
     if len(named) == 1:
         return named[0]
     if len(named) > 1:
-        raise _several([(key, row) for key, row in members if key in named])
+        raise _several(dict(members), named)
     digits = read_hex(wanted)
     if len(digits) < DIGITS_MIN or not set(digits) <= set("0123456789abcdef"):
         raise _no_member(desk, wanted)

@@ -124,7 +124,8 @@ class Board:
         self.approved = {each.about for each in self.steps(What.APPROVAL, (row.terms.board,))}
         self.holding = {each.device for each in self.steps(What.HOLDING, row.terms.holders)}
         self.releases = self.steps(What.RELEASE, row.terms.holders)
-        given = Counter(to for to, _ in {(self.party(e.about), e.device) for e in self.releases})
+        shares = dict.fromkeys((self.party(each.about), each.device) for each in self.releases)
+        given = Counter(to for to, _ in shares)
         self.openers = {row.sponsor, *(to for to, n in given.items() if n >= THRESHOLD)}
         self.reveals = self.steps(What.REVEAL, self.openers)
         self.sites = {site for each in self.versions for site in each.sites}
