@@ -36,7 +36,7 @@ _LINE = re.compile(r"^(\d+) +(\w+)\((.*)\) += (-?\d+|0x[0-9a-f]+)(?: .*)?$")
 _UNFINISHED = re.compile(r"^(\d+) +(\w+\(.*) <unfinished \.\.\.>$")
 _RESUMED = re.compile(r"^(\d+) +<\.\.\. \w+ resumed>(.*)$")
 _HANDLE = re.compile(r"^\d+<(.*?)>")
-_TEXT = re.compile(r'"((?:\\x[0-9a-f]{2})*)"')
+_TEXT = re.compile(r'"([\\x0-9a-f]*)"')
 
 
 @dataclass(frozen=True, slots=True)
@@ -118,7 +118,7 @@ def parse(trace: str, folder: Path) -> list[Op]:
     started: dict[str, str] = {}
     ops: list[Op] = []
     for line in trace.splitlines():
-        if match := _UNFINISHED.match(line):
+        if line.endswith(">") and (match := _UNFINISHED.match(line)):
             started[match[1]] = match[2]
             continue
         if match := _RESUMED.match(line):

@@ -12,6 +12,7 @@ import os
 import subprocess
 import sys
 from collections.abc import Callable
+from importlib.util import find_spec
 from pathlib import Path
 from typing import Any
 
@@ -36,11 +37,13 @@ def _python_in(home: Path) -> Path:
 
 def _make_environment(home: Path) -> None:
     """Skips where there is no ``venv`` or no package index; any other fault is a failure."""
-    install = ["-m", "pip", "install", "--quiet", "--retries", "0", "--timeout", "10"]
-    for command in (
-        [sys.executable, "-m", "venv", str(home)],
-        [str(_python_in(home)), *install, *PACKAGES],
-    ):
+    make, python = [sys.executable, "-m", "venv", str(home)], str(_python_in(home))
+    pip = [python, "-m", "pip"]
+    if find_spec("pip"):  # a pip of its own would take most of the time
+        make.append("--without-pip")
+        pip = [sys.executable, "-m", "pip", "--python", python]
+    install = ["install", "--quiet", "--no-compile", "--retries", "0", "--timeout", "10"]
+    for command in (make, [*pip, *install, *PACKAGES]):
         try:
             done = subprocess.run(command, capture_output=True, text=True, timeout=300, check=False)
         except subprocess.TimeoutExpired:

@@ -49,6 +49,11 @@ def raw_copy(people: list[Villager]) -> list[list[bytes]]:
     return copies
 
 
+@pytest.fixture(scope="module")
+def copies(people: list[Villager]) -> list[list[bytes]]:
+    return raw_copy(people)
+
+
 def family_code(person: Villager) -> str:
     return sounds(name_words(person.family)[0])[-1]
 
@@ -82,19 +87,21 @@ def _poisson(count: int, mean: float) -> float:
     return exp(count * log(mean) - mean - lgamma(count + 1))
 
 
-def success(people: list[Villager], spread: int) -> tuple[float, float]:
+def success(people: list[Villager], copies: list[list[bytes]], spread: int) -> tuple[float, float]:
     """Share of family names guessed right, and by guessing the commonest for everybody."""
     truth = [family_code(person) for person in people]
     shares = Counter(truth)
-    guessed = guesses(raw_copy(people), shares, spread)
+    guessed = guesses(copies, shares, spread)
     right = sum(guess == true for guess, true in zip(guessed, truth, strict=True))
     return right / len(truth), shares.most_common(1)[0][1] / len(truth)
 
 
 @pytest.mark.promise("threats.md", "counting search words")
-def test_frequencies_of_tokens_hardly_tell_a_family_name(people: list[Villager]) -> None:
+def test_frequencies_of_tokens_hardly_tell_a_family_name(
+    people: list[Villager], copies: list[list[bytes]]
+) -> None:
     """Against a raw copy the best guess is at most 2 points better than the commonest name."""
-    found, blind = success(people, SPREAD[Field.WORD])
+    found, blind = success(people, copies, SPREAD[Field.WORD])
     assert found <= blind + 0.02, (found, blind)
 
 
@@ -104,17 +111,18 @@ def test_the_attack_works_where_tokens_are_not_spread(
 ) -> None:
     """The same attack names many people if each name has one token: it is the spread that helps."""
     monkeypatch.setattr(blind_index, "SPREAD", dict.fromkeys(Field, 1))
-    found, blind = success(people, 1)
+    found, blind = success(people, raw_copy(people), 1)
     assert found >= blind + 0.4, (found, blind)
 
 
-def test_equal_tokens_hardly_tell_relatives(people: list[Villager]) -> None:
+def test_equal_tokens_hardly_tell_relatives(
+    people: list[Villager], copies: list[list[bytes]]
+) -> None:
     """Of pairs that share a token, few share the family name more than by chance.
 
     What a shared token does tell: the two share some term. It is stated, and bounded here by
     how many of the pairs with one family name an attacker finds.
     """
-    copies = raw_copy(people)
     bearers: dict[bytes, list[int]] = {}
     for number, tokens in enumerate(copies):
         for token in tokens:
@@ -132,18 +140,17 @@ def test_equal_tokens_hardly_tell_relatives(people: list[Villager]) -> None:
 
 
 @pytest.mark.promise("threats.md", "counting search words")
-def test_nobody_is_told_by_the_number_of_tokens(people: list[Villager]) -> None:
+def test_nobody_is_told_by_the_number_of_tokens(copies: list[list[bytes]]) -> None:
     """One size for all: a person with a telephone and two names, and one without either."""
-    assert {len(tokens) for tokens in raw_copy(people[:300])} == {PERSON_TOKENS}
+    assert {len(tokens) for tokens in copies} == {PERSON_TOKENS}
 
 
-def test_a_search_rarely_meets_a_foreign_token(people: list[Villager]) -> None:
+def test_a_search_rarely_meets_a_foreign_token(copies: list[list[bytes]]) -> None:
     """Collisions of five bytes: in a county of 50,000 fewer than one search in a hundred."""
     tokens = 50_000 * PERSON_TOKENS
     asked = SPREAD[Field.LETTERS] + 2 * SPREAD[Field.SOUNDS] + 2 * SPREAD[Field.WORD]
     expected = asked * tokens / 256**TOKEN_BYTES
     assert expected < 0.01
-    copies = raw_copy(people[:2_000])
-    bearers = Counter(token for tokens in copies for token in tokens)
+    bearers = Counter(token for tokens in copies[:2_000] for token in tokens)
     strange = blind_index.query_tokens(KEY, Field.WORD, "nobody is called this")
     assert sum(bearers[token] for token in strange) == 0

@@ -36,6 +36,8 @@ BACK = ("backups", "restore", "kits", "kit", "look", "discard")
 """Buttons of the set-up that lead no further."""
 HEX = re.compile(r"(?<![Nn]umber )\b(?=\d*[a-f])(?=[a-f]*\d)[0-9a-f]{8,}\b")
 """The number of a paper or a bag may be such; nobody's name."""
+SUGGESTIONS = re.compile(r"<datalist\b[^>]*>(?:[^<]++|</?option\b)*+</datalist>")
+"""Most tags of a page with medicines; they are neither links nor sent."""
 
 
 @pytest.fixture(autouse=True)
@@ -56,7 +58,7 @@ class Page(HTMLParser):
     def __init__(self, text):
         super().__init__()
         self.links, self._forms, self._select = [], [], ""
-        self.feed(text)
+        self.feed(SUGGESTIONS.sub("", text))
         self.presses = [
             (form, fields + button) for form, fields, buttons in self._forms for button in buttons
         ]

@@ -304,8 +304,8 @@ async def test_a_busy_clinics_pages_are_all_chinese(clinic, monkeypatch, tmp_pat
         unseen.difference_update([each for each in unseen if each in page])
         for line in (*english_in(page[max(page.find("<body"), 0) :]), *technical_on(at, page)):
             left.setdefault(line, kind_of(at))
-        for line in re.findall(r"[^\n]{0,80}\d\s?件", page):
-            left.setdefault(line, kind_of(at))
+        for found in re.finditer(r"\d\s?件", page):
+            left.setdefault(page[max(found.start() - 80, 0) : found.end()], kind_of(at))
         links.extend(urljoin(at, each) for each in Page(page).links)
 
     async def post(path, expected=200, **form):

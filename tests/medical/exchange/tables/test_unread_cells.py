@@ -32,6 +32,18 @@ def text_of(rows):
     return text.getvalue()
 
 
+def previewing(tables, kind, how):
+    """A preview stores nothing, so each table with its choices is shown once."""
+    shown = {}
+
+    async def preview(rows, *choose):
+        if (key := (text_of(rows), choose)) not in shown:
+            shown[key] = await tables.preview(kind, key[0], choose=choose, **how)
+        return shown[key]
+
+    return preview
+
+
 @pytest.fixture
 async def samples(opened):
     """For each kind: its preview, the rows of a table that is ready, and its needed columns."""
@@ -52,9 +64,7 @@ async def samples(opened):
             if sheet and text:
                 text = sheet.template("csv").decode("utf-8-sig")
 
-            def preview(rows, *choose, tables=tables, kind=kind):
-                return tables.preview(kind, text_of(rows), choose=choose, **how.get(kind, {}))
-
+            preview = previewing(tables, kind, how.get(kind, {}))
             rows = [*csv.reader(StringIO(text))]
             with suppress(Denied):  # it is another place's table
                 if kind not in found and text and (await preview(rows)).ready:
