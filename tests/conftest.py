@@ -5,6 +5,7 @@ time.
 
 ``P2PMED_SEEDS_S`` is that time: seconds of a whole run, whatever the number of its processes.
 It decides how many seeds are played, never whether one holds.
+``P2PMED_TIMEOUT_S`` replaces every test's limit, for a run that gets only an idle core.
 """
 
 from __future__ import annotations
@@ -32,6 +33,7 @@ from p2pmed.aio.loop import GARBAGE_AFTER
 from p2pmed.identity.stretching import CHEAP
 from p2pmed.node.access import sessions
 from p2pmed.node.home import setup
+from p2pmed.storage import sqlite
 
 sys.path.append(str(Path(__file__).parent / "harness"))  # test folders are no packages
 
@@ -45,7 +47,12 @@ if sys.platform == "win32":  # Wine takes its code page from it, and commands th
 # Argon2id is dear on purpose; of the same words and salt it is reckoned once in a process.
 bindings.crypto_pwhash_alg = lru_cache(maxsize=10_000)(bindings.crypto_pwhash_alg)
 # Nodes that share a process check the same keys and signatures. A failure is never remembered.
-for _name in ("crypto_sign_open", "crypto_core_ed25519_is_valid_point"):
+for _name in (
+    "crypto_sign_open",
+    "crypto_core_ed25519_is_valid_point",
+    "crypto_scalarmult",
+    "crypto_sign_seed_keypair",
+):
     setattr(bindings, _name, lru_cache(maxsize=512)(getattr(bindings, _name)))
 
 # A session that locks collects all garbage, so that no secret stays in it. Here it takes only the
@@ -86,6 +93,11 @@ if sys.platform == "linux" and "TMPDIR" not in os.environ and MEMORY.is_dir():
     room = os.statvfs(MEMORY)
     if room.f_bavail * room.f_frsize >= MEMORY_MIN and not room.f_flag & os.ST_NOEXEC:
         tempfile.tempdir = os.environ["TMPDIR"] = str(MEMORY)
+
+# Memory has to be cleared for the room that each open home keeps for a full disk. No test of these
+# folders fills one.
+BALLAST_BYTES, SMALL_BALLAST_BYTES = sqlite.BALLAST_BYTES, 64 * 1024
+NEVER_FULL = tuple(f"tests/{each}/" for each in ("medical", "node", "web"))
 
 settings.register_profile("p2pmed", deadline=None)
 settings.load_profile("p2pmed")
@@ -132,10 +144,21 @@ def pytest_configure(config: pytest.Config) -> None:
 def pytest_runtest_setup(item: pytest.Item) -> None:
     if sys.platform != "linux" and (mark := item.get_closest_marker("linux")):
         pytest.skip(f"Linux only: {mark.args[0]}")
+    is_small = item.nodeid.startswith(NEVER_FULL)
+    sqlite.BALLAST_BYTES = SMALL_BALLAST_BYTES if is_small else BALLAST_BYTES
+
+
+def _share_templates() -> None:
+    """Only where a test has loaded the pages: they need an extra."""
+    if site := sys.modules.get("p2pmed.web.pages.site"):
+        from shared_templates import SharingEnvironment
+
+        site.Environment = SharingEnvironment
 
 
 def pytest_collection_finish() -> None:
     """Leave the thousands of tests themselves out of each collection of garbage from here on."""
+    _share_templates()
     gc.collect()
     gc.freeze()
 
@@ -151,6 +174,9 @@ def _freeze_what_stays() -> Iterator[None]:
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     """Begin with the browser's days: at the end, one process would wait minutes for the other."""
     items.sort(key=lambda item: item.path.name != "test_days.py")
+    if limit := os.environ.get("P2PMED_TIMEOUT_S"):
+        for item in items:
+            item.add_marker(pytest.mark.timeout(float(limit)), append=False)
 
 
 @pytest.fixture
