@@ -17,7 +17,8 @@ FOLDER ?= p2pmed-stick
 # Images for containers often set it, and then each process that is started compiles p2pmed anew.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: demo test test-rest test-lengthy test-all test-ahead check stick lock reference docs lint types clean
+.PHONY: demo test test-rest test-timed test-untimed test-lengthy test-all test-ahead
+.PHONY: check stick lock reference docs lint types clean
 
 $(VENV)/.installed: pyproject.toml constraints.txt
 	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' \
@@ -36,13 +37,24 @@ demo: $(VENV)/.installed
 
 PYTEST := $(BIN)/pytest -q -n $(JOBS) --dist worksteal
 QUICK  := $(addprefix tests/,$(shell grep '^[a-z]' tests/quick.txt))
+# Simulations that never look at the real clock, so that they can wait for an idle core: about as
+# much work as the other tests leave room for. Seeds and fuzzing do look at it.
+UNTIMED := $(filter-out $(QUICK) %_seeds.py %_fuzz.py,$(sort $(wildcard \
+  tests/consensus/bft/test_*.py tests/consensus/raft/test_*.py tests/simulation/test_*.py \
+  tests/sync/attachments/test_*.py tests/testing/core/test_*.py \
+  $(addprefix tests/testing/test_,bounds.py planted.py turnover.py))))
 
 test: $(VENV)/.tested
 	@$(BIN)/python tools/run.py test -n $(JOBS)
 
 # Browsers, servers and simulators, without the lengthy tests. Seeds play for P2PMED_SEEDS_S seconds.
-test-rest: $(VENV)/.tested
-	@$(PYTEST) -m "not slow and not lengthy" $(addprefix --ignore=,$(QUICK))
+test-rest: test-timed test-untimed
+
+test-timed: $(VENV)/.tested
+	@$(PYTEST) -m "not slow and not lengthy" $(addprefix --ignore=,$(QUICK) $(UNTIMED))
+
+test-untimed: $(VENV)/.tested
+	@$(PYTEST) -m "not slow and not lengthy" $(UNTIMED)
 
 test-lengthy: $(VENV)/.tested
 	@$(PYTEST) -m "lengthy and not slow"
