@@ -86,6 +86,7 @@ async def test_there_and_back(lived_in: Path, backup: Path, tmp_path: Path) -> N
     restore_home(backup, tmp_path / "again", moved=True)
     assert audit_home(tmp_path / "again").total == 0
     assert {p.name for p in (tmp_path / "again").iterdir()} - {"lock"} == {
+        "people.json",
         "p2pmed.toml",
         "keystore",
         "manifest",

@@ -28,6 +28,7 @@ from p2pmed.node.access.recovery import take_over, tell_words
 from p2pmed.node.admin import own_ledger
 from p2pmed.node.functions import all_functions
 from p2pmed.node.home.backup import back_up_stopped, restore_home
+from p2pmed.node.home.enrolled import Enrolled, keep_enrolled
 from p2pmed.node.kits import answers, files
 from p2pmed.node.kits.starting import open_kit
 from p2pmed.testing import until
@@ -153,6 +154,18 @@ async def test_a_restore_leaves_a_gap_that_shrinks_and_ends_for_whoever_is_asked
                 await pages.post(path, same="1", medicines="1")
                 assert 'name="same"' not in await pages.get(path)
             assert not (await dated(mu, other))[0]
+
+
+@pytest.mark.parametrize("updated_ms", [0, 1_700_000_000_000])
+async def test_a_restore_is_not_taken_for_an_update_from_an_early_version(network, updated_ms):
+    """Else grants that ended would be listed as void, and any older key file would be a person."""
+    home, file = network.home("clinic", place="shan/mu"), network.folder / "backup"
+    async with running(home):
+        keep_enrolled(home, Enrolled(updated_ms=updated_ms))
+    back_up_stopped(home, file)
+    restore_home(file, network.folder / "restored")
+    async with running(network.folder / "restored") as restored:
+        assert restored.sessions.people.updated_ms() == updated_ms
 
 
 async def test_a_move_leaves_no_gap_and_the_old_computer_closes_one(network):

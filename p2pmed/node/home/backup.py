@@ -57,7 +57,7 @@ from p2pmed.node.access.tokens import drop_tokens, valid_tokens
 from p2pmed.node.core.maintenance.damage import open_notes
 from p2pmed.node.home.backup_files import TABLE, Choice, add_files, choose_files, put_files
 from p2pmed.node.home.enrolled import FILE as ENROLLED
-from p2pmed.node.home.enrolled import names_nobody
+from p2pmed.node.home.enrolled import begin_enrolled, enrolled_at, names_nobody
 from p2pmed.node.home.kinds import has_medicine
 from p2pmed.node.home.restore_gap import lost_since, mark_lost_since, time_in
 from p2pmed.node.home.setup import RETIRED_FILE
@@ -109,6 +109,8 @@ STAFF: Final = "staff"
 LIBRARY: Final = "library"
 TIME: Final = "time"
 """The row with the backup's time in milliseconds. It is text, which older programs pass over."""
+UPDATED: Final = "updated"
+"""The row, also text, with ``Enrolled.updated_ms`` of a list of people that is left out."""
 REQUEST: Final = "request.txt"
 SOMETIMES: Final = (
     ENVELOPE,
@@ -176,7 +178,7 @@ def copy_home(
 
     refuse_existing(path, force=force)
     files: dict[str, bytes | str] = {**_small_files(home), LIBRARY: _library(home)}
-    files |= _time_row(home, for_store=for_store)
+    files |= _time_row(home, for_store=for_store) | _updated_row(home)
     database = home / DATABASE
     if not database.exists():
         raise ConfigError(say("{0} has never run: there is nothing to back up", home))
@@ -240,6 +242,12 @@ def _time_row(home: Path, *, for_store: bool) -> dict[str, str]:
     return {} if for_store else {TIME: str(SystemClock().wall_ms() if pending is None else pending)}
 
 
+def _updated_row(home: Path) -> dict[str, str]:
+    """Without it a restored home would pass for one of 0.4.0, whose key files count unasked."""
+    is_left_out = (home / ENROLLED).exists() and names_nobody(home)
+    return {UPDATED: str(enrolled_at(home).updated_ms)} if is_left_out else {}
+
+
 def _library(home: Path) -> str:
     if not has_medicine(home):
         return "{}"
@@ -294,7 +302,7 @@ def _in_order(files: dict[str, bytes | str]) -> list[tuple[str, bytes | str]]:
     It reads six rows, passes over text, and refuses a file that it does not know. So it meets
     every file that must not be lost before the library, and the request, which may, after it.
     """
-    rank = dict.fromkeys(SOMETIMES, 1) | {LIBRARY: 2, REQUEST: 3, TIME: 4}
+    rank = dict.fromkeys(SOMETIMES, 1) | {LIBRARY: 2, REQUEST: 3, TIME: 4, UPDATED: 5}
     return sorted(files.items(), key=lambda row: (rank.get(row[0], 0), row[0]))
 
 
@@ -410,6 +418,7 @@ def restore_home(
             attachments = _put_back(source, database)
             loaded = _text_of(source, LIBRARY)
             _note_gap(source, home, moved=moved)
+            _note_update(source, home)
         packed = (
             None if loaded in ("", "{}") else load(f"{LOADED_WORKS}:unpack_works")(home, loaded)
         )
@@ -461,6 +470,11 @@ def _end_rights(home: Path, *, end_tokens: bool) -> dict[str, list[str]]:
 def _note_gap(source: Path, home: Path, *, moved: bool) -> None:
     if not moved:
         mark_lost_since(home, time_in(_text_of(source, TIME)))
+
+
+def _note_update(source: Path, home: Path) -> None:
+    if updated := _text_of(source, UPDATED):
+        begin_enrolled(home, updated_ms=time_in(updated))
 
 
 def _text_of(source: Path, name: str) -> str:
