@@ -10,7 +10,8 @@ from typing import Any
 from county_continuity import GTIN, MADE, answers_of, judge
 from county_truth import DAY_MS
 
-from p2pmed.errors import Conflict
+from p2pmed.errors import Conflict, Denied, NotFound
+from p2pmed.medical.record.access import visiting
 
 
 @dataclass
@@ -110,6 +111,16 @@ class Losses:
         await self.world.wait(24 * days + 9 - now.hour)
         await self.world.spread()
 
+    async def hear_of_visitors(self, site):
+        """Lists say less of a visitor whose news is old, so both answers get today's news."""
+        node = site.first.node
+        visitors = [e for e in node.patients.known() if not visiting.as_of(node, e).is_current]
+        for each in visitors:
+            with suppress(Denied, NotFound):
+                await site.first.ask("chart.show", patient=each.hex())
+        if visitors:
+            await self.world.spread(site)
+
     async def last_answers(self, device, work):
         """After an allergy that reaches no other computer."""
         await self.world.plug(device, is_online=False)
@@ -205,12 +216,14 @@ class Losses:
         await world.stop(retired)
         site.devices.remove(retired)
         await self.until_morning(2)
+        await self.hear_of_visitors(site)
         before = await self.answers(site.first, work)
         await world.do(
             world.office.first, "general.revoke", device=retired.key, reason="superseded"
         )
         story.revoked.add(retired.name)
         await world.spread()
+        await self.hear_of_visitors(site)
         after = await self.answers(site.first, work)
         judge(self.truth, site.first, site.first, before, after, whole="kept", revoked=True)
         chart = await story.check_chart(site.first, work.kept)
