@@ -191,6 +191,10 @@ class Asks(Protocol):
     def is_foreign(self, place: str | None) -> bool:
         """Whether a place, or an unknown one, writes into another ledger than this node's."""
 
+    @property
+    def has_own_gap(self) -> bool:
+        """Whether entries of a lost or restored computer of this place may be missing."""
+
     def with_own_gaps(self, dated: AsOf, thing: Thing) -> AsOf:
         """Add the gaps of this place's lost or restored computers that concern ``thing``."""
 

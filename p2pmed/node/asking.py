@@ -261,14 +261,20 @@ class Asking:
         is_old = self._desk.clock.wall_ms() - time > OLD_MS
         return AsOf(time=Moment(time), place=self._desk.scope.own_place, old=is_old)
 
+    @property
+    def has_own_gap(self) -> bool:
+        """Whether entries of a lost or restored computer of this place may be missing."""
+        own, news = self._desk.scope.own_place, self._node.inner.core.component(DeviceNews)
+        return bool(own) and any(news.lost_periods([own]))
+
     def with_own_gaps(self, dated: AsOf, thing: Thing) -> AsOf:
         """Add to a result's "data as of" metadata the periods of data missing from lost devices.
 
         Only this facility's devices count.
         """
-        own, news = self._desk.scope.own_place, self._node.inner.core.component(DeviceNews)
-        if not own or next(news.lost_periods([own]), None) is None:
+        if not self.has_own_gap:
             return dated
+        own = self._desk.scope.own_place
         lookup = self._questions.answering.look_up(*question_of(thing), is_sent=False)
         for lost, is_open in lookup.lost.items() if lookup else ():
             if lost.place == own:

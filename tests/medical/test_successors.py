@@ -36,6 +36,11 @@ async def replaced(opened_at, meet, ask):
         new = await opened_at(f"{was.name} 2", was.roles, was.place, words=words)
         await meet(new, by, *others)
         await ask(by, "general.revoke", device=old.key.hex())
+        if "insurer" in was.roles:
+            await meet(new, by)
+            for too_early in (new.scheme.publish(PRODUCT), new.payments.owed()):
+                with pytest.raises(ConfigError, match="cannot yet do all"):
+                    await too_early
         told = await ask(by, "general.replace", old=old.key.hex(), new=new.key.hex())
         assert told["verdict"] == "applied"
         await meet(new, by, *others)
@@ -69,7 +74,11 @@ async def test_an_insurers_successor_settles_pays_and_seals(
     await meet(new, office, clinic)
     assert len(new.scheme.policies().policies) == 3
     assert set((await new.scheme.settle()).claims) == {waiting, later.id}
-    paid = (await new.payments.pay()).payments
+    with pytest.raises(ConfigError, match="orders may be missing"):
+        await new.payments.pay()
+    paid = (await new.payments.pay(alone=True)).payments
+    with pytest.raises(ConfigError, match="nothing is left"):
+        await new.payments.pay()
     assert [each.amount for each in paid] == [5_400 if has_paid else 9_600]
     with pytest.raises(ConfigError, match="version 1 of basic is published"):
         await new.scheme.publish(PRODUCT)

@@ -72,6 +72,15 @@ async def dated(node, patient):
     return chart.awaited, chart.as_of.gaps
 
 
+async def summary_says(node, patient):
+    """Whether the IPS file denies an allergy, and whether it and the printed code name a gap."""
+    made = await node.summaries.make(patient)
+    assert not made.faults
+    is_named = "may be lost" in made.document
+    assert is_named == ("may be lost" in str(plain(node.summaries.check(made.code))))
+    return ["716186003" in made.document, is_named]
+
+
 def findings(node):
     return [each.code for each in node.findings.now()]
 
@@ -177,9 +186,11 @@ async def test_a_move_leaves_no_gap_and_the_old_computer_closes_one(network):
     restore_home(file, network.folder / "moved", moved=True)
     async with running(network.folder / "moved") as moved:
         assert await dated(moved, patient) == (False, ())
+        assert await summary_says(moved, patient) == [True, False]
     restore_home(file, network.folder / "restored")
     async with running(network.folder / "restored") as new, running(home) as old:
         assert (await dated(new, patient))[0]
+        assert await summary_says(new, patient) == [False, True]
         await enrolled(old)
         await exchange(network, old, new)
         assert await dated(new, patient) == (False, ())

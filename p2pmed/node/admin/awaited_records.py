@@ -57,7 +57,9 @@ def replacement_findings(node: Machine) -> Iterator[Finding]:
     elif old := _without_successor(node):
         says = say("this laptop reads a lost one's records, but cannot yet do all that it could")
         do = say(
-            "ask the county to run `p2pmed replace {0} {1}`", old.hex()[:8], node.key.hex()[:8]
+            "ask whoever revoked the old one to run `p2pmed replace {0} {1}`",
+            old.hex()[:8],
+            node.key.hex()[:8],
         )
         yield Finding("county", "not_successor", "warn", says, do)
 

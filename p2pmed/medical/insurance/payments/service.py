@@ -20,6 +20,7 @@ from p2pmed.functions.function import Says, act
 from p2pmed.functions.importing.choices import Choices, fingerprint
 from p2pmed.functions.importing.loads import Choose, Load, Run, begin, last_written
 from p2pmed.functions.importing.mapping import table_in
+from p2pmed.functions.local import LocalTable
 from p2pmed.functions.roles import ADMINISTRATOR
 from p2pmed.functions.typed_dates import DateOrder
 from p2pmed.functions.typed_numbers import minor_units
@@ -75,7 +76,9 @@ from p2pmed.medical.insurance.payments.rules import (
 )
 from p2pmed.medical.insurance.payments.statement_tables import STATEMENT, read_statement_table
 from p2pmed.medical.insurance.payments.statements import CHARS_MAX, Statement, summary_of, too_long
+from p2pmed.medical.offices import must_have_succeeded
 from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.mesh.successors import with_predecessors
 from p2pmed.sentences import say, say_check
 from p2pmed.values import replace
 from p2pmed.wire.codec import Wire
@@ -90,6 +93,8 @@ LATEST: Final = 20
 POSTING_BYTES: Final = 200
 """Adding up one posting is about as much work as reading so many bytes."""
 SEE: Final = "see `p2pmed payments books`"
+_COMPARED: Final = LocalTable(b"orders compared", erased="never")
+"""Somebody at a successor has asked the bank for the lost computer's orders."""
 KINDS_OF_LINE: Final = {
     "premiums": Account.COLLECTED,
     "fees": Account.FEES,
@@ -310,7 +315,7 @@ class Payments:
         No money moves here. Give each payment's reference to the bank or the operator.
         """
         async with self._writing:
-            funds, orders = await self._to_write(alone=alone), []
+            funds, orders = await self._to_pay(alone=alone), []
             if amount and not provider:
                 raise Invalid.of("provider", "who gets this amount?")
             self._desk.days.must_be_sure()
@@ -699,6 +704,7 @@ class Payments:
         is_own = insurer == self.own_books
         root = root_key(desk.state(), insurer, desk.secrets()) if is_own else b""
         if is_own and not journal.last:
+            must_have_succeeded(desk)
             root = desk.entropy.token(KEY_BYTES)
         sealed = last_sealed(desk.state(), insurer)
         funds = _Funds(journal, root, sealed, desk.days.this_day())
@@ -731,6 +737,20 @@ class Payments:
         funds = await self._own()
         if branches.has_parted(self._desk):
             raise Conflict(words.PARTED)
+        return funds
+
+    async def _to_pay(self, *, alone: bool) -> _Funds:
+        """The same books. A lost predecessor's last orders may have reached only the bank."""
+        desk, funds = self._desk, await self._to_write(alone=alone)
+        _, *earlier = with_predecessors(desk.state(), desk.key)
+        if earlier and desk.asking.has_own_gap and _COMPARED.get(desk.disk) is None:
+            if not alone:
+                raise Conflict(
+                    "this computer replaces a lost one, whose last payment orders may be missing",
+                    hint="ask the bank which orders it has. Then run `p2pmed payments pay "
+                    "--alone`, and do not send it those again",
+                )
+            _COMPARED.put(desk.disk, b"", b"")
         return funds
 
     async def _write(

@@ -42,7 +42,10 @@ from p2pmed.sentences import say
 def _box(desk: Desk, device: bytes) -> bytes:
     row = holder_of(desk.state(), device)
     if row is None or row.revoked:
-        raise NotFound(say("the insurer's device is not known here, or was revoked"))
+        raise NotFound(
+            say("the insurer's device is not known here, or was revoked"),
+            hint="try again after the next sync; a lost one must be replaced first",
+        )
     return row.box_key
 
 

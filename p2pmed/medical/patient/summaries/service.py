@@ -170,6 +170,7 @@ class Summaries:
         named = await with_shared_drugs(self._node, {each.record: each.members for each in kept})
         kept = [replace(each, members=named[each.record]) for each in kept]
         is_long = len(kept) >= MANY or any(len(e or b"") >= LONG_BYTES for e in opened.values())
+        dated = self._node.timelines.as_of(patient)
         work = partial(
             assemble,
             patient,
@@ -180,6 +181,7 @@ class Summaries:
             who=who,
             codes=self._node.hooks.resolver(),
             catalogue=await self._node.codes.current(),
+            has_gap=dated.old and bool(dated.gaps),
         )
         return await in_thread(work) if is_long else work()
 

@@ -24,6 +24,7 @@ from p2pmed.medical.catalogue import Catalogue
 from p2pmed.medical.catalogue.medicines import MedicineCodes
 from p2pmed.medical.fhir.bundles import urls_of
 from p2pmed.medical.fhir.display import Described
+from p2pmed.medical.fhir.display.no_allergy import none_of
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.references import References
 from p2pmed.medical.fhir.display.sections import SECTIONS, is_from_home, newest_of_each, section_of
@@ -75,6 +76,8 @@ BUT_NAMED: Final = "but an entry names a medicine: ask again"
 """The mark of a denial of allergies beside free words that may tell of one."""
 SEE_BARRED: Final = say("See below: some medicines must not be given")
 """The allergy section's text if only a reaction or an order bars a medicine."""
+MAY_BE_LOST: Final = say("Entries may be lost: ask about allergies and medicines")
+"""Ends the allergy section while a gap is open. It fits a line of the printed code."""
 ACTIVE: Final = {
     "coding": [{"system": TERMINOLOGY + "allergyintolerance-clinical", "code": "active"}]
 }
@@ -136,12 +139,14 @@ def assemble(
     who: bytes = b"",
     codes: MedicineCodes | None = None,
     catalogue: Catalogue | None = None,
+    has_gap: bool = False,
 ) -> Summary:
     """The summary of a person: ``kept`` in causal order, with a Patient among them.
 
     ``who`` is the record that says who it is about; without it, the last Patient does. Raises
-    ``InvalidTransaction`` if there is no Patient.
+    ``InvalidTransaction`` if there is no Patient. With ``has_gap`` it denies no allergy.
     """
+    kept = [each for each in kept if not (has_gap and _is_denial(each))]
     patients = [each for each in kept if each.type == "Patient"]
     if not patients:
         raise InvalidTransaction(
@@ -154,6 +159,7 @@ def assemble(
     newest = max(each.recorded_ms for each in kept)
     made = newest if made_ms is None else made_ms
     headings = tuple(document.headings(EPOCH + timedelta(milliseconds=made + LAST_ZONE_MS)))
+    headings = tuple(map(_with_gap, headings)) if has_gap else headings
     return Summary(
         document=document.written(headings, made),
         made_ms=made,
@@ -161,6 +167,17 @@ def assemble(
         headings=headings,
         closed=closed,
     )
+
+
+def _is_denial(each: Kept) -> bool:
+    return each.type == "AllergyIntolerance" and bool(none_of(each.members))
+
+
+def _with_gap(heading: Heading) -> Heading:
+    if heading.section.name != "allergies":
+        return heading
+    told = {name: (*getattr(heading, name), MAY_BE_LOST) for name in ("lines", "said", "briefs")}
+    return replace(heading, **told)
 
 
 def _is_traditional(each: Kept) -> bool:
