@@ -14,6 +14,7 @@ import asyncio
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import LocalProtocolError
+from p2pmed.mesh.successors import succession_refs
 from p2pmed.node.core.events import FollowLedger
 from p2pmed.node.joining.settling import ANYBODY, own_replacement, own_village
 
@@ -49,7 +50,8 @@ async def _continue(node: Operator, named: bytes, *, may_recover: bool) -> None:
     ):
         return
     await node.catch_up()
-    if successor := _overrun_successor(node, is_replacement=bool(named)):
+    is_replacement = bool(named or succession_refs(node.state(), node.key))
+    if successor := _overrun_successor(node, is_replacement=is_replacement):
         await node.inner.ask(lambda request: FollowLedger(request, successor, rewind=True))
     elif may_recover:
         await _follow_or_recover(node, named)
