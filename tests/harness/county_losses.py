@@ -111,6 +111,14 @@ class Losses:
         await self.world.wait(24 * days + 9 - now.hour)
         await self.world.spread()
 
+    async def complete_foreign_logs(self, device):
+        """A bundle's logs are followed no further, while a replacement gets them to their ends."""
+        desk = device.node.desk
+        held = {desk.describe(log.key.author).place for log in desk.logs}
+        for other in self.world.villages:
+            if other is not device.site and other.place in held:
+                await self.story.introduce(device, other.first)
+
     async def hear_of_visitors(self, site):
         """Lists say less of a visitor whose news is old, so both answers get today's news."""
         node = site.first.node
@@ -187,6 +195,7 @@ class Losses:
         if len(site.devices) > 1:  # ``a_theft`` has the colleagues who go on
             return
         work, stolen = await self.ordinary_work(site), site.first
+        await self.complete_foreign_logs(stolen)
         await self.until_morning(1)
         before = await self.last_answers(stolen, work)
         await story.steal(stolen)
