@@ -212,6 +212,7 @@ class Replica:
         )
         if self.attachment_driver.engine is not None:
             self.attachment_driver.engine.copies.told_of = self.gossip.scopes.shown_authors
+            self.attachment_driver.engine.copies.is_behind_line = scope.is_served
         self._make_gates(identity, verify)
         self.ledgers.contradicted = self.gossip_driver.openings.contradicted
         self.giving = ExtractServer(self)

@@ -58,6 +58,8 @@ class Copies:
         """Authors whose logs this node does not follow."""
         self.told_of: Callable[[bytes], Collection[bytes] | None] = lambda peer: None
         """The only authors that a peer is told of, or ``None``; may be set."""
+        self.is_behind_line: Callable[[bytes], bool] = lambda peer: False
+        """Whether this node's other peers may have no way to a peer; may be set."""
         self._moved = False
         for file in held:
             self.came(me, file)
@@ -125,16 +127,18 @@ class Copies:
             return False
         return bool(self.neighbours.sources(file))
 
+    def _with_room(self, wish: Wish, holders: Collection[bytes]) -> list[bytes]:
+        others = (peer for peer in self.neighbours.linked() if peer not in holders)
+        return [peer for peer in others if self._takes(peer, wish, self.neighbours[peer].room)]
+
     def lacks(self, file: bytes, now: Instant) -> bool:
         """Whether a copy is missing and this is the node that should make it."""
         wish, neighbours = self.wanted[file], self.neighbours
         known = neighbours.holders(file, now)
         holders = [peer for peer in known if self._follows(peer, wish.author)]
-        free = [
-            peer
-            for peer in neighbours.linked()
-            if peer not in known and self._takes(peer, wish, neighbours[peer].room)
-        ]
+        # Those who rank before this node could not fetch it, and then nobody would.
+        is_only_way = bool(holders) and all(map(self.is_behind_line, holders))
+        free = [] if is_only_way else self._with_room(wish, known)
         # The maker of fragments has them all: each is for the device that ranks first.
         maker = wish.author if is_fragment(wish.size) else None
         pressed = frozenset(p for p in holders if neighbours[p].pressed or p == maker)

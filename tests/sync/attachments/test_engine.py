@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from itertools import combinations
 from random import Random
 
 import pytest
@@ -402,3 +403,15 @@ def test_a_copy_stays_unless_another_proves_its_own() -> None:
         assert file in deleter.engine.held
     releasing.on_keep(step, other.key, Keep(file, attempt.nonce, attempt.proof))
     assert file not in deleter.engine.held
+
+
+@pytest.mark.parametrize("is_county", [True, False])
+def test_a_county_leaves_no_copy_to_villages_that_cannot_reach_its_holder(is_county) -> None:
+    world = Shelves(1, 7)
+    county, *villages = world.nodes
+    for one, other in combinations(villages, 2):
+        world.part(one, other, apart=True)
+    county.engine.copies.is_behind_line = lambda peer: is_county
+    files = [world.put(villages[0], 100) for _ in range(12)]
+    world.run(10_000)
+    assert all(world.copies(file) >= 3 for file in files) == is_county

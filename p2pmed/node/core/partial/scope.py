@@ -103,6 +103,10 @@ class Scope:
         roles = self._node.trust.roles_of
         return [p for p, chain in self._node.links.items() if COUNTY_ROLES & {*roles(chain)}]
 
+    def is_served(self, peer: bytes) -> bool:
+        """Whether this node is a county's, and ``peer`` is not connected as one of the county's."""
+        return self.is_county and peer not in self.counties()
+
     def follows(self, patient: bytes) -> bool:
         """Whether peers send here what is written about ``patient``: the record is open here."""
         may, _ = self._node.gossip_driver.openings.readers(self._node.overlay.state(), patient)
