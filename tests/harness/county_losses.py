@@ -119,6 +119,14 @@ class Losses:
             if other is not device.site and other.place in held:
                 await self.story.introduce(device, other.first)
 
+    async def until_it_validates(self, new):
+        """It needs other places' logs for the old blocks, which may take another half minute."""
+        for _ in range(3):
+            if new.node.ledger and (await new.ask("mesh.show"))["votes"]:
+                return
+            await self.world.settle()
+        self.truth.require(False, "ledger", new, "does not continue its village's")
+
     async def hear_of_visitors(self, site):
         """Lists say less of a visitor whose news is old, so both answers get today's news."""
         node = site.first.node
@@ -206,6 +214,7 @@ class Losses:
             self.truth.card(work.kept.name, new, scanned)
 
         await world.replace(stolen, meanwhile)
+        await self.until_it_validates(site.first)
         await self.goes_on(stolen, site.first, work, before)
         text, _ = await story.allergy(site.first, work.kept)
         await world.start(stolen)
