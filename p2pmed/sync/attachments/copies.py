@@ -136,11 +136,11 @@ class Copies:
         wish, neighbours = self.wanted[file], self.neighbours
         known = neighbours.holders(file, now)
         holders = [peer for peer in known if self._follows(peer, wish.author)]
-        # Those who rank before this node could not fetch it, and then nobody would.
-        is_only_way = bool(holders) and all(map(self.is_behind_line, holders))
-        free = [] if is_only_way else self._with_room(wish, known)
         # The maker of fragments has them all: each is for the device that ranks first.
         maker = wish.author if is_fragment(wish.size) else None
+        # Those who rank before this node could not fetch it, and then nobody would.
+        is_only_way = maker is None and bool(holders) and all(map(self.is_behind_line, holders))
+        free = [] if is_only_way else self._with_room(wish, known)
         pressed = frozenset(p for p in holders if neighbours[p].pressed or p == maker)
         return self._me in takers(
             file, copies=wish.copies, holders=holders, pressed=pressed, free=[self._me, *free]
