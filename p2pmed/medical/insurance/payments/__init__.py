@@ -21,6 +21,7 @@ FUNCTION: Final = Function(
     places=(*CLINICS, Role.PHARMACY, Role.INSURER, Role.COUNTY, Role.AUTHORITY, Role.REGULATOR),
     needs=("scheme",),
     kinds=("p2pmed.medical.insurance.payments.rules",),
+    local=("p2pmed.medical.insurance.payments.branches",),
     pages=("p2pmed.medical.insurance.payments.pages:add_payments",),
     menu=(Link("/payments", "Payments", "office"),),
     switch=Switch(used="journal", places=(Role.INSURER,)),

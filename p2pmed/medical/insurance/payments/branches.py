@@ -11,11 +11,14 @@ from itertools import islice, takewhile
 from typing import Final
 
 from p2pmed.functions.desk import Desk
+from p2pmed.functions.local import LocalTable
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.insurance.payments.rules import JournalEntry
 from p2pmed.values import Value
 
+COMPARED: Final = LocalTable(b"orders compared", erased="never")
+"""Somebody at a successor has asked the bank for the lost computer's orders."""
 WARN_DAYS: Final = 90
 """Long enough for a bank statement to show a payment whose order was discarded."""
 

@@ -20,7 +20,6 @@ from p2pmed.functions.function import Says, act
 from p2pmed.functions.importing.choices import Choices, fingerprint
 from p2pmed.functions.importing.loads import Choose, Load, Run, begin, last_written
 from p2pmed.functions.importing.mapping import table_in
-from p2pmed.functions.local import LocalTable
 from p2pmed.functions.roles import ADMINISTRATOR
 from p2pmed.functions.typed_dates import DateOrder
 from p2pmed.functions.typed_numbers import minor_units
@@ -93,8 +92,6 @@ LATEST: Final = 20
 POSTING_BYTES: Final = 200
 """Adding up one posting is about as much work as reading so many bytes."""
 SEE: Final = "see `p2pmed payments books`"
-_COMPARED: Final = LocalTable(b"orders compared", erased="never")
-"""Somebody at a successor has asked the bank for the lost computer's orders."""
 KINDS_OF_LINE: Final = {
     "premiums": Account.COLLECTED,
     "fees": Account.FEES,
@@ -743,14 +740,14 @@ class Payments:
         """The same books. A lost predecessor's last orders may have reached only the bank."""
         desk, funds = self._desk, await self._to_write(alone=alone)
         _, *earlier = with_predecessors(desk.state(), desk.key)
-        if earlier and desk.asking.has_own_gap and _COMPARED.get(desk.disk) is None:
+        if earlier and desk.asking.has_own_gap and branches.COMPARED.get(desk.disk) is None:
             if not alone:
                 raise Conflict(
                     "this computer replaces a lost one, whose last payment orders may be missing",
                     hint="ask the bank which orders it has. Then run `p2pmed payments pay "
                     "--alone`, and do not send it those again",
                 )
-            _COMPARED.put(desk.disk, b"", b"")
+            branches.COMPARED.put(desk.disk, b"", b"")
         return funds
 
     async def _write(

@@ -31,6 +31,7 @@ from p2pmed.medical.insurance.scheme.reasons import sentence
 from p2pmed.medical.insurance.scheme.rules import MEMBERS_MAX, Insured, SchemePolicy, SchemePremium
 from p2pmed.medical.insurance.scheme.sealed import MemberKeys, family_of, member_keys
 from p2pmed.medical.insurance.scheme.terms import Product, Terms
+from p2pmed.medical.offices import must_have_succeeded
 from p2pmed.medical.patient.chart import Age
 from p2pmed.medical.record.keyring import Category
 from p2pmed.sentences import say
@@ -75,6 +76,13 @@ class Insuring:
                 hint="see `p2pmed scheme products`",
             )
         return found
+
+    def publisher(self) -> bytes:
+        """The key under which this insurer's products stand."""
+        insurer = rules.insurer_of(self._desk.state(), self._desk.key)
+        if all(each.insurer != insurer for each in self._book.products()):
+            must_have_succeeded(self._desk)
+        return insurer
 
     def must_be_known(self) -> None:
         """Raises ``ConfigError`` while the mesh's rules have no scheme."""

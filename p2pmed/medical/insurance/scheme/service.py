@@ -87,7 +87,7 @@ from p2pmed.medical.insurance.scheme.sealed import as_lent
 from p2pmed.medical.insurance.scheme.settling import Waiting, steps
 from p2pmed.medical.insurance.scheme.table_file import SHEET, terms_at
 from p2pmed.medical.insurance.scheme.terms import Product, Terms, packed
-from p2pmed.medical.offices import must_have_succeeded, stands_for
+from p2pmed.medical.offices import stands_for
 from p2pmed.medical.record.access.refiled import closed_since
 from p2pmed.medical.record.case_keys import RecordKey
 from p2pmed.medical.record.keyring import Category
@@ -142,16 +142,9 @@ class Scheme:
         """Publish terms that a program has made. Raises ``ConfigError``."""
         return await self._insuring.write(await self._packed(terms))
 
-    def _publisher(self) -> bytes:
-        """The key under which this insurer's products stand."""
-        insurer = rules.insurer_of(self._desk.state(), self._desk.key)
-        if all(each.insurer != insurer for each in self.book.products()):
-            must_have_succeeded(self._desk)
-        return insurer
-
     async def _packed(self, terms: Terms) -> SchemeProduct:
         self._insuring.must_be_known()
-        insurer = self._publisher()
+        insurer = self._insuring.publisher()
         for each in self.book.products():
             if (each.insurer, each.code) != (insurer, terms.code):
                 continue
@@ -908,7 +901,7 @@ class Scheme:
         size = sum(map(len, files.values()))
         export = await desk.by_size(size, Export, files, currency, paths)
         lines, empty = await desk.by_size(size, export.compared)
-        insurer = self._publisher()
+        insurer = self._insuring.publisher()
         own = {each.code: each.terms for each in self.book.products() if each.insurer == insurer}
         new = []
         for each in export.products.values():
