@@ -170,7 +170,6 @@ class Summaries:
         named = await with_shared_drugs(self._node, {each.record: each.members for each in kept})
         kept = [replace(each, members=named[each.record]) for each in kept]
         is_long = len(kept) >= MANY or any(len(e or b"") >= LONG_BYTES for e in opened.values())
-        dated = self._node.timelines.as_of(patient)
         work = partial(
             assemble,
             patient,
@@ -181,9 +180,13 @@ class Summaries:
             who=who,
             codes=self._node.hooks.resolver(),
             catalogue=await self._node.codes.current(),
-            has_gap=dated.old and bool(dated.gaps),
+            has_gap=self._has_open_gap(patient),
         )
         return await in_thread(work) if is_long else work()
+
+    def _has_open_gap(self, patient: bytes) -> bool:
+        dated = self._node.timelines.as_of(patient)
+        return dated.old and bool(dated.gaps)
 
     async def printed(
         self, patient: bytes, *, items: Sequence[TimelineItem] = ()
