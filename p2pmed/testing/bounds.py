@@ -368,6 +368,7 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
     (1 << 20, "ledger.packed.pages.PageIndex first_keys numbers"),  # one for 16 kB of rows
     (SCANS_CACHED_MAX, "ledger.stored.StoredRows _scanned"),
     (SHORT_SCAN, "ledger.stored.StoredRows _scanned[]"),
+    (2**16, "ledger.stored.StoredRows _has_rows"),  # a table's prefix has two bytes
     (256, "ledger.stored.StoredRows watched"),  # one for each view that the functions declare
     (MEMBERS_CACHED_MAX, "mesh.machine.MedicalMachine _members"),
     (CHAINS_CACHED_MAX, "mesh.membership.CredentialOpener _known"),
