@@ -586,7 +586,7 @@ class Referrals:
     ) -> Examinations:
         """Tell whether an examination exists already.
 
-        What is known here of the examinations ``orders`` (LOINC), and what cannot be known.
+        ``orders`` are LOINC codes. The answer also says what cannot be known here.
         """
         return await examinations(self._node, patient, orders, within=within)
 
