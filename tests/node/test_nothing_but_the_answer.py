@@ -169,7 +169,7 @@ async def test_a_named_visit_is_found_as_one_patient_and_her_card_is_asked_for(c
         await ask(mu, "patient.register", family="Mei", shows=made.card.text)
     assert twice.value.code == "visitor-registered"
     rows = (await ask(mu, "patient.list"))["patients"]
-    assert {each["patient"] for each in rows} == {visit.hex(), apart.hex()}
+    assert {each["patient"] for each in rows} == {visit.hex(), apart.hex(), lost.patient.hex()}
     async with signed_in(mu) as pages:
         assert 'name="pin"' in (await pages.post("/find", who=made.card.text))[2]
     await county.comes([mu], [tam], lambda: visit in tam.linking.person(made.patient))

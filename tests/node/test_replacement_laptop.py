@@ -16,7 +16,6 @@ from p2pmed.testing import until
 from p2pmed.testing.homes import PASSPHRASE
 from tests.node import test_own_part
 from tests.node.test_county_model import ask
-from tests.node.test_kits import carry
 from tests.node.test_nothing_but_the_answer import findings
 from tests.node.test_own_part import GTIN, enrolled
 from tests.node.test_shown_things import prescribed
@@ -172,13 +171,3 @@ async def test_the_stolen_laptops_prescription_is_filled_with_a_warning(county, 
     rest = await ask(new, "prescription.give", prescription=sheet.code, box_empty=True, because="x")
     assert rest["verdict"] == "applied"
     assert (await ask(new, "prescription.show", prescription=sheet.code))["state"] == "filled"
-
-
-async def test_a_village_does_not_list_the_strangers_of_a_log_that_it_holds(county):
-    """Its replacement may get more of that log, and must list the same people."""
-    mu, tam = await county.villages("mu", "tam")
-    own, stranger = (await enrolled(mu)).patient, (await enrolled(tam)).patient
-    await county.comes([mu], [mu], lambda: mu.desk.scope.held)
-    await carry(tam, mu, county.network.folder)
-    await until(lambda: stranger in mu.patients.known(), "the other village's log")
-    assert [e["patient"] for e in (await ask(mu, "patient.list"))["patients"]] == [own.hex()]

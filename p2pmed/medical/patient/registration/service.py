@@ -727,7 +727,7 @@ class Registration:
             async with node.reader.reading(entries_in(lives)):
                 for at in range(0, len(some), SLICE):
                     part = {each: lives[each] for each in some[at : at + SLICE]}
-                    rows += filter(self._is_listed, [row async for row in self._rows(part)])
+                    rows += [row async for row in self._rows(part)]
                     await give_way()
         linked = (
             [each for row in rows for each in node.linking.person(row.patient)]
@@ -738,17 +738,6 @@ class Registration:
         told = tuple(self._deaths_told([*rows, *beside.patients]))[: len(rows)]
         is_waiting = node.desk.asking.awaits_records
         return Found(told, more=next(known, None) is not None, records_awaited=is_waiting)
-
-    def _is_listed(self, row: PatientRow) -> bool:
-        """A village that holds only its part leaves out others' patients that it cannot read.
-
-        It has those only by chance, with a log that it needs for another reason.
-        """
-        desk = self._node.desk
-        if row.readable or not desk.scope.held:
-            return True
-        registered = patient_row(desk.state(), row.patient)
-        return not (registered and desk.asking.is_foreign(desk.describe(registered.author).place))
 
     def _known_after(self, after: bytes) -> Iterator[bytes]:
         """The pseudonyms above one, in order; the state is read a 256th at a time."""
