@@ -191,7 +191,7 @@ async def test_a_list_of_what_is_here(village: Path, tmp_path: Path) -> None:
             read_known(tmp_path / "has.json", clinic.network)
 
 
-@pytest.mark.parametrize("order", ["parts reversed", "blocks first", "rotated"])
+@pytest.mark.parametrize("order", ["parts reversed", "blocks first", "rotated", "last first"])
 async def test_any_order(
     village: Path, tmp_path: Path, forge: Forge, facts: dict[str, Any], order: str
 ) -> None:
@@ -211,6 +211,9 @@ async def test_any_order(
             return [frame for part in reversed(parts) for frame in part]
         if order == "blocks first":
             return [*others, *single]
+        if order == "last first":  # only one does not connect, and it is the very next
+            *rest, last = sorted(single, key=lambda frame: frame.start)
+            return [last, *rest, *others]
         return [*single[5:], *others, *single[:5]]
 
     mixed = forge(village / "whole.bundle", tmp_path / "mixed", change)

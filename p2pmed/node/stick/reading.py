@@ -25,7 +25,7 @@ Memory: one frame, one batch, what waits, and at most ``TOLD_MAX`` refusals.
 from __future__ import annotations
 
 import os
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any, BinaryIO, Final, Protocol
 
@@ -128,6 +128,19 @@ async def import_bundle(
     is_kept = importer.seen.early.keep(node)
     await release(node)
     return importer.describe(path, reader) | {"waiting_kept": is_kept}
+
+
+def _early(frames: list[LaneFrame], next_seqs: dict[LaneKey, int]) -> Iterator[bool]:
+    """For each frame of a batch, whether it comes before the entries that it follows.
+
+    Such a frame is passed over, and is not at fault if its log ends just below it afterwards.
+    """
+    reached = dict(next_seqs)
+    for frame in frames:
+        is_early = frame.start > reached[frame.lane]
+        if not is_early:
+            reached[frame.lane] = max(reached[frame.lane], frame.start + len(frame.entries))
+        yield is_early
 
 
 class _Importer:
@@ -236,8 +249,8 @@ class _Importer:
             self.new_entries += sum(self._next_seq(lane) - seq for lane, seq in before.items())
         else:
             reasons = [""] * len(frames)
-        for frame, reason in zip(frames, reasons, strict=True):
-            self._judge(frame, reason)
+        for frame, reason, is_early in zip(frames, reasons, _early(frames, before), strict=True):
+            self._judge(frame, reason, is_early=is_early)
 
     async def _offer(self, frames: list[LaneFrame]) -> int:
         entries = [raw for frame in frames for raw in frame.entries]
@@ -254,7 +267,7 @@ class _Importer:
     def _next_seq(self, lane: LaneKey) -> int:
         return self._node.inner.core.logs.next_seq(lane)
 
-    def _judge(self, frame: LaneFrame, reason: str) -> None:
+    def _judge(self, frame: LaneFrame, reason: str, *, is_early: bool) -> None:
         """What became of a frame, told by where its log ends now."""
         lane = self._node.inner.core.logs.lane(frame.lane)
         next_seq = lane.durable_next if lane else 0
@@ -263,7 +276,7 @@ class _Importer:
             self.seen.forked += 1
         elif next_seq >= end and not reason:
             return
-        elif next_seq < frame.start:
+        elif next_seq < frame.start or (is_early and not reason):
             self.seen.early.add_entries(self._node, frame.entries)
             self._wait_for(
                 frame.author.hex(), f"entries from {next_seq} on", end - frame.start, next_seq
