@@ -13,9 +13,8 @@ from typing import Any, Final
 
 from p2pmed.medical.catalogue.medicines import UNKNOWN, MedicineCodes, ProductCode, codes_of
 from p2pmed.medical.fhir.display.codes import codings_of, concept_text, concept_words
-from p2pmed.medical.fhir.display.parts import objects, plain
+from p2pmed.medical.fhir.display.parts import objects, plain, worded
 from p2pmed.medical.fhir.display.standing import is_only_planned, is_over
-from p2pmed.medical.fhir.display.values import dosage_text
 from p2pmed.medical.fhir.reading import status_of
 from p2pmed.medical.fhir.repeats import remembered
 from p2pmed.medical.fhir.resources import occurred_day
@@ -41,7 +40,7 @@ from p2pmed.medical.patient.chart.treatments import (
     supply_days,
 )
 from p2pmed.medical.record.access.recall_contacts import MEDICINE as LIST
-from p2pmed.medical.stored_english import value_in
+from p2pmed.medical.stored_english import read, value_in
 from p2pmed.sentences import term_of
 from p2pmed.values import replace
 
@@ -200,8 +199,8 @@ def _on(item: Item, today: date) -> Item:
         if not is_dated and (today - given[1]).days < UNSAID_DAYS:
             return replace(item, state=State.KNOWN if says_lasting(members) else State.MAYBE)
         said, is_recent = says_lasting(members), item.until > str(today - timedelta(UNSAID_DAYS))
-        is_open = is_recent and is_in_doubt(said, days, item.product) and not _is_ingredient(item)
-        if is_open or may_last(said, days, item.product):
+        is_open = is_recent and is_in_doubt(said, days, item.product)
+        if may_last(said, days, item.product) or (is_open and not _is_ingredient(item)):
             return replace(item, state=State.MAYBE, ran_out=True)
         return replace(item, state=State.NONE)
     order = members.get("dispenseRequest")
@@ -239,7 +238,8 @@ def ordered_days(members: Mapping[str, Any]) -> int | None:
 
 def _is_ingredient(item: Item) -> bool:
     """Of a formula, which ends with its last day."""
-    return bool(term_of(dosage_text(item.resource.get("dosageInstruction")), "formula"))
+    dosages = objects(item.resource.get("dosageInstruction"))
+    return any(term_of(read(worded(each, "text"), "dosage"), "formula") for each in dosages)
 
 
 def assumed_over(medicines: Listed, since: str) -> list[Item]:
