@@ -25,7 +25,10 @@ def stands_for(desk: Desk, office: bytes) -> bool:
 
 
 def holder_of(state: Readable, office: bytes) -> Member | None:
-    """The device that holds an office now. It is a revoked one while that has no successor."""
+    """Return the device that now acts for an insurer, council or sponsor, given its first key.
+
+    It is a revoked one while that has no successor.
+    """
     return member(state, in_office(state, office))
 
 

@@ -96,7 +96,7 @@ def with_successors(view: Readable, device: bytes) -> list[bytes]:
 
 
 def in_office(view: Readable, device: bytes) -> bytes:
-    """The device itself, or its latest replacement: the one for which new keys are encrypted."""
+    """Return the key of a device's latest replacement, or its own if it was never replaced."""
     return with_successors(view, device)[-1]
 
 
@@ -106,9 +106,9 @@ def with_predecessors(view: Readable, device: bytes) -> list[bytes]:
 
 
 def continued(view: Readable, device: bytes, has_begun: Callable[[bytes], bool]) -> bytes:
-    """The key under which a device keeps something that has one owner, such as a journal.
+    """Return the device key under which a device's journal or other books are stored.
 
-    That is its own, unless it has begun none and a predecessor has.
+    That is its own, unless it has begun none and a device that it replaced has.
     """
     line = with_predecessors(view, device)
     return next(filter(has_begun, line), device) if len(line) > 1 else device

@@ -78,7 +78,7 @@ class Insuring:
         return found
 
     def publisher(self) -> bytes:
-        """The key under which this insurer's products stand."""
+        """The device key under which this insurer publishes: that of its first laptop."""
         insurer = rules.insurer_of(self._desk.state(), self._desk.key)
         if all(each.insurer != insurer for each in self._book.products()):
             must_have_succeeded(self._desk)

@@ -205,7 +205,7 @@ NAMELESS: Final = bytes(NAME_BYTES)
 
 
 def replaced_parties(state: Readable, row: TrialRow) -> dict[bytes, bytes]:
-    """By each successor of the sponsor, the board or a holder: the key of that party."""
+    """Map each replacement of a trial's sponsor, board or holder to the original device's key."""
     parties = row.sponsor, row.terms.board, *row.terms.holders
     return {heir: each for each in parties for heir in with_successors(state, each)[1:]}
 

@@ -148,7 +148,7 @@ class Board:
         return [replace(each, device=self.party(each.device)) for each in found]
 
     def party(self, device: bytes) -> bytes:
-        """The key by which the trial's terms name a device, or the one that it has replaced."""
+        """Return the key that the trial's terms use for a device: its own, or its predecessor's."""
         return self._replaced.get(device, device)
 
     @property
