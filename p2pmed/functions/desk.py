@@ -198,6 +198,9 @@ class Asks(Protocol):
     def with_own_gaps(self, dated: AsOf, thing: Thing) -> AsOf:
         """Add the gaps of this place's lost or restored computers that concern ``thing``."""
 
+    def losses_under(self, office: str, since_ms: int) -> AsOf:
+        """The gaps of the places under ``office`` that end after ``since_ms``, for a report."""
+
     def as_of(self, thing: Thing) -> AsOf:
         """Whose word it is that this node knows about it, and of which date."""
 

@@ -24,6 +24,7 @@ from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.state import Layer, Readable
 from p2pmed.ledger.transaction import LaneKey
 from p2pmed.mesh.asks import ASK, CountyAsk, Thing, last_ask
+from p2pmed.mesh.membership import MEMBERS
 from p2pmed.mesh.questions import RESULT, question_of
 from p2pmed.mesh.seats import nodes_of
 from p2pmed.node.core.events import AskQuestion
@@ -281,6 +282,14 @@ class Asking:
                 left_open = replace(self._own_rows_of(lost.since), old=True)
                 dated = dated.with_other(_with_gaps(left_open if is_open else OWN, [lost]))
         return dated
+
+    def losses_under(self, office: str, since_ms: int) -> AsOf:
+        """The gaps of the places under ``office`` that end after ``since_ms``, for a report."""
+        places = {e.place for _, e in MEMBERS.scan(self._desk.state()) if covers(office, e.place)}
+        periods = self._node.inner.core.component(DeviceNews).lost_periods(places)
+        if not (lost := sorted((e for e in periods if e.until > since_ms), key=lambda e: e.since)):
+            return OWN
+        return _with_gaps(AsOf(time=Moment(lost[0].since), place=lost[0].place, old=True), lost)
 
     def as_of_own(self) -> AsOf:
         """For this place's own patient: up to when her visits elsewhere are known here."""

@@ -266,9 +266,14 @@ async def test_only_a_loss_leaves_a_gap_however_soon_it_is_reported(network):
         ]
         await exchange(network, office, mu)
         assert await dated(mu, patient) == (False, ())
+        assert "may be" not in await printed(office, "supervision.show")
         await ask(office, "general.revoke", device="desk", reason="key_compromised")
         await exchange(network, office, mu)
         assert (await dated(mu, patient))[0]
+        for node in (office, mu):
+            assert "entries of shan/mu may be lost" in await printed(node, "supervision.show")
+        assert not office.desk.asking.losses_under("shan", office.desk.now_ms() + 1_000).gaps
+        assert not office.desk.asking.losses_under("shan/tam", 0).gaps
 
 
 async def test_a_device_that_revokes_itself_leaves_no_gap(network):

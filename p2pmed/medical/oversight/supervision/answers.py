@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from p2pmed.functions.as_of import OWN, AsOf
 from p2pmed.functions.desk import Device
 from p2pmed.medical.oversight.qualifications.answers import KnownQualification
 from p2pmed.values import Moment, Value
@@ -96,3 +97,5 @@ class Audited(Value, kw_only=True):
     late_visits: tuple[LateVisits, ...]
     seals: tuple[Seal, ...]
     """The newest first."""
+    as_of: AsOf = OWN
+    """Names the computers' losses and restores since the month began."""
