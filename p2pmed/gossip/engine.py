@@ -232,6 +232,10 @@ class GossipEngine:
         """Whether ``peer`` has told, on this channel, how far all its logs go."""
         return self._repair.knows_all(peer)
 
+    def hasten(self, lanes: Iterable[LaneKey], now: Instant) -> None:
+        """Check now whether these logs have come into the node's scope, and if so fetch them."""
+        self._repair.wants.hasten(lanes, now)
+
     def note_far(self, peer: bytes) -> None:
         """The peer says that its channel, which a gateway ends, has a far line's timers."""
         if live := self._members.get(peer):

@@ -58,6 +58,12 @@ def test_a_link_that_brings_nothing_moves_no_date(seed):
     assert not "\n".join(faults_of(seed, only="a_bad_line"))
 
 
+@pytest.mark.lengthy
+@pytest.mark.timeout(600)
+def test_a_second_laptop_fetches_at_once_what_its_neighbour_says_it_misses():
+    assert not "\n".join(faults_of(271))
+
+
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize("episode", LOSSES)
 def test_a_place_goes_on_as_before_or_names_a_gap(episode):

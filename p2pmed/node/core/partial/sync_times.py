@@ -310,6 +310,8 @@ class SyncTimes(Component):
         The first is when the question left, so it holds however long the answer was on its way.
         """
         self.note_arrived(turn)
+        # A log that has just come into the scope would wait for up to half a minute.
+        self._node.gossip.hasten((each.lane for each in marks), turn.now)
         if source.promise is None or self._has_all_wanted(marks):
             own_time = min(clocks[0], clocks[1] + CLOCKS_APART_MS)
             source.promise = _Promise(min(clocks), own_time, marks, turn.now)
