@@ -36,6 +36,8 @@ from p2pmed.node.home import setup
 from p2pmed.storage import sqlite
 
 sys.path.append(str(Path(__file__).parent / "harness"))  # test folders are no packages
+# Test files import each other. The root comes last, so that an installed wheel is what is tested.
+sys.path.append(str(Path(__file__).parents[1]))
 
 # Images for containers often forbid it, and a command then takes four times its time.
 os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
