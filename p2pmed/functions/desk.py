@@ -199,7 +199,10 @@ class Asks(Protocol):
         """Add the gaps of this place's lost or restored computers that concern ``thing``."""
 
     def losses_under(self, office: str, since_ms: int) -> AsOf:
-        """The gaps of the places under ``office`` that end after ``since_ms``, for a report."""
+        """Name the periods in which records may be missing because a laptop was lost or restored.
+
+        It covers the facilities at or below the place ``office``, from ``since_ms`` on.
+        """
 
     def as_of(self, thing: Thing) -> AsOf:
         """Whose word it is that this node knows about it, and of which date."""

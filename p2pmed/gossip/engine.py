@@ -233,7 +233,7 @@ class GossipEngine:
         return self._repair.knows_all(peer)
 
     def hasten(self, lanes: Iterable[LaneKey], now: Instant) -> None:
-        """Check now whether these logs have come into the node's scope, and if so fetch them."""
+        """Fetch the missing entries of these logs now, unless this node does not follow them."""
         self._repair.wants.hasten(lanes, now)
 
     def note_far(self, peer: bytes) -> None:

@@ -106,7 +106,7 @@ def with_predecessors(view: Readable, device: bytes) -> list[bytes]:
 
 
 def continued(view: Readable, device: bytes, has_begun: Callable[[bytes], bool]) -> bytes:
-    """Return the device key under which a device's journal or other books are stored.
+    """Return the key under which a device stores records that have one owner, such as accounts.
 
     That is its own, unless it has begun none and a device that it replaced has.
     """

@@ -284,7 +284,10 @@ class Asking:
         return dated
 
     def losses_under(self, office: str, since_ms: int) -> AsOf:
-        """The gaps of the places under ``office`` that end after ``since_ms``, for a report."""
+        """Name the periods in which records may be missing because a laptop was lost or restored.
+
+        It covers the facilities at or below the place ``office``, from ``since_ms`` on.
+        """
         places = {e.place for _, e in MEMBERS.scan(self._desk.state()) if covers(office, e.place)}
         periods = self._node.inner.core.component(DeviceNews).lost_periods(places)
         if not (lost := sorted((e for e in periods if e.until > since_ms), key=lambda e: e.since)):

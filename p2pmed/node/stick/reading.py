@@ -131,7 +131,7 @@ async def import_bundle(
 
 
 def _early(frames: list[LaneFrame], next_seqs: dict[LaneKey, int]) -> Iterator[bool]:
-    """For each frame of a batch, whether it comes before the entries that it follows.
+    """Yield for each frame of log entries whether it arrived before the entries that precede it.
 
     Such a frame is passed over, and is not at fault if its log ends just below it afterwards.
     """

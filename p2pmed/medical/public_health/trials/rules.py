@@ -205,7 +205,7 @@ NAMELESS: Final = bytes(NAME_BYTES)
 
 
 def replaced_parties(state: Readable, row: TrialRow) -> dict[bytes, bytes]:
-    """Map each replacement of a trial's sponsor, board or holder to the original device's key."""
+    """Map the key of each replacement laptop in a clinical trial to the key of the original."""
     parties = row.sponsor, row.terms.board, *row.terms.holders
     return {heir: each for each in parties for heir in with_successors(state, each)[1:]}
 
