@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import aiohttp
 import pytest
 from homes import PASSPHRASE
 
@@ -10,8 +11,12 @@ from p2pmed.identity.sealing import box_id
 from p2pmed.medical.insurance.arbitration.rules import CLAIM_SCOPE
 from p2pmed.medical.insurance.payments.books import first_day, quarter_of, quarter_text
 from p2pmed.medical.public_health.feedback.slips import Tick
+from p2pmed.medical.public_health.sums import showing, steps
+from p2pmed.medical.public_health.sums.rules import QUESTIONS, SumClose
 from p2pmed.mesh.membership import member
 from p2pmed.node.access.recovery import tell_words
+from p2pmed.web.server import serve_http
+from tests.medical.exchange.fhir_server.conftest import Served
 from tests.medical.insurance.arbitration.court import (
     PLACES,
     PRODUCT,
@@ -21,6 +26,7 @@ from tests.medical.insurance.arbitration.court import (
     qualify,
 )
 from tests.medical.insurance.claims.test_operations_claims import TERMS, VISIT
+from tests.medical.public_health.sums.test_sum_nodes import FORM
 from tests.medical.public_health.trials import test_trials as trials
 
 GTIN = "09506000134352"
@@ -213,6 +219,109 @@ async def test_a_trial_and_a_recall_go_on_when_the_maker_is_replaced(
     assert (checked.good, checked.counts.revealed) == (True, 1)
     assert (await site.trials.show(trial)).state == "revealed"
     assert (await ask(site, "drugs.verify", gtin=GTIN, serial="S1"))["status"] == "recalled"
+
+
+@pytest.mark.holds_all
+@pytest.mark.parametrize("role", ["clinic", "manufacturer"])
+async def test_only_a_successor_corrects_a_lots_date_and_price(
+    opened_at, meet, replaced, ask, role
+):
+    old, colleague = await opened_at("Mu", role), await opened_at("Mu too", role)
+    lot, pack = {"gtin": GTIN, "lot": "L1"}, {"gtin": GTIN, "serial": "S1", "currency": "CNY"}
+    await ask(old, "drugs.commission", serials=["S1"], expiry="2090-03-31", **lot)
+    await ask(old, "price.paid", amount="90", **pack)
+    await meet(old, colleague)
+    new = await replaced(old, colleague)
+
+    async def corrects(node):
+        dated = await ask(node, "drugs.redate", expiry="2091-03-31", **lot)
+        return dated["verdict"], (await ask(node, "price.paid", amount="9", **pack))["verdict"]
+
+    assert await corrects(colleague) == ("unit_not_held", "not_the_party")
+    assert await corrects(new) == ("applied", "applied")
+    more = await ask(new, "drugs.commission", serials=["S2"], expiry="2091-03-31", **lot)
+    assert more["verdict"] == "applied"
+    chain = await ask(new, "price.chain", gtin=GTIN, serial="S1")
+    assert [link["amount"] for link in chain["links"]] == [900]
+
+
+async def test_a_successor_answers_to_the_fhir_ids_that_a_client_chose(opened_at, meet, replaced):
+    """To a colleague's laptop they mean nothing."""
+    old, colleague = await opened_at("Mu"), await opened_at("Mu too")
+
+    async def put(node, status, family):
+        headers = {"Authorization": f"Bearer {node.tokens.create('laboratory').secret}"}
+        patient = {"resourceType": "Patient", "id": "ward-7", "name": [{"family": family}]}
+        async with serve_http(node, 0) as port, aiohttp.ClientSession(headers=headers) as client:
+            fhir = Served(node, f"http://127.0.0.1:{port}/fhir/", "", client)
+            await fhir.ask("PUT", "Patient/ward-7", status, json=patient)
+            return await fhir.found(f"Patient?family={family}")
+
+    assert await put(old, 201, "Htun") == ["ward-7"]
+    await meet(old, colleague)
+    new = await replaced(old, colleague)
+    assert await put(new, 200, "Tun") == ["ward-7"]
+    assert len(new.patients.known()) == 1
+    assert await put(colleague, 201, "Wang") == ["ward-7"]
+
+
+@pytest.mark.holds_all
+@pytest.mark.parametrize("has_stopped", [False, True])
+async def test_a_successor_takes_part_in_sums_if_its_predecessor_did(
+    opened_at, meet, replaced, has_stopped
+):
+    county, old = await opened_at("Office", "county", "shan"), await opened_at("Mu")
+    await old.sums.join()
+    if has_stopped:
+        await old.sums.join(stop=True)
+    await meet(old, county)
+    new = await replaced(old, county)
+    assert not (await new.sums.questions()).takes_part
+    written = [(await new.sums.work()).written for _ in range(2)]
+    assert written == [() if has_stopped else ("sum.offer",), ()]
+    await meet(new, county)
+    assert (await new.sums.questions()).takes_part != has_stopped
+    assert (await county.sums.questions()).clinics == (0 if has_stopped else 1)
+
+
+@pytest.mark.holds_all
+async def test_only_a_successor_closes_the_sum_that_a_county_asked_for(
+    opened_at, meet, replaced, monkeypatch
+):
+    """One clinic is asked: ``test_sum_nodes.py`` has a county of the real size."""
+    monkeypatch.setattr(steps, "must_be_enough", lambda *counts: None)
+    monkeypatch.setattr(steps, "GIVERS_MIN", 0)
+    old, other = [await opened_at(name, "county", "shan") for name in ("Office", "Other")]
+    await (clinic := await opened_at("Mu")).sums.join()
+    await meet(old, other, clinic)
+    asked = (await old.sums.ask(FORM, "2025-03", "planning")).receipt.id
+    await meet(old, other, clinic)
+    new = await replaced(old, other, clinic)
+    with pytest.raises(Denied, match="only the device that asked"):
+        await other.sums.close(asked)
+
+    async def lists_after(closing):
+        await closing
+        await meet(new, other, clinic)
+        return len(showing.board_of(clinic.desk, QUESTIONS.get(clinic.state(), asked)).lists())
+
+    assert await lists_after(other.submit(SumClose(asked, ()))) == 0
+    assert await lists_after(new.sums.close(asked)) == 1
+
+
+@pytest.mark.holds_all
+async def test_a_second_successor_has_the_first_laptops_patients(opened_at, meet, replaced, ask):
+    hospital, first = await opened_at("Hospital", "hospital", "shan/town"), await opened_at("Mu")
+    await meet(first, hospital)
+    patient = (await ask(first, "patient.register", family="Wang"))["patient"]
+    await ask(first, "card.issue", patient=patient)
+    await ask(first, "patient.add", patient=patient, fhir=VISIT)
+    await meet(first, hospital)
+    third = await replaced(await replaced(first, hospital), hospital)
+    given = await ask(third, "patient.grant", patient=patient, reader=hospital.key.hex())
+    await meet(third, hospital)
+    assert given["verdict"] == "applied"
+    assert len(await hospital.timelines.of(bytes.fromhex(patient))) == 2
 
 
 async def test_a_name_of_two_devices_is_answered_with_their_keys(opened_at, meet, ask):

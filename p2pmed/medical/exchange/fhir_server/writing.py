@@ -69,6 +69,7 @@ from p2pmed.medical.record.access.sent_back import (
 from p2pmed.medical.record.records import RecordRetract, all_versions, record_row
 from p2pmed.medical.record.retracting import amendment, retraction, sealed_ahead
 from p2pmed.mesh.membership import member
+from p2pmed.mesh.successors import with_predecessors
 from p2pmed.sentences import say
 
 if TYPE_CHECKING:
@@ -633,8 +634,8 @@ def _matches(tags: str, version: str) -> bool:
 # Ids that clients choose with PUT, as Android's FHIR library does for all that it creates. Rule:
 # the ledger names a resource by its transaction. A chosen id is a tag within the sealed resource,
 # and is translated at the edge: in addresses, searches and references that come in, and in all that
-# is answered. A UUID means one thing on every node; any other id only on the node that took it,
-# since the next clinic's `patient-1` is somebody else.
+# is answered. A UUID means one thing on every node; any other id only on the node that took it
+# and on its successors, since the next clinic's `patient-1` is somebody else.
 
 _GIVEN: Final = re.compile("[0-9a-f]{32}|[0-9a-f]{64}")
 _ID: Final = re.compile(r"[A-Za-z0-9.\-]{1,64}")
@@ -653,12 +654,19 @@ class ChosenIds:
     """Translates between chosen ids and the node's own, by the index of resources."""
 
     def __init__(self, node: Node) -> None:
+        self._node = node
         self._index = node.resources
-        self._here = f"{CHOSEN}:{node.key.hex()[:16]}"
 
     def tag(self, name: str) -> dict[str, str]:
         """What a resource of this chosen id is stored with."""
-        return {"system": CHOSEN if is_uuid(name) else self._here, "code": name}
+        return {"system": self._systems(name)[0], "code": name}
+
+    def _systems(self, name: str) -> list[str]:
+        """The tag systems in which this node looks an id up: its own, then its predecessors'."""
+        if is_uuid(name):
+            return [CHOSEN]
+        devices = with_predecessors(self._node.state(), self._node.key)
+        return [f"{CHOSEN}:{each.hex()[:16]}" for each in devices]
 
     def tags(self, kind: str, own: str) -> list[dict[str, str]]:
         """Those that a resource has, which its next version keeps."""
@@ -667,12 +675,13 @@ class ChosenIds:
 
     def chosen(self, kind: str, own: str) -> str:
         """What a resource is called to clients."""
-        codes = (e["code"] for e in self.tags(kind, own) if e == self.tag(e["code"]))
+        codes = (e["code"] for e in self.tags(kind, own) if e["system"] in self._systems(e["code"]))
         return next((code for code in codes if self._known(kind, code) == own), own)
 
     def _known(self, kind: str, name: str) -> str:
-        found = self._index.table.tagged(kind, **self.tag(name)) if can_be_chosen(name) else ""
-        return found or name
+        systems = self._systems(name) if can_be_chosen(name) else ()
+        found = (self._index.table.tagged(kind, system, name) for system in systems)
+        return next(filter(None, found), name)
 
     async def own(self, kind: str, name: str) -> str:
         """The node's id for a chosen one; any other as it is.

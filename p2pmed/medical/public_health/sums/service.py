@@ -46,6 +46,7 @@ from p2pmed.medical.public_health.sums.rules import (
 )
 from p2pmed.medical.record.envelope import Envelope
 from p2pmed.mesh.membership import member
+from p2pmed.mesh.successors import SUCCEED, with_predecessors
 from p2pmed.sentences import say
 from p2pmed.values import replace
 from p2pmed.wire import codec
@@ -87,7 +88,7 @@ class Sums:
         self._node = node
         self._writing = asyncio.Lock()
         self._checked: set[bytes] = set()
-        self.upkeep = Upkeep(node, "sum.")
+        self.upkeep = Upkeep(node, "sum.", SUCCEED)
 
     # --- for everybody ------------------------------------------------------------------------
 
@@ -100,7 +101,7 @@ class Sums:
         near.sort(key=lambda each: each.hlc, reverse=True)
         mine = self._own_offer()
         return SumList(
-            takes_part=bool(mine and mine.offer.key),
+            takes_part=bool(mine and mine.offer.key and mine.device == desk.key),
             clinics=len(self._offers(place if self._node.reports.oversees else "")),
             sums=tuple([await self.show(each.id) for each in near[:LISTED_MAX]]),
         )
@@ -252,7 +253,9 @@ class Sums:
                 say("some steps of the sums"),
                 say("do the same again: what is saved is not repeated"),
             )
-            if mine.offer.key and abs(today - mine.offer.day) >= RENEW_DAYS:
+            # The secret of a predecessor's offer was lost with its disk.
+            is_due = mine.device != desk.key or abs(today - mine.offer.day) >= RENEW_DAYS
+            if mine.offer.key and is_due:
                 with suppress(ConfigError, Denied):  # it can take part no longer
                     await self.join()
                     written.append("sum.offer")
@@ -349,8 +352,11 @@ class Sums:
         return [e for e in by_place.values() if e.offer.key and today - e.offer.day <= OFFER_DAYS]
 
     def _own_offer(self) -> OfferRow | None:
-        rows = (row for _, row in OFFERS.scan(self._node.state()) if row.device == self._node.key)
-        return max(rows, key=lambda each: each.hlc, default=None)
+        """The newest offer of this device, or else of one that it succeeds."""
+        state, own = self._node.state(), self._node.key
+        devices = with_predecessors(state, own)
+        rows = (row for _, row in OFFERS.scan(state) if row.device in devices)
+        return max(rows, key=lambda each: (each.device == own, each.hlc), default=None)
 
     def _secret(self, offer: bytes) -> bytes:
         desk = self._node.desk

@@ -138,7 +138,7 @@ def _check_commission(act: Act[Commission], view: View, *, any_maker: bool = Fal
     if (
         lot is not None
         and lot.maker
-        and (lot.expiry != body.expiry or not (any_maker or lot.maker == body.maker))
+        and (lot.expiry != body.expiry or not (any_maker or acts_as(view, body.maker, lot.maker)))
     ):
         return Rejection.REFERENCE_MISMATCH
     for serial in body.serials:

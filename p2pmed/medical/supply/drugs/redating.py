@@ -1,4 +1,4 @@
-"""Correct a lot's expiry date, by the device that entered it.
+"""Correct a lot's expiry date, by the device that entered it, or its successor.
 
 Rule of this file: only while every pack of the lot lies where it was taken in. Once one has left,
 somebody else relies on the date.
@@ -27,6 +27,7 @@ from p2pmed.medical.supply.drugs.rows import (
     lot_key,
     unit_key,
 )
+from p2pmed.mesh.successors import acts_as
 from p2pmed.wire.codec import Wire
 
 
@@ -64,7 +65,7 @@ def _check(act: Act[Redate], view: View) -> Checked:
         assert row is not None  # written with its place in the lot
         if row.state is UnitState.DISPENSED:
             return Rejection.UNIT_DISPENSED
-        if row.holder != act.entry.author or row.events > 1:
+        if not acts_as(view, act.entry.author, row.holder) or row.events > 1:
             return Rejection.UNIT_NOT_HELD
     return None
 
@@ -81,7 +82,8 @@ def _check(act: Act[Redate], view: View) -> Checked:
 )
 def _redate(act: Act[Redate], view: View) -> None:
     """Refused `unit_unknown` without a pack of the lot, `reference_mismatch` for more than 500,
-    `unit_dispensed`, and `unit_not_held` unless the author took all packs in and none has moved.
+    `unit_dispensed`, and `unit_not_held` unless the author, or a device that it succeeds, took all
+    packs in and none has moved.
     """
     body, named = act.body, lot_key(act.body.gtin, act.body.lot)
     lot = LOTS.get(view, named)
