@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from uuid import UUID
+
 import aiohttp
 import pytest
 from homes import PASSPHRASE
@@ -14,6 +16,7 @@ from p2pmed.medical.public_health.feedback.slips import Tick
 from p2pmed.medical.public_health.sums import showing, steps
 from p2pmed.medical.public_health.sums.rules import QUESTIONS, SumClose
 from p2pmed.mesh.membership import member
+from p2pmed.mesh.successors import with_successors
 from p2pmed.node.access.recovery import tell_words
 from p2pmed.web.server import serve_http
 from tests.medical.exchange.fhir_server.conftest import Served
@@ -245,24 +248,30 @@ async def test_only_a_successor_corrects_a_lots_date_and_price(
     assert [link["amount"] for link in chain["links"]] == [900]
 
 
-async def test_a_successor_answers_to_the_fhir_ids_that_a_client_chose(opened_at, meet, replaced):
-    """To a colleague's laptop they mean nothing."""
+@pytest.mark.parametrize(
+    ("name", "elsewhere"), [("ward-7", 201), (str(UUID(int=7, version=4)), 200)]
+)
+async def test_a_successor_answers_to_the_fhir_ids_that_a_client_chose(
+    opened_at, meet, replaced, name, elsewhere
+):
+    """To a colleague's laptop, only a UUID means the same patient."""
     old, colleague = await opened_at("Mu"), await opened_at("Mu too")
 
     async def put(node, status, family):
         headers = {"Authorization": f"Bearer {node.tokens.create('laboratory').secret}"}
-        patient = {"resourceType": "Patient", "id": "ward-7", "name": [{"family": family}]}
+        patient = {"resourceType": "Patient", "id": name, "name": [{"family": family}]}
         async with serve_http(node, 0) as port, aiohttp.ClientSession(headers=headers) as client:
             fhir = Served(node, f"http://127.0.0.1:{port}/fhir/", "", client)
-            await fhir.ask("PUT", "Patient/ward-7", status, json=patient)
+            await fhir.ask("PUT", f"Patient/{name}", status, json=patient)
             return await fhir.found(f"Patient?family={family}")
 
-    assert await put(old, 201, "Htun") == ["ward-7"]
+    assert await put(old, 201, "Htun") == [name]
+    await old.consent.grant(next(iter(old.patients.known())), colleague.keys.box_public)
     await meet(old, colleague)
     new = await replaced(old, colleague)
-    assert await put(new, 200, "Tun") == ["ward-7"]
+    assert await put(new, 200, "Tun") == [name]
     assert len(new.patients.known()) == 1
-    assert await put(colleague, 201, "Wang") == ["ward-7"]
+    assert await put(colleague, elsewhere, "Wang") == [name]
 
 
 @pytest.mark.holds_all
@@ -334,3 +343,14 @@ async def test_a_name_of_two_devices_is_answered_with_their_keys(opened_at, meet
     assert f"{old.key.hex()[:8]} (revoked)" in refused.value.hint
     assert new.key.hex()[:8] in refused.value.hint
     assert refused.value.hint.count("revoked") == 1
+
+
+async def test_a_second_replacement_is_named_like_the_first(opened_at, meet, ask):
+    """``revoke`` takes no such name: said twice, it would revoke the replacement."""
+    office, laptops = await opened_at("Office", "county", "shan"), [await opened_at("Mu")]
+    for name in ("MU", "mu"):
+        laptops.append(await opened_at(name))
+        await meet(office, *laptops[-2:])
+        await ask(office, "general.revoke", device=laptops[-2].key.hex())
+        await ask(office, "general.replace", old="Mu", new="Mu")
+    assert with_successors(office.state(), laptops[0].key) == [each.key for each in laptops]

@@ -22,6 +22,7 @@ from p2pmed.medical import Demographics, PatientName
 from p2pmed.medical.record.consent import EPOCHS, grants
 from p2pmed.mesh import membership
 from p2pmed.mesh.membership import member
+from p2pmed.mesh.restore_gaps import RESTORE_GAPS
 from p2pmed.mesh.seat_changes import MeshLeave
 from p2pmed.mesh.successors import acts_as, succession
 from p2pmed.node.access.recovery import take_over, tell_words
@@ -29,6 +30,7 @@ from p2pmed.node.admin import own_ledger
 from p2pmed.node.functions import all_functions
 from p2pmed.node.home.backup import back_up_stopped, restore_home
 from p2pmed.node.home.enrolled import Enrolled, keep_enrolled
+from p2pmed.node.home.restore_gap import write_gaps
 from p2pmed.node.kits import answers, files
 from p2pmed.node.kits.starting import open_kit
 from p2pmed.testing import until
@@ -77,6 +79,10 @@ async def summary_says(node, patient):
     made = await node.summaries.make(patient)
     assert not made.faults
     is_named = "may be lost" in made.document
+    assert "withheld" not in made.document
+    assert made.closed == 0
+    named_under = [each.title for each in made.headings if "may be lost" in str(each.lines)]
+    assert named_under == ["Allergies and Intolerances", "Medication Summary"] * is_named
     assert is_named == ("may be lost" in str(plain(node.summaries.check(made.code))))
     return ["716186003" in made.document, is_named]
 
@@ -191,9 +197,23 @@ async def test_a_move_leaves_no_gap_and_the_old_computer_closes_one(network):
     async with running(network.folder / "restored") as new, running(home) as old:
         assert (await dated(new, patient))[0]
         assert await summary_says(new, patient) == [False, True]
+        with pytest.raises(Denied, match="what is missing may be an allergy"):
+            await ask(new, "card.emergency", patient=patient.hex())
         await enrolled(old)
         await exchange(network, old, new)
         assert await dated(new, patient) == (False, ())
+
+
+@pytest.mark.parametrize(("role", "count"), [("clinic", 1), ("county", 0)])
+async def test_a_restored_office_writes_no_gap_since_it_treats_nobody(network, role, count):
+    home, file = network.home(role, place="shan"), network.folder / "backup"
+    async with running(home) as node:
+        await node.found_mesh()
+    back_up_stopped(home, file)
+    restore_home(file, network.folder / "restored")
+    async with running(network.folder / "restored") as node:
+        assert await write_gaps(node)
+        assert len(list(RESTORE_GAPS.scan(node.state()))) == count
 
 
 async def test_a_lone_clinic_says_what_a_restore_may_have_lost_and_no_more(network):
@@ -327,6 +347,8 @@ async def test_a_kits_laptop_waits_for_its_records_and_then_is_the_lost_one(
     assert not re.search("another place|no patient is known|good +no", "".join(said))
     again = (await enrolled(new)).patient
     assert (await ask(new, "chart.show", patient=again.hex()))["record_incomplete"]
+    await answer(new, again)
+    assert await summary_says(new, again) == [False, True]
     assert "records_awaited" in findings(new)
 
     await carry(county, new, tmp_path)
@@ -334,6 +356,7 @@ async def test_a_kits_laptop_waits_for_its_records_and_then_is_the_lost_one(
     await new.catch_up()
     assert not {"records_awaited", "not_successor"} & {*findings(new)}
     assert (await ask(new, "card.scan", card=made.card.text))["good"]
+    assert await summary_says(new, again) == [True, False]
     assert "Penicillin" not in str(await ask(new, "visits.inbox", patient=patient.hex()))
     count = len(grants(new.state(), patient))
     await new.consent.turning.run()
@@ -355,6 +378,24 @@ async def test_a_kits_laptop_waits_for_its_records_and_then_is_the_lost_one(
     await old.catch_up()
     with pytest.raises(Denied, match="is revoked"):
         old.patients.ring(patient)
+
+
+async def test_a_kits_laptop_without_the_recovery_words_stops_waiting_too(
+    county,  # noqa: F811
+    laptop,  # noqa: F811
+    tmp_path,
+    monkeypatch,
+):
+    monkeypatch.setattr(own_ledger, "LOOK_S", 0.05)
+    [slip] = await prepared(county, "village\nMu\n")
+    await enrolled(old := await laptop(slip))
+    await carry(old, county, tmp_path)
+    [spare] = (await county.kits.replace_laptop("Mu", tmp_path / "drive", CLERK)).slips
+    new = await laptop(spare, "new")
+    assert "records_awaited" in findings(new)
+    await carry(county, new, tmp_path)
+    await until(lambda: not new.desk.asking.awaits_records, "its records", seconds=30)
+    assert "records_awaited" not in findings(new)
 
 
 async def test_a_named_successor_gets_other_clinics_patients_and_its_facilitys_key(network):

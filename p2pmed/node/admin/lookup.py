@@ -17,6 +17,7 @@ from p2pmed.identity.keystore import KEYSTORE_BYTES_MAX, open_keystore
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.kinds.registry import Member
 from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.mesh.successors import in_office
 from p2pmed.sentences import joined, say
 from p2pmed.storage.given import read_given
 from p2pmed.wire.typed_codes import is_same_code, read_hex
@@ -99,9 +100,10 @@ def _no_member(desk: Desk, name: str) -> NotFound:
 
 
 def find_revoked(desk: Desk, text: str) -> bytes:
-    """As ``find_device``; a name that its replacement has too means the revoked device."""
-    name, rows = text.strip().casefold(), MEMBERS.scan(desk.state())
-    named = [key for key, row in rows if row.revoked and row.name.casefold() == name]
+    """As ``find_device``; a name of several means the revoked one that has no successor yet."""
+    name, state = text.strip().casefold(), desk.state()
+    named = [key for key, row in MEMBERS.scan(state) if row.revoked and row.name.casefold() == name]
+    named = [key for key in named if in_office(state, key) == key] or named
     return named[0] if len(named) == 1 else find_device(desk, text)
 
 

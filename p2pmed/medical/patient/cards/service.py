@@ -98,6 +98,7 @@ from p2pmed.wire.typed_codes import read_digits
 
 if TYPE_CHECKING:
     from p2pmed.medical.patient.cards.context import CardsContext
+    from p2pmed.medical.patient.chart.service import Opened
     from p2pmed.node.desk import NodeDesk
 
 
@@ -779,18 +780,8 @@ class Cards:
         if patient is not None:
             opened = await self._node.charts.open(patient)
             chart = await self._node.charts.build(opened)
-            if opened.awaited and not allergies:
-                raise Denied(
-                    "This record may not be complete: the county has not sent all of it yet.",
-                    hint="wait for the county's answer, or type the allergies",
-                    code="record_not_here",
-                )
-            if opened.missing and not allergies:
-                raise Denied(
-                    "this record is not complete, and what is missing may be an allergy",
-                    hint="ask the patient, and type the allergies",
-                    code="record_not_here",
-                )
+            if opened.is_partial and not allergies:
+                raise _incomplete(opened)
             if chart.must_not_have.state is State.CLOSED and not allergies:
                 hint = "ask the patient for a grant, or type the allergies"
                 raise Denied("some records are closed here, and may hold an allergy", hint=hint)
@@ -892,3 +883,18 @@ def _made(patient: bytes, printed: PrintedCard) -> MadeCard:
 
 CardDesk = Cards
 """Its earlier name."""
+
+
+def _incomplete(opened: Opened) -> Denied:
+    """The refusal of an emergency card whose allergies would come from an incomplete record."""
+    if opened.awaited and not opened.as_of.is_set_by_gap:
+        return Denied(
+            "This record may not be complete: the county has not sent all of it yet.",
+            hint="wait for the county's answer, or type the allergies",
+            code="record_not_here",
+        )
+    return Denied(
+        "this record is not complete, and what is missing may be an allergy",
+        hint="ask the patient, and type the allergies",
+        code="record_not_here",
+    )

@@ -116,7 +116,7 @@ class Summaries:
                 )
                 for heading in found.headings
             ),
-            closed=found.closed - node.timelines.is_awaited(patient, items),
+            closed=found.closed - self._is_county_awaited(patient, items),
             code=made.code,
             without_closed=chosen.without_closed,
             withheld=withheld,
@@ -157,7 +157,7 @@ class Summaries:
     ) -> Summary:
         closed = sum(each.resource is None and Mark.ERASED not in each.marks for each in items)
         closed += self._node.timelines.missing(patient)
-        closed += self._node.timelines.is_awaited(patient, items)
+        closed += self._is_county_awaited(patient, items)
         opened = {item.id: item.resource for item in items}
         people = self._node.people
         known = await people.assembled(patient, opened)
@@ -185,8 +185,13 @@ class Summaries:
         return await in_thread(work) if is_long else work()
 
     def _has_open_gap(self, patient: bytes) -> bool:
+        """A replacement that waits for its records lacks all that the lost laptop knew."""
         dated = self._node.timelines.as_of(patient)
-        return dated.old and bool(dated.gaps)
+        return (dated.old and bool(dated.gaps)) or self._node.desk.asking.awaits_records
+
+    def _is_county_awaited(self, patient: bytes, items: Sequence[TimelineItem]) -> bool:
+        """What the county has not sent counts as one closed record; what is lost does not."""
+        return self._node.timelines.is_awaited(patient, items) and not self._has_open_gap(patient)
 
     async def printed(
         self, patient: bytes, *, items: Sequence[TimelineItem] = ()

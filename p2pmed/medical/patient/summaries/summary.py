@@ -77,7 +77,7 @@ BUT_NAMED: Final = "but an entry names a medicine: ask again"
 SEE_BARRED: Final = say("See below: some medicines must not be given")
 """The allergy section's text if only a reaction or an order bars a medicine."""
 MAY_BE_LOST: Final = say("Entries may be lost: ask about allergies and medicines")
-"""Ends the allergy section while a gap is open. It fits a line of the printed code."""
+"""Ends the allergies and the medicines while a gap is open. It fits a line of the printed code."""
 ACTIVE: Final = {
     "coding": [{"system": TERMINOLOGY + "allergyintolerance-clinical", "code": "active"}]
 }
@@ -174,10 +174,10 @@ def _is_denial(each: Kept) -> bool:
 
 
 def _with_gap(heading: Heading) -> Heading:
-    if heading.section.name != "allergies":
-        return heading
-    told = {name: (*getattr(heading, name), MAY_BE_LOST) for name in ("lines", "said", "briefs")}
-    return replace(heading, **told)
+    # The printed code, which is made of the briefs, has room to say it once.
+    fields = {"allergies": ("lines", "said", "briefs"), "medications": ("lines", "said")}
+    told = fields.get(heading.section.name, ())
+    return replace(heading, **{name: (*getattr(heading, name), MAY_BE_LOST) for name in told})
 
 
 def _is_traditional(each: Kept) -> bool:
