@@ -8,9 +8,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from p2pmed.errors import Conflict
-from p2pmed.identity.sealing import box_id
-from p2pmed.mesh.membership import MEMBERS, member
-from p2pmed.mesh.successors import SUCCEED, acts_as, in_office
+from p2pmed.mesh.membership import member
+from p2pmed.mesh.successors import SUCCEED, acts_as, awaiting_successor, in_office
 from p2pmed.sentences import say
 
 if TYPE_CHECKING:
@@ -37,15 +36,13 @@ def must_have_succeeded(desk: Desk) -> None:
 
     What it began now would stay apart from its predecessor's for good.
     """
-    state, keys = desk.state(), desk.secrets()
-    for device, row in MEMBERS.scan(state) if desk.knows(SUCCEED, 1) else ():
-        is_recovered = row.revoked and box_id(row.box_key) in keys and device != desk.key
-        if is_recovered and in_office(state, device) == device:
-            raise Conflict(
-                say("this laptop reads a lost one's records, but cannot yet do all that it could"),
-                hint=say(
-                    "ask whoever revoked the old one to run `p2pmed replace {0} {1}`",
-                    device.hex()[:8],
-                    desk.key.hex()[:8],
-                ),
-            )
+    old = awaiting_successor(desk.state(), desk.key, desk.secrets())
+    if old and desk.knows(SUCCEED, 1):
+        raise Conflict(
+            say("this laptop reads a lost one's records, but cannot yet do all that it could"),
+            hint=say(
+                "ask whoever revoked the old one to run `p2pmed replace {0} {1}`",
+                old.hex()[:8],
+                desk.key.hex()[:8],
+            ),
+        )

@@ -9,7 +9,7 @@ means the first laptop that starts from it. Implements ``spec/identity.md``, cla
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Container, Iterator
 from typing import Any, Final
 
 from p2pmed.identity.credentials import covers
@@ -103,6 +103,19 @@ def in_office(view: Readable, device: bytes) -> bytes:
 def with_predecessors(view: Readable, device: bytes) -> list[bytes]:
     """A device, and then those that it succeeds, the latest first."""
     return [device, *(row.device for row in _succeeded(view, device))]
+
+
+def awaiting_successor(view: Readable, device: bytes, boxes: Container[bytes]) -> bytes:
+    """Return a revoked device whose keys ``device`` has, but that has no successor yet; or empty.
+
+    ``boxes`` are the ids of those keys. Only a device of the same place can be named its successor.
+    """
+    own = member(view, device)
+    for key, row in MEMBERS.scan(view):
+        is_recovered = row.revoked and key != device and box_id(row.box_key) in boxes
+        if own and is_recovered and row.place == own.place and in_office(view, key) == key:
+            return key
+    return b""
 
 
 def continued(view: Readable, device: bytes, has_begun: Callable[[bytes], bool]) -> bytes:

@@ -106,6 +106,22 @@ async def test_an_insurers_successor_settles_pays_and_seals(
     assert len(new.payments.seals().seals[0].attested) == 2
 
 
+@pytest.mark.holds_all
+async def test_an_insurer_that_recovers_at_another_place_waits_for_no_succession(
+    opened_at, meet, ask
+):
+    """``replace`` would refuse it, so it begins products of its own."""
+    by = await opened_at("Authority", "authority", "shan")
+    old = await opened_at("Insurer", "insurer", "shan/town")
+    words = tell_words(old.sessions.folder, PASSPHRASE)
+    new = await opened_at("Insurer 2", "insurer", "shan/city", words=words)
+    await meet(by, old, new)
+    await ask(by, "general.revoke", device=old.key.hex())
+    await meet(by, new)
+    await new.scheme.publish(PRODUCT)
+    assert [each.insurer for each in new.scheme.book.products()] == [new.key]
+
+
 async def test_a_dispute_goes_on_when_its_office_and_its_insurer_are_replaced(
     opened_at, meet, replaced
 ):

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from p2pmed.errors import Locked
 from p2pmed.identity.sealing import box_id
 from p2pmed.mesh.membership import MEMBERS
-from p2pmed.mesh.successors import SUCCEED, successors
+from p2pmed.mesh.successors import SUCCEED, awaiting_successor
 from p2pmed.node.access.recovery import taken_over
 from p2pmed.node.core.maintenance.findings import Finding
 from p2pmed.node.core.partial.sync_times import SyncTimes
@@ -68,10 +68,5 @@ def _without_successor(node: Machine) -> bytes:
     """A revoked device of this place whose recovery words were entered here; or empty."""
     with suppress(Locked):
         if len(boxes := node.sessions.boxes()) > 1 and node.desk.knows(SUCCEED, 1):
-            state, place = node.state(), node.desk.scope.own_place
-            for device, row in MEMBERS.scan(state):
-                is_ours = row.revoked and row.place == place and box_id(row.box_key) in boxes
-                has_heir = is_ours and any(successors(state, place, box_id(row.box_key)))
-                if is_ours and not has_heir and device != node.key:
-                    return device
+            return awaiting_successor(node.state(), node.key, boxes)
     return b""
