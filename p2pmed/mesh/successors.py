@@ -66,7 +66,7 @@ def is_or_succeeds(view: Readable, who: Member, box: bytes) -> bool:
 
 
 def acts_as(view: Readable, device: bytes, other: bytes) -> bool:
-    """``is_or_succeeds`` for two devices by their signing keys."""
+    """Whether ``device`` is ``other`` or has replaced it; both are signing keys."""
     if device == other:
         return True
     old = member(view, other)
@@ -106,9 +106,10 @@ def with_predecessors(view: Readable, device: bytes) -> list[bytes]:
 
 
 def awaiting_successor(view: Readable, device: bytes, boxes: Container[bytes]) -> bytes:
-    """Return a revoked device whose keys ``device`` has, but that has no successor yet; or empty.
+    """Find the lost device whose keys a replacement has recovered, if it has no successor yet.
 
-    ``boxes`` are the ids of those keys. Only a device of the same place can be named its successor.
+    Returns its key, or empty. ``boxes`` are the ids of the keys that ``device`` holds. Only a
+    device of the same place can be named as a successor.
     """
     own = member(view, device)
     for key, row in MEMBERS.scan(view):

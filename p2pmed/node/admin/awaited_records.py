@@ -24,7 +24,10 @@ if TYPE_CHECKING:
 
 
 class AwaitedRecords:
-    """A home is a replacement by its kit, or by the recovery words that were entered."""
+    """Tracks whether a replacement laptop still waits for the lost one's records.
+
+    A home is a replacement by its kit, or by the recovery words that were entered.
+    """
 
     def __init__(self, node: Machine) -> None:
         self._node = node
@@ -34,7 +37,7 @@ class AwaitedRecords:
 
     @property
     def is_waiting(self) -> bool:
-        """Whether the records have yet to come."""
+        """Whether the lost laptop's records have yet to come."""
         self._is_over = self._is_over or self._have_come()
         return not self._is_over
 
@@ -49,7 +52,7 @@ class AwaitedRecords:
 
 
 def replacement_findings(node: Machine) -> Iterator[Finding]:
-    """That the records have not come, or that nobody has named this laptop as a successor."""
+    """Warn a replacement laptop that its records have not come, or that it is no successor yet."""
     if node.desk.asking.awaits_records:
         says = say("this laptop replaces a lost one, and that one's records have not come yet")
         do = say("connect to the county, or carry a drive there and back; meanwhile ask patients")

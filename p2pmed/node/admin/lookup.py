@@ -100,7 +100,7 @@ def _no_member(desk: Desk, name: str) -> NotFound:
 
 
 def find_revoked(desk: Desk, text: str) -> bytes:
-    """As ``find_device``; a name of several means the revoked one that has no successor yet."""
+    """Find a revoked device by its name or key; of namesakes, the one without a successor."""
     name, state = text.strip().casefold(), desk.state()
     named = [key for key, row in MEMBERS.scan(state) if row.revoked and row.name.casefold() == name]
     named = [key for key in named if in_office(state, key) == key] or named

@@ -32,7 +32,7 @@ def mark_lost_since(home: Path, backup_ms: int) -> None:
 
 
 def lost_since(home: Path) -> int | None:
-    """What ``mark_lost_since`` wrote; 0 if that is damaged."""
+    """Return the backup's time in a restored home that has not run yet; 0 if it is unreadable."""
     raw = read_file(home / FILE)
     return None if raw is None else time_in(raw.decode("ascii", "replace"))
 
@@ -67,7 +67,7 @@ def _untold(node: Machine) -> list[LogGap]:
 
 
 async def write_gaps(node: Machine) -> bool:
-    """Write them now, as before a drive leaves; whether none is left."""
+    """Write this device's restore gaps to the ledger now, and return whether none is left."""
     if _untold(node) and node.desk.knows(GAP, 1):
         with suppress(LocalProtocolError, StorageError), node.sessions.unattended():
             await node.catch_up()

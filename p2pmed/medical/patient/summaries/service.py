@@ -185,12 +185,12 @@ class Summaries:
         return await in_thread(work) if is_long else work()
 
     def _has_open_gap(self, patient: bytes) -> bool:
-        """A replacement that waits for its records lacks all that the lost laptop knew."""
+        """Whether entries may be lost: in a gap, or with a laptop whose records are awaited."""
         dated = self._node.timelines.as_of(patient)
         return (dated.old and bool(dated.gaps)) or self._node.desk.asking.awaits_records
 
     def _is_county_awaited(self, patient: bytes, items: Sequence[TimelineItem]) -> bool:
-        """What the county has not sent counts as one closed record; what is lost does not."""
+        """Whether the county may have more, which counts as one closed record; a gap does not."""
         return self._node.timelines.is_awaited(patient, items) and not self._has_open_gap(patient)
 
     async def printed(
