@@ -22,6 +22,9 @@ cat > wine <<'END'
 here=$(cd "$(dirname "$0")" && pwd)
 export WINEPREFIX="${WINEPREFIX:-$here/prefix}" WINEDEBUG="${WINEDEBUG:--all}"
 wine=(env LOCPATH="$here/locales" LC_ALL=zh_CN.UTF-8 /usr/lib/wine/wine64)
+# Wine dies in silence if Linux happens to put its heap at 0x7ffe0000, which Windows needs.
+# Containers may forbid fixed addresses.
+if setarch -R true 2>/dev/null; then wine=(setarch -R "${wine[@]}"); fi
 export WINEDLLOVERRIDES="ucrtbase=n,b;mscoree,mshtml,winemenubuilder.exe,winedbg.exe="
 unset DISPLAY TMPDIR PYTHONDONTWRITEBYTECODE
 if [ ! -d "$WINEPREFIX" ]; then
@@ -99,6 +102,6 @@ fi
 ln -sfn "$checkout/p2pmed" "$packages/p2pmed"
 # The usual prefix does without the mount manager, which doubles the time of each stat().
 # So its drives are not told apart; those of any other prefix are.
-WINEPREFIX=$here/prefix ./wine reg add 'HKLM\System\CurrentControlSet\Services\MountMgr' \
-  /v Start /t REG_DWORD /d 4 /f >/dev/null
+WINEDEBUG=fixme-all WINEPREFIX=$here/prefix ./wine reg add \
+  'HKLM\System\CurrentControlSet\Services\MountMgr' /v Start /t REG_DWORD /d 4 /f >/dev/null
 WINEPREFIX=$here/prefix /usr/lib/wine/wineserver64 -k || true
