@@ -64,6 +64,13 @@ def test_a_second_laptop_fetches_at_once_what_its_neighbour_says_it_misses():
     assert not "\n".join(faults_of(271))
 
 
+@pytest.mark.lengthy
+@pytest.mark.timeout(600)
+def test_a_proof_has_its_anchor_though_the_countys_block_is_here_without_verdicts():
+    """About half of this seed's runs leave the village with such a block."""
+    assert not "\n".join(faults_of(74))
+
+
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize("episode", LOSSES)
 def test_a_place_goes_on_as_before_or_names_a_gap(episode):

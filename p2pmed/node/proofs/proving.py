@@ -93,8 +93,9 @@ class Prover:
                 for block in self._villages.blocks(county, at - 1, at):
                     for entry in block.entries:
                         anchor = self._covers(entry, ledger, height)
-                        if anchor is not None:
-                            return self._vouched(county, at, entry, height, anchor)
+                        # A village may hold a block without its verdicts, and the anchor's proof.
+                        if anchor and (found := self._vouched(county, at, entry, height, anchor)):
+                            return found
             if (found := await self._from_proofs(county, ledger, height)) is not None:
                 return found
         return None
