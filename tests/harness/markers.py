@@ -44,6 +44,7 @@ NEVER: Final = {
     ),
     "general.replace": "needs a revoked device, and takes no text",
     "chart.asked": "needs a gap, and takes no text",
+    "link.apart": "needs a replacement laptop, and takes no text",
     "patient.revoke patient.policy patient.passphrase patient.open patient.grant": (
         "would change who may read"
     ),

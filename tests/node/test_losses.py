@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import html
 import json
 import re
 import shutil
@@ -349,6 +350,8 @@ async def test_a_kits_laptop_waits_for_its_records_and_then_is_the_lost_one(
     assert (await ask(new, "chart.show", patient=again.hex()))["record_incomplete"]
     await answer(new, again)
     assert await summary_says(new, again) == [False, True]
+    with pytest.raises(Denied, match="the county has not sent all of it"):
+        await ask(new, "card.emergency", patient=again.hex())
     assert "records_awaited" in findings(new)
 
     await carry(county, new, tmp_path)
@@ -356,6 +359,8 @@ async def test_a_kits_laptop_waits_for_its_records_and_then_is_the_lost_one(
     await new.catch_up()
     assert not {"records_awaited", "not_successor"} & {*findings(new)}
     assert (await ask(new, "card.scan", card=made.card.text))["good"]
+    assert (await new.charts.show(again)).earlier_namesakes == (patient,)
+    await new.linking.apart(again)
     assert await summary_says(new, again) == [True, False]
     assert "Penicillin" not in str(await ask(new, "visits.inbox", patient=patient.hex()))
     count = len(grants(new.state(), patient))
@@ -378,6 +383,62 @@ async def test_a_kits_laptop_waits_for_its_records_and_then_is_the_lost_one(
     await old.catch_up()
     with pytest.raises(Denied, match="is revoked"):
         old.patients.ring(patient)
+
+
+async def test_who_is_registered_during_the_wait_is_compared_once_the_records_have_come(network):
+    homes = [network.home("clinic", name=name, place="shan/mu") for name in ("old", "new")]
+    take_over(homes[1], tell_words(homes[0], PASSPHRASE), PASSPHRASE)
+
+    async def registered(node, name, born, allergy=NONE_KNOWN):
+        patient, names = node.patients.new_pseudonym(), (PatientName(text=name),)
+        await node.patients.register(Demographics(patient=patient, names=names, birth_date=born))
+        await answer(node, patient, allergy)
+        return patient
+
+    async def checked(patient):
+        order = {"medicine": "Amoxicillin 500 mg", "dose": "1", "times": 3, "days": 5}
+        return await printed(new, "medicines.check", patient=patient.hex(), **order)
+
+    sai, hla, zaw = ("Lao Sai", "1980-03-12"), ("Nang Hla", "1955-07-01"), ("Zaw Min", "2001-11-30")
+    async with running(homes[0]) as old, running(homes[1]) as new:
+        earlier = await registered(old, *sai, {"text": "Penicillin"})
+        namesake = await registered(old, *hla)
+        again, other = await registered(new, *sai), await registered(new, *hla)
+        first, twin = await registered(new, *zaw), await registered(new, *zaw)
+        await exchange(network, old, new)
+        await ask(new, "medicines.adopt")
+        later = await registered(new, *hla)
+        charts = [await new.charts.show(each) for each in (again, other, first, twin, later)]
+        assert [each.earlier_namesakes for each in charts] == [(earlier,), (namesake,), (), (), ()]
+        assert [each.must_not_have.state for each in charts] == ["unknown"] * 2 + ["none"] * 3
+        assert "may have an earlier record" in await checked(again)
+        assert "earlier record" not in await checked(first)
+        assert await summary_says(new, again) == [False, True]
+        with pytest.raises(Denied, match="what is missing may be an allergy"):
+            await ask(new, "card.emergency", patient=again.hex())
+        with new.reader.by_patient():
+            assert not (await new.charts.open(again)).earlier_namesakes, "they are other people's"
+        advice = f"link join {again.hex()[:8]} {earlier.hex()[:8]}"
+        assert advice in await printed(new, "chart.show", patient=again.hex())
+
+        async with signed_in(new) as pages:
+            found = re.findall(r'href="(/p/[\w-]+)"', (await pages.post("/find", who=sai[0]))[2])
+            shown = "".join([await pages.get(path) for path in {*found}])
+            [form] = re.findall(r'href="(/acts/link.join\?[^"]+)"', shown)
+            form = await pages.get(html.unescape(form))
+            chosen = dict(re.findall(r'name="(\w+ chosen)" value="([^"]+)" checked', form))
+            await pages.post("/acts/link.join", reason="same-person", **chosen)
+        [link] = new.linking.links(again)
+        assert "Penicillin" in await checked(again)
+        assert "earlier record" not in await checked(again)
+        await new.linking.unlink(link.id, reason="mistake")
+        assert not (await new.charts.show(again)).earlier_namesakes, "somebody has decided"
+
+        await ask(new, "link.apart", patient=other.hex())
+        with pytest.raises(Conflict, match="names no earlier record"):
+            await new.linking.apart(other)
+    async with running(homes[1]) as new:
+        assert (await new.charts.show(other)).must_not_have.state == "none"
 
 
 async def test_a_kits_laptop_without_the_recovery_words_stops_waiting_too(

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
-from itertools import islice
 from pathlib import Path
 from typing import Any, Final
 
@@ -62,8 +61,8 @@ def add_acts(site: Site[Node]) -> None:
             if each.usual is not None and not asked(act, each)
         }
         usual |= {e.name: e.says.begins(site.node.desk) for e in act.parameters if e.says.begins}
-        for each in islice(filter(is_patient, act.parameters), 1):
-            usual[CHOSEN.format(each.name)] = request.query.get("for", "")
+        patients = (CHOSEN.format(each.name) for each in filter(is_patient, act.parameters))
+        usual.update(zip(patients, request.query.getall("for", ("",)), strict=False))
         return await _form(site, request, function, act, usual, "")
 
     async def done(request: web.Request) -> web.StreamResponse:

@@ -780,8 +780,8 @@ class Cards:
         if patient is not None:
             opened = await self._node.charts.open(patient)
             chart = await self._node.charts.build(opened)
-            if opened.is_partial and not allergies:
-                raise _incomplete(opened)
+            if not allergies:
+                _must_be_complete(opened, awaits_records=self._node.desk.asking.awaits_records)
             if chart.must_not_have.state is State.CLOSED and not allergies:
                 hint = "ask the patient for a grant, or type the allergies"
                 raise Denied("some records are closed here, and may hold an allergy", hint=hint)
@@ -885,16 +885,17 @@ CardDesk = Cards
 """Its earlier name."""
 
 
-def _incomplete(opened: Opened) -> Denied:
-    """The refusal of an emergency card whose allergies would come from an incomplete record."""
-    if opened.awaited and not opened.as_of.is_set_by_gap:
-        return Denied(
+def _must_be_complete(opened: Opened, *, awaits_records: bool) -> None:
+    """Refuse an emergency card whose allergies would come from an incomplete record."""
+    if awaits_records or (opened.awaited and not opened.as_of.is_set_by_gap):
+        raise Denied(
             "This record may not be complete: the county has not sent all of it yet.",
             hint="wait for the county's answer, or type the allergies",
             code="record_not_here",
         )
-    return Denied(
-        "this record is not complete, and what is missing may be an allergy",
-        hint="ask the patient, and type the allergies",
-        code="record_not_here",
-    )
+    if opened.is_partial:
+        raise Denied(
+            "this record is not complete, and what is missing may be an allergy",
+            hint="ask the patient, and type the allergies",
+            code="record_not_here",
+        )

@@ -93,5 +93,5 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.patient.chart.service:Charts",
     attribute="charts",
     context="records",
-    needs=("codes", "timelines"),
+    needs=("codes", "search", "timelines"),
 )

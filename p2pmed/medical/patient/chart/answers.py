@@ -100,3 +100,5 @@ class PatientChart(NotedAnswer, Discreet, kw_only=True):
     """Whether this registration was erased: only what linked ones say is left."""
     has_closed_correction: bool = False
     """Whether newer details than these are behind the patient's passphrase."""
+    earlier_namesakes: tuple[bytes, ...] = ()
+    """Registrations that may be hers, and had not come when a replacement laptop made this one."""

@@ -88,6 +88,8 @@ class Chart(Discreet, kw_only=True, dict=True):
     """It is partial only because other places' news is old; nothing is damaged."""
     has_gap: bool = False
     """Of ``is_only_awaited``: a computer was lost or restored, so waiting may bring nothing."""
+    has_earlier_namesake: bool = False
+    """Of ``is_partial``: she may have another registration, with which nobody has compared this."""
 
     @cached_property
     def given_today(self) -> tuple[Item, ...]:

@@ -9,6 +9,7 @@ from p2pmed.medical.context import Records
 if TYPE_CHECKING:
     from p2pmed.medical.care.terminology.service import Terminology
     from p2pmed.medical.patient.chart.service import Charts
+    from p2pmed.medical.patient.search.service import Search
     from p2pmed.medical.patient.timelines.service import Timelines
 
 
@@ -17,4 +18,5 @@ class ChartsContext(Records, Protocol):
 
     charts: Charts
     codes: Terminology
+    search: Search
     timelines: Timelines

@@ -41,6 +41,7 @@ from p2pmed.medical.patient.chart.answers import ChartFact, ChartLine, ChartList
 from p2pmed.medical.patient.chart.medicines import bars, dose_text, product_of
 from p2pmed.medical.patient.chart.sources import days_of, moment_of
 from p2pmed.medical.patient.chart.treatments import supply_days
+from p2pmed.medical.patient.search.uncompared import earlier_namesakes
 from p2pmed.medical.patient.timelines.service import TimelineItem
 from p2pmed.medical.patient.timelines.wording import Said, said_of
 from p2pmed.medical.record.access.asking_again import note_asked
@@ -77,11 +78,13 @@ class Opened(Discreet, kw_only=True):
     """Whose word this is, and of which date."""
     erased: bool = False
     """Whether the registration that was asked for was erased."""
+    earlier_namesakes: tuple[bytes, ...] = ()
+    """Registrations that may be hers, and had not come when this one was made."""
 
     @property
     def is_partial(self) -> bool:
         """Whether entries are damaged, out of reach or awaited: they may overrule the others."""
-        return bool(self.missing) or self.awaited
+        return bool(self.missing or self.earlier_namesakes) or self.awaited
 
     @property
     def closed(self) -> bool:
@@ -156,6 +159,7 @@ class Charts:
             as_of=opened.as_of,
             erased=opened.erased,
             has_closed_correction=self._node.people.has_closed_correction(patient),
+            earlier_namesakes=opened.earlier_namesakes,
         )
         return shown if shown.closed or shown.missing else _with_nothing_closed(shown)
 
@@ -183,6 +187,7 @@ class Charts:
         """
         node = self._node
         await node.codes.current()  # ``of`` cannot wait for it
+        earlier = await earlier_namesakes(node, patient)
         with node.reader.once():
             if items is None:
                 items = await node.timelines.of(patient, person=True, bundles=True)
@@ -196,6 +201,7 @@ class Charts:
                 awaited=node.timelines.is_awaited(patient, items),
                 as_of=node.timelines.as_of(patient),
                 erased=is_erased(node.state(), patient),
+                earlier_namesakes=earlier,
                 said=said,
             )
 
@@ -230,7 +236,13 @@ class Charts:
         """
         derived, catalogue = self._node.timelines.kept.derived(opened.items), self._node.codes
         facts = opened.registration, opened.died, opened.missing, opened.awaited, opened.erased
-        key = key, facts, opened.as_of.is_set_by_gap, catalogue.catalogue()
+        key = (
+            key,
+            facts,
+            opened.as_of.is_set_by_gap,
+            opened.earlier_namesakes,
+            catalogue.catalogue(),
+        )
         said, held, value = derived.get(name, (None, None, None))
         if said is not opened.said or held != key:
             value = await make()
@@ -311,6 +323,7 @@ def _chart(
         codes=codes,
         catalogue=catalogue,
     )
+    chart = replace(chart, has_earlier_namesake=bool(opened.earlier_namesakes))
     if opened.missing or not opened.awaited:
         return chart
     return replace(chart, is_only_awaited=True, has_gap=opened.as_of.is_set_by_gap)

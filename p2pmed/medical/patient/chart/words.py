@@ -13,7 +13,7 @@ from p2pmed.sentences import joined, say
 
 def chart(answer: Mapping[str, Any]) -> list[str]:
     """Who it is, and fact by fact what is known."""
-    is_partial = answer["missing"] or answer["awaited"]
+    is_partial = any(map(answer.get, ("missing", "awaited", "earlier_namesakes")))
     if answer["missing"] and not answer["closed"]:  # what is hidden is then not closed
         hidden = (
             k for k, v in answer.items() if isinstance(v, dict) and v.get("state") == "closed"
@@ -50,9 +50,21 @@ def chart(answer: Mapping[str, Any]) -> list[str]:
         lines.append(
             say("mother: {0}", other) if each["role"] == "mother" else say("child: {0}", other)
         )
-    lines += missing(answer)
+    lines += missing(answer) + _earlier_namesakes(answer)
     lines += _awaited(answer["as_of"]) if answer["awaited"] else ()
     return lines + ([say("Some records are closed here: ask the patient.")] * answer["closed"])
+
+
+def _earlier_namesakes(answer: Mapping[str, Any]) -> list[str]:
+    return [
+        say(
+            "CAREFUL: {1} may be an earlier record of this patient. If it is, run "
+            "`p2pmed link join {0} {1} --reason same-person`; if not, `p2pmed link apart {0}`.",
+            answer["patient"][:8],
+            each[:8],
+        )
+        for each in answer.get("earlier_namesakes", ())
+    ]
 
 
 def _awaited(as_of: Mapping[str, Any]) -> list[str]:

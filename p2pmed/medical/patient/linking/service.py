@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Annotated, Final
 
 from p2pmed.aio.receipts import Receipt
 from p2pmed.aio.turns import give_way
-from p2pmed.errors import DecodeError, Denied, LocalProtocolError, P2pmedError
+from p2pmed.errors import Conflict, DecodeError, Denied, LocalProtocolError, P2pmedError
 from p2pmed.functions.asked import Card, Patient
 from p2pmed.functions.finding import find_one
 from p2pmed.functions.function import Says, act
@@ -37,6 +37,7 @@ from p2pmed.medical.patient.linking.visitors import (
     sharing,
 )
 from p2pmed.medical.patient.linking.words import proposed, shown
+from p2pmed.medical.patient.search.uncompared import UNCOMPARED, earlier_namesakes
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.medicine_names import with_card
 from p2pmed.medical.record.access.people import sources_of
@@ -150,6 +151,18 @@ class Linking:
             await open_to_card(self._node, other if holder == one else one, holder)
         drafts = [*grants, Draft(body=body, subject=one, refs=refs)]
         return (await self._node.submit_drafts(drafts))[-1]
+
+    @act(DESK, example="3f2a", does="Save", words=shown, reads_to="decide")
+    async def apart(self, patient: Patient) -> LinksOf:
+        """Note that the earlier records which a patient's chart names are other people's.
+
+        A replacement laptop names them if it registered her before its records had come.
+        """
+        if not await earlier_namesakes(self._node, patient):
+            raise Conflict("this patient's chart names no earlier record")
+        UNCOMPARED.put(self._node.desk.disk, patient, None)
+        await self._node.desk.flush()
+        return self.show(patient)
 
     async def expect_card(
         self, visit: bytes, card: str, *, opens: tuple[str, tuple[Category, ...]] | None = None

@@ -60,6 +60,7 @@ from p2pmed.medical.patient.registration.typed_person import (
     with_identity,
 )
 from p2pmed.medical.patient.search import PersonFound
+from p2pmed.medical.patient.search.uncompared import note_if_uncompared
 from p2pmed.medical.patient.timelines.service import TimelineItem
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.asking_again import note_answers
@@ -228,6 +229,7 @@ class Registration:
         """
         entropy, network = self._node.desk.entropy, self._node.network
         ring, sealed = ahead or (ring, None)
+        note_if_uncompared(self._node, pseudonym)
         consent = self._node.consent
         ring = ring or self.new_ring(pseudonym)
         if custody is None:

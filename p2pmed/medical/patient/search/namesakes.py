@@ -29,7 +29,9 @@ if TYPE_CHECKING:
     from p2pmed.medical.context import Records
     from p2pmed.medical.patient.search.service import Search
 
-    class _NamesakesContext(Records, Protocol):
+    class NamesakesContext(Records, Protocol):
+        """``Records``, with the service that searches by name."""
+
         search: Search
 
 
@@ -54,7 +56,7 @@ class FoundPatient(Discreet, kw_only=True):
 
 @reads_to("list")
 async def namesakes(
-    node: _NamesakesContext, raw: bytes, *, loosely: bool = False
+    node: NamesakesContext, raw: bytes, *, loosely: bool = False
 ) -> list[FoundPatient]:
     """People here who may be the FHIR Patient ``raw``, the likeliest first.
 
@@ -108,7 +110,7 @@ async def shown(node: Records, found: list[FoundPatient]) -> list[FoundPatient]:
     return [replace(e, demographics=details[e.patient]) for e in found if details[e.patient]]
 
 
-async def _by_tokens(node: _NamesakesContext, raw: bytes) -> list[bytes]:
+async def _by_tokens(node: NamesakesContext, raw: bytes) -> list[bytes]:
     """The patients found by name and birth date, for use while many are still unread."""
     name, birth = describe_person(raw)["name"], birth_as_written(raw)
     try:

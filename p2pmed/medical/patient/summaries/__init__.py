@@ -21,5 +21,5 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.patient.summaries.service:Summaries",
     attribute="summaries",
     context="records",
-    needs=("charts", "codes", "timelines"),
+    needs=("charts", "codes", "search", "timelines"),
 )

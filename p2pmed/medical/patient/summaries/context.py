@@ -9,6 +9,7 @@ from p2pmed.medical.context import Records
 if TYPE_CHECKING:
     from p2pmed.medical.care.terminology.service import Terminology
     from p2pmed.medical.patient.chart.service import Charts
+    from p2pmed.medical.patient.search.service import Search
     from p2pmed.medical.patient.summaries.service import Summaries
     from p2pmed.medical.patient.timelines.service import Timelines
 
@@ -18,5 +19,6 @@ class SummariesContext(Records, Protocol):
 
     charts: Charts
     codes: Terminology
+    search: Search
     summaries: Summaries
     timelines: Timelines

@@ -23,6 +23,7 @@ from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.stored import describe_person, is_directory
 from p2pmed.medical.fhir.json import parse, spelled
 from p2pmed.medical.patient.importing.shared_drugs import with_shared_drugs
+from p2pmed.medical.patient.search.uncompared import earlier_namesakes
 from p2pmed.medical.patient.summaries.answers import CodeSaid, HeadingSaid, SummarySaid
 from p2pmed.medical.patient.summaries.ips_profile import profile_faults
 from p2pmed.medical.patient.summaries.summary import Summary, assemble
@@ -180,9 +181,13 @@ class Summaries:
             who=who,
             codes=self._node.hooks.resolver(),
             catalogue=await self._node.codes.current(),
-            has_gap=self._has_open_gap(patient),
+            has_gap=await self._may_lack_entries(patient),
         )
         return await in_thread(work) if is_long else work()
+
+    async def _may_lack_entries(self, patient: bytes) -> bool:
+        """Whether entries may be lost, or stand in an earlier record that nobody has linked."""
+        return self._has_open_gap(patient) or bool(await earlier_namesakes(self._node, patient))
 
     def _has_open_gap(self, patient: bytes) -> bool:
         """Whether entries may be lost: in a gap, or with a laptop whose records are awaited."""

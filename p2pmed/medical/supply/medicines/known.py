@@ -167,6 +167,8 @@ class Known(Discreet, kw_only=True, dict=True):
     """Of ``missing``: other places' news is old, and nothing is damaged."""
     has_gap: bool = False
     """Of ``is_only_awaited``: a computer was lost or restored, so waiting may bring nothing."""
+    has_earlier_namesake: bool = False
+    """Of ``missing``: she may have another registration, with which nobody has compared this."""
 
     @property
     def filtration(self) -> Measured | None:
@@ -246,6 +248,7 @@ def known_of(chart: Chart, *, closed: bool, erased: bool = False) -> Known:
         missing=chart.is_partial,
         is_only_awaited=chart.is_only_awaited,
         has_gap=chart.has_gap,
+        has_earlier_namesake=chart.has_earlier_namesake,
     )
 
 

@@ -22,6 +22,7 @@ ASK: Final = "Ask: has any medicine ever made you ill?"
 MISSING: Final = f"Some records are damaged or out of reach. {ASK}"
 AWAITED: Final = f"Newer records of other places may not have arrived. {ASK}"
 LOST: Final = f"Entries of a lost or restored computer may be missing. {ASK}"
+EARLIER: Final = f"This patient may have an earlier record: see the chart. {ASK}"
 CLOSED: Final = f"Some records are closed to this place. {ASK}"
 ERASED: Final = f"This record was erased. {ASK}"
 ASK_OTHERS: Final = "Ask about other medicines and illnesses."
@@ -135,6 +136,7 @@ class Look(Discreet):
 def unread(known: Known) -> list[str]:
     """Why the record may say more than is known here; empty if all of it was read."""
     missing = LOST if known.has_gap else AWAITED if known.is_only_awaited else MISSING
+    missing = EARLIER if known.has_earlier_namesake else missing
     return [ERASED] * known.erased + [CLOSED] * known.closed + [missing] * known.missing
 
 
