@@ -9,9 +9,9 @@ from __future__ import annotations
 import subprocess
 from pathlib import Path
 
-NEXT = "0.7.0"
-RELEASED = "73347b4e3bef2e534ef21d5de8e0da23fd0470c2"
-"""The commit of the release before (0.6.0)."""
+NEXT = "0.8.0"
+RELEASED = "b594fe5b6bc34bb01abd190db902ae9fbff53506"
+"""The commit of the release before (0.7.0)."""
 ROOT = Path(__file__).parents[1]
 
 

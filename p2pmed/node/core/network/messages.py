@@ -29,6 +29,7 @@ RELEASED_TAGS: Final = {
     2: (9, 10, 11),
     3: (22, 23, 24, 25, 26, 27),
     4: (28, 29, 87, 88),
+    5: (89, 90),
 }
 """By released channel version, the messages that came with it. It gains no other."""
 
