@@ -71,6 +71,8 @@ class AsOf(Value, kw_only=True):
     absent: tuple[AbsentDevice, ...] = ()
     """This place's computers that have been out of touch for over an hour, the longest first.
     They set the ``time`` of an answer from its own rows, and do not make it ``old``."""
+    own_gap: bool = False
+    """Whether it is ``old`` by a gap of this very place. ``time`` may lie before that gap."""
 
     @property
     def is_current(self) -> bool:
@@ -80,8 +82,9 @@ class AsOf(Value, kw_only=True):
 
     @property
     def is_set_by_gap(self) -> bool:
-        """Whether one of ``gaps`` sets ``time``, so that waiting may bring no news."""
-        return self.old and any((e.place, e.since) == (self.place, self.time) for e in self.gaps)
+        """Whether one of ``gaps`` makes it ``old``, so that waiting may bring no news."""
+        starts = {(each.place, each.since) for each in self.gaps}
+        return self.own_gap or (self.old and (self.place, self.time) in starts)
 
     def with_other(self, other: AsOf) -> AsOf:
         """Merge two "data as of" timestamps, keeping the staler one and all missing periods.
@@ -97,7 +100,11 @@ class AsOf(Value, kw_only=True):
             return both[0]
         # An unchecked answer has no date, and must not turn an open gap into a mere notice.
         old = both[0].old or (not both[0].checked and both[1].is_set_by_gap)
-        return replace(both[0], gaps=(*gaps.values(),), absent=absent, old=old)
+        merged = replace(both[0], gaps=(*gaps.values(),), absent=absent, old=old)
+        # A gap makes an answer old at once, so the other's date may be the earlier one.
+        if merged.own_gap and merged.time and both[1].time:
+            return replace(merged, time=min(merged.time, both[1].time))
+        return merged
 
 
 OWN: Final = AsOf()

@@ -144,7 +144,7 @@ def _date_lines(as_of: Mapping[str, Any]) -> list[str]:
 def is_set_by_gap(as_of: Mapping[str, Any]) -> bool:
     """``AsOf.is_set_by_gap``, from its JSON."""
     gaps = ((each["place"], each["since"]) for each in as_of.get("gaps", ()))
-    return as_of["old"] and (as_of["place"], as_of["time"]) in gaps
+    return as_of.get("own_gap") or (as_of["old"] and (as_of["place"], as_of["time"]) in gaps)
 
 
 def _old_line(as_of: Mapping[str, Any], date: str, place: str) -> str:

@@ -224,8 +224,10 @@ class Asking:
         if not found or not dated.checked:
             return dated
         now, oldest = self._desk.clock.wall_ms(), found[0][0]
-        if oldest and dated.source == "own" and not dated.place:
-            dated = replace(dated, time=Moment(min(oldest, dated.time or oldest)))
+        if oldest and dated.source == "own" and (dated.own_gap or not dated.place):
+            dated = replace(
+                dated, time=Moment(oldest if dated.time is None else min(oldest, dated.time))
+            )
         absent = (AbsentDevice(name=n, since=Moment(t), old=now - t > OLD_MS) for t, n in found)
         return replace(dated, absent=tuple(absent))
 
@@ -279,7 +281,7 @@ class Asking:
         lookup = self._questions.answering.look_up(*question_of(thing), is_sent=False)
         for lost, is_open in lookup.lost.items() if lookup else ():
             if lost.place == own:
-                left_open = replace(self._own_rows_of(lost.since), old=True)
+                left_open = replace(self._own_rows_of(lost.since), old=True, own_gap=True)
                 dated = dated.with_other(_with_gaps(left_open if is_open else OWN, [lost]))
         return dated
 

@@ -202,8 +202,11 @@ class Truth:
         """The first dose of the pentavalent vaccine is due until she has got it; no other is."""
         due = (e for e in answer["lines"] if e["vaccine"] == "penta")
         dose = next((each["dose"] for each in due if each["stand"] in ("due", "late")), None)
+        # No news will close a gap: a dose stays due beside it, with a caution.
+        names_gap = answer["as_of"]["gaps"] and "paper card" in answer["missing"]
         if dose is not None:
-            self.must_not_be_old(thing, asker, answer)
+            if not names_gap:
+                self.must_not_be_old(thing, asker, answer)
             self.require(self.claims(answer), thing, asker, "calls a dose due, and has not checked")
         if dose is not None or self.is_plain(answer):  # else it may be due, and not be called so
             self.judge(thing, asker, answer, dose, lambda facts: None if "penta" in facts else 1)

@@ -7,6 +7,7 @@ import json
 import re
 import shutil
 from contextlib import asynccontextmanager
+from datetime import timedelta
 from itertools import pairwise
 from types import SimpleNamespace
 
@@ -20,6 +21,7 @@ from p2pmed.functions.as_of import NOT_CHECKED, AsOf, NewsGap
 from p2pmed.functions.columns import INCOMPLETE, answer_lines
 from p2pmed.identity.sealing import box_id
 from p2pmed.medical import Demographics, PatientName
+from p2pmed.medical.clinic_time import today
 from p2pmed.medical.record.consent import EPOCHS, grants
 from p2pmed.mesh import membership
 from p2pmed.mesh.membership import member
@@ -523,6 +525,40 @@ async def test_a_newer_versions_kit_says_so(county, tmp_path, monkeypatch):  # n
         file.write_bytes(content)
         with pytest.raises(ConfigError, match="needs a newer version"):
             open_kit([file], slip.code)
+
+
+async def test_a_gap_changes_no_count_or_state(network):
+    home, file = network.home("clinic", place="shan/mu"), network.folder / "backup"
+
+    async def facts(node):
+        lists = [(await node.vaccines.due(late=late)).people for late in (False, True)]
+        return lists, (await node.vaccines.show(child)).lines, (await node.charts.show(child)).death
+
+    async with running(home) as mu:
+        await mu.medicines.adopt()
+        child, born = mu.patients.new_pseudonym(), str(today(mu) - timedelta(300))
+        names = (PatientName(text="Lu"),)
+        await mu.patients.register(Demographics(patient=child, names=names, birth_date=born))
+        await answer(mu, child)
+        before = await facts(mu)
+        assert before[0][0][0].missing
+    back_up_stopped(home, file)
+    shutil.rmtree(home)
+    restore_home(file, home)
+    async with running(home) as mu:
+        assert await facts(mu) == before
+        assert (await dated(mu, child))[0]
+        assert (await mu.vaccines.due()).as_of.is_set_by_gap
+        card = await printed(mu, "vaccines.show", patient=child.hex())
+        assert "CAREFUL: the record is not complete; ask for the paper card" in card
+
+
+def test_a_gap_does_not_move_the_oldest_date_forward():
+    gap = NewsGap(place="shan/mu", since=1_000, until=2_000)
+    is_open = AsOf(time=1_000, place="shan/mu", old=True, gaps=(gap,), own_gap=True)
+    for time in (500, 1_500):
+        both = AsOf(time=time).with_other(is_open)
+        assert (both.time, both.is_set_by_gap) == (min(time, 1_000), True)
 
 
 def test_an_unchecked_answer_keeps_the_open_gap_of_another():

@@ -38,7 +38,7 @@ FUNCTION: Final = Function(
     has_state_views=True,
     places=MEDICINES,
     context="records",
-    needs=("certificates", "erasure", "medicines", "visits"),
+    needs=("certificates", "charts", "erasure", "medicines", "visits"),
     kinds=(
         "p2pmed.medical.care.vaccines.schedule",
         "p2pmed.medical.care.vaccines.vials",

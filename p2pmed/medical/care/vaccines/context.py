@@ -10,6 +10,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.care.certificates.service import Certificates
     from p2pmed.medical.care.vaccines.service import Vaccines
     from p2pmed.medical.care.visits.service import Visits
+    from p2pmed.medical.patient.chart.service import Charts
     from p2pmed.medical.patient.erasure.service import Erasure
     from p2pmed.medical.supply.medicines.service import Medicines
 
@@ -18,6 +19,7 @@ class VaccinesContext(Records, Protocol):
     """``Records``, with the service ``vaccines`` and what its ``needs`` name."""
 
     certificates: Certificates
+    charts: Charts
     erasure: Erasure
     medicines: Medicines
     vaccines: Vaccines

@@ -61,7 +61,13 @@ from p2pmed.medical.care.vaccines.reactions import (
     standing,
 )
 from p2pmed.medical.care.vaccines.schedule import Vaccine, schedule_on
-from p2pmed.medical.care.vaccines.showing import Judged, card_of, due_list, without_advice
+from p2pmed.medical.care.vaccines.showing import (
+    INCOMPLETE,
+    Judged,
+    card_of,
+    due_list,
+    without_advice,
+)
 from p2pmed.medical.care.vaccines.sums_service import VaccineSums
 from p2pmed.medical.care.vaccines.vial_service import VialDesk
 from p2pmed.medical.clinic_time import local_time, today
@@ -267,7 +273,7 @@ class Vaccines:
             news = visiting.as_of(self._node, each.patient)
             if news.is_current or news.gaps:
                 oldest = oldest.with_other(news)
-            if news.is_current:
+            if news.is_current or not visiting.awaits_news(self._node, each.patient):
                 people.append(each)
             elif news.gaps or not late:  # no news will close a gap: somebody must call her
                 possible = tuple(replace(one, stand=Stand.POSSIBLE) for one in each.vaccines)
@@ -379,7 +385,7 @@ class Vaccines:
         found = await self._node.medicines.survey(patient, orders.values(), day=day)
         checked = dict(zip(orders, found, strict=True))
         if any(each.is_partial for each in found):
-            card = without_advice(card)
+            card = await self._doubted(card, patient)
         # An allergy that nobody could compare is asked about at the dose, and bars nothing.
         barring = {
             code: sentences(one for one in each.found if one.is_compared)
@@ -485,6 +491,15 @@ class Vaccines:
         return await self._node.certificates.issue(patient, day, told, of=records)
 
     # --- how --------------------------------------------------------------------------------
+
+    async def _doubted(self, card: VaccineCard, patient: bytes) -> VaccineCard:
+        """Mark the card of an incomplete record. A gap alone changes no state on it."""
+        if not card.as_of.is_set_by_gap or visiting.awaits_news(self._node, patient):
+            return without_advice(card)
+        opened = await self._node.charts.open(patient)
+        if opened.missing or opened.earlier_namesakes:
+            return without_advice(card)
+        return replace(card, missing=card.missing or INCOMPLETE)
 
     async def _child(self, patient: bytes) -> Child:
         child = await self.book.child(patient)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from datetime import date
+from typing import Final
 
 from p2pmed.medical.care.vaccines.answers import (
     DueList,
@@ -33,6 +34,8 @@ from p2pmed.sentences import say
 from p2pmed.values import replace
 
 GIRL = "female"
+
+INCOMPLETE: Final = say("the record is not complete; ask for the paper card")
 
 
 def stand_of(following: Next | None, today: date) -> Stand:
@@ -74,8 +77,7 @@ def without_advice(card: VaccineCard) -> VaccineCard:
         replace(each, stand=Stand.POSSIBLE) if each.stand in (Stand.DUE, Stand.LATE) else each
         for each in card.lines
     )
-    missing = say("the record is not complete; ask for the paper card")
-    return replace(card, lines=lines, missing=missing)
+    return replace(card, lines=lines, missing=INCOMPLETE)
 
 
 def line_of(standing: Standing, child: Child, today: date) -> VaccineLine:

@@ -39,7 +39,7 @@ def card(answer: Mapping[str, Any]) -> list[str]:
     """Each vaccine with its doses, and what is next."""
     born = say(", born {0}", answer["birth_date"]) if answer["birth_date"] else ""
     lines = [say("{0}{1}", answer["name"], born)]
-    lines += [say("No advice: {0}.", say(answer["missing"]))] if answer["missing"] else []
+    lines += _caution(answer)
     lines += [say_check("CAREFUL: {0}", each) for each in answer["against"]]
     rows = [
         (
@@ -294,3 +294,11 @@ def events(answer: Mapping[str, Any]) -> list[str]:
         lines += [say("  {0}", say("Withdrawn"))] if each["withdrawn"] else []
         lines += [say("  {0}", detail) for detail in each["details"]]
     return lines or [say("no adverse event is known")]
+
+
+def _caution(card: Mapping[str, Any]) -> list[str]:
+    if not card["missing"]:
+        return []
+    if any(each["stand"] in ("due", "late") for each in card["lines"]):  # advice despite a gap
+        return [say_check("CAREFUL: {0}", say(card["missing"]))]
+    return [say("No advice: {0}.", say(card["missing"]))]

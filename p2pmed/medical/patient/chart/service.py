@@ -313,8 +313,9 @@ def _chart(
     codes: MedicineCodes | None,
     catalogue: Catalogue,
 ) -> Chart:
+    person = parse(opened.registration, "Patient")
     chart = chart_of(
-        parse(opened.registration, "Patient"),
+        person,
         [*opened.records, *((b"", parse(raw, "record")) for raw in unwritten)],
         day,
         closed=opened.has_closed,
@@ -326,7 +327,11 @@ def _chart(
     chart = replace(chart, has_earlier_namesake=bool(opened.earlier_namesakes))
     if opened.missing or not opened.awaited:
         return chart
-    return replace(chart, is_only_awaited=True, has_gap=opened.as_of.is_set_by_gap)
+    has_gap = opened.as_of.is_set_by_gap
+    # No news will close a gap, so its caution stands beside what her registration says.
+    if has_gap and person and not (chart.died or opened.earlier_namesakes):
+        chart = replace(chart, death=State.NONE)
+    return replace(chart, is_only_awaited=True, has_gap=has_gap)
 
 
 def _with_nothing_closed(chart: PatientChart) -> PatientChart:

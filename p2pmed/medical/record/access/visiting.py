@@ -13,7 +13,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
 from p2pmed.errors import LocalProtocolError
-from p2pmed.functions.as_of import NOT_CHECKED, OWN, AsOf
+from p2pmed.functions.as_of import NOT_CHECKED, OLD_MS, OWN, AsOf
 from p2pmed.functions.asked import UncheckedCard
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says
@@ -172,6 +172,18 @@ def as_of(node: Records, patient: bytes) -> AsOf:
     thing = Thing(topic="patient", subject=patient, arguments=(patient,), is_record=True)
     asking = node.desk.asking
     return asking.with_absent(asking.with_own_gaps(_as_of_others(node, patient), thing))
+
+
+def awaits_news(node: Records, patient: bytes) -> bool:
+    """Whether another place's news of a person is old or has not come, gaps apart.
+
+    Waiting helps then. It does not close a gap, so work goes on by what is recorded.
+    """
+    dated = _as_of_others(node, patient)
+    if not (dated.is_set_by_gap and dated.recent):
+        return not dated.is_current
+    starts, now = {(e.place, e.since) for e in dated.gaps}, node.desk.now_ms()
+    return any(now - e.time > OLD_MS for e in dated.news if (e.place, e.time) not in starts)
 
 
 def _as_of_others(node: Records, patient: bytes) -> AsOf:
