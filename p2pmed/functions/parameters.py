@@ -38,6 +38,9 @@ class Says(Value, kw_only=True):
     find: Callable[..., Any] | None = None
     """From the JSON value, after the desk, to the argument's; may be awaited. Raises
     ``ConfigError``."""
+    takes: Callable[[Any], Any] | None = None
+    """Of a text or a whole number: converts another object that a program gives, such as a
+    quantity. If it returns ``None``, the usual checks apply."""
     of: str = ""
     """An argument before it, whose value ``find`` takes too: a record *of* a patient."""
     choices: Mapping[str, Any] | None = None

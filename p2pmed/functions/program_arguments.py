@@ -301,9 +301,15 @@ def _bytes(name: str, says: Says, value: Any) -> Any:
     raise wrong_type(name, say("bytes are needed, or a whole id in hex"), value)
 
 
+def _taken(says: Says, value: Any) -> Any:
+    return says.takes(value) if says.takes else None
+
+
 def _text(name: str, says: Says, value: Any) -> Any:
     if isinstance(value, str) or hasattr(value, "__fspath__"):
         return value
+    if (taken := _taken(says, value)) is not None:
+        return taken
     if isinstance(value, date):
         return GregorianDate(date.isoformat(value))
     if isinstance(value, Number) and not isinstance(value, bool):
@@ -335,6 +341,8 @@ def _is_text(raw: bytes) -> bool:
 
 
 def _whole_number(name: str, says: Says, value: Any) -> Any:
+    if (taken := _taken(says, value)) is not None:
+        return taken
     if isinstance(value, date):
         return _from_date(name, says, value)
     if isinstance(value, Number) and not isinstance(value, bool):

@@ -11,17 +11,15 @@ from collections.abc import Iterable, Mapping, Sequence
 from datetime import date
 from typing import Any, Final
 
+from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.fhir.observations import number_in
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart import age_of, days_of
-from p2pmed.medical.patient.chart.measurements import WEIGHT, measured_codes
+from p2pmed.medical.patient.chart.measurements import is_impossible, measured_codes
 from p2pmed.values import Discreet, Value
 
 CODES: Final[Mapping[str, tuple[str, int]]] = {
-    "8480-6": ("pressure", 0),
-    "8462-4": ("pressure", 1),
-    WEIGHT: ("weight", 0),
-    "8302-2": ("height", 0),
+    **{e.code: (e.graph, int(e.name == "lower")) for e in usual().measurements if e.graph},
     "9843-4": ("head", 0),
     "8287-5": ("head", 0),
 }
@@ -80,7 +78,11 @@ def charts(records: Iterable[tuple[int, Mapping[str, Any]]], *, birth_date: str)
     days: dict[int, str] = {}
     for moment_ms, members in records:
         code = next(filter(CODES.__contains__, measured_codes(members)), "")
-        if code and (number := number_in(members)) and not number.comparator:
+        if (
+            code
+            and (number := number_in(members))
+            and not (number.comparator or is_impossible(members))
+        ):
             (name, line), unit = CODES[code], number.text.partition(" ")[2]
             days[moment_ms] = days.get(moment_ms) or occurred_day(members)
             by_moment = found.setdefault((name, SPELLED.get(unit, unit)), {})

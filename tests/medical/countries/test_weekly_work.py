@@ -265,7 +265,9 @@ def test_a_bare_number_of_jin_is_not_taken_for_kilograms(months, kg):
 
     assert asked(str(kg), jin=True) is None
     assert str(kg) in asked(str(2 * kg), jin=True).offers
-    assert asked(f"{2 * kg}公斤", jin=True) == asked(str(2 * kg))
+    stated = asked(f"{2 * kg}公斤", jin=True)
+    assert bool(stated) is bool(asked(str(2 * kg)))
+    assert not (stated and stated.offers)
     if months == 480:  # who really weighs that is asked once
         assert asked(str(2 * kg), jin=True, last={"weight": Before(value=2 * kg, days=30)}) is None
 

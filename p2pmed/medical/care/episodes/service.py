@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from datetime import date
+from decimal import Decimal
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
 from p2pmed.aio.receipts import Receipt
@@ -171,7 +172,11 @@ class Episodes:
         who, chart = await self._mother(mother, day, weight)
         if child is None:  # an elder child may still be linked
             _check_end(chart, day)
-        kilograms = {"weight": f"{newborn_grams(weight) / 1_000:g}"} if weight.strip() else {}
+        kilograms = (
+            {"weight": Decimal(round(newborn_grams(weight) * 100)) / 100_000}
+            if weight.strip()
+            else {}
+        )
         weighed = read_numbers(kilograms, months=0, last={}, sure=True)
         hers = Together(node, mother)
         hers.add(fhir.outcome(mother, born, str(today(node))))

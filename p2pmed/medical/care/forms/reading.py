@@ -20,14 +20,13 @@ from p2pmed.functions.typed_dates import Stamp, read_stamp
 from p2pmed.functions.typed_numbers import measured
 from p2pmed.medical.care.forms.questionnaire import Answer, Item, Quantity, Scored
 from p2pmed.medical.care.terminology import Coding
-from p2pmed.medical.care.visits import OURS
+from p2pmed.medical.care.visits import is_own_unit
 from p2pmed.medical.fhir.json import Number
 from p2pmed.sentences import say
 from p2pmed.values import Value, replace
 
 TEXT_MAX: Final = 20_000
 YES: Final = {"true": True, "yes": True, "是": True, "false": False, "no": False, "否": False}
-KG: Final = OURS["weight"]
 
 Member = tuple[str, Any]
 """The name under which FHIR keeps an answer, such as ``valueCoding``, and its value as JSON."""
@@ -195,7 +194,9 @@ def _number(item: Item, text: str) -> Decimal:
 
 
 def _is_unit(typed: str, unit: Coding) -> bool:
-    return typed in (unit.code, unit.display) or (unit.code == "kg" and typed.casefold() in KG)
+    return typed in (unit.code, unit.display) or (
+        unit.code == "kg" and is_own_unit("weight", typed)
+    )
 
 
 def _check_limits(item: Item, number: Decimal) -> None:

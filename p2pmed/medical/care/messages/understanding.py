@@ -11,7 +11,7 @@ from collections.abc import Iterable
 from typing import Final
 from unicodedata import category, decimal, normalize
 
-from p2pmed.medical.care.visits.units import NEVER_GUESSED, OTHERS, OURS
+from p2pmed.medical.care.visits.usual import usual
 from p2pmed.values import Discreet, field
 
 CHARS_MAX: Final = 2_000
@@ -47,7 +47,7 @@ _CALLED: Final = {
     "breaths": "breaths|呼吸|تنفس|respirations?",
 }
 _UNITS: Final = [
-    unit for name in _CALLED for e in (OURS, OTHERS, NEVER_GUESSED) for unit in e.get(name, ())
+    unit for each in usual().measurements if each.name in _CALLED for unit in each.all_spellings
 ]
 _UNIT: Final = "|".join(map(re.escape, sorted(dict.fromkeys(_UNITS), key=len, reverse=True)))
 """The patterns here only cut a message into pieces; the reader of visits reads each value."""

@@ -22,7 +22,7 @@ from p2pmed.functions.typed_dates import Stamp, zone_s
 from p2pmed.functions.typed_numbers import JIN, measured
 from p2pmed.medical.care.monitoring.facts import NOTE_MAX
 from p2pmed.medical.care.monitoring.resources import MEAL, NAMES
-from p2pmed.medical.care.visits.units import NEVER_GUESSED, OTHERS, OURS
+from p2pmed.medical.care.visits.usual import usual
 from p2pmed.sentences import say
 from p2pmed.values import Discreet, replace
 
@@ -112,7 +112,7 @@ def _column_unit(table: Mapped, name: str, at: int) -> str:
 
 
 def _is_unit(name: str, unit: str) -> bool:
-    return any(unit.casefold() in known.get(name, ()) for known in (OURS, OTHERS, NEVER_GUESSED))
+    return any(unit.casefold() in e.all_spellings for e in usual().measurements if e.name == name)
 
 
 def _is_bare_number(cell: str) -> bool:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable, Iterator, Mapping
 from decimal import Decimal
 from functools import cache
@@ -24,8 +23,7 @@ from p2pmed.medical.care.monitoring.resources import (
     rounded,
 )
 from p2pmed.medical.care.monitoring.thresholds import HEART_FAILURE
-from p2pmed.medical.care.visits.numbers import METER_WORDS, PRESSURES, shown
-from p2pmed.medical.care.visits.units import OURS, in_our_unit
+from p2pmed.medical.care.visits.entered import METER_WORDS, PRESSURES, shown
 from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.catalogue import diagnosis_in, starter
 from p2pmed.medical.clinic_time import local_time
@@ -50,19 +48,8 @@ AHEAD_MS: Final = 10 * 60_000
 """A meter's clock may be so far ahead of ours."""
 OLDEST_DAYS: Final = 3_653
 """An older date is that of a meter whose clock began again with a new battery."""
-_OTHER_CODES: Final = {
-    "upper": "8459-0 8460-8 8461-6",
-    "lower": "8453-3 8454-1 8455-8",
-    "pulse": "8889-8 40443-4",
-    "oxygen": "20564-1 59410-1 59417-6",
-    "temperature": "75539-7",
-    "sugar": "2339-0 2340-8 2341-6 2345-7 14749-6 15074-8 32016-8 51596-5 1558-6 14770-2 14771-0 "
-    "41604-0 1521-4 6689-4 14760-3 14761-1 1556-0 1557-8 76629-5 77145-1 101476-0 99504-3 105272-9",
-}
-"""LOINC: the same by posture, method or meal; the last two are of a sensor under the skin."""
 _PANELS: Final = frozenset({"85354-9", "55284-4", "35094-2"})
 """LOINC: a blood pressure as a whole."""
-_UCUM: Final = {"[degf]": "f", "[lb_av]": "lb", "mm[hg]": "mmhg"}
 METER: Final = {"Lo": Decimal(0), "Hi": Decimal(100)}
 """Where a meter's words sort among values. These numbers are never shown."""
 
@@ -224,7 +211,7 @@ def _names() -> dict[str, str]:
     """What a visit calls a measurement, by each of its codes."""
     own = {each.code: each.name for each in usual().measurements if each.name in NAMES}
     same = {code: own[ours] for code, ours in SAME.items() if ours in own}
-    return own | same | {code: name for name, e in _OTHER_CODES.items() for code in e.split()}
+    return own | same | {code: e.name for e in usual().measurements for code in e.home_codes}
 
 
 def _taken(record: bytes, members: Members, written_ms: int, mine: bool) -> Iterator[Taken]:
@@ -298,12 +285,8 @@ def _value(name: str, part: Members) -> tuple[Decimal | None, str]:
     if (number := number_in(part)) is None:
         absent = typed_text(part) or concept_text(part.get("dataAbsentReason"))
         return None, choice_text(part, "value") or absent
-    unit = number.unit.casefold()
-    unit, value = _UCUM.get(unit, re.sub(r"^(?:\{[^}]*\}|1)/", "/", unit)), number.value
-    if unit not in OURS[name] or not 0 <= value < 100_000:
-        other = in_our_unit(name, f"{number.digits} {unit}")
-        value = Decimal(-1) if other is None else round(other, 2 if name == "weight" else 1)
-    least, _, _, most = usual().limits(name, None)
-    if number.comparator or not least <= value <= most:
+    value = usual().measurement(name).convert(number.value, number.unit)
+    least, _, _, most = usual().limits(name, None, has_unit=True)
+    if number.comparator or value is None or not least <= value <= most:
         return None, number.text
     return value, shown(rounded(name, value))

@@ -35,6 +35,7 @@ from p2pmed.medical.care.monitoring.facts import (
 from p2pmed.medical.care.monitoring.resources import Measure
 from p2pmed.medical.care.monitoring.thresholds import THRESHOLDS, Threshold, Urgency
 from p2pmed.medical.care.visits.danger import ADULT_MONTHS, BABY_MONTHS, alarms_of, find_danger
+from p2pmed.medical.care.visits.entered import entered_in
 from p2pmed.medical.care.visits.numbers import (
     PULSE_PRESSURE,
     WEIGHT_DAYS,
@@ -42,7 +43,6 @@ from p2pmed.medical.care.visits.numbers import (
     Reading,
     is_heavy_as_before,
 )
-from p2pmed.medical.care.visits.units import in_our_unit
 from p2pmed.medical.care.visits.usual import Level, usual
 from p2pmed.medical.catalogue import Catalogue
 from p2pmed.medical.fhir.json import parse
@@ -404,9 +404,11 @@ def _may_be_grave(reading: Taken) -> bool:
 
 def _may_be_low_sugar(reading: Taken) -> bool:
     """``45`` without a unit is no value, and is 2.5 mmol/L if it is meant in mg/dl."""
-    meant = in_our_unit("sugar", f"{reading.text} mg/dl")
+    entered = entered_in({"sugar": reading.text}, sure=False).get("sugar")
+    bare = entered.value if entered and not entered.has_unit else None
+    meant = None if bare is None else usual().measurement("sugar").convert(bare, "mg/dl")
     low = (each for each in THRESHOLDS if "sugar" in each.under)
-    is_low = meant is not None and any(each.is_crossed("sugar", round(meant, 1)) for each in low)
+    is_low = meant is not None and any(each.is_crossed("sugar", meant) for each in low)
     return reading.measure is Measure.SUGAR and is_low
 
 

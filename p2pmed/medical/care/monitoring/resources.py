@@ -11,17 +11,15 @@ from typing import Any, Final
 import msgspec
 
 from p2pmed.functions.typed_numbers import measured
+from p2pmed.medical.care.visits.entered import PRESSURES
 from p2pmed.medical.care.visits.numbers import (
-    PRESSURES,
     Before,
     Question,
     Reading,
     label_of,
     read_numbers,
-    shown,
 )
 from p2pmed.medical.care.visits.resources import About, numbers
-from p2pmed.medical.care.visits.units import OURS, in_our_unit
 from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.patient.chart import Age
 from p2pmed.medical.record.typed_fields import fhir_json, reference
@@ -113,15 +111,9 @@ def rounded(name: str, value: Decimal) -> Decimal:
     return round(value, 3 if name == "weight" and value < 10 else 2)
 
 
-def _converted(name: str, text: str) -> Decimal | None:
-    """What ``text`` is in our unit and with few decimals; ``None`` if it is so already."""
-    if (value := in_our_unit(name, text)) is not None:
-        return round(value, 2 if name == "weight" else 1)
-    meanings, unit = measured(text)
-    is_plain = len(meanings) == 1 and abs(meanings[0]) < 1_000
-    if is_plain and unit.casefold() in ("", *OURS[name]):
-        return short if (short := rounded(name, meanings[0])) != meanings[0] else None
-    return None
+def _is_converted(reading: Reading) -> bool:
+    """Whether its value is another number than was typed."""
+    return reading.value is not None and reading.value not in measured(reading.typed)[0]
 
 
 def read_typed(
@@ -133,25 +125,17 @@ def read_typed(
     weighed: Before | None = None,
     jin: bool = False,
 ) -> list[Reading]:
-    """As a visit reads them, but a number that names another unit is converted.
+    """Read measurements from home as a visit does, and ask about half a pressure.
 
     ``doubted``: none of them counts as confirmed. ``weighed``: a weight to compare with.
     ``jin``: people here also weigh in jin.
     """
-    converted = {
-        name: shown(value)
-        for name, text in typed.items()
-        if (value := _converted(name, text)) is not None
-    }
     found, last = [], {"weight": weighed} if weighed else {}
-    may_be_jin = jin and not measured(typed.get("weight", ""))[1]
-    readings = read_numbers(
-        {**typed, **converted}, months=age, last=last, sure=sure, jin=may_be_jin
-    )
+    readings = read_numbers(typed, months=age, last=last, sure=sure, jin=jin)
     lacking = [name for name in PRESSURES if all(each.name != name for each in readings)]
     for each in readings:
-        if each.name in converted:
-            each = replace(each, typed=typed[each.name].strip())
+        if each.value is not None and (short := rounded(each.name, each.value)) != each.value:
+            each = replace(each, value=short)
         is_half = each.name in PRESSURES and bool(lacking) and not sure
         if (doubted or is_half) and each.question is None:
             text = say("{0}: a number is needed", label_of(lacking[0])) if is_half else ""
@@ -163,7 +147,7 @@ def read_typed(
 
 def observations(about: About, readings: Sequence[Reading], origin: Origin) -> Iterator[bytes]:
     """The Observations of a visit, with the patient as their performer."""
-    converted = {e.name: e.typed for e in readings if _converted(e.name, e.typed) is not None}
+    converted = {e.name: e.typed for e in readings if _is_converted(e)}
     given, told = origin.time_given, list[dict[str, Any]]()
     extensions = [{"url": FILE, "valueString": origin.file}] if origin.file else []
     if given:

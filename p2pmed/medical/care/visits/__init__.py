@@ -33,7 +33,7 @@ if TYPE_CHECKING:  # what other functions may import
     from p2pmed.medical.care.visits.resources import About
     from p2pmed.medical.care.visits.sheet import last_visit
     from p2pmed.medical.care.visits.typed_words import is_suspected, without_doubt
-    from p2pmed.medical.care.visits.units import OURS
+    from p2pmed.medical.care.visits.usual import is_own_unit
 
 __all__ = [
     "DAYS",
@@ -41,7 +41,6 @@ __all__ = [
     "FINISHED",
     "FUNCTION",
     "LABORATORY",
-    "OURS",
     "About",
     "CallResult",
     "Charge",
@@ -55,6 +54,7 @@ __all__ = [
     "facts_of",
     "has_fever",
     "is_ours",
+    "is_own_unit",
     "is_suspected",
     "last_visit",
     "recorded_visits",

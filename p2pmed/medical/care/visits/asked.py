@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import re
 from datetime import date
+from decimal import Decimal
 from enum import StrEnum
+from math import isfinite
 from typing import Annotated, Final, TypeAlias, TypedDict
 
 from p2pmed.errors import ConfigError, Invalid
@@ -109,11 +111,23 @@ AfterVisit: TypeAlias = Annotated[IntOrDate | None, replace(_SAID, find=_after)]
 """The same, where weeks count from a visit that may be an earlier one."""
 
 
+def _fraction(given: object) -> Decimal | None:
+    """Keep a program's 158.67 a number: as a text it could be 158 over 67."""
+    if isinstance(given, float | Decimal) and isfinite(given) and given != int(given):
+        return Decimal(str(given))
+    return None
+
+
+def numbers_given(numbers: Numbers) -> dict[str, str | Decimal]:
+    """The measurements among a call's arguments, without the empty ones."""
+    return {name: e if isinstance(e, Decimal) else str(e) for name, e in numbers.items() if e}
+
+
 class Numbers(TypedDict, total=False):
     """What was measured, as it was typed."""
 
-    upper: Annotated[TextOrNumber, Says(help="pressure, mmHg", limit=32)]
-    lower: Annotated[TextOrNumber, Says(help="pressure, mmHg", limit=32)]
+    upper: Annotated[TextOrNumber, Says(help="pressure, mmHg", limit=32, takes=_fraction)]
+    lower: Annotated[TextOrNumber, Says(help="pressure, mmHg", limit=32, takes=_fraction)]
     pulse: Annotated[TextOrNumber, Says(help="a minute", limit=32)]
     breaths: Annotated[TextOrNumber, Says(help="a minute", limit=32)]
     temperature: Annotated[TextOrNumber, Says(help="°C", limit=32)]

@@ -14,6 +14,7 @@ from aiohttp import web
 from p2pmed.errors import NotFound, P2pmedError
 from p2pmed.functions.finding import day_text
 from p2pmed.medical.care.visits.answers import StoredVisit
+from p2pmed.medical.care.visits.asked import Numbers
 from p2pmed.medical.care.visits.field_pages import one_of, typed_form, visit_fields
 from p2pmed.medical.care.visits.form_pages import OpenForms, named_visit
 from p2pmed.medical.care.visits.medicine_fields import Typed, fields_of, must_be_complete
@@ -25,7 +26,7 @@ from p2pmed.medical.care.visits.pages import (
     overrides,
     visit_form,
 )
-from p2pmed.medical.care.visits.value import SHORT_NAMES, MedicationOrder
+from p2pmed.medical.care.visits.value import MedicationOrder
 from p2pmed.medical.care.visits.visit_form_pages import show_visit_form
 from p2pmed.medical.pages.person import Person
 from p2pmed.medical.pages.site_types import Site
@@ -122,7 +123,7 @@ async def _corrected(site: Site, request: web.Request) -> web.StreamResponse:
 async def _correct_number(site: Site, patient: bytes, typed: Typed) -> None:
     """The released fields ``name``, ``record`` and ``value``: correct or confirm one number."""
     name, value = one_of(typed, "name"), one_of(typed, "value")
-    numbers: Any = {name: value} if value and name in SHORT_NAMES.values() else {}
+    numbers: Any = {name: value} if value and name in Numbers.__annotations__ else {}
     record = site.node.desk.record(one_of(typed, "record"))
     answer = await site.node.visits.correct(record, sure="sure" in typed, **numbers)
     if visit := site.shared(Saved).visit(patient):

@@ -12,8 +12,9 @@ from functools import cache, partial
 from itertools import product
 from typing import Final
 
+from p2pmed.medical.care.visits.entered import METER_WORDS
 from p2pmed.medical.care.visits.growth import GrowthTables, coarse_limit, z_score
-from p2pmed.medical.care.visits.numbers import METER_WORDS, Reading
+from p2pmed.medical.care.visits.numbers import Reading, likely_values
 from p2pmed.medical.care.visits.usual import Alarm, Level, Who, usual
 from p2pmed.medical.catalogue import Catalogue, Result, result_of
 from p2pmed.medical.catalogue.results import number_in_words
@@ -210,23 +211,33 @@ def alarms_of(name: str, *, at_home: bool = False) -> tuple[Alarm, ...]:
     return tuple(found)
 
 
+def _values(
+    measured: Sequence[Reading], age: Age, at_home: bool
+) -> Iterator[tuple[Reading, str, Decimal]]:
+    """The values to compare with the limits, each with its reading and measurement."""
+    for reading in measured:
+        if (value := _METER.get(reading.word, reading.value)) is not None:
+            yield reading, reading.name, value
+        elif not at_home:  # there, a text that is no value raises an alarm of its own
+            yield from ((reading, *each) for each in likely_values(reading, age).items())
+
+
 def _alarms(
     measured: Sequence[Reading], told: Age, pregnant: bool, at_home: bool
 ) -> Iterator[tuple[Reading, Alarm, bool]]:
     """Values that count, each with the line of the table that says so, and whether it is certain:
     a small child's line is if some line counts at every age that the patient can have.
     """
-    for reading in measured:
+    for reading, name, value in _values(measured, told, at_home):
         # Every adult's pulse and pressure would be a baby's danger sign.
-        is_adult = not told.is_known and (pregnant or reading.name in ("pulse", "upper", "lower"))
+        is_adult = not told.is_known and (pregnant or name in ("pulse", "upper", "lower"))
         age = Age(youngest=ADULT_MONTHS) if is_adult else told
         groups = groups_of(age, pregnant=pregnant)
-        value = _METER.get(reading.word, reading.value)
         lines = [
             (alarm, alarm.months or YOUNG.get(alarm.who))
-            for alarm in alarms_of(reading.name, at_home=at_home)
+            for alarm in alarms_of(name, at_home=at_home)
             if alarm.months or alarm.who in groups
-            if value is not None and alarm.counts(value)
+            if alarm.counts(value)
         ]
         always = all(
             any(span is None or span[0] <= months < span[1] for _, span in lines)
@@ -245,7 +256,8 @@ def _wasting(
     """Whether a small child is severely wasted, by a number of now and the other of that day; and
     its z-score, if tables have one.
     """
-    now = {each.name: each.value for each in measured if each.name in ("weight", "height")}
+    sizes = (each for each in measured if each.name in ("weight", "height"))
+    now = {each.name: None if each.is_impossible else each.value for each in sizes}
     weight, length = (now.get(name, earlier.get(name)) for name in ("weight", "height"))
     if not now or not weight or not length:
         return False, None

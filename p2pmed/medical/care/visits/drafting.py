@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from datetime import MAXYEAR, MINYEAR, date, datetime
+from decimal import Decimal
 from itertools import chain
 from typing import TYPE_CHECKING, Final, TypeAlias
 
@@ -39,7 +40,7 @@ from p2pmed.medical.care.visits.numbers import (
 )
 from p2pmed.medical.care.visits.standing import Standing, read_typed
 from p2pmed.medical.care.visits.urgency import danger_of, pregnancy_of, unsaid
-from p2pmed.medical.care.visits.value import SHORT_NAMES, ClinicVisit
+from p2pmed.medical.care.visits.value import ClinicVisit, by_form_name, confirmed_names
 from p2pmed.medical.catalogue import (
     Certainty,
     Diagnosis,
@@ -129,20 +130,10 @@ def moment_of(node: Records, at: datetime | date | None) -> int | None:
 
 
 def readings_in(node: Records, now: Standing, visit: ClinicVisit, *, sure: bool) -> list[Reading]:
-    """Parse a visit's measurements, and check them against the patient's age and history.
-
-    A weight given as a quantity is in kilograms, and is never read as jin (500 g).
-    """
-    measured = visit.measurements
-    typed = measured.as_typed()
-    if not isinstance(measured.weight, str | None):
-        typed["weight"] += " kg"
-    readings = read_typed(node, typed, now, sure=sure)
-    if not (names := {SHORT_NAMES[each] for each in measured.confirmed}):
-        return readings
-    names |= fhir.PRESSURES if names & fhir.PRESSURES else set()
-    confirmed = [e for e in read_typed(node, typed, now, sure=True) if e.name in names]
-    return [*(each for each in readings if each.name not in names), *confirmed]
+    """Check a visit's measurements against the patient's age and history."""
+    measured = by_form_name(visit.measurements).items()
+    given = {name: e if isinstance(e, str) else Decimal(e.value) for name, e in measured}
+    return read_typed(node, given, now, sure=sure, confirmed=confirmed_names(visit.measurements))
 
 
 async def draft_of(

@@ -18,6 +18,7 @@ from p2pmed.errors import InvalidTransaction
 from p2pmed.functions.finding import day_of
 from p2pmed.medical.care.inbox import TASKS, seen_record
 from p2pmed.medical.care.visits.privacy import is_private
+from p2pmed.medical.care.visits.units import Measurement
 from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.catalogue import result_in, starter
 from p2pmed.medical.catalogue.medicines import ProductCode
@@ -33,7 +34,7 @@ from p2pmed.medical.fhir.reading import own_codes, status_of, time_of
 from p2pmed.medical.fhir.resources import occurred_day, occurred_ms
 from p2pmed.medical.fhir.subject import subjects_of
 from p2pmed.medical.patient.chart import MEDICINES
-from p2pmed.medical.patient.chart.measurements import measured_codes
+from p2pmed.medical.patient.chart.measurements import is_impossible, measured_codes
 from p2pmed.medical.patient.chart.supplies import supply_in
 from p2pmed.medical.record.typed_fields import Coding
 from p2pmed.medical.supply.medicines import Resolver
@@ -266,9 +267,15 @@ def _one_observation(members: Members) -> Read:
     by_code, number = {each.code: each for each in usual().measurements}, number_in(members)
     text = number.text if number else plain(members.get("valueString"))
     for known in filter(None, map(by_code.get, measured_codes(members) if text else ())):
-        value = number.exact if number and number.unit in (known.unit, known.shown) else None
+        value = _comparable(members, known)
         told = {"at": _at(time_of(members)), "code": known.name, "text": text, "value": value}
         yield What.MEASURED, told | {"doubted": status_of(members) == "preliminary"}
+
+
+def _comparable(members: Members, known: Measurement) -> Decimal | None:
+    """An Observation's value, if a later one can be compared with it."""
+    number = None if is_impossible(members) else number_in(members)
+    return number.exact if number and number.unit in (known.unit, known.shown) else None
 
 
 def has_fever(members: Members) -> bool:

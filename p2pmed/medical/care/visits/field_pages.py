@@ -19,12 +19,13 @@ from p2pmed.medical.care.visits.follow_up import next_contact
 from p2pmed.medical.care.visits.medicine_fields import Typed, texts_of
 from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.care.visits.value import (
-    SHORT_NAMES,
     ClinicVisit,
     LabTest,
     Measurements,
     MedicationOrder,
     VisitDiagnosis,
+    by_form_name,
+    confirmed_names,
 )
 from p2pmed.medical.catalogue.choices import without_choice
 from p2pmed.medical.clinic_time import local_time
@@ -153,17 +154,22 @@ def visit_in(
 
 def _measurements(typed: Typed, before: Measurements) -> Measurements:
     """A number is confirmed by an answer to its question, or if it was and has not changed."""
-    shown, texts = before.as_typed(), {name: one_of(typed, name) for name in SHORT_NAMES.values()}
+    shown, texts = before.as_typed(), {e.name: one_of(typed, e.name) for e in usual().measurements}
     meant = {name: one_of(typed, f"meant {name} {text}") for name, text in texts.items()}
     answers: Mapping[str, str] = {name: text for name, text in meant.items() if text}
-    sure = [*answers, *(e for e in map(SHORT_NAMES.get, before.confirmed) if e)]
+    sure = [*answers, *confirmed_names(before)]
     sure = [name for name in sure if name in answers or texts[name] == shown.get(name)]
     texts |= answers
     for name in ("upper", "lower"):
         if (pair := answers.get(name, "").split("/"))[1:]:
             texts["upper"], texts["lower"] = pair[:2]
             sure += ["upper", "lower"]
-    return Measurements.typed(texts, tuple(sure))
+    return Measurements.typed(texts | _left_as_shown(texts, before), tuple(sure))
+
+
+def _left_as_shown(texts: Mapping[str, str], before: Measurements) -> dict[str, Any]:
+    shown = before.as_typed()
+    return {name: each for name, each in by_form_name(before).items() if texts[name] == shown[name]}
 
 
 def _date(text: str) -> date | None:

@@ -1,42 +1,34 @@
-"""Numbers as a nurse types them at a visit: read, compared with what can be, asked about.
+"""Judge a visit's measurements by the patient's age and history, and ask about slips. Pure.
 
-Rule: a slip is never put right silently and never stops a visit. What nobody can have is not taken
-as a value; what is merely unusual is recorded, and both become a ``Question`` that offers what may
-have been meant. Digits of any script and a decimal comma are read without asking.
+Rule: a slip is never put right silently and never stops a visit. An unusual value is recorded, and
+becomes a ``Question`` that offers what may have been meant. What nobody can have is kept as it was
+given, a value as a value and a text as a text, and cannot be confirmed.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from datetime import date
 from decimal import Decimal
 from typing import Final
 
-from p2pmed.functions.typed_numbers import measured
-from p2pmed.medical.care.visits.units import by_other_units, in_our_unit, without_unit
-from p2pmed.medical.care.visits.usual import Limits, usual
+from p2pmed.medical.care.visits.entered import PRESSURES, Entered, Given, entered_in, text_for
+from p2pmed.medical.care.visits.entered import shown as shown
+from p2pmed.medical.care.visits.units import Limits
+from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.patient.chart import LONGEST_DAYS, Age
 from p2pmed.sentences import joined, say, say_amount, say_as
 from p2pmed.values import Discreet, replace
-from p2pmed.wire.keyboards import plainly
 
-METER_WORDS: Final = {"lo": "Lo", "low": "Lo", "hi": "Hi", "high": "Hi"}
-"""What a sugar meter shows below and above what it can measure."""
 _ODD_POINT: Final = re.compile(r"(\d{1,3})[^\w/]{1,2}(\d)")
 """38°5 and 38 5: nearly a decimal point."""
-_PAIR: Final = re.compile(r"(\d{2,3})(?:[ /\\-]+|[.,\u066b])(\d{2,3})(?: ?mmhg)?", re.IGNORECASE)
-"""A decimal comma parts them too: nobody measures hundredths."""
 _TENS: Final = re.compile(r"(\d{1,2})/(\d{1,2})")
 """120/80 as many people say it: 12/8."""
 _RUN: Final = re.compile(r"([12]\d\d|[4-9]\d)([12]\d\d|\d\d)")
 """Both numbers of a pressure typed into one field."""
 
-VALUE_MAX: Final = 100_000
-PRESSURES: Final = ("upper", "lower")
 PULSE_PRESSURE: Final = (10, 130)
-LEAST_LOWER: Final = 20
-"""Below it, a pair may be said in tens: 16/10."""
 ADULT_MONTHS: Final = 144
 WEIGHT_DAYS: Final = 180
 """So long the last weight says something about this one."""
@@ -77,6 +69,8 @@ class Reading(Discreet, kw_only=True):
     value: Decimal | None = None
     word: str = ""
     question: Question | None = None
+    is_impossible: bool = False
+    """Nobody of that age can have ``value``: no dose or graph rests on it."""
 
     @property
     def label(self) -> str:
@@ -96,55 +90,49 @@ def label_of(name: str) -> str:
     return say_as("name", usual().measurement(name).label)
 
 
-def shown(value: Decimal) -> str:
-    """As people write it: 72.4, 138."""
-    return f"{value.normalize():f}"
-
-
 def read_numbers(
-    typed: Mapping[str, str],
+    given: Given,
     *,
     months: Age | int | None,
     last: Mapping[str, Before],
     sure: bool = False,
+    confirmed: Collection[str] = (),
     jin: bool = False,
 ) -> list[Reading]:
-    """What was typed into the fields of measurements, by their names; empty ones are left out.
+    """Judge measurements that are given by their names; empty ones are left out.
 
-    ``months`` is the person's age. ``sure``: somebody looked again, so that only what nobody can
-    have is asked about. ``jin``: people here also weigh in jin.
+    ``months`` is the person's age. Somebody has looked again at those that are ``confirmed``, or
+    with ``sure`` at all, so that only what nobody can have is asked about. ``jin``: people here
+    also weigh in jin.
     """
-    age = Age.of(months)
-    given = {
-        name: without_unit(name, _plain(name, text)) for name, text in typed.items() if text.strip()
-    }
-    given |= _both_pressures(given.get("upper", ""), given.get("lower", ""), sure=sure)
-    readings = {name: _read(name, text, age, last.get(name)) for name, text in given.items()}
-    readings = {
-        name: _with_comma_asked(each, typed.get(name, "")) for name, each in readings.items()
-    }
-    _compare_pressures(readings, given)
-    if jin and "weight" in readings and not measured(typed["weight"])[1]:
+    age, checked = Age.of(months), {*(given if sure else confirmed)}
+    if not checked.isdisjoint(PRESSURES):  # both stand in one record
+        checked.update(PRESSURES)
+    entered = entered_in(given, sure="upper" in checked)
+    readings = {name: _judged(each, age, last.get(name)) for name, each in entered.items()}
+    _compare_pressures(readings)
+    if jin and "weight" in entered and not entered["weight"].has_unit:
         readings["weight"] = _with_jin_asked(readings["weight"], age, last.get("weight"))
-    if sure:
-        readings = {name: _without_doubt(each) for name, each in readings.items()}
-    return [
-        each
-        if each.value is not None or each.word
-        else replace(each, typed=typed.get(each.name, "").strip() or each.typed)
-        for each in readings.values()
-    ]
+    return [_without_doubt(each) if name in checked else each for name, each in readings.items()]
 
 
-def _both_pressures(upper: str, lower: str, *, sure: bool) -> dict[str, str]:
-    """The numbers of a pressure that was typed in one go, if it has only one meaning."""
-    if upper.isdecimal() and re.fullmatch(r"/ ?\d{2,3}", lower):  # the page went on to that field
-        return {"lower": lower.lstrip("/ ")}
-    pair = _PAIR.fullmatch(upper)
-    if pair is None:
+def likely_values(reading: Reading, age: Age) -> dict[str, Decimal]:
+    """What a text that was not taken as a value probably means, by measurement.
+
+    Its danger signs must not wait for the answer to its question.
+    """
+    entered = entered_in({reading.name: reading.typed}, sure=False).get(reading.name)
+    question = _judged(entered, age, None).question if entered else None
+    if entered is None or question is None:
         return {}
-    is_clear = "/" in upper and not lower and int(pair[1]) > int(pair[2]) >= LEAST_LOWER
-    return {"upper": pair[1], "lower": pair[2]} if sure or is_clear else {}
+    if len(question.offers) == 1:  # as if somebody had tapped it
+        meant = entered_in({reading.name: question.offers[0]}, sure=True)
+        return {name: each.value for name, each in meant.items() if each.value is not None}
+    least, _, _, most = usual().limits(reading.name, age)
+    # Further out, a digit was lost or doubled: a pulse of 800.
+    if entered.value is None or question.offers or not least / 2 <= entered.value <= most * 2:
+        return {}
+    return {reading.name: entered.value}
 
 
 def doubt_of_period(day: str, visit: str) -> tuple[Question, ...]:
@@ -160,28 +148,6 @@ def doubt_of_period(day: str, visit: str) -> tuple[Question, ...]:
         )
     )
     return (Question(name="last_period", typed=day, text=text, recorded=False),)
-
-
-def _plain(name: str, text: str) -> str:
-    """With its number as we write it; of two meanings, the one with decimals."""
-    meanings, rest = measured(text)
-    plain = plainly(text).strip()
-    if not meanings or (name in PRESSURES and _PAIR.fullmatch(plain)):
-        return plain
-    gap = " " if rest and f" {rest}" in text else ""
-    return f"{meanings[0]:f}{gap}{rest if rest[:1].isdigit() else plainly(rest)}"
-
-
-def _with_comma_asked(reading: Reading, typed: str) -> Reading:
-    """``3,250`` could be thousands, so somebody confirms the decimals."""
-    if reading.value is None or reading.question or len(measured(typed)[0]) < 2:
-        return reading
-    offer = shown(reading.value)
-    text = say("{0}? Perhaps {1}", joined(" ", (reading.label, typed.strip())), offer)
-    asked = Question(
-        name=reading.name, typed=reading.typed, text=text, offers=(offer,), recorded=True
-    )
-    return replace(reading, question=asked)
 
 
 def _middle_weight(age: Age) -> Decimal:
@@ -211,51 +177,56 @@ def _with_jin_asked(reading: Reading, age: Age, before: Before | None) -> Readin
 
 
 def _without_doubt(reading: Reading) -> Reading:
-    known = reading.question is not None and reading.question.recorded
-    return Reading(
-        name=reading.name,
-        typed=reading.typed,
-        value=reading.value,
-        word=reading.word,
-        question=None if known else reading.question,
-    )
+    can_be = reading.value is not None and not reading.is_impossible
+    return replace(reading, question=None) if can_be else reading
 
 
-def _read(name: str, text: str, age: Age, before: Before | None) -> Reading:
-    if name == "sugar" and text.casefold() in METER_WORDS:
-        return Reading(name=name, typed=text, word=METER_WORDS[text.casefold()])
-    label, unit = label_of(name), usual().measurement(name).shown
-    limits = usual().limits(name, age)
-    meanings, rest = measured(text)
-    is_pair = name in PRESSURES and " " in text
-    if not meanings or rest or is_pair or not 0 <= meanings[0] < VALUE_MAX:
-        offers = tuple(_nearly(name, text, limits))
-        what = say("{0}: a number is needed", label)
-        what = say("{0}? Perhaps {1}", joined(" ", (label, text)), offers[0]) if offers else what
-        asked = Question(name=name, typed=text, text=what, offers=offers, recorded=False)
-        return Reading(name=name, typed=text, question=asked)
-    value = meanings[0]
-    possible = limits[0] <= value <= limits[3]
+def _judged(entered: Entered, age: Age, before: Before | None) -> Reading:
+    name, value = entered.name, entered.value
+    reading = Reading(name=name, typed=entered.text, value=value, word=entered.word)
+    if entered.word:
+        return reading
+    limits = usual().limits(name, age, has_unit=entered.has_unit)
+    if value is None:
+        return Reading(name=name, typed=entered.typed, question=_about_text(entered, limits))
+    is_possible = limits[0] <= value <= limits[3]
     doubt = _doubt(name, value, limits, age, before)
-    if possible and not doubt:
-        return Reading(name=name, typed=text, value=value)
-    offers = tuple(dict.fromkeys(_meant(name, value, limits, before)))
-    question = Question(
-        name=name,
-        typed=text,
-        text=_asked(name, joined(" ", (label, say_amount(text, unit, " "))), doubt, offers),
-        offers=offers,
-        recorded=possible,
-    )
-    return Reading(name=name, typed=text, value=value if possible else None, question=question)
+    if is_possible and not doubt:
+        return replace(reading, question=_about_comma(entered, value))
+    offers = tuple(dict.fromkeys(_meant(entered, value, limits, before)))
+    text = _asked(name, joined(" ", (reading.label, reading.text)), doubt, offers)
+    question = Question(name=name, typed=entered.text, text=text, offers=offers, recorded=True)
+    if entered.typed and not is_possible:
+        return Reading(name=name, typed=entered.typed, question=replace(question, recorded=False))
+    return replace(reading, question=question, is_impossible=not is_possible)
+
+
+def _about_comma(entered: Entered, value: Decimal) -> Question | None:
+    """``3,250`` could be thousands, so somebody confirms the decimals."""
+    if not entered.may_be_thousands:
+        return None
+    name, offer = entered.name, shown(value)
+    text = say("{0}? Perhaps {1}", joined(" ", (label_of(name), entered.typed)), offer)
+    return Question(name=name, typed=entered.text, text=text, offers=(offer,), recorded=True)
+
+
+def _about_text(entered: Entered, limits: Limits) -> Question:
+    """Ask about a text that is not one number."""
+    name, label = entered.name, label_of(entered.name)
+    if entered.pair and name == "upper":
+        offers = [f"{max(entered.pair)}/{min(entered.pair)}"]
+        text = say("Pressure {0} over {1}?", *map(str, entered.pair))
+    elif offers := [*_nearly(name, entered.text, limits)]:
+        text = say("{0}? Perhaps {1}", joined(" ", (label, entered.text)), offers[0])
+    else:
+        text = say("{0}: a number is needed", label)
+    return Question(name=name, typed=entered.text, text=text, offers=(*offers,), recorded=False)
 
 
 def _nearly(name: str, text: str, limits: Limits) -> Iterator[str]:
     """What may have been meant by what is no number, if a person can have it."""
-    found = in_our_unit(name, text)
-    if found is None and name not in PRESSURES and (odd := _ODD_POINT.fullmatch(text)):
-        found = Decimal(f"{odd[1]}.{odd[2]}")
-    if found is not None and limits[0] <= (value := round(found, 1)) <= limits[3]:
+    odd = None if name in PRESSURES else _ODD_POINT.fullmatch(text)
+    if odd and limits[0] <= (value := Decimal(f"{odd[1]}.{odd[2]}")) <= limits[3]:
         yield shown(value)
     if name == "upper" and (pair := _TENS.fullmatch(text)):
         yield f"{pair[1]}0/{pair[2]}0"
@@ -263,8 +234,9 @@ def _nearly(name: str, text: str, limits: Limits) -> Iterator[str]:
 
 def _asked(name: str, what: str, doubt: str, offers: tuple[str, ...]) -> str:
     if name == "sugar" and offers:
-        said = say("{0}? If that is mg/dl, it is {1} mmol/L", what, offers[0])
-        return say("{0}: low", said) if Decimal(offers[0]) < Decimal("3.9") else said
+        number = offers[0].partition(" ")[0]
+        said = say("{0}? If that is mg/dl, it is {1} mmol/L", what, number)
+        return say("{0}: low", said) if Decimal(number) < Decimal("3.9") else said
     if offers:
         return say("{0}? Perhaps {1}", what, joined(" or ", offers))
     return say("{0}? {1}", what, doubt) if doubt else say("{0}? Type it again", what)
@@ -296,19 +268,25 @@ def _doubt(name: str, value: Decimal, limits: Limits, age: Age, before: Before |
     return say("Last time it was {0}", shown(before.value)) if other else ""
 
 
-def _meant(name: str, value: Decimal, limits: Limits, before: Before | None) -> Iterator[str]:
+def _meant(
+    entered: Entered, value: Decimal, limits: Limits, before: Before | None
+) -> Iterator[str]:
     """What may have been meant, as far as a person can have it."""
+    name, (_, low, high, _) = entered.name, limits
     if name == "upper" and (run := _RUN.fullmatch(shown(value))):
         yield f"{run[1]}/{run[2]}"
-    low, high = (limits[0], limits[3]) if name == "sugar" else limits[1:3]
-    for other in _others(name, value, before):
-        found = round(other, 1)
+    if name == "sugar":  # a dangerous sugar in the other unit must be offered too
+        low, _, _, high = usual().limits(name, None, has_unit=True)
+    guesses = () if entered.has_unit else usual().measurement(name).guesses(value)
+    for other in (*_slips(name, value, before), *guesses):
+        found = round(other, 1) if abs(other) <= high + 1 else other
         if low <= found <= high and found != value:
-            yield str(found) if name in ("temperature", "sugar", "hba1c") else shown(found)
+            has_tenths = name in ("temperature", "sugar", "hba1c")
+            yield text_for(name, found, str(found) if has_tenths else "")
 
 
-def _others(name: str, value: Decimal, before: Before | None) -> Iterator[Decimal]:
-    """A lost point, another unit, two digits the wrong way round."""
+def _slips(name: str, value: Decimal, before: Before | None) -> Iterator[Decimal]:
+    """A lost point, or two digits the wrong way round."""
     if name == "upper":  # twelve over eight
         yield value * 10
     if name == "weight" and before is not None:
@@ -316,7 +294,6 @@ def _others(name: str, value: Decimal, before: Before | None) -> Iterator[Decima
         yield from (each for each, near in zip(_swapped(value), close, strict=True) if near)
     if name in ("temperature", "weight", "height"):
         yield value / 10
-    yield from by_other_units(name, value)
 
 
 def _swapped(value: Decimal) -> Iterator[Decimal]:
@@ -330,33 +307,23 @@ def _swapped(value: Decimal) -> Iterator[Decimal]:
             yield Decimal("".join(chars))
 
 
-def _compare_pressures(readings: dict[str, Reading], given: Mapping[str, str]) -> None:
+def _compare_pressures(readings: dict[str, Reading]) -> None:
     """Ask about the two numbers of a pressure that do not fit each other."""
     upper, lower = readings.get("upper"), readings.get("lower")
-    value = upper.value if upper else None
-    if upper is not None and (pair := _PAIR.fullmatch(upper.typed)):
-        value = None
-        higher, other = sorted((int(pair[1]), int(pair[2])), reverse=True)
-        offer, text = f"{higher}/{other}", say("Pressure {0} over {1}?", pair[1], pair[2])
-    elif upper is None or lower is None or upper.value is None or lower.value is None:
+    if upper is None or lower is None or upper.value is None or lower.value is None:
         return
-    elif upper.value <= lower.value:
-        offer = f"{shown(lower.value)}/{shown(upper.value)}"
-        text = say("Upper {0}, lower {1}: swap them?", shown(upper.value), shown(lower.value))
+    if upper.is_impossible or lower.is_impossible:  # that one has its own question
+        return
+    first, second, offers = shown(upper.value), shown(lower.value), list[str]()
+    if upper.value <= lower.value:
+        offers.append(f"{second}/{first}")
+        text = say("Upper {0}, lower {1}: swap them?", first, second)
         readings["lower"] = _without_doubt(lower)  # one question about both
     elif PULSE_PRESSURE[0] <= upper.value - lower.value <= PULSE_PRESSURE[1]:
         return
     else:
-        offer, text = "", say("{0} over {1}? Measure again", shown(upper.value), shown(lower.value))
-    readings["upper"] = Reading(
-        name="upper",
-        typed=given["upper"],
-        value=value,
-        question=Question(
-            name="upper",
-            typed=given["upper"],
-            text=text,
-            offers=(offer,) if offer else (),
-            recorded=value is not None,
-        ),
+        text = say("{0} over {1}? Measure again", first, second)
+    question = Question(
+        name="upper", typed=upper.typed, text=text, offers=(*offers,), recorded=True
     )
+    readings["upper"] = replace(upper, question=question)

@@ -2,7 +2,7 @@
 
 Rule: pure. All of a visit name its Encounter, which is written last: where that is missing, the
 visit has not come whole. A number that somebody must look at again is *preliminary*, and one that
-cannot be is kept as it was typed, and not as a value.
+cannot be is marked, or is kept as the text that was typed.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ from p2pmed.medical.fhir.observations import number_in, observations_in
 from p2pmed.medical.fhir.reading import time_of
 from p2pmed.medical.fhir.secrecy import RestrictedWords
 from p2pmed.medical.patient.chart import PERIOD_WORDS
-from p2pmed.medical.patient.chart.measurements import measured_codes
+from p2pmed.medical.patient.chart.measurements import IMPOSSIBLE, is_impossible, measured_codes
 from p2pmed.medical.record.typed_fields import (
     LOINC,
     TERMINOLOGY,
@@ -202,6 +202,8 @@ def _value(reading: Reading) -> dict[str, Any]:
         return {"dataAbsentReason": {**concept(absent), "text": reading.text}}
     unit = usual().measurement(reading.name)
     quantity = measured(Quantity(value=reading.value, unit=unit.unit))
+    if reading.is_impossible:
+        quantity["extension"] = [{"url": IMPOSSIBLE, "valueBoolean": True}]
     return {"valueQuantity": quantity | {"unit": unit.shown}}
 
 
@@ -230,7 +232,13 @@ def readings_of(members: Mapping[str, Any]) -> list[Reading]:
             if number is None or number.unit in (known.unit, known.shown):
                 value, word = number.value if number else None, plain(part.get("valueString"))
                 found.append(
-                    Reading(name=known.name, typed=typed_text(part), value=value, word=word)
+                    Reading(
+                        name=known.name,
+                        typed=typed_text(part),
+                        value=value,
+                        word=word,
+                        is_impossible=is_impossible(part),
+                    )
                 )
     return found
 

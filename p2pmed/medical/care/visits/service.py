@@ -42,6 +42,7 @@ from p2pmed.medical.care.visits.asked import (
     NextVisit,
     Numbers,
     Then,
+    numbers_given,
 )
 from p2pmed.medical.care.visits.contacts import message, task
 from p2pmed.medical.care.visits.danger import (
@@ -74,6 +75,7 @@ from p2pmed.medical.care.visits.resources import About
 from p2pmed.medical.care.visits.saving import as_measured, must_fit, verdicts_of
 from p2pmed.medical.care.visits.standing import (
     GROWTH,
+    corrected_readings,
     read_typed,
     standing_of,
     time_of_fact,
@@ -601,7 +603,7 @@ class Visits:
         """Record a visit from single texts, as `visits save` does from one typed value."""
         stated = [*zip(Certainty, (diagnoses, suspected, confirmed, ruled_out), strict=True)]
         must_be_few(reasons, *(e for _, e in stated), signs, tests, closed, takes, gives=gives)
-        typed = {name: str(text) for name, text in numbers.items() if text}
+        typed = numbers_given(numbers)
         if isinstance(next_visit, After) and at:
             next_visit += (date.fromisoformat(local_time(at)[:10]) - today(self._node)).days
         visit = ClinicVisit(
@@ -659,14 +661,13 @@ class Visits:
         patient, members = await self._measured(record)
         now = await standing_of(self._node, patient, None, without=[record])
         before = fhir.readings_of(members)
-        changed = read_typed(self._node, numbers, now, sure=sure or not any(numbers.values()))
+        changed = numbers_given(numbers)
+        readings = corrected_readings(self._node, before, changed, now, sure=sure)
         held = [each.name for each in before]
         if not fhir.PRESSURES.isdisjoint(held):
             held = ["upper", "lower"]  # both stand in one record
-        if strange := [each.name for each in changed if each.name not in held]:
+        if strange := [each.name for each in readings if each.name not in held]:
             raise Invalid(say("{0}: that record is of {1}", strange[0], ", ".join(held)))
-        fresh = {each.name: each for each in changed}
-        readings = [*({each.name: each for each in before} | fresh).values()]
         about = fhir.about_of(members, patient)
         written = Together(self._node, patient)
         made = [raw for _, raw in fhir.numbers(about, readings)]

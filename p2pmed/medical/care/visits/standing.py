@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Container, Mapping
+from collections.abc import Collection, Container, Mapping, Sequence
 from datetime import date, timedelta
 from decimal import Decimal
 from functools import cached_property
@@ -20,6 +20,7 @@ from p2pmed.medical.care.visits.answers import (
 from p2pmed.medical.care.visits.danger import (
     CHILD_MONTHS,
 )
+from p2pmed.medical.care.visits.entered import Given, text_for
 from p2pmed.medical.care.visits.facts import Fact, What, until, when
 from p2pmed.medical.care.visits.growth import GrowthTables
 from p2pmed.medical.care.visits.lists import EARLY_DAYS
@@ -185,9 +186,23 @@ def _growth(node: Records) -> GrowthTables | None:
 
 
 def read_typed(
-    node: Records, typed: Mapping[str, object], now: Standing, *, sure: bool
+    node: Records, given: Given, now: Standing, *, sure: bool, confirmed: Collection[str] = ()
 ) -> list[Reading]:
-    """Parse the measurements that a user entered, and check them against age and last values."""
-    texts = {name: str(text) for name, text in typed.items() if text}
+    """Check entered measurements against the patient's age and last values."""
     jin = country_of(node.desk).weighs_in_jin
-    return read_numbers(texts, months=now.age, last=now.last, sure=sure, jin=jin)
+    return read_numbers(
+        given, months=now.age, last=now.last, sure=sure, confirmed=confirmed, jin=jin
+    )
+
+
+def corrected_readings(
+    node: Records, stored: Sequence[Reading], given: Given, now: Standing, *, sure: bool
+) -> list[Reading]:
+    """Judge the measurements of a record that are ``given`` anew, and confirm its others."""
+    held = {each.name: each.value for each in stored if each.value is not None}
+    # "158.67 is right" sends back the text of a value, which must not be parsed.
+    same = {name: e for name, e in held.items() if given.get(name) == text_for(name, e)}
+    impossible = {each.name: held[each.name] for each in stored if each.is_impossible}
+    fresh = read_typed(node, impossible, now, sure=True)
+    fresh += read_typed(node, {**given, **same}, now, sure=sure)
+    return [*{each.name: each for each in (*stored, *fresh)}.values()]

@@ -1,67 +1,92 @@
-"""Units that people type behind a number: ours is understood, another is converted and asked about.
+"""The declaration of a measurement: its names, codes, units and limits. Pure.
 
-Rule: pure; a unit that nobody foresaw is no unit.
+Each is one row of ``usual.toml``. A unit that its row does not list is no unit.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+import re
+from collections.abc import Iterator
 from decimal import Decimal
-from typing import Final
+from typing import Final, TypeAlias
 
-from p2pmed.functions.typed_numbers import JIN, measured
-from p2pmed.medical.patient.chart.weight import POUND_GRAMS
+from p2pmed.values import Value
 
-OURS: Final[Mapping[str, tuple[str, ...]]] = {
-    "upper": ("mmhg", "mm hg", "毫米汞柱"),
-    "lower": ("mmhg", "mm hg", "毫米汞柱"),
-    "pulse": ("/min", "bpm", "a minute", "beats/min", "次/分", "次/分钟"),
-    "breaths": ("/min", "a minute", "breaths/min", "次/分", "次/分钟"),
-    "temperature": ("c", "°c", "°", "cel", "celsius", "℃", "度"),
-    "oxygen": ("%",),
-    "weight": ("kg", "kgs", "kilo", "kilos", "公斤", "千克"),
-    "height": ("cm", "厘米"),
-    "arm": ("cm", "厘米"),
-    "sugar": ("mmol/l", "mmol", "mm"),
-    "hba1c": ("%",),
-}
-"""By measurement, the spellings of its unit in ``usual.toml``, in small letters."""
-OTHERS: Final[Mapping[str, Mapping[str, Callable[[Decimal], Decimal]]]] = {
-    "temperature": dict.fromkeys(("f", "°f"), lambda value: (value - 32) * 5 / 9),
-    "weight": {
-        **dict.fromkeys(("g", "gr", "gram", "grams", "克"), lambda value: value / 1_000),
-        **dict.fromkeys(
-            ("lb", "lbs", "pounds"), lambda value: value * Decimal(POUND_GRAMS) / 1_000
-        ),
-        JIN: lambda value: value / 2,
-    },
-    "height": {
-        "m": lambda value: value * 100,
-        **dict.fromkeys(("in", "inches"), lambda value: value * Decimal("2.54")),
-    },
-    "arm": {"mm": lambda value: value / 10},
-    "sugar": dict.fromkeys(("mg/dl", "mg%", "mg"), lambda value: value / Decimal("18.02")),
-    "hba1c": {"mmol/mol": lambda value: value * Decimal("0.0915") + Decimal("2.15")},
-}
-NEVER_GUESSED: Final[Mapping[str, Mapping[str, Callable[[Decimal], Decimal]]]] = {
-    "sugar": {"g/l": lambda value: value * 100 / Decimal("18.02")},
-}
-"""Units that count only where they are written: a bare 1.2 may well be a low sugar in ours."""
+Limits: TypeAlias = tuple[Decimal, Decimal, Decimal, Decimal]
+"""Below the first and above the last nobody lives; most people are between the others."""
+VALUE_MAX: Final = 10**15
+"""A larger number has too many digits to be rounded."""
+_COUNTED: Final = re.compile(r"^(?:\{[^}]*\}|1)/")
+"""UCUM may name what is counted: ``{beats}/min`` and ``1/min`` are ``/min``."""
 
 
-def without_unit(name: str, text: str) -> str:
-    """``text`` without the measurement's own unit behind it."""
-    meanings, unit = measured(text)
-    return f"{meanings[0]:f}" if meanings and unit.casefold() in OURS.get(name, ()) else text
+class OtherUnit(Value, kw_only=True):
+    """A unit that is converted to a measurement's own."""
+
+    spellings: tuple[str, ...]
+    zero: Decimal = Decimal(0)
+    times: Decimal = Decimal(1)
+    per: Decimal = Decimal(1)
+    plus: Decimal = Decimal(0)
+    guessed: bool = True
+    """Whether a number that was typed without a unit may have been meant in this one."""
+
+    def convert(self, value: Decimal) -> Decimal:
+        """Convert ``value`` to the measurement's own unit."""
+        return (value - self.zero) * self.times / self.per + self.plus
 
 
-def in_our_unit(name: str, text: str) -> Decimal | None:
-    """What a number with another unit is in ours; ``None`` if it is none."""
-    meanings, unit = measured(text)
-    convert = {**OTHERS.get(name, {}), **NEVER_GUESSED.get(name, {})}.get(unit.casefold())
-    return convert(meanings[0]) if meanings and convert and meanings[0] < 100_000 else None
+class Measurement(Value, kw_only=True):
+    """Something measured at a visit."""
 
+    name: str
+    """In forms, commands and questions."""
+    field: str
+    """In ``Measurements``."""
+    label: str
+    unit: str
+    """By UCUM."""
+    shown: str
+    """The unit as people write it."""
+    code: str
+    """By LOINC."""
+    limits: tuple[Limits, ...]
+    """By age, as ``Usual.ages`` has it; one for all ages where it is one."""
+    most_with_unit: Decimal | None = None
+    """Replaces the highest limit for a value whose unit is stated."""
+    spellings: tuple[str, ...] = ()
+    """Further spellings of the unit, in small letters."""
+    other_units: tuple[OtherUnit, ...] = ()
+    decimals: int = 1
+    """Of a converted reading."""
+    home_codes: tuple[str, ...] = ()
+    """LOINC codes of the same by posture, method or meal, as devices at home send them."""
+    graph: str = ""
+    """The graph of the patient's page in which it is a line."""
 
-def by_other_units(name: str, value: Decimal) -> Iterator[Decimal]:
-    """What a number without a unit is in ours, if it was meant in each of the others."""
-    return (convert(value) for convert in dict.fromkeys(OTHERS.get(name, {}).values()))
+    @property
+    def own_spellings(self) -> tuple[str, ...]:
+        """All spellings of the measurement's own unit, in small letters."""
+        return (self.unit.casefold(), self.shown.casefold(), *self.spellings)
+
+    @property
+    def all_spellings(self) -> tuple[str, ...]:
+        """The spellings of every unit that is understood, in small letters."""
+        return (*self.own_spellings, *(e for other in self.other_units for e in other.spellings))
+
+    def convert(self, value: Decimal, unit: str, decimals: int = 0) -> Decimal | None:
+        """Convert ``value`` from ``unit`` to the measurement's own; ``None`` for an unknown unit.
+
+        Only a value in another unit is rounded, to ``decimals`` if they are given.
+        """
+        unit = _COUNTED.sub("/", unit.casefold())
+        if unit in self.own_spellings:
+            return value
+        for other in self.other_units:
+            if unit in other.spellings and -VALUE_MAX < value < VALUE_MAX:
+                return round(other.convert(value), decimals or self.decimals)
+        return None
+
+    def guesses(self, value: Decimal) -> Iterator[Decimal]:
+        """Convert a number without a unit from each other unit that may have been meant."""
+        return (each.convert(value) for each in self.other_units if each.guessed)

@@ -14,6 +14,7 @@ from typing import Literal, TypeAlias
 
 import msgspec
 
+from p2pmed.medical.care.visits.units import Limits, Measurement
 from p2pmed.medical.catalogue import (
     Catalogue,
     Diagnosis,
@@ -29,8 +30,6 @@ from p2pmed.medical.patient.chart import Age
 from p2pmed.values import Value, field
 
 Who: TypeAlias = Literal["all", "baby", "child", "adult", "pregnant"]
-Limits: TypeAlias = tuple[Decimal, Decimal, Decimal, Decimal]
-"""Below the first and above the last nobody lives; most people are between the others."""
 
 
 class Level(StrEnum):
@@ -40,21 +39,6 @@ class Level(StrEnum):
     NEXT = "next"
     WITH = "with"
     """The sign counts beside a measured value only."""
-
-
-class Measurement(Value, kw_only=True):
-    """Something measured at a visit."""
-
-    name: str
-    label: str
-    unit: str
-    """By UCUM."""
-    shown: str
-    """The unit as people write it."""
-    code: str
-    """By LOINC."""
-    limits: tuple[Limits, ...]
-    """By age, as ``Usual.ages`` has it; one for all ages where it is one."""
 
 
 class Signs(Value, kw_only=True):
@@ -188,9 +172,13 @@ class Usual(Value, kw_only=True):
             else []
         )
 
-    def limits(self, name: str, months: Age | int | None) -> Limits:
-        """Of a measurement at an age; where several ages are possible, the widest."""
-        every, age = self.measurement(name).limits, Age.of(months)
+    def limits(self, name: str, months: Age | int | None, *, has_unit: bool = False) -> Limits:
+        """The limits of a measurement at an age; where several ages are possible, the widest."""
+        row = self.measurement(name)
+        least, low, high, most = self._at_age(row.limits, Age.of(months))
+        return least, low, high, row.most_with_unit if has_unit and row.most_with_unit else most
+
+    def _at_age(self, every: tuple[Limits, ...], age: Age) -> Limits:
         if len(every) == 1:
             return every[0]
         columns = zip(every, self.ages, (*self.ages[1:], None), strict=True)
@@ -204,3 +192,8 @@ def usual() -> Usual:
     """What comes with the program."""
     raw = files("p2pmed.medical.care.visits").joinpath("usual.toml").read_bytes()
     return msgspec.toml.decode(raw, type=Usual)
+
+
+def is_own_unit(name: str, unit: str) -> bool:
+    """Whether ``unit`` is a spelling of the unit in which the measurement ``name`` is stored."""
+    return unit.casefold() in usual().measurement(name).own_spellings

@@ -7,7 +7,7 @@ person has typed: saving reads it, and asks about what is unclear.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from datetime import date, datetime
 from decimal import Decimal
 from typing import TYPE_CHECKING, Any, Final, Self, TypeAlias
@@ -18,7 +18,7 @@ from p2pmed.errors import InvalidArgument
 from p2pmed.functions.checked_values import CheckedValue
 from p2pmed.functions.program_arguments import wrong_type
 from p2pmed.medical.care.visits.asked import Ended
-from p2pmed.medical.care.visits.units import OTHERS, OURS
+from p2pmed.medical.care.visits.units import Measurement
 from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.catalogue.diagnoses import Certainty, typed_diagnosis
 from p2pmed.medical.catalogue.lookup import starter
@@ -52,25 +52,6 @@ else:
 _NONE: Final[Any] = None
 _EMPTY: Final[Any] = ""
 
-SHORT_NAMES: Final = {
-    "systolic": "upper",
-    "diastolic": "lower",
-    "pulse": "pulse",
-    "respiratory_rate": "breaths",
-    "temperature": "temperature",
-    "oxygen_saturation": "oxygen",
-    "weight": "weight",
-    "height": "height",
-    "arm_circumference": "arm",
-    "glucose": "sugar",
-    "hba1c": "hba1c",
-    "fundal_height": "womb",
-    "fetal_heart_rate": "heart",
-}
-"""What ``usual.toml``, the forms and ``visits.record`` call each measurement."""
-_UCUM: Final = {"[degf]": "f", "[lb_av]": "lb", "[in_i]": "in"}
-"""UCUM's codes of the units in ``units.OTHERS``, where they differ."""
-
 
 def _quantity(name: str, given: Any) -> Quantity:
     if isinstance(given, Mapping) and {*given} - {"comparator"} == {"value", "unit"}:
@@ -80,22 +61,18 @@ def _quantity(name: str, given: Any) -> Quantity:
     return given
 
 
-def _measure(name: str, given: Any) -> Quantity | str | None:
+def _measure(row: Measurement, given: Any) -> Quantity | str | None:
     """A measurement in its usual unit; typed text stays as it is."""
+    name = row.field
     if isinstance(given, str):
         return given if given.strip() else None
-    short = SHORT_NAMES[name]
-    unit = usual().measurement(short).unit
     if not isinstance(given, Quantity | Mapping):
-        return Quantity(value=exact_number(name, given), unit=unit)
+        return Quantity(value=exact_number(name, given), unit=row.unit)
     given = _quantity(name, given)
-    said, value = given.unit.casefold(), Decimal(exact_number(name, given.value))
-    convert: Callable[[Decimal], Decimal] | None = OTHERS.get(short, {}).get(_UCUM.get(said, said))
-    if given.comparator or not (convert or said in (unit.casefold(), *OURS.get(short, ()))):
-        raise InvalidArgument.of(name, say("an exact number in {0} is needed", unit))
-    return Quantity(
-        value=exact_number(name, round(convert(value), 2) if convert else value), unit=unit
-    )
+    value = row.convert(Decimal(exact_number(name, given.value)), given.unit, decimals=2)
+    if given.comparator or value is None:
+        raise InvalidArgument.of(name, say("an exact number in {0} is needed", row.unit))
+    return Quantity(value=exact_number(name, value), unit=row.unit)
 
 
 class Measurements(CheckedValue, kw_only=True):
@@ -137,31 +114,37 @@ class Measurements(CheckedValue, kw_only=True):
 
     def __post_init__(self) -> None:
         super().__post_init__()
-        for name in SHORT_NAMES:
+        names = [name for name in Measurements.__struct_fields__ if name != "confirmed"]
+        for name in names:
             if (given := getattr(self, name)) is not None:
-                force_setattr(self, name, _measure(name, given))
-        if not SHORT_NAMES.keys() >= {*self.confirmed}:
-            hint = say("one of {0}", ", ".join(SHORT_NAMES))
+                row = next(each for each in usual().measurements if each.field == name)
+                force_setattr(self, name, _measure(row, given))
+        if not {*names} >= {*self.confirmed}:
+            hint = say("one of {0}", ", ".join(names))
             raise InvalidArgument.of("confirmed", say("no such choice"), hint=hint)
 
     @classmethod
     def typed(cls, texts: Mapping[str, Any], confirmed: tuple[str, ...] = ()) -> Self:
-        """Build a visit's measurements from form fields.
-
-        The fields have the ``SHORT_NAMES``.
-        """
-        given = {name: texts.get(short) or None for name, short in SHORT_NAMES.items()}
-        sure = tuple(name for name, short in SHORT_NAMES.items() if short in confirmed)
-        return cls(**given, confirmed=sure)
+        """Build a visit's measurements from form fields, such as ``upper`` and ``sugar``."""
+        rows = usual().measurements
+        given = {each.field: texts.get(each.name) or None for each in rows}
+        return cls(**given, confirmed=tuple(each.field for each in rows if each.name in confirmed))
 
     def as_typed(self) -> dict[str, str]:
-        """Return the measurements as form-field strings, keyed by their ``SHORT_NAMES``."""
-        given = ((short, getattr(self, name)) for name, short in SHORT_NAMES.items())
-        return {
-            short: each if isinstance(each, str) else number_text(each.value)
-            for short, each in given
-            if each is not None
-        }
+        """Return the measurements as the texts of a form's fields."""
+        given = by_form_name(self).items()
+        return {name: e if isinstance(e, str) else number_text(e.value) for name, e in given}
+
+
+def by_form_name(measurements: Measurements) -> dict[str, Quantity | str]:
+    """The measurements that were taken, by their names in forms and questions."""
+    given = {each.name: getattr(measurements, each.field) for each in usual().measurements}
+    return {name: each for name, each in given.items() if each is not None}
+
+
+def confirmed_names(measurements: Measurements) -> list[str]:
+    """The confirmed measurements, by their names in forms and questions."""
+    return [each.name for each in usual().measurements if each.field in measurements.confirmed]
 
 
 class VisitDiagnosis(CheckedValue):

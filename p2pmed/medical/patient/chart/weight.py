@@ -15,7 +15,7 @@ from p2pmed.medical.fhir.reading import quantity_of, status_of
 from p2pmed.medical.fhir.repeats import remembered
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart.age import Age
-from p2pmed.medical.patient.chart.measurements import SAME, WEIGHT
+from p2pmed.medical.patient.chart.measurements import SAME, WEIGHT, is_impossible
 from p2pmed.medical.patient.chart.sources import Source, State, first_day, moment_of
 from p2pmed.values import Discreet
 
@@ -85,4 +85,4 @@ def _grams(members: Mapping[str, Any]) -> Fraction | None:
     units = (plain(quantity.get(each)).strip().lower() for each in ("code", "unit"))
     unit = next((GRAMS[each] for each in units if each in GRAMS), 0)
     grams = Fraction(decimal_of(quantity.get("value")) or 0) * unit
-    return grams if grams > 0 else None
+    return grams if grams > 0 and not is_impossible(members) else None

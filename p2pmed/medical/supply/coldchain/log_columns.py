@@ -16,6 +16,10 @@ class Unit(Enum):
     CELSIUS = "celsius"
     FAHRENHEIT = "fahrenheit"
 
+    def to_celsius(self, hundredths: int) -> int:
+        """Convert hundredths of a degree in this unit to hundredths of a degree Celsius."""
+        return round((hundredths - 3_200) * 5 / 9) if self is Unit.FAHRENHEIT else hundredths
+
 
 _DEGREES: Final = re.compile(r"(.*?) ?(?:[°*o] ?)?([CF])?")
 _BELOW_ZERO: Final = re.compile(r"\A(?:\(([\d.,]+)\)|([\d.,]+)-)\Z")

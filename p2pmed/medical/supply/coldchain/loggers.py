@@ -205,8 +205,8 @@ def _celsius(cell: str, fahrenheit: bool) -> int | None:
     found = temperature(cell)
     if found is None:
         return None
-    is_fahrenheit = found[1] is Unit.FAHRENHEIT if found[1] else fahrenheit
-    value = round((found[0] - 3_200) * 5 / 9) if is_fahrenheit else found[0]
+    unit = found[1] or (Unit.FAHRENHEIT if fahrenheit else Unit.CELSIUS)
+    value = unit.to_celsius(found[0])
     return value if value in POSSIBLE else None
 
 

@@ -8,10 +8,11 @@ from __future__ import annotations
 
 from enum import Enum
 from functools import partial
-from typing import Annotated, Any, TypeAlias
+from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
-from p2pmed.errors import ConfigError, Conflict, Invalid
+from p2pmed.errors import ConfigError, Conflict, Invalid, InvalidArgument
 from p2pmed.functions.asked import ReasonCode, When, reason_code
+from p2pmed.functions.dated import FOR_CALLERS
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import built, moment_ms, own_place
 from p2pmed.functions.function import Says, act
@@ -20,13 +21,14 @@ from p2pmed.functions.importing.publishing import write_table
 from p2pmed.functions.roles import ANYBODY, STOCK
 from p2pmed.functions.sheet_tables import read_sheet
 from p2pmed.functions.typed_dates import DateOrder
+from p2pmed.medical.record.typed_fields import Quantity
 from p2pmed.medical.supply.coldchain import words
 from p2pmed.medical.supply.coldchain.answers import Overview, PublishedLimits, ReadOut, SetAside
 from p2pmed.medical.supply.coldchain.budgets import WARM_TOO_LONG, here, spent
 from p2pmed.medical.supply.coldchain.limits import Phase, read_limits, who
 from p2pmed.medical.supply.coldchain.limits_sheet import SHEET
 from p2pmed.medical.supply.coldchain.log_columns import Unit
-from p2pmed.medical.supply.coldchain.loggers import FILE_CHARS_MAX, read_logger
+from p2pmed.medical.supply.coldchain.loggers import FILE_CHARS_MAX, POSSIBLE, read_logger
 from p2pmed.medical.supply.coldchain.reading import (
     Found,
     closing,
@@ -54,7 +56,16 @@ from p2pmed.sentences import say, say_check
 from p2pmed.values import replace
 from p2pmed.wire import codec
 
+if TYPE_CHECKING and FOR_CALLERS:
+    IntOrQuantity: TypeAlias = int | Quantity
+else:  # see ``functions/dated.py``
+    from builtins import int as IntOrQuantity  # noqa: N812
+
 Dates: TypeAlias = DateOrder
+_UNITS: Final = {
+    **dict.fromkeys(("cel", "°c", "c", "℃", "celsius"), Unit.CELSIUS),
+    **dict.fromkeys(("[degf]", "°f", "f", "fahrenheit"), Unit.FAHRENHEIT),
+}
 
 
 class SensorEnding(Enum):
@@ -73,10 +84,24 @@ def _degrees(desk: Desk, text: str) -> int:
     return hundredths(text)
 
 
+def _from_quantity(given: object) -> int | None:
+    """Convert a ``Quantity`` to hundredths of a degree Celsius, which a bare number is."""
+    if not isinstance(given, Quantity):
+        return None
+    unit = _UNITS.get(given.unit.casefold())
+    if unit is None or given.comparator:
+        raise InvalidArgument(say("an exact number in {0} is needed", "Cel, [degF]"))
+    if not POSSIBLE.start <= given.value * 100 < POSSIBLE.stop:
+        raise InvalidArgument(say("{0} is no temperature", str(given.value)))
+    return unit.to_celsius(round(given.value * 100))
+
+
 Sensor: TypeAlias = Annotated[
     ReasonCode, Says(help="the thermometer's name, such as fridge-1; a shipment's has its own")
 ]
-Temperature: TypeAlias = Annotated[int, Says(metavar="DEGREES", find=_degrees)]
+Temperature: TypeAlias = Annotated[
+    IntOrQuantity, Says(metavar="DEGREES", find=_degrees, takes=_from_quantity)
+]
 Shipment: TypeAlias = Annotated[
     bool, Says(help="it travelled with a shipment, whose limits are other ones")
 ]
@@ -130,7 +155,8 @@ class ColdChain:
     ) -> ReadOut:
         """Record a refrigerator's temperature by hand.
 
-        Twice a day is as good as a logger.
+        Twice a day is as good as a logger. In Python a temperature is a ``Quantity`` in ``Cel`` or
+        ``[degF]``, or a whole number of hundredths of a degree Celsius.
         """
         now = at or self._desk.now_ms()
         if now > self._desk.now_ms():

@@ -45,11 +45,10 @@ def read(months=ADULT, last=None, sure=False, **typed):
         (ADULT, {"upper": "80/120"}, {}, "120/80", False),
         (ADULT, {"upper": "12/8"}, {}, "120/80", False),
         (ADULT, {"temperature": "38°5"}, {}, "38.5", False),
-        (ADULT, {"temperature": "101.3 F"}, {}, "38.5", False),
-        (BABY, {"weight": "3400 g"}, {}, "3.4", False),
-        (ADULT, {"weight": "159 lb"}, {}, "72.1", False),
-        (ADULT, {"height": "1,72 m"}, {}, "172", False),
-        (ADULT, {"sugar": "110 mg/dl"}, {}, "6.1", False),
+        (ADULT, {"temperature": "98.6°"}, {}, "37.0", False),
+        (ADULT, {"temperature": "98.6 °C"}, {}, None, False),
+        (ADULT, {"sugar": "30 mmol/L"}, {}, None, True),
+        (ADULT, {"sugar": "650"}, {}, "36.1 mmol/L", False),
         (ADULT, {"weight": "70 stones"}, {}, None, False),
     ],
 )
@@ -77,6 +76,23 @@ def test_the_unit_of_the_field_may_stand_behind_a_number(name, typed):
     """It says what the field says."""
     (reading,) = read(**{name: typed}).values()
     assert (reading.value is not None, reading.question) == (True, None)
+
+
+@pytest.mark.parametrize(
+    ("name", "typed", "value"),
+    [
+        ("temperature", "101.3 F", "38.5"),
+        ("weight", "159 lb", "72.12"),
+        ("height", "1,72 m", "172"),
+        ("sugar", "110 mg/dl", "6.1"),
+        ("hba1c", "53 mmol/mol", "7"),
+        ("heart", "140 bpm", "140"),
+        ("womb", "28 cm", "28"),
+    ],
+)
+def test_a_stated_unit_is_converted_without_asking(name, typed, value):
+    (reading,) = read(**{name: typed}).values()
+    assert (reading.value, reading.question) == (Decimal(value), None)
 
 
 def test_what_is_no_value_is_kept_as_it_was_typed():

@@ -90,7 +90,7 @@ async def test_a_sign_that_was_ticked_is_in_the_record(opened_at):
     laptop = await opened_at("laptop")
     patient = await register(laptop)
     await laptop.visits.arrive(patient, signs=("Strong headache",))
-    said = await laptop.visits.record(patient, upper="19", signs=("Confused",))
+    said = await laptop.visits.record(patient, upper="130", signs=("Confused",))
     assert not said.danger.words
     again = await laptop.visits.correct(said.measured[0].record, upper="190")
     assert set(again.danger.words) == {"Pressure, upper 190 mmHg", "Strong headache", "Confused"}

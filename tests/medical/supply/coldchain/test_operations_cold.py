@@ -6,6 +6,7 @@ import pytest
 
 from p2pmed.errors import ConfigError
 from p2pmed.functions.columns import moment_text
+from p2pmed.medical import Quantity
 
 GTIN, OTHER = "09506000134352", "09506000134369"
 TABLE = f"""gtin,name,unit,units,maker,keeping
@@ -228,3 +229,13 @@ async def test_an_older_file_is_judged_after_a_newer_one(opened, ask):
     assert await load((1, -3), (3, 5)) == ([120], 1, True)
     assert (await ask(county, "cold.list"))["fridges"][0]["degrees"] == "-1.0\u00a0°C"
     assert await load((10, 4), (11, -1), (12, -1), (14, 4)) == ([180], 0, True)
+
+
+async def test_a_reading_takes_a_quantity_and_a_bare_number_counts_hundredths(opened):
+    cold = (await opened("County", "county", place="shan")).cold
+    mild, warm = Quantity(value=4.5, unit="Cel"), Quantity(value=50, unit="[degF]")
+    read = [await cold.read("a", mild, highest=warm), await cold.read("b", 450, highest=1_000)]
+    assert {(each.lowest, each.highest) for each in read} == {("4.5\u00a0°C", "10.0\u00a0°C")}
+    for wrong in ({"unit": "kg"}, {"comparator": "<"}, {"value": -300}):
+        with pytest.raises(ConfigError):
+            await cold.read("c", Quantity(**{"value": 4, "unit": "Cel"} | wrong))
