@@ -17,12 +17,15 @@ import msgspec
 
 from p2pmed.errors import OutOfReach
 from p2pmed.kinds.declaring import Family, no_patient
-from p2pmed.kinds.registry import Act, Kind
+from p2pmed.kinds.registry import Act, Kind, Member
 from p2pmed.kinds.roles import CARERS
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.logs import Logs
 from p2pmed.ledger.state import Readable, View
 from p2pmed.mesh.membership import MEMBERS, all_revocations
+from p2pmed.mesh.pharmacies import (
+    is_pharmacy_beside_clinic,
+)
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes32, Text, Wire
 from p2pmed.wire.hashing import digest
@@ -130,11 +133,17 @@ def treating(
             roles = CARERS.intersection(row.roles)
             was = found.get(row.place) or Listed(row.place, row.name, (), ())
             key = None if row.place in doubtful.values() else shared(state, row.place)
-            keys = (key,) if key else (*was.keys, row.box_key)[:KEYS_MAX]
+            keys = _with_key_of(state, row, was.keys) if key is None else (key,)
             signers = (*was.signers, *[signer_id(device)] * (roles != {"pharmacy"}))[:SIGNERS_MAX]
             every = tuple(sorted({*roles, *was.roles}))
             found[row.place] = Listed(row.place, was.name, every, keys, signers)
     return found
+
+
+def _with_key_of(state: Readable, device: Member, keys: tuple[bytes, ...]) -> tuple[bytes, ...]:
+    if is_pharmacy_beside_clinic(state, device):
+        return keys  # a letter to the place is for its clinic
+    return (*keys, device.box_key)[:KEYS_MAX]
 
 
 def changes(before: dict[str, Listed], now: dict[str, Listed]) -> Iterator[CountyPlaces]:

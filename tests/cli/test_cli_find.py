@@ -42,7 +42,7 @@ def typed(
 
 def test_a_duplicate_found_linked_and_taken_apart(typed: Typed) -> None:
     """From the first search to the last word, as staff would type it."""
-    assert "find begin" in typed("find patient --name Wang", status=1)
+    assert json.loads(typed("find patient --name Wang --json"))["patients"] == []
     one = typed("patient register --family Wang --given Mei --birth-date 1985-03-12").split()[1]
     other = typed("patient register --family 王 --given 梅 --birth-date 1985-12-03").split()[1]
     assert typed("find begin").startswith("stored")

@@ -7,7 +7,6 @@ from datetime import date
 from typing import Final
 
 from p2pmed.aio.threads import by_size
-from p2pmed.errors import Denied, LocalProtocolError
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.countries import country_of
 from p2pmed.medical.fhir.display.names import is_former_name, name_text
@@ -21,7 +20,6 @@ from p2pmed.medical.pages.person import telephones
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.patient.chart import spoken_age
 from p2pmed.medical.patient.search.service import FoundPatients
-from p2pmed.medical.record.blind_index import IndexUse
 from p2pmed.medical.record.cards import fallback_number
 from p2pmed.values import Discreet
 
@@ -63,14 +61,7 @@ async def search(node: Node, *, name: str = "", birth: str = "", number: str = "
     async def found() -> FoundPatients:
         return await node.search.patients(name=name, birth=birth, identifier=number, phone=phone)
 
-    try:
-        answer = await found()
-    except Denied as closed:
-        try:
-            await node.search.keys.begin(IndexUse.SEARCH)
-        except LocalProtocolError:  # others have begun it, and must let this device in
-            raise closed from None
-        answer = await found()
+    answer = await found()
     if answer.patients or not await node.search.index(WAITING_MAX):
         return answer
     return await found()

@@ -33,7 +33,7 @@ from p2pmed.medical.pages.recalls import recall_doubts, recalled_here
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.patient.chart import spoken_age
 from p2pmed.medical.record.typed_fields import DIED
-from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.mesh.membership import MEMBERS, device_names, member
 from p2pmed.node.access.staff_roles import has_role, require
 from p2pmed.system.local_time import local
 from p2pmed.values import Discreet
@@ -124,6 +124,7 @@ def add_today(site: Site, saved: Saved) -> None:
             objections=await objections_here(site),
             has_unshared=site.may("patient.share")
             and site.node.consent.restricted_keys.may_be_unshared(),
+            keyed_pharmacies=await _keyed_pharmacies(site),
             late_vaccines=await site.node.vaccines.late(),
             due_forms=await _due_forms(site),
             starter=site.node.medicines.starter()
@@ -148,6 +149,12 @@ def add_today(site: Site, saved: Saved) -> None:
         "/today", shown, changes=decided, of="visits", does="visits.call", readers="visits.today"
     )
     site.add("/awake", _awake, readers=SIGNED_IN)
+
+
+async def _keyed_pharmacies(site: Site) -> str:
+    """The names of the pharmacies that hold this clinic's keys although nobody named them."""
+    found = await site.node.consent.pharmacy_keys.unnamed() if site.may("patient.pharmacy") else ()
+    return device_names(site.node.state(), found)
 
 
 async def _unfinished(site: Site) -> list[tuple[object, str, int, str]]:

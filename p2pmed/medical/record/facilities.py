@@ -29,6 +29,10 @@ from p2pmed.medical.record.keyring import Category, Wrapped
 from p2pmed.medical.record.patients import readers_fault, wraps_fault
 from p2pmed.medical.record.policy import Audience, Policy, read_policy
 from p2pmed.mesh.membership import MEMBERS
+from p2pmed.mesh.pharmacies import (
+    is_pharmacy_beside_clinic,
+    pharmacies_beside_clinic,
+)
 from p2pmed.mesh.successors import is_or_succeeds
 from p2pmed.values import replace
 from p2pmed.wire.codec import Bytes16, Bytes32, Count, Text, Wire
@@ -148,6 +152,30 @@ def _stands_in(view: Readable, who: Member, holders: Sequence[bytes]) -> bool:
     if any(is_or_succeeds(view, who, each) for each in holders):
         return True
     return all(row.revoked for _, row in MEMBERS.scan(view) if box_id(row.box_key) in holders)
+
+
+def is_left_out_pharmacy(view: Readable, who: Member | None) -> bool:
+    """Whether a device is a pharmacy beside a clinic that has renewed its key without it."""
+    if who is None or not is_pharmacy_beside_clinic(view, who):
+        return False
+    rows = facility_keys(view, who.place)
+    given = HOLDERS.get(view, rows[-1].entry) if rows else None
+    return bool(given) and not _is_among(view, who, given)
+
+
+def keys_of_left_out_pharmacies(view: Readable, place: str) -> frozenset[bytes]:
+    """The ids of a facility's former keys that a pharmacy got, which now gets none."""
+    rows, found = facility_keys(view, place), set[bytes]()
+    there = pharmacies_beside_clinic(view, place).values() if len(rows) > 1 else ()
+    for who in (each for each in there if is_left_out_pharmacy(view, each)):
+        for at, row in enumerate(rows):
+            if _is_among(view, who, HOLDERS.get(view, row.entry)):
+                found.update(box_id(each.public) for each in rows[: at + 1])  # they came with it
+    return frozenset(found)
+
+
+def _is_among(view: Readable, who: Member, given: HoldersRow | None) -> bool:
+    return given is not None and any(is_or_succeeds(view, who, box) for box in given.holders)
 
 
 def policy_entry(view: Readable, place: str) -> bytes:

@@ -45,7 +45,7 @@ class MedicalDesk(NodeDesk):
         return self._node.patients.ring(patient)
 
     def secrets(self) -> Mapping[bytes, BoxSecret]:
-        return self._node.opener.secrets()
+        return self._node.opener.business_secrets()
 
     async def patient(self, text: str) -> bytes:
         from p2pmed.medical.patient.search.naming import named_patient

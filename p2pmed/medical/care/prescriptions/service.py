@@ -99,6 +99,7 @@ from p2pmed.medical.care.prescriptions.questions import (
     refuse_alone,
     unanswered,
 )
+from p2pmed.medical.care.prescriptions.readers import readers_of
 from p2pmed.medical.care.prescriptions.renewals import NoteAside, check_prescription
 from p2pmed.medical.care.prescriptions.rows import Terms
 from p2pmed.medical.care.prescriptions.sentences import counted, why_not
@@ -739,8 +740,8 @@ class Prescriptions:
             prescribed=prescribed,
         )
         sheet = fitted(sheet)
-        readers = [self._node.consent.own_key(), *desk.readers_at(own_place(desk))]
-        readers += desk.readers_at(terms.pharmacy) if terms.pharmacy else []
+        is_sensitive = decided.key is not None or hints_at(prescribed.medicine) is not None
+        readers = readers_of(self._node, terms.pharmacy, is_sensitive=is_sensitive)
         place = Place(network=desk.network, patient=name, author=desk.key)
         body = PrescriptionIssue(
             terms=terms,

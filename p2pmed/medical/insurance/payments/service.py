@@ -76,6 +76,7 @@ from p2pmed.medical.insurance.payments.rules import (
 from p2pmed.medical.insurance.payments.statement_tables import STATEMENT, read_statement_table
 from p2pmed.medical.insurance.payments.statements import CHARS_MAX, Statement, summary_of, too_long
 from p2pmed.medical.offices import must_have_succeeded
+from p2pmed.medical.record.access.parties import pharmacy_keys_at
 from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.mesh.successors import with_predecessors
 from p2pmed.sentences import say, say_check
@@ -760,7 +761,7 @@ class Payments:
         root = funds.root
         new = [each for keeper in funds.keepers.values() for each in keeper.new]
         parties = dict.fromkeys(each.party for _, each in new)
-        readers = {party: desk.readers_at(party) for party in parties if party}
+        readers = {at: desk.readers_at(at) + pharmacy_keys_at(desk, at) for at in parties if at}
         parts = parts_of(new, root, self.own_books, readers.__getitem__, desk.entropy)
         first = () if after else wrap_key(root, [own.box_key])
         entries = await desk.by_size(len(new) * POSTING_BYTES, entries_of, parts, after, first)

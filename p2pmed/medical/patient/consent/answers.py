@@ -15,6 +15,7 @@ from p2pmed.values import Discreet, Moment, Value
 __all__ = [
     "Delegated",
     "OpenedCategory",
+    "PharmacyAccess",
     "PolicyNow",
     "ReaderRow",
     "ReadersOf",
@@ -91,6 +92,15 @@ class RenewedKey(Written, kw_only=True):
     """These read them."""
     not_renewed: tuple[bytes, ...] = ()
     """Patients who keep their keys, since this device does not manage their consent."""
+
+
+class PharmacyAccess(NotedAnswer, kw_only=True):
+    """The pharmacies that held a clinic's keys without being named, and what became of that."""
+
+    pharmacies: tuple[Device, ...]
+    """Empty if there was none."""
+    kept: bool
+    """Whether they keep the keys."""
 
 
 class UnsharedKeys(NotedAnswer, Discreet, kw_only=True):

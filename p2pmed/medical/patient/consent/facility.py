@@ -21,7 +21,12 @@ from p2pmed.medical.record.consent import EPOCHS, readers
 from p2pmed.medical.record.facilities import FacilityKey, FacilityPolicy, facility_keys, holds_key
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.policy import Audience, Policy
-from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.mesh.membership import MEMBERS, incarnations, member
+from p2pmed.mesh.pharmacies import (
+    is_pharmacy_beside_clinic,
+    pharmacies_beside_clinic,
+)
+from p2pmed.mesh.successors import is_or_succeeds, with_predecessors
 
 if TYPE_CHECKING:
     from p2pmed.aio.receipts import Receipt
@@ -56,6 +61,38 @@ class Facility:
         desk = self._node.desk
         return {k: box for k, box in self._at_place().items() if are_colleagues(desk, desk.key, k)}
 
+    def usual_holders(self) -> list[bytes]:
+        """The devices that get the facility's key if none are named: no pharmacy beside it."""
+        pharmacies = pharmacies_beside_clinic(self._node.state(), self.place)
+        return [each for each in self.staff() if each not in pharmacies or each == self._node.key]
+
+    def holders(self) -> list[bytes]:
+        """The working devices that have the facility's newest key."""
+        state, entry = self._node.state(), self._newest()
+        body = self._node.body(entry) if entry else None
+        if entry is None or not isinstance(body, FacilityKey):
+            return []
+        rows = ((device, member(state, device)) for device in self._at_place())
+        return [
+            device
+            for device, who in rows
+            if who and any(is_or_succeeds(state, who, each.grantee) for each in body.wraps)
+        ]
+
+    def is_named(self, pharmacy: bytes) -> bool:
+        """Whether a pharmacy got the facility's newest key because somebody named it."""
+        entry, line = self._newest(), with_predecessors(self._node.state(), pharmacy)
+        marks = {mark for each in line for mark in self._openings(each)}
+        # Every key refers to its own maker's log, which names nobody.
+        return bool(entry and entry.author not in line and marks.intersection(entry.envelope.refs))
+
+    def _openings(self, device: bytes) -> list[bytes]:
+        return [row.opened_by for row in incarnations(self._node.state(), device).values()]
+
+    def _newest(self) -> Entry | None:
+        rows = facility_keys(self._node.state(), self.place)
+        return self._node.find(rows[-1].entry) if rows else None
+
     def _at_place(self) -> dict[bytes, bytes]:
         place = self.place
         return {
@@ -65,14 +102,26 @@ class Facility:
         }
 
     async def publish(self, devices: Iterable[bytes] | None = None) -> Receipt:
-        """A new epoch of the facility's key for ``devices`` (device keys; ``None``: all staff).
+        """Make a new epoch of the facility's key for ``devices`` (device keys).
 
-        Raises ``LocalProtocolError`` if one of them is no member of this place, ``Denied`` if
-        the facility has a key that this device was not given.
+        ``None`` means all staff but a pharmacy beside the clinic. Raises ``LocalProtocolError`` if
+        one of them is no member of this place, ``Denied`` if the facility has a key that this
+        device was not given.
         """
+        pharmacies = pharmacies_beside_clinic(self._node.state(), self.place)
+        chosen = self.usual_holders() if devices is None else list(devices)
+        return await self._publish(chosen, named=[e for e in chosen if e in pharmacies])
+
+    async def republish(self, devices: Sequence[bytes]) -> Receipt:
+        """Renew the facility's key for some of its holders, without naming a pharmacy afresh."""
+        pharmacies = pharmacies_beside_clinic(self._node.state(), self.place)
+        named = [each for each in devices if each in pharmacies and self.is_named(each)]
+        return await self._publish(devices, named=named)
+
+    async def _publish(self, devices: Sequence[bytes], *, named: Sequence[bytes]) -> Receipt:
         place, staff = self.place, self._at_place()
         self._must_hold_key()
-        chosen = list(dict.fromkeys(self.staff() if devices is None else devices))
+        chosen = list(dict.fromkeys(devices))
         if not chosen or any(device not in staff for device in chosen):
             raise LocalProtocolError("a device that is not of this facility, or none")
         rows = facility_keys(self._node.state(), place)
@@ -88,7 +137,8 @@ class Facility:
         )
         body = FacilityKey(epoch=epoch, public=public, wraps=wraps)
         newest, own = lookups.facility_refs(self._node), lookups.log_ref(self._node)
-        refs = dict.fromkeys(filter(None, (own, *newest, *self._last_of_left_out(chosen))))
+        marks = (self._openings(each)[0] for each in named)
+        refs = dict.fromkeys(filter(None, (own, *newest, *marks, *self._last_of_left_out(chosen))))
         return (await self._node.submit_drafts([Draft(body=body, refs=tuple(refs))]))[-1]
 
     def _last_of_left_out(self, chosen: Sequence[bytes]) -> list[bytes]:
@@ -107,6 +157,12 @@ class Facility:
 
     def _must_hold_key(self) -> None:
         me = member(state := self._node.state(), self._node.key)
+        # The clinic would encrypt every new patient to a key that the pharmacy made.
+        if is_pharmacy_beside_clinic(state, me) and self._node.key not in self.holders():
+            raise Denied(
+                "a pharmacy does not manage the keys of the clinic beside it",
+                hint="run this on one of the clinic's computers",
+            )
         if me is not None and not holds_key(state, me):
             raise Denied(
                 "this device was not given its facility's key",

@@ -122,6 +122,6 @@ class RestrictedKeys:
         node, state = self._node, self._node.state()
         rows = facility_keys(state, own_place(node.desk))
         if not (given := HOLDERS.get(state, rows[-1].entry) if rows else None):
-            return list(node.consent.facility.staff())
+            return node.consent.facility.usual_holders()
         members = (each for each in MEMBERS.scan(state) if not each[1].revoked)
         return [device for device, row in members if box_id(row.box_key) in given.holders]

@@ -40,6 +40,7 @@ from p2pmed.medical.patient.audit.words import reads
 from p2pmed.medical.patient.consent.answers import (
     Delegated,
     OpenedCategory,
+    PharmacyAccess,
     PolicyNow,
     ReaderRow,
     ReadersOf,
@@ -58,12 +59,19 @@ from p2pmed.medical.patient.consent.forms import (
 )
 from p2pmed.medical.patient.consent.own_place import OwnPlace
 from p2pmed.medical.patient.consent.passphrases import Passphrases
+from p2pmed.medical.patient.consent.pharmacy_keys import PharmacyKeys
 from p2pmed.medical.patient.consent.readers import Reader, Readers
 from p2pmed.medical.patient.consent.requests import Asked, Requests
 from p2pmed.medical.patient.consent.resealing import Resealing
 from p2pmed.medical.patient.consent.restricted_keys import RestrictedKeys
 from p2pmed.medical.patient.consent.turning import Turning
-from p2pmed.medical.patient.consent.words import policy, renewed, shared_lines, unshared_lines
+from p2pmed.medical.patient.consent.words import (
+    pharmacy_lines,
+    policy,
+    renewed,
+    shared_lines,
+    unshared_lines,
+)
 from p2pmed.medical.patient.consent.words import readers as reader_lines
 from p2pmed.medical.record.access import lookups, visiting
 from p2pmed.medical.record.access.parties import emergency_key, newest_key, own_policy
@@ -165,6 +173,8 @@ class Consent:
         """Grants that this place's own devices lack."""
         self.restricted_keys = RestrictedKeys(node)
         """Restricted categories that this device has, and its facility lacks."""
+        self.pharmacy_keys = PharmacyKeys(node)
+        """The clinic's keys that a pharmacy of the same place holds."""
         self.turning = Turning(node)
         """Late records, sealed again."""
         self.passphrases = Passphrases(node)
@@ -836,10 +846,14 @@ class Consent:
             tuple[DeviceKey, ...], Says(help="instead of all staff's", items=32)
         ] = (),
     ) -> RenewedKey:
-        """Renew the key that this facility's devices share."""
+        """Renew the key that this facility's devices share.
+
+        A device that is only a pharmacy gets a clinic's key only if ``devices`` names it.
+        """
         receipt = await self.facility.publish(devices or None)
         reached(say("the facility's new key"), say("renew it again, for the other patients"))
         await self._node.catch_up()
+        await self._node.search.keys.follow_facility()
         given = await self.own_place.run()
         await self._node.catch_up()
         due, left = self.facility.due(), []
@@ -853,8 +867,19 @@ class Consent:
             place=self.facility.place,
             patients=len(due) - len(left) + given,
             not_renewed=tuple(left),
-            devices=tuple(map(self._node.desk.describe, devices or self.facility.staff())),
+            devices=tuple(map(self._node.desk.describe, devices or self.facility.usual_holders())),
         )
+
+    @act(ADMINISTRATOR, name="pharmacy", does="Save", words=pharmacy_lines)
+    async def separate_pharmacy(
+        self,
+        *,
+        keep: Annotated[bool, Says(help="it is part of the clinic, and keeps them")] = False,
+    ) -> PharmacyAccess:
+        """Take this clinic's keys back from a pharmacy that got them without being named."""
+        found = tuple(map(self._node.desk.describe, await self.pharmacy_keys.unnamed()))
+        await (self.pharmacy_keys.keep() if keep else self.pharmacy_keys.end())
+        return PharmacyAccess(pharmacies=found, kept=keep)
 
     @act(ADMINISTRATOR, name="unshared", words=unshared_lines)
     async def unshared(self) -> UnsharedKeys:

@@ -16,17 +16,25 @@ from contextvars import Context
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import P2pmedError
+from p2pmed.functions.finding import own_place
 from p2pmed.functions.upkeep import PAUSE_S, Upkeep
 from p2pmed.identity.sealing import box_id
 from p2pmed.medical.record.access.parties import are_colleagues
 from p2pmed.medical.record.consent import EPOCHS, rotation_due, successor_lacks_keys
-from p2pmed.medical.record.facilities import HOLDERS, FacilityKeyRow, facility_keys, holds_key
+from p2pmed.medical.record.facilities import (
+    HOLDERS,
+    FacilityKeyRow,
+    facility_keys,
+    holds_key,
+    keys_of_left_out_pharmacies,
+)
 from p2pmed.medical.record.grant_sources import wards_of
 from p2pmed.medical.record.lost_keys import LostKeys, granted_to, lost_keys
 from p2pmed.medical.record.patients import patient_keys, patient_row
 from p2pmed.medical.record.standing import has_made_key, is_managing, own_grants
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.successors import SUCCEED, is_or_succeeds
+from p2pmed.values import replace
 
 if TYPE_CHECKING:
     from p2pmed.kinds.registry import Member
@@ -87,11 +95,20 @@ class Turning:
             left = [patient for patient, _ in EPOCHS.scan(state)]
         else:
             left = [each for patient in self._left for each in (patient, *wards_of(state, patient))]
-        if (lost := lost_keys(state)) != self._lost:
+        if (lost := self._unsafe_keys()) != self._lost:
             left += granted_to(state, lost.dead | lost.exposed)
         self._lost = lost
         self._left = {patient: None for patient in left if self._is_due(patient, lost)}
         return [patient for patient in self._left if self._is_ours(patient)]
+
+    def _unsafe_keys(self) -> LostKeys:
+        """The keys that revoked devices hold, or a pharmacy from which this clinic took them."""
+        state = self._node.state()
+        lost, taken = (
+            lost_keys(state),
+            keys_of_left_out_pharmacies(state, own_place(self._node.desk)),
+        )
+        return replace(lost, exposed=lost.exposed | taken) if taken else lost
 
     def _is_due(self, patient: bytes, lost: LostKeys) -> bool:
         state, now = self._node.state(), self._node.desk.now_ms()
@@ -129,7 +146,7 @@ class Turning:
         state = self._node.state()
         if not patient or patient_row(state, patient) is None:
             return
-        lost = lost_keys(state)
+        lost = self._unsafe_keys()
         if (lost.exposed or self._is_due(patient, lost)) and self._is_ours(patient):
             # As background work: it is no part of the writer's request, and needs no role.
             await asyncio.create_task(self._renew_and_turn(patient), context=Context())
@@ -151,7 +168,7 @@ class Turning:
 
     async def _turn(self, patient: bytes) -> bool:
         await self._node.catch_up()
-        if not self._is_due(patient, lost_keys(self._node.state())):
+        if not self._is_due(patient, self._unsafe_keys()):
             return False
         with suppress(P2pmedError):  # locked, or a full disk: another time
             if self._may_turn(patient) and self._is_of_use(patient):
@@ -179,7 +196,7 @@ class Turning:
         given, staff = HOLDERS.get(state, rows[-1].entry), node.consent.facility.staff()
         if given and (new := _new_holders(state, rows, staff)):
             left = [key for key, box in staff.items() if box_id(box) in given.holders]
-            await node.consent.facility.publish([node.key, *left, *new])
+            await node.consent.facility.republish([node.key, *left, *new])
             await node.catch_up()
 
     async def _renew_facility_key(self) -> None:
@@ -193,9 +210,10 @@ class Turning:
         if holds_key(state, me) and (
             is_ours or are_colleagues(node.desk, node.key, rows[-1].author)
         ):
-            given, staff = HOLDERS.get(state, rows[-1].entry), node.consent.facility.staff()
-            left = [key for key, box in staff.items() if not given or box_id(box) in given.holders]
-            await node.consent.facility.publish([node.key, *left])
+            facility = node.consent.facility
+            is_known = HOLDERS.get(state, rows[-1].entry) is not None
+            left = facility.holders() if is_known else facility.usual_holders()
+            await facility.republish([node.key, *(e for e in left if e in facility.staff())])
             await node.catch_up()
 
     async def run(self) -> int:

@@ -71,6 +71,16 @@ def renewed(answer: Mapping[str, Any]) -> list[str]:
     return [*lines, *verdict_lines(answer)]
 
 
+def pharmacy_lines(answer: Mapping[str, Any]) -> list[str]:
+    """Say which pharmacies have lost or kept the clinic's keys."""
+    if not answer["pharmacies"]:
+        return [say("No pharmacy holds this clinic's keys without having been named.")]
+    names = joined(", ", map(who, answer["pharmacies"]))
+    if answer["kept"]:
+        return [say("{0} keeps this clinic's keys.", names)]
+    return [say("{0} no longer reads this clinic's records, and still fills prescriptions.", names)]
+
+
 def unshared_lines(answer: Mapping[str, Any]) -> list[str]:
     """Whose restricted entries would be shared, and with whom."""
     count = say("Patients whose closed entries only this computer reads: {0}", answer["patients"])

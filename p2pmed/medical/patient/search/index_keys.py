@@ -8,16 +8,19 @@ clauses 13 to 17.
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
-from p2pmed.errors import DecodeError, Denied, InvalidTransaction, LocalProtocolError
+from p2pmed.errors import DecodeError, Denied, InvalidTransaction, LocalProtocolError, P2pmedError
+from p2pmed.functions.upkeep import PAUSE_S, Upkeep
 from p2pmed.identity.credentials import common_place
 from p2pmed.identity.sealing import box_id
 from p2pmed.kinds.roles import CARERS
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.patient.search.index_table import IndexTable
+from p2pmed.medical.record.access.parties import are_colleagues, devices_at
 from p2pmed.medical.record.blind_index import (
     INDEX_PURPOSE,
     SCOPES,
@@ -32,6 +35,10 @@ from p2pmed.medical.record.keyring import KeyRing, Wrapped
 from p2pmed.medical.record.patients import WRAPS_MAX
 from p2pmed.medical.record.vault.face import KeptBox
 from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.mesh.pharmacies import (
+    is_pharmacy_beside_clinic,
+    pharmacies_beside_clinic,
+)
 from p2pmed.sentences import say
 
 if TYPE_CHECKING:
@@ -47,6 +54,8 @@ class IndexKeys:
         self._table = table
         self._rings: dict[bytes, KeyRing | None] = {}
         self._seen = -1
+        self._beginning = asyncio.Lock()
+        self.upkeep = Upkeep(node, "facility.key", "facility.join", "index.key")
 
     def own_place(self) -> str:
         """The place in this device's credential; empty if there is none."""
@@ -87,7 +96,8 @@ class IndexKeys:
             if may_begin(held, place) and self.current(use, held) is not None
         ]
         if not serving:
-            return None
+            own = self.current(use, self._private_place())
+            return None if own is None else (self._private_place(), own)
         return serving[-1] if use is IndexUse.LINKAGE else serving[0]
 
     async def begin(
@@ -95,21 +105,80 @@ class IndexKeys:
     ) -> Receipt:
         """Begin the index of a place (by default this device's own), for ``readers``.
 
-        ``readers`` are X25519 keys; by default those of all carers' devices of the place.
+        ``readers`` are X25519 keys; by default those of the facility's own devices.
         Raises ``Denied`` if the place is not this device's, or below it;
-        ``LocalProtocolError`` if there is one already.
+        ``LocalProtocolError`` if another device has begun it.
         """
         await self._table.refresh()
-        where = self.own_place() if place is None else place
+        where = self._default_place(use) if place is None else place
         if not may_begin(self.own_place(), where):
             raise Denied("an index is begun by its own place, or by one above it")
+        if use is IndexUse.SEARCH and (ring := self.current(use, where)):
+            # A search may have begun it before the program that does so itself.
+            return await self._publish(
+                use, where, ring, [self._node.keys.box_public, *(readers or ())]
+            )
         if scope_row(self._node.state(), scope_id(use, where)) is not None:
             raise LocalProtocolError(
                 "that place has an index", hint="whoever holds its keys can admit this device"
             )
-        keys = self._carers(where) if readers is None else list(readers)
+        keys = self._first_readers(where) if readers is None else list(readers)
         ring = self._made(use, where, 0)
         return await self._publish(use, where, ring, [self._node.keys.box_public, *keys])
+
+    def _default_place(self, use: IndexUse) -> str:
+        is_private = use is IndexUse.SEARCH and self._is_outsider()
+        return self._private_place() if is_private else self.own_place()
+
+    async def ensure(self) -> None:
+        """Begin a search index if this device has none, and no colleague has begun theirs."""
+        use, state = IndexUse.SEARCH, self._node.state()
+        if self.for_place(use, self.own_place()) or member(state, self._node.key) is None:
+            return
+        async with self._beginning:  # searches are readings, and run at once
+            if scope_row(self._node.state(), scope_id(use, self._default_place(use))) is None:
+                await self.begin(use)
+                await self._node.catch_up()
+
+    async def follow_facility(self) -> None:
+        """Give the search keys to new holders of the facility's key, and take them from a
+        pharmacy that has lost it. A device that was expelled from the search stays so.
+        """
+        await self._table.refresh()
+        use, place, state = IndexUse.SEARCH, self.own_place(), self._node.state()
+        if not (holders := self._holders()) or (ring := self.current(use, place)) is None:
+            return
+        ever = {
+            wrap.grantee for _, body in self._bodies(scope_id(use, place)) for wrap in body.wraps
+        }
+        if new := [key for key in holders if box_id(key) not in ever]:
+            await self._publish(use, place, ring, [self._node.keys.box_public, *new])
+        for row in pharmacies_beside_clinic(state, place).values():
+            if row.box_key not in holders and box_id(row.box_key) in await self.unnamed_readers():
+                await self.expel(use, place, row.box_key)
+                await self._node.catch_up()
+
+    async def unnamed_readers(self) -> set[bytes]:
+        """The key ids of those who search this place's index without a ``find admit`` for them."""
+        await self._table.refresh()
+        use, place = IndexUse.SEARCH, self.own_place()
+        if self.current(use, place) is None:
+            return set()
+        found = set(self._grantees(use, place))
+        for entry, body in self._bodies(scope_id(use, place)):
+            # Only an admission wraps to a single device that is not its author.
+            author = member(self._node.state(), entry.author)
+            if author and len(body.wraps) == 1:
+                found -= {body.wraps[0].grantee} - {box_id(author.box_key)}
+        return found
+
+    async def keep(self) -> None:
+        """Background task: share the search keys whenever the facility's key changes."""
+        async for _ in self.upkeep.turns(PAUSE_S):
+            try:
+                await self.follow_facility()
+            except P2pmedError:  # locked, or a full disk: the next news is another chance
+                self.upkeep.stir()
 
     async def admit(self, use: IndexUse, place: str, reader: bytes) -> Receipt:
         """Let the holder of the X25519 key ``reader`` search.
@@ -170,11 +239,57 @@ class IndexKeys:
         vault = self._node.sessions.vault
         return index_ring(use, place, self._node.desk.entropy, epoch=epoch, keeper=vault)
 
-    def _carers(self, place: str) -> list[bytes]:
-        rows = [row for _, row in MEMBERS.scan(self._node.state()) if not row.revoked]
-        return [
-            row.box_key for row in rows if row.place == place and not CARERS.isdisjoint(row.roles)
-        ]
+    def _first_readers(self, place: str) -> list[bytes]:
+        """The encryption keys of the facility at ``place``: they get an index that is begun."""
+        if place != self.own_place():
+            return [row.box_key for row in devices_at(self._node.desk, place).values()]
+        state, found = self._node.state(), self._holders()
+        for device, row in MEMBERS.scan(state):
+            is_carer = row.place == place and not row.revoked and CARERS.intersection(row.roles)
+            if is_carer and self._is_colleague(device):
+                found.append(row.box_key)
+        return found
+
+    def _is_colleague(self, device: bytes) -> bool:
+        """Whether a device of this place is of this facility, and no pharmacy beside it."""
+        desk = self._node.desk
+        if not self.own_place():  # a network without places has one index
+            return not desk.is_invited(device)
+        is_apart = is_pharmacy_beside_clinic(desk.state(), member(desk.state(), device))
+        return not is_apart and are_colleagues(desk, desk.key, device)
+
+    def _holders(self) -> list[bytes]:
+        """The encryption keys of the devices with which this one shares the facility's key."""
+        holders = self._node.consent.facility.holders() if self.own_place() else []
+        rows = (member(self._node.state(), each) for each in holders)
+        return [row.box_key for row in rows if row] if self._node.key in holders else []
+
+    def _private_place(self) -> str:
+        """The name of an index for this device alone; it lies below the device's place."""
+        return f"{self.own_place()}/{self._node.key.hex()[:8]}".removeprefix("/")
+
+    def _is_outsider(self) -> bool:
+        """Whether the index of this device's place is not, or would not be, its facility's."""
+        node = self._node
+        if is_pharmacy_beside_clinic(node.state(), member(node.state(), node.key)):
+            return True
+        if node.desk.is_invited(node.key):
+            there = (
+                key for key, row in MEMBERS.scan(node.state()) if row.place == self.own_place()
+            )
+            if not all(map(node.desk.is_invited, there)):
+                return True
+        scope = scope_id(IndexUse.SEARCH, self.own_place())
+        return any(self._table.key_entries(scope)) and not self._bodies(scope)
+
+    def _is_claimed(self, author: bytes, body: IndexKey) -> bool:
+        """Whether an invited stranger made these keys of an index that serves this place."""
+        desk = self._node.desk
+        if not may_begin(body.place, self.own_place()) or are_colleagues(desk, desk.key, author):
+            return False
+        who = member(desk.state(), author)
+        is_recovered = who is not None and box_id(who.box_key) in self._node.sessions.boxes()
+        return desk.is_invited(author) and not is_recovered
 
     async def _publish(
         self, use: IndexUse, place: str, ring: KeyRing, keys: Iterable[bytes]
@@ -206,7 +321,7 @@ class IndexKeys:
             author = member(state, entry.author) if entry else None
             if entry is None or author is None or not isinstance(body, IndexKey):
                 continue
-            if may_begin(author.place, body.place):
+            if may_begin(author.place, body.place) and not self._is_claimed(entry.author, body):
                 found.append((entry, body))
         return found
 

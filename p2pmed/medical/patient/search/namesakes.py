@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, Protocol
 
-from p2pmed.errors import ConfigError, Denied
+from p2pmed.errors import ConfigError
 from p2pmed.functions.purposes import reads_to, scope
 from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.fhir.resources import without_files
@@ -113,8 +113,10 @@ async def shown(node: Records, found: list[FoundPatient]) -> list[FoundPatient]:
 async def _by_tokens(node: NamesakesContext, raw: bytes) -> list[bytes]:
     """The patients found by name and birth date, for use while many are still unread."""
     name, birth = describe_person(raw)["name"], birth_as_written(raw)
+    if not await node.search.has_index():  # a program may mean to begin it for chosen readers
+        return []
     try:
         found = await node.search.patients(name=name, birth=birth, beginnings=False)
-    except (ConfigError, Denied):  # no name, or no index
+    except ConfigError:  # no name
         return []
     return [each.patient for each in found.patients]

@@ -157,8 +157,8 @@ class Search:
         ``birth`` as ``YYYY-MM-DD``, where day and month may be swapped. Without ``indexing`` new
         records are not added to the shared index first, which writes their patients' pseudonyms.
 
-        Raises ``ConfigError`` if nothing is asked for or a text is too long, ``Denied`` if this
-        device holds no index key. Cancelling changes nothing.
+        Raises ``ConfigError`` if nothing is asked for or a text is too long, ``Denied`` if a
+        colleague has begun the index, and not shared it. Cancelling changes nothing.
         """
         asked = PersonQuery.of(name=name, birth=birth, number=identifier, phone=phone)
         if not 1 <= limit <= FOUND_MAX:
@@ -312,14 +312,21 @@ class Search:
         await self._node.views.refresh(NAMES)
         return born_since(self._node.views, day.isoformat())
 
+    async def has_index(self) -> bool:
+        """Whether this device holds keys of a search index; the first search begins one."""
+        await self.table.refresh()
+        return bool(self.keys.held(IndexUse.SEARCH))
+
     async def _prepare(self, *, indexing: bool = True) -> None:
         self._node.sessions.must_be_open()
         await self._node.catch_up()
         await self.table.refresh()
+        if indexing:
+            await self.keys.ensure()
         if not self.keys.held(IndexUse.SEARCH):
             raise Denied(
                 "this device holds no key of a search index",
-                hint="`p2pmed find begin` makes one for its place, or a colleague admits it",
+                hint="run `p2pmed patient facility` on a computer of the clinic that can search",
             )
         if indexing:
             await self.index(INDEX_BY_THE_WAY)

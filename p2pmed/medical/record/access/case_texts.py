@@ -24,7 +24,12 @@ from p2pmed.medical.fhir.resources import Resource
 from p2pmed.medical.fhir.secrecy import hints_at
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.medicine_names import open_keys
-from p2pmed.medical.record.access.parties import are_colleagues, devices_at, shared_key
+from p2pmed.medical.record.access.parties import (
+    are_colleagues,
+    devices_at,
+    pharmacy_keys_at,
+    shared_key,
+)
 from p2pmed.medical.record.access.pieces import must_be_whole
 from p2pmed.medical.record.access.restricting import decide_entry, with_category
 from p2pmed.medical.record.access.role_limit import require_role_for, role_limit
@@ -47,6 +52,9 @@ from p2pmed.medical.record.sealed import (
     seal_body,
 )
 from p2pmed.mesh.membership import member
+from p2pmed.mesh.pharmacies import (
+    is_only_pharmacy,
+)
 from p2pmed.sentences import say
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
@@ -93,10 +101,11 @@ def facility_parties(desk: Desk, place: str) -> list[bytes]:
     """
     if listed := desk.listed_places().get(place):
         return list(listed.keys)
-    devices = devices_at(desk, place)
-    if devices and (shared := shared_key(desk, next(iter(devices)))):
-        return [shared]
-    found = [row.box_key for row in devices.values()]
+    devices, me = devices_at(desk, place), member(desk.state(), desk.key)
+    shared = shared_key(desk, next(iter(devices))) if devices else None
+    found = [shared] if shared else [row.box_key for row in devices.values()]
+    if me and me.place == place and is_only_pharmacy(me):  # it reads what it writes for its place
+        found = list(dict.fromkeys((*pharmacy_keys_at(desk, place), *found)))
     if not found:
         raise LocalProtocolError(
             "no clinic, hospital or pharmacy of that place is known here",

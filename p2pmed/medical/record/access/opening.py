@@ -49,7 +49,7 @@ from p2pmed.medical.record.access.role_limit import require_role_for, role_limit
 from p2pmed.medical.record.consent import EPOCH_KEYS, Grant, Purpose, readers
 from p2pmed.medical.record.consent import grants as all_grants
 from p2pmed.medical.record.drafts import wraps_in
-from p2pmed.medical.record.facilities import FacilityKey, facility_keys
+from p2pmed.medical.record.facilities import FacilityKey, facility_keys, is_left_out_pharmacy
 from p2pmed.medical.record.holding import PatientSecrets
 from p2pmed.medical.record.keyring import CACHE_PATIENTS_MAX, Category, KeyRing
 from p2pmed.medical.record.patients import patient_keys, patient_row
@@ -163,6 +163,8 @@ class Opener:
         self._unlocked: OrderedDict[tuple[bytes, Category, bytes], bytes] = OrderedDict()
         """Secrets of locks, by patient, category and the person to whom they were told."""
         self._facility: tuple[Stamp, dict[bytes, KeptBox], Stamp] = ((), {}, ())
+        self._is_left_out = False
+        """Whether this is a pharmacy whose clinic has taken its keys back."""
         self._unshared: set[bytes] = set()
         """Patients whose keys were opened within ``lasting``, and asked for by nobody else."""
         self._checked: set[bytes] = set()
@@ -283,11 +285,19 @@ class Opener:
 
         They can be used and not be read. Raises ``Locked``.
         """
-        found = {**self._node.sessions.boxes(), **self._facility_secrets()}
+        shared = self._facility_secrets()
+        found = {**self._node.sessions.boxes(), **({} if self._is_left_out else shared)}
         if (lent := self.hand(patient)) is None:
             return found
         publics = [box_public(secret) for secret in lent.box_secrets().values()]
         return {**found, **self._node.sessions.vault.kept(publics)}
+
+    def business_secrets(self) -> dict[bytes, KeptBox]:
+        """The secret keys for prescriptions, receipts and the like, by key id.
+
+        A pharmacy that no longer reads its clinic's records keeps the earlier keys for these.
+        """
+        return {**self._node.sessions.boxes(), **self._facility_secrets()}
 
     def open_ring(
         self, box: KeptBox | KeptTogether, wrapped: bytes, patient: bytes, purpose: str
@@ -327,6 +337,7 @@ class Opener:
                     )
                     found.update(vault.kept(publics))
         self._facility = (stamp, found, seen)
+        self._is_left_out = is_left_out_pharmacy(state, me)
         return found
 
     def now_ms(self) -> int:

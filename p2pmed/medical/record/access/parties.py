@@ -2,26 +2,40 @@
 
 Devices that a person enrolled at one place are one facility. A device that enrolled itself by an
 invitation is a facility of its own, whoever else took the same place (``mesh/invited.py``).
-A replacement is of its predecessor's facility.
+A replacement is of its predecessor's facility. A pharmacy beside a clinic gets none of the clinic's
+keys unless somebody names it (``mesh/pharmacies.py``).
 """
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import LocalProtocolError
 from p2pmed.identity.sealing import box_id
 from p2pmed.kinds.registry import Member
 from p2pmed.kinds.roles import CARERS
 from p2pmed.medical.record.emergency import emergency_keys, emergency_of
-from p2pmed.medical.record.facilities import facility_keys, facility_of, policy_entry, policy_of
+from p2pmed.medical.record.facilities import (
+    facility_keys,
+    facility_of,
+    is_left_out_pharmacy,
+    policy_entry,
+    policy_of,
+)
 from p2pmed.medical.record.policy import Policy
 from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.mesh.pharmacies import (
+    is_pharmacy_beside_clinic,
+    pharmacies_beside_clinic,
+)
 from p2pmed.mesh.successors import acts_as
 from p2pmed.sentences import say
 
 if TYPE_CHECKING:
     from p2pmed.functions.desk import Desk
+
+PHARMACIES_MAX: Final = 3
+"""Further pharmacies of one place open a prescription by its paper."""
 
 
 def are_colleagues(desk: Desk, device: bytes, other: bytes) -> bool:
@@ -46,6 +60,7 @@ def devices_at(desk: Desk, place: str) -> dict[bytes, Member]:
         for device, row in MEMBERS.scan(desk.state())
         if row.place == place and not row.revoked and not CARERS.isdisjoint(row.roles)
     }
+    found = _without_pharmacies(desk, found)
     if len(found) < 2:
         return found
     if enrolled := {key: row for key, row in found.items() if not desk.is_invited(key)}:
@@ -56,8 +71,29 @@ def devices_at(desk: Desk, place: str) -> dict[bytes, Member]:
     )
 
 
+def _without_pharmacies(desk: Desk, devices: dict[bytes, Member]) -> dict[bytes, Member]:
+    state = desk.state()
+    kept = {key: row for key, row in devices.items() if not is_pharmacy_beside_clinic(state, row)}
+    # An invited device cannot take an enrolled pharmacy's place by calling itself a clinic there.
+    is_claimed = 0 < len(kept) < len(devices) and all(map(desk.is_invited, kept))
+    return devices if is_claimed else kept
+
+
+def pharmacy_keys_at(desk: Desk, place: str) -> list[bytes]:
+    """The X25519 keys of the enrolled pharmacies that share ``place`` with a clinic."""
+    there = pharmacies_beside_clinic(desk.state(), place)
+    found = [row.box_key for key, row in there.items() if not desk.is_invited(key)]
+    return found[:PHARMACIES_MAX]
+
+
 def shared_key(desk: Desk, device: bytes) -> bytes | None:
     """The newest key that the facility of ``device`` has made for itself, or ``None``."""
+    if is_left_out_pharmacy(desk.state(), member(desk.state(), device)):
+        return None
+    return _newest_by_colleague(desk, device)
+
+
+def _newest_by_colleague(desk: Desk, device: bytes) -> bytes | None:
     rows = reversed(facility_keys(desk.state(), _place(desk, device)))
     return next((row.public for row in rows if are_colleagues(desk, device, row.author)), None)
 
@@ -73,7 +109,7 @@ def newest_key(desk: Desk, key: bytes) -> bytes:
     state, name = desk.state(), box_id(key)
     if place := facility_of(state, name):
         maker = next(row.author for row in facility_keys(state, place) if row.public == key)
-        return shared_key(desk, maker) or key
+        return _newest_by_colleague(desk, maker) or key
     for row in emergency_keys(state, emergency_of(state, name) or ""):
         if row.public == key and (entry := desk.find(row.entry)):
             return emergency_key(desk, entry.author) or key

@@ -323,13 +323,11 @@ async def test_a_neighbour_s_index_key_is_not_used(place: str) -> None:
 
 
 async def test_what_cannot_be_asked_is_refused_with_a_hint() -> None:
-    """Nothing, too much, no date; and no key."""
+    """Nothing, too much, no date. A missing index is begun instead."""
     async with local_network("clinic") as network:
         (node,) = network.nodes
-        with pytest.raises(Denied) as denied:
-            await node.search.patients(name="Wang")
-        assert denied.value.hint
-        await node.search.keys.begin(IndexUse.SEARCH)
+        assert (await node.search.patients(name="Wang")).patients == ()
+        await node.search.keys.begin(IndexUse.SEARCH)  # as programs of earlier releases do
         for asked in ({}, {"name": "x" * 300}, {"birth": "yesterday"}, {"name": "..."}):
             with pytest.raises(ConfigError):
                 await node.search.patients(**asked)  # type: ignore[arg-type]
