@@ -5,8 +5,7 @@ Shown: a body, a check that refuses by name, an apply that writes; the same verd
 
 from __future__ import annotations
 
-from p2pmed import View, Wire
-from p2pmed.medical import Act, Kind, Rejection
+from p2pmed.kinds import Act, Rejection, Table, View, Wire, transaction
 from p2pmed.testing import local_network, run
 
 
@@ -19,32 +18,23 @@ class FridgeReading(Wire):
     """Readings of one fridge are numbered from 1, without a gap."""
 
 
-def row(fridge: str) -> bytes:
-    """Own rows begin with ``x/`` and the type's name, which no other type uses."""
-    return b"x/fridge.reading/" + fridge.encode()
+LAST = Table("fridge.last", FridgeReading)
 
 
 def check(act: Act[FridgeReading], view: View) -> Rejection | None:
-    last = int.from_bytes(view.get(row(act.body.fridge)) or b"", "big")
-    return None if act.body.number == last + 1 else Rejection.REFERENCE_MISMATCH
+    last = LAST.get(view, act.body.fridge.encode())
+    expected = last.number + 1 if last else 1
+    return None if act.body.number == expected else Rejection.REFERENCE_MISMATCH
 
 
-def apply(act: Act[FridgeReading], view: View) -> None:
-    view.put(row(act.body.fridge), act.body.number.to_bytes(8, "big"))
-
-
-FRIDGE_READING = Kind(
-    name="fridge.reading",
-    body=FridgeReading,
-    check=check,
-    apply=apply,
-    roles=frozenset({"clinic", "pharmacy"}),
-    rules="Refused `reference_mismatch` unless the number is the next one.",
-)
+@transaction("fridge.reading", FridgeReading, check, roles={"clinic", "pharmacy"})
+def read_fridge(act: Act[FridgeReading], view: View) -> None:
+    """Refused `reference_mismatch` unless the number is the next one."""
+    LAST.put(view, act.body, act.body.fridge.encode())
 
 
 async def main() -> None:
-    async with local_network("clinic", "clinic", kinds=[FRIDGE_READING]) as network:
+    async with local_network("clinic", "clinic", kinds=[read_fridge]) as network:
         await network.found_mesh()
         mu, tam = network.nodes
         for node, number in ((mu, 1), (tam, 2), (tam, 7)):

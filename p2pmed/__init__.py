@@ -1,19 +1,19 @@
 """Village clinics form mesh ledgers on a LAN without internet, and sync with the county later.
 
 >>> import p2pmed
->>> from p2pmed.medical import Dispense
->>> async def main():
+>>> from p2pmed.medical import ClinicVisit, Measurements
+>>> async def record_fever(patient: bytes) -> None:
 ...     async with p2pmed.open_node("clinic-a", passphrase="...") as node:
-...         receipt = await node.submit(Dispense(...))
-...         await receipt.final(timeout=5)
+...         visit = ClinicVisit(complaints=("Fever",), measurements=Measurements(temperature=38.6))
+...         saved = await node.visits.save(patient, visit)
+...         await saved.receipt.final(timeout=5)
 
 Heavy packages load when a node opens, not here.
 """
 
 from __future__ import annotations
 
-from importlib import import_module
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from p2pmed import _bundle  # noqa: F401 (it names the applications that ship with p2pmed)
 from p2pmed.errors import (
@@ -36,6 +36,7 @@ from p2pmed.errors import (
     RemoteProtocolError,
     StorageError,
 )
+from p2pmed.exports import on_demand
 
 if TYPE_CHECKING:
     from p2pmed._bundle import Application, Node, NodeThread, connect, join, open_node
@@ -164,84 +165,16 @@ __all__ = [
     "start_from_kit",
 ]
 
-_WHERE = {
-    "Alarm": "p2pmed.node.core.events",
-    "Answer": "p2pmed.mesh.machines.results",
-    "Application": "p2pmed.node.application",
-    "Change": "p2pmed.mesh.own_machine",
-    "Compacted": "p2pmed.mesh.machines.history",
-    "Config": "p2pmed.node.home.config",
-    "Draft": "p2pmed.node.core.events",
-    "Files": "p2pmed.node.joining.files",
-    "FinalPlace": "p2pmed.aio.receipts",
-    "Happening": "p2pmed.node.node",
-    "Holding": "p2pmed.node.admin.mesh_answers",
-    "Lease": "p2pmed.mesh.own_machine",
-    "LeaseLost": "p2pmed.mesh.own_machine",
-    "Machine": "p2pmed.mesh.own_machine",
-    "MeshDevice": "p2pmed.node.admin.status_types",
-    "MeshEngine": "p2pmed.node.admin.meshes",
-    "MeshLearner": "p2pmed.node.admin.status_types",
-    "MeshMotion": "p2pmed.node.admin.status_types",
-    "MeshPolicy": "p2pmed.sync.founding",
-    "MeshProgram": "p2pmed.node.admin.status_types",
-    "MeshSeat": "p2pmed.node.admin.status_types",
-    "MeshStatus": "p2pmed.node.admin.status_types",
-    "MeshWait": "p2pmed.node.admin.status_types",
-    "Message": "p2pmed.node.joining.topics",
-    "NamedLedger": "p2pmed.node.admin.status_types",
-    "Neighbour": "p2pmed.node.admin.neighbours",
-    "SyncStatus": "p2pmed.node.admin.sync",
-    "Node": "p2pmed.node.node",
-    "NodeThread": "p2pmed.node.joining.node_thread",
-    "OpenDiscrepancy": "p2pmed.node.admin.status_types",
-    "Outcome": "p2pmed.mesh.machines.results",
-    "Overturned": "p2pmed.mesh.machines.results",
-    "Pairing": "p2pmed.node.laptops.pairing",
-    "PeerBehind": "p2pmed.node.admin.neighbours",
-    "PeerDown": "p2pmed.node.admin.neighbours",
-    "PeerEqual": "p2pmed.node.admin.neighbours",
-    "PeerUp": "p2pmed.node.admin.neighbours",
-    "PersonKeys": "p2pmed.identity.persons",
-    "Receipt": "p2pmed.aio.receipts",
-    "RequestNotes": "p2pmed.functions.notes",
-    "RowConflict": "p2pmed.mesh.machines.results",
-    "RowVersion": "p2pmed.mesh.machines.results",
-    "Rows": "p2pmed.mesh.own_machine",
-    "StaffRole": "p2pmed.functions.roles",
-    "Status": "p2pmed.node.admin.status",
-    "Topic": "p2pmed.node.joining.topics",
-    "View": "p2pmed.ledger.state",
-    "Wire": "p2pmed.wire.codec",
-    "answer_request": "p2pmed.node.home.setup",
-    "command": "p2pmed.mesh.own_machine",
-    "connect": "p2pmed.node.life.connecting",
-    "create_issuing_key": "p2pmed.node.laptops.issuing",
-    "create_network": "p2pmed.node.home.setup",
-    "enrol": "p2pmed.node.home.setup",
-    "init_home": "p2pmed.node.home.setup",
-    "invite": "p2pmed.node.joining.invitations",
-    "join": "p2pmed.node.joining.joining",
-    "mount": "p2pmed.web.server",
-    "open_node": "p2pmed.node.node",
-    "pair": "p2pmed.node.laptops.pairing",
-    "start_from_kit": "p2pmed.node.kits.starting",
-}
-"""Where a public name lives; it is imported when it is first used."""
-
-
 if not TYPE_CHECKING:  # or type checkers would accept every misspelt name
-
-    def __getattr__(name: str) -> Any:
-        module = _WHERE.get(name)
-        if module is None:
-            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-        from p2pmed.exports import loading
-
-        with loading():
-            value = getattr(import_module(module), name)
-        globals()[name] = value
-        return value
+    __getattr__ = on_demand(
+        globals(),
+        Application="p2pmed.node.application",
+        Node="p2pmed.node.node",
+        NodeThread="p2pmed.node.joining.node_thread",
+        connect="p2pmed.node.life.connecting",
+        join="p2pmed.node.joining.joining",
+        open_node="p2pmed.node.node",
+    )
 
 
 def __dir__() -> list[str]:

@@ -61,11 +61,12 @@ def _imports_in(code: CodeType) -> dict[str, tuple[str, str]]:
     return found
 
 
-def on_demand(package: dict[str, Any]) -> Callable[[str], Any]:
+def on_demand(package: dict[str, Any], **modules: str) -> Callable[[str], Any]:
     """A ``__getattr__`` for the package with these globals.
 
     It provides each name of ``__all__`` as the package imports it under ``if TYPE_CHECKING``, so
     programs get exactly what type checkers see. The package itself must call this.
+    ``modules`` has the real module of each name that type checkers take from a stub.
     """
     code = sys._getframe(1).f_code  # a frozen program has no source to read them from
     origins = cache(partial(_imports_in, code))
@@ -73,7 +74,7 @@ def on_demand(package: dict[str, Any]) -> Callable[[str], Any]:
     def get(name: str) -> Any:
         if name not in package["__all__"]:
             raise AttributeError(f"module {package['__name__']!r} has no attribute {name!r}")
-        module, own = origins()[name]
+        module, own = (modules[name], name) if name in modules else origins()[name]
         package[name] = getattr(imported(module), own)
         return package[name]
 

@@ -24,7 +24,7 @@ import p2pmed.functions
 from p2pmed import medical
 from p2pmed.medical.record.access.patient_keys import Hand
 
-PUBLIC = ("p2pmed", "p2pmed.medical", "p2pmed.functions", "p2pmed.testing")
+PUBLIC = ("p2pmed", "p2pmed.kinds", "p2pmed.medical", "p2pmed.functions", "p2pmed.testing")
 HEAVY = ("aiohttp", "aiosqlite", "cryptography", "nacl", "sqlite3", "uvloop", "zeroconf")
 
 

@@ -1,4 +1,4 @@
-"""Write the reference pages that are committed: the library's interface, and one for each function.
+"""Write the reference pages that are committed: the interface, the types, and each function.
 
 Run ``make reference`` after changing an operation or a public docstring; a test compares the pages.
 """
@@ -9,6 +9,7 @@ from pathlib import Path
 
 import function_pages
 import library_page
+import transaction_types
 
 REFERENCE = Path(__file__).parents[1] / "reference"
 NOTE = "<!-- Generated from the code by `make reference`. Do not edit. -->\n\n"
@@ -17,6 +18,7 @@ NOTE = "<!-- Generated from the code by `make reference`. Do not edit. -->\n\n"
 def pages() -> dict[Path, str]:
     """Each page's path and text."""
     made = {REFERENCE / "library.md": library_page.page()}
+    made[REFERENCE / "transaction-types.md"] = transaction_types.overview()
     made |= {REFERENCE / "functions" / name: text for name, text in function_pages.pages().items()}
     return {path: NOTE + text for path, text in made.items()}
 

@@ -18,22 +18,28 @@ from docstrings import cell, markdown
 HEAD = """\
 # The library's Python interface
 
-What `p2pmed` exports, what applications build on in `p2pmed.functions`, and the test tools.
+What `p2pmed` exports, what applications build on in `p2pmed.kinds` and `p2pmed.functions`,
+and the test tools.
 The medical services have [a page each](functions/index.md).
 """
-PACKAGES = ("p2pmed", "p2pmed.functions", "p2pmed.testing")
+PACKAGES = ("p2pmed", "p2pmed.kinds", "p2pmed.functions", "p2pmed.testing")
 STREAMS = ("AsyncIterator[", "AsyncGenerator[")
 Definition = ast.FunctionDef | ast.AsyncFunctionDef
 
 
 def page() -> str:
     """The whole page."""
-    parts = [HEAD]
+    parts, listed = [HEAD], list[Any]()
     for package in PACKAGES:
         module = importlib.import_module(package)
         parts.append(f"## {package}\n")
         named = {name: getattr(module, name) for name in sorted(module.__all__, key=str.lower)}
-        defined = {name: found for name, found in named.items() if _source_of(found)}
+        defined = {
+            name: found
+            for name, found in named.items()
+            if _source_of(found) and found not in listed
+        }
+        listed += defined.values()
         parts += [_entry(name, found) for name, found in defined.items()]
         if others := [f"`{name}`" for name in named if name not in defined]:
             parts.append(f"### Other names of {package}\n\n{', '.join(others)}.\n")

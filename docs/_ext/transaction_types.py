@@ -6,9 +6,11 @@ the sentences are the kinds' own ``rules`` and those of the refusals.
 
 from __future__ import annotations
 
+import sys
 import types
 import typing
 from collections.abc import Iterable, Iterator
+from pathlib import Path
 from typing import Annotated, Any, Final
 
 import msgspec
@@ -20,7 +22,7 @@ from p2pmed.ledger.state import APPLIED
 from p2pmed.medical import kinds
 from p2pmed.wire import codec
 
-__all__ = ["page"]
+__all__ = ["overview", "page"]
 
 _NAMED: Final[tuple[tuple[Any, str], ...]] = (
     (fields.Gtin, "GTIN-14"),
@@ -39,7 +41,7 @@ _NAMED: Final[tuple[tuple[Any, str], ...]] = (
 _PLAIN: Final = {int: "integer", str: "text", bytes: "bytes", bool: "yes or no", Any: "rule"}
 
 _HEAD: Final = """\
-# Transaction types
+# Fields and rules of the transaction types
 
 *Ordered* types count when final and read *provisional* before; *mergeable* ones count as soon as
 they are stored.
@@ -49,6 +51,40 @@ Any type may be refused for the general reasons, `unknown_type` to `role_missing
 An ordered type is refused `author_expired` when the author's credential has expired by block
 time; a mergeable one is not, because care that was given is recorded.
 """
+
+
+_ROOT: Final = Path(fields.__file__).parents[1]
+_OVERVIEW: Final = """\
+# Transaction types
+
+Everything that a node writes is a *transaction*: a signed entry with a type and a body.
+A *record* is one FHIR resource about a patient, such as a diagnosis, encrypted inside a transaction
+of the type `record.add`; the record's id is that transaction's.
+A correction is a `record.amend`.
+So a visit has no type of its own: it is several records that are stored together.
+The other types hold what the ledger must read in order to check it, such as packs, grants and
+claims.
+
+The [services](functions/index.md) write these transactions for you, and a program can
+[declare its own types](../library/own-transaction.md).
+An *ordered* type counts once it is final, and a *mergeable* one as soon as it is stored.
+Files are below `p2pmed/`; `make docs` adds a page with each type's fields and rules.
+
+| type | counts | class of its body | file |
+|---|---|---|---|"""
+
+
+def overview() -> str:
+    """Markdown: one line for each type, with its class and file."""
+    return "\n".join([_OVERVIEW, *map(_line, Registry(kinds())), ""])
+
+
+def _line(kind: Kind[Any]) -> str:
+    file = Path(sys.modules[kind.body.__module__].__file__ or "").relative_to(_ROOT).as_posix()
+    version = f", version {kind.version}" if kind.version > 1 else ""
+    counts = "ordered" if kind.ordered else "mergeable"
+    link = f"[{file}](../../p2pmed/{file})"
+    return f"| `{kind.name}`{version} | {counts} | `{kind.body.__name__}` | {link} |"
 
 
 def page() -> str:

@@ -4,7 +4,7 @@ import json
 from collections.abc import Iterator, Sequence
 from typing import Annotated, Any
 
-from p2pmed import Wire
+from p2pmed import Wire, kinds
 from p2pmed.functions import (
     Desk,
     Erased,
@@ -20,7 +20,7 @@ from p2pmed.functions import (
     Written,
     act,
 )
-from p2pmed.medical import Demographics, Kind, PatientName
+from p2pmed.medical import Demographics, PatientName
 from p2pmed.testing import local_network, run
 
 
@@ -31,19 +31,16 @@ class BedTaken(Wire):
     bed: int
 
 
-def row(ward: str) -> bytes:
-    return b"x/ward.bed/" + ward.encode()
+LAST = kinds.Table("ward.last_bed", BedTaken)
 
 
-KINDS = [
-    Kind(
-        name="ward.bed_taken",
-        body=BedTaken,
-        check=lambda taken, view: None,
-        apply=lambda taken, view: view.put(row(taken.body.ward), str(taken.body.bed).encode()),
-        rules="Never refused.",
-    )
-]
+@kinds.transaction("ward.bed_taken", BedTaken)
+def take_bed(taken: kinds.Act[BedTaken], view: kinds.View) -> None:
+    """Never refused."""
+    LAST.put(view, taken.body, taken.body.ward.encode())
+
+
+KINDS = [take_bed]
 
 
 def births(record: OpenedRecord) -> Iterator[tuple[str, str]]:
@@ -92,8 +89,8 @@ class Beds:
     @act(example="B")
     def last(self, ward: str) -> Bed:
         """Which bed was taken last."""
-        raw = self._desk.state().get(row(ward))
-        return Bed(int(raw) if raw else None)
+        taken = LAST.get(self._desk.state(), ward.encode())
+        return Bed(taken.bed if taken else None)
 
     @act(example="2020-01-01")
     async def born(self, since: str) -> Counted:

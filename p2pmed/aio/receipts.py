@@ -14,8 +14,10 @@ from typing import TYPE_CHECKING
 
 from p2pmed.errors import counted
 from p2pmed.functions.notes import RequestNotes, notes_on
+from p2pmed.kinds.reasons import Rejection
 from p2pmed.ledger.state import Verdict
 from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.mesh.own_types import failure_of
 from p2pmed.mesh.posts import message_id
 from p2pmed.values import Value
 
@@ -147,7 +149,9 @@ class Receipt:
     @property
     def meaning(self) -> str:
         """Why the transaction was refused, as a sentence for people; empty if it was applied."""
-        return self._node.meaning(self.verdict.code)
+        code = self.verdict.code
+        failure = failure_of(self._entry.id) if code == Rejection.MALFORMED else ""
+        return failure or self._node.meaning(code)
 
     @property
     def level(self) -> str:

@@ -1,1 +1,44 @@
-"""What any type of transaction is made of: its fields, rules, tables, refusals and editions."""
+"""Declare transaction types: a body, its rules, and the tables that they write.
+
+>>> from p2pmed.kinds import Act, Table, View, Wire, transaction
+>>> class Refuelled(Wire):
+...     litres: int
+>>> FUEL = Table("van.fuel", Refuelled)
+>>> @transaction("van.refuel", Refuelled, roles={"clinic"})
+... def refuel(act: Act[Refuelled], view: View) -> None:
+...     FUEL.add(view, act.body, act.entry.id)
+
+The built-in types are declared the same way; ``docs/reference/transaction-types.md`` lists them.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from p2pmed.exports import on_demand
+
+if TYPE_CHECKING:
+    from p2pmed.kinds.declaring import Family, KindOptions, transaction
+    from p2pmed.kinds.reasons import RefusalReason, Rejection
+    from p2pmed.kinds.registry import Act, Checked, Kind, Refusal
+    from p2pmed.kinds.tables import Table
+    from p2pmed.ledger.state import Readable, View
+    from p2pmed.wire.codec import Wire
+
+__all__ = [
+    "Act",
+    "Checked",
+    "Family",
+    "Kind",
+    "KindOptions",
+    "Readable",
+    "Refusal",
+    "RefusalReason",
+    "Rejection",
+    "Table",
+    "View",
+    "Wire",
+    "transaction",
+]
+if not TYPE_CHECKING:
+    __getattr__ = on_demand(globals())

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from typing import Any, Final
+from collections.abc import Callable, Collection, Iterable
+from typing import Any, Generic, TypedDict, Unpack
 
-from p2pmed.kinds.reasons import Rejection
-from p2pmed.kinds.registry import Act, BodyT, Checked, Kind
-from p2pmed.ledger.state import View
+from p2pmed.kinds.reasons import RefusalReason, Rejection
+from p2pmed.kinds.registry import Act, BodyT, Checked, Kind, Opens, PlacePairs
+from p2pmed.ledger.state import Readable, View
+from p2pmed.wire.codec import Wire
 
 
 def accept(act: Act[Any], view: View) -> Checked:
@@ -25,10 +26,43 @@ def well_formed(act: Act[Any], view: View) -> Checked:
     return Rejection.MALFORMED if act.body.fault or act.entry.envelope.subject else None
 
 
+class KindOptions(TypedDict, Generic[BodyT], total=False):
+    """The options of ``@transaction``; ``Kind`` explains each."""
+
+    version: int
+    ordered: bool
+    everywhere: bool
+    local: bool
+    urgent: Callable[[BodyT], bool] | None
+    roles: Collection[str]
+    opens: Opens | None
+    ends: bool
+    calls: Callable[[BodyT], str | bytes] | None
+    one_way: bool
+    joint: bool
+    links: PlacePairs | None
+    extract: Callable[[str, bytes, int, bytes, bytes], Wire] | None
+    alarm: str
+    contradicts: bool
+    scope: str
+    prunable: bool
+    skippable: bool
+    refusals: type[RefusalReason]
+    follows: Callable[[BodyT, Readable], Iterable[bytes]]
+    since: int
+    until: int
+    needs: int
+    optional: bool
+    rules: str
+    in_turn: bool
+    changes: Callable[[BodyT, Readable], int] | None
+    title: str
+
+
 class Family:
     """Declares transaction types that share some fields of ``Kind``, such as their roles."""
 
-    def __init__(self, **shared: Any) -> None:
+    def __init__(self, **shared: Unpack[KindOptions[Any]]) -> None:
         self._shared = shared
 
     def __call__(
@@ -36,17 +70,28 @@ class Family:
         name: str,
         body: type[BodyT],
         check: Callable[[Act[BodyT], View], Checked] = accept,
-        **fields: Any,
+        **fields: Unpack[KindOptions[BodyT]],
     ) -> Callable[[Callable[[Act[BodyT], View], None]], Kind[BodyT]]:
         """Turn ``apply`` into its type; the first paragraph of its docstring is ``Kind.rules``."""
 
         def declare(apply: Callable[[Act[BodyT], View], None]) -> Kind[BodyT]:
             rules = " ".join((apply.__doc__ or "").partition("\n\n")[0].split())
-            given = {"rules": rules, **self._shared, **fields}
+            given: dict[str, Any] = {"rules": rules, **self._shared, **fields}
+            roles = given.get("roles") or ()
+            given["roles"] = frozenset([roles] if isinstance(roles, str) else roles)
             return Kind(name=name, body=body, check=check, apply=apply, **given)
 
         return declare
 
 
-transaction: Final = Family()
-"""Declares a type that shares nothing: ``@transaction("bed.take", TakeBed, check)``."""
+def transaction(
+    name: str,
+    body: type[BodyT],
+    check: Callable[[Act[BodyT], View], Checked] = accept,
+    **options: Unpack[KindOptions[BodyT]],
+) -> Callable[[Callable[[Act[BodyT], View], None]], Kind[BodyT]]:
+    """Turn the function that applies a transaction into its type, a ``Kind``.
+
+    ``check`` runs first, and returns a reason to refuse the transaction, or ``None``.
+    """
+    return Family()(name, body, check, **options)

@@ -1,7 +1,8 @@
-"""The tables of the medical state: how a row is found and spelled.
+"""Typed tables in the ledger's state: how a row is found and encoded.
 
 Rule: every key of the state begins with its table's prefix, two ASCII letters that are never reused
-for another meaning. Keys beginning with a zero byte are the ledger's own.
+for another meaning. Keys beginning with a zero byte are the ledger's own, and those of an
+application's table begin with ``x/`` and its name.
 A value is the deterministic CBOR of a Wire struct, so equal states have equal bytes.
 
 A row is read back strictly: a row that does not decode was not written by us, and the node
@@ -10,6 +11,7 @@ stops (``StorageError``) rather than judge by it.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from typing import Annotated, Final, Generic, TypeVar
 
@@ -27,6 +29,9 @@ RowT = TypeVar("RowT", bound=Wire)
 PREFIX_BYTES: Final = 2
 
 ROWS_RECENT_MAX: Final = 64
+_OWN: Final = b"x/"
+_DOTTED: Final = re.compile(r"[\w-]+(\.[\w-]+)+")
+"""The dot keeps an application's table apart from its state machines, and from built-in tables."""
 
 
 _PREFIXES: Final[dict[str, bytes]] = {}
@@ -45,22 +50,29 @@ def _declare(name: str, prefix: bytes) -> bytes:
 
 
 def _declared(name: str) -> bytes:
+    if name not in _PREFIXES and _DOTTED.fullmatch(name):
+        return _OWN + name.encode() + b"/"
     if name not in _PREFIXES:
         declare_earlier_tables()
     if name not in _PREFIXES:
         raise ConfigError(
-            say("no table is called {0}", repr(name)), hint="declare it with a prefix"
+            say("no table is called {0}", repr(name)),
+            hint="give your table a dotted name, such as ward.beds",
         )
     return _PREFIXES[name]
 
 
 class Table(Generic[RowT]):
-    """A typed table in the ledger's state: rows of one type under one key prefix."""
+    """A typed table in the ledger's state: rows of one type under one key prefix.
+
+    An application declares one by a dotted name: ``Table("ward.beds", Bed)``. The parts of a key
+    are joined as they are, so only the last may vary in length.
+    """
 
     __slots__ = ("_recent", "prefix", "row")
 
     def __init__(self, name: str, row: type[RowT], prefix: bytes = b"") -> None:
-        """Declare a table; without ``prefix``, one that was declared before, by its name."""
+        """Declare a table; a built-in one has a ``prefix`` where it is first declared."""
         self.prefix = _declare(name, prefix) if prefix else _declared(name)
         self.row = row
         self._recent: dict[bytes, RowT] = {}
@@ -77,11 +89,20 @@ class Table(Generic[RowT]):
 
     def put(self, view: View, row: RowT, *parts: bytes) -> None:
         """Insert or replace a row."""
-        view.put(self.key(*parts), codec.encode(row))
+        view.put(self.key(*parts), self._encoded(row))
 
     def add(self, view: View, row: RowT, *parts: bytes) -> None:
         """Insert a row that is certainly new, because ``parts`` include the transaction's id."""
-        view.add(self.key(*parts), codec.encode(row))
+        view.add(self.key(*parts), self._encoded(row))
+
+    def _encoded(self, row: RowT) -> bytes:
+        raw = codec.encode(row)
+        if len(self.prefix) > PREFIX_BYTES:  # an application's wrong row would read as a bad disk
+            try:
+                codec.decode(raw, self.row)
+            except DecodeError as error:
+                raise TypeError(str(error)) from None
+        return raw
 
     def delete(self, view: View, *parts: bytes) -> None:
         """Remove the row."""

@@ -41,6 +41,7 @@ from p2pmed.ledger.logs import Lane, Logs
 from p2pmed.ledger.ordering import leads_to
 from p2pmed.ledger.overlay import Waits
 from p2pmed.ledger.picking import Picker
+from p2pmed.ledger.replaying import EXECUTIONS_MAX, Replay
 from p2pmed.ledger.state import Effects, Readable, StateMachine, Verdict, Weight, ordinary
 from p2pmed.ledger.stored import STATE_SUM, STORED_BYTES_MAX, DurableState, StoredBlock
 from p2pmed.ledger.transaction import Entry, LaneKey
@@ -120,6 +121,10 @@ class Chain:
         """The block last built here: not executed again when it comes back as a proposal."""
         self.differing: tuple[int, tuple[str, ...]] = (0, ())
         """Height and types of the last block that gave another result here than it states."""
+        self.unexplained = 0
+        """The height of the last such block that was too large to search (``replaying.py``)."""
+        self.has_failed: Callable[[bytes], bool] = lambda entry: False
+        """Whether a transaction is known to be ``malformed``; an audit has the stored verdicts."""
         self.omitted_by = b""
         """That block's proposer, if it only left calls unrun; else empty."""
         self.disagreed = 0
@@ -349,8 +354,8 @@ class Chain:
             return True
         return done.body.summary.time <= self._wall() + AHEAD_MS_MAX
 
-    def check(self, block: Block) -> Check:
-        """Whether ``block`` may follow its parent."""
+    def check(self, block: Block, *, is_final: bool = False) -> Check:
+        """Whether ``block`` may follow its parent. ``is_final``: a certificate proves it."""
         digest = header_digest(block.header)
         if digest in self._executed:
             return Check.VALID
@@ -381,7 +386,7 @@ class Chain:
             built.header = header
             self._executed[digest] = built
             return Check.VALID
-        executed = self._reproduce(block, body, grounds, effects)
+        executed = self._reproduce(block, body, grounds, effects, is_final)
         if isinstance(executed, Check):
             return executed
         executed.header = header
@@ -394,6 +399,7 @@ class Chain:
         body: Body,
         grounds: tuple[Below, Epoch, bool],
         given: Mapping[bytes, bytes],
+        is_final: bool,
     ) -> Executed | Check:
         """Execute a block, if that gives what it states.
 
@@ -401,7 +407,11 @@ class Chain:
         no quorum can reproduce must not hold up other transactions (``spec/machines.md``, 5).
         """
         header, seats, is_raft = block.header, grounds[1].validators, self.genesis.engine == "raft"
-        done = self._execute(block, body, *grounds, Effects(given, is_binding=is_raft))
+
+        def execute(replay: Replay) -> Executed | Check:
+            return self._execute(block, body, *grounds, Effects(given, is_binding=is_raft), replay)
+
+        done = self._as_first_judged(execute, body, is_final)
         if isinstance(done, Check):
             return done
         if given and done.effects is None:
@@ -421,6 +431,25 @@ class Chain:
             self.disagreed = header.height
         self.differing = header.height, tuple(sorted({each.kind for each in done.entries}))
         return Check.INVALID
+
+    def _as_first_judged(
+        self, execute: Callable[[Replay], Executed | Check], body: Body, is_final: bool
+    ) -> Executed | Check:
+        """Execute a block, refusing what it refused for an error that has been mended since."""
+        done = execute(first := Replay())
+        if isinstance(done, Check) or done.body == body:
+            return done
+        if not is_final and self.genesis.engine == "bft":  # a proposer's word proves no error
+            return done
+        tries = max(2, EXECUTIONS_MAX // max(1, len(done.entries), len(first.ran)))
+        for number, failed in enumerate(first.candidates(self.has_failed)):
+            if number == tries:
+                self.unexplained = done.header.height
+                break
+            again = execute(Replay(failed))
+            if isinstance(again, Executed) and again.body == body:
+                return again
+        return done
 
     def _may_omit(self, views: int, epoch: Epoch) -> bool:
         """Whether a block so many views after its parent may leave calls unrun."""
@@ -446,6 +475,7 @@ class Chain:
         epoch: Epoch,
         sealed: bool,
         effects: Effects | None = None,
+        replay: Replay | None = None,
     ) -> Executed | Check:
         entries = self._picker.gather(below.state, body)
         if isinstance(entries, Check):
@@ -461,6 +491,7 @@ class Chain:
             tail=sealed,
             present=body.summary.time,
             effects=effects,
+            replay=replay,
         )
 
     def _is_of(self, header: Header, epoch: Epoch) -> bool:

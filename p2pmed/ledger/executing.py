@@ -30,6 +30,7 @@ from p2pmed.ledger.epochs import begin, next_epoch_of, note_block, rules_of
 from p2pmed.ledger.genesis import Genesis, ledger_id
 from p2pmed.ledger.merkle import merkle_root
 from p2pmed.ledger.packed.log import HEAD, PACKED, PACKED_SINCE, WriteLog, pack
+from p2pmed.ledger.replaying import Replay
 from p2pmed.ledger.state import (
     BlockContext,
     Effects,
@@ -122,6 +123,7 @@ class Executor:
         tail: bool = False,
         present: int | None = None,
         effects: Effects | None = None,
+        replay: Replay | None = None,
     ) -> Executed:
         """Execute ``entries``; the header names no parent view, which the engine knows.
 
@@ -150,6 +152,7 @@ class Executor:
             provisional=False,
             rules=rules,
             effects=shared,
+            replay=replay,
         )
         with many_reads(self._disk, sum(len(entry.raw) for entry in ordered) // _BYTES_A_READ):
             verdicts = [self._apply(machine, entry, layer, context) for entry in ordered]

@@ -18,6 +18,7 @@ from itertools import islice
 from typing import Final, Protocol, TypeAlias, runtime_checkable
 
 from p2pmed.ledger.ranges import EmptyRanges, Step, merge_step, walk
+from p2pmed.ledger.replaying import Replay
 from p2pmed.ledger.transaction import Entry
 from p2pmed.values import Value, field
 
@@ -123,6 +124,8 @@ class BlockContext(Value, kw_only=True):
     """In a county's anchor: the ledger whose order is followed, and those that it succeeds."""
     imported: tuple[tuple[bytes, ...], ...] = ()
     """In a merge: the imported ledger, then any that it had imported; each like ``line``."""
+    replay: Replay | None = None
+    """Internal: set while a block is checked that this node has not just built."""
 
 
 class Readable(Protocol):

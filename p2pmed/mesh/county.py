@@ -23,6 +23,7 @@ from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.epochs import epoch_of
+from p2pmed.ledger.replaying import Replay
 from p2pmed.ledger.state import BlockContext, Layer, Readable, Verdict, View
 from p2pmed.ledger.tombstones import without_lost
 from p2pmed.ledger.transaction import Entry, LaneKey
@@ -303,7 +304,9 @@ class CountyMachine:
         verdict = self._inner.apply(entry, layer, context)
         if not verdict.applied:
             return verdict
-        again = self.execute(layer, context.network, body.ledger, body.start, body.height, entry.id)
+        again = self.execute(
+            layer, context.network, body.ledger, body.start, body.height, entry.id, context.replay
+        )
         if again is None or again != body:
             return Verdict(code=Rejection.ANCHOR_MISMATCH.value)
         for key, value in layer.writes.items():
@@ -366,6 +369,7 @@ class CountyMachine:
         start: int,
         height: int,
         by: bytes = _PLANNED,
+        replay: Replay | None = None,
     ) -> Anchor | None:
         """Run blocks ``start < h <= height`` on ``layer``, as far as the county is ready.
 
@@ -391,6 +395,7 @@ class CountyMachine:
                 time_ms=block.time_ms,
                 provisional=False,
                 line=self.merged.line(ledger),
+                replay=replay,
             )
             for entry in entries:
                 verdict = self._spend(entry, layer, context, by)

@@ -36,6 +36,7 @@ from p2pmed.ledger.transaction import Entry
 from p2pmed.mesh.competence import flag_act, refuse_act
 from p2pmed.mesh.discrepancies import record_discrepancy
 from p2pmed.mesh.membership import MEMBERS, LogOpen, is_turned_away
+from p2pmed.mesh.own_types import REFUSING_ERRORS, execute_own, is_own_type
 from p2pmed.mesh.reclaiming import RECLAIM
 from p2pmed.mesh.renewals import RENEW, note_lapsed, valid_until
 from p2pmed.mesh.time_reset import TIME_SET
@@ -62,7 +63,6 @@ _TIMELESS: Final = (TIME_SET, RECLAIM)
 """Ordered types that count whether or not their author has expired."""
 _OF_LEDGERS: Final = ("county.anchor", "mesh.import")
 """A node writes these again by itself, so they wait for no renewal."""
-_FAULTS_OF_A_CHECK = (ArithmeticError, LookupError, TypeError, ValueError)
 
 
 class MedicalMachine:
@@ -116,7 +116,7 @@ class MedicalMachine:
         """Execute ``entry`` and return its verdict.
 
         With ``before_revocation`` it counts even if its author has been revoked since.
-        Raises only ``StorageError``, for a corrupt row.
+        Raises only ``StorageError`` for a corrupt row, and what ``own_types.py`` lets pass.
         """
         envelope = entry.envelope
         kind = self.registry.find(envelope.kind, envelope.kind_version)
@@ -141,9 +141,8 @@ class MedicalMachine:
         if unheard is not None:
             return _REFUSED[unheard]
         act = Act(body=body, entry=entry, member=member, context=context, edition=self.edition)
-        no = refuse_act(kind, act, view) or _check(kind, act, view)
+        no = refuse_act(kind, act, view) or _execute(kind, act, view)
         if no is None:
-            kind.apply(act, view)
             flag_act(kind, act, view)
             return _APPLIED
         if isinstance(no, Refusal):
@@ -216,9 +215,14 @@ def _unheard(kind: Kind[Any], member: Member, context: BlockContext) -> Rejectio
     return None
 
 
-def _check(kind: Kind[Any], act: Act[Any], view: View) -> Checked:
-    """The kind's own answer; a check that stumbles over a body refuses it, alike everywhere."""
+def _execute(kind: Kind[Any], act: Act[Any], view: View) -> Checked:
+    """Apply a transaction unless its check refuses it, or stumbles over its body."""
+    if is_own_type(kind):
+        return execute_own(kind, act, view)
     try:
-        return kind.check(act, view)
-    except _FAULTS_OF_A_CHECK:
+        refusal = kind.check(act, view)
+    except REFUSING_ERRORS:
         return Rejection.MALFORMED
+    if refusal is None:
+        kind.apply(act, view)
+    return refusal

@@ -17,7 +17,8 @@ from p2pmed.node.functions import all_functions
 
 def test_the_generated_pages_are_current():
     pages = generated.pages()
-    kept = {*(generated.REFERENCE / "functions").glob("*.md"), generated.REFERENCE / "library.md"}
+    kept = {*(generated.REFERENCE / "functions").glob("*.md")}
+    kept |= {generated.REFERENCE / name for name in ("library.md", "transaction-types.md")}
     assert kept == set(pages), "run `make reference`"
     assert [path.name for path in pages if path.read_text("utf-8") != pages[path]] == []
 

@@ -17,6 +17,7 @@ from typing import Final
 
 from p2pmed.consensus.interface import Block, Check
 from p2pmed.errors import DecodeError, P2pmedError, counted
+from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Registry
 from p2pmed.ledger import lthash
 from p2pmed.ledger.block import decode_body
@@ -38,7 +39,7 @@ from p2pmed.node.audit.source import Row, Source
 from p2pmed.node.core.anchors.tracking import VillageBlocks
 from p2pmed.node.core.ordering.stored_outlines import stored_outline
 from p2pmed.sync.chains import Chains
-from p2pmed.wire import codec
+from p2pmed.wire import cbor, codec
 from p2pmed.world import Space
 
 DIFFERENCES_MAX: Final = 100
@@ -168,12 +169,13 @@ class _Replay:
             wall=lambda: 0,
             available=lambda lane: 0,  # asked when a block is built, and none is built here
         )
+        chain.has_failed = self._is_malformed
         for key, raw in self._source.rows(Space.BLOCK, self._ledger.id):
             height = int.from_bytes(key[32:], "big")
             if height > self._executed:  # carried, and its bodies were not here yet
                 break
             stored = codec.decode(raw, StoredBlock, limit=STORED_BYTES_MAX)
-            verdict = chain.check(stored.block)
+            verdict = chain.check(stored.block, is_final=True)
             if verdict is not Check.VALID:
                 self._say_why(chain, stored.block, verdict, key)
                 return False
@@ -183,6 +185,10 @@ class _Replay:
             self._findings.counts["executed"] += len(decided.entries)
             self._findings.counts["executed_blocks"] = height
         return True
+
+    def _is_malformed(self, entry: bytes) -> bool:
+        stored = self._source.get(Space.VERDICT, self._ledger.id + entry)
+        return stored == cbor.encode([Rejection.MALFORMED.value, b""])
 
     def _knows(self, rules: bytes) -> bool:
         """Whether this program has these rules, or all their classes and a stored outline."""

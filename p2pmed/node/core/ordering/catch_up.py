@@ -72,7 +72,7 @@ class ProvenBlocks:
             if header.height > height + 1:
                 waiting.clear()  # a gap: sync asks again from the height reached
                 return [], 0
-            verdict = self._chain.check(stored.block)
+            verdict = self._chain.check(stored.block, is_final=True)
             if verdict is not Check.VALID:
                 return [], header.height if verdict is Check.INVALID else 0
             height, run = height + 1, [*run, stored]

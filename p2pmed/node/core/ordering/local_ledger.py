@@ -378,7 +378,7 @@ class LocalLedger:
 
     def check_decided(self, block: Block) -> Block:
         """Execute a decided block, and return it as it is stored. Raises ``InvariantError``."""
-        if self.chain.check(block) is not Check.VALID:
+        if self.chain.check(block, is_final=True) is not Check.VALID:
             height = block.header.height
             raise InvariantError(say("block {0} is decided and does not apply", height))
         return self.chain.bare(block)
@@ -398,7 +398,7 @@ class LocalLedger:
             run, invalid = self.proven.next_run()
             if invalid:
                 height, kinds = self.chain.differing
-                if height == invalid and (self.assumes_rules or self._may_run_calls(kinds)):
+                if height == invalid and self._may_differ(height, kinds):
                     self._astray_at = invalid
                     return
                 cause = f": {other_result(kinds)}" if kinds and height == invalid else ""
@@ -411,8 +411,10 @@ class LocalLedger:
             if self._room <= 0:
                 turn.when_durable(self._go_on)
 
-    def _may_run_calls(self, kinds: Collection[str]) -> bool:
-        """Whether a block with these types may run an application's code."""
+    def _may_differ(self, height: int, kinds: Collection[str]) -> bool:
+        """Whether other code of the application may explain another result for this block."""
+        if self.assumes_rules or self.chain.unexplained == height:
+            return True
         return bool(self._skippable) and not (self._skippable | _RUN_AGAIN).isdisjoint(kinds)
 
     @property

@@ -21,6 +21,7 @@ from p2pmed.mesh.county import deciding_ledger
 from p2pmed.mesh.machine import kind_under
 from p2pmed.mesh.membership import is_revoked, member
 from p2pmed.mesh.outcomes import entries_after_end, is_spend, outcome_of, refused_spends
+from p2pmed.mesh.own_types import OWN_ERRORS
 from p2pmed.mesh.questions import RESULT, ROWS, Topic, look_up_rows
 from p2pmed.node.core.partial import answers
 from p2pmed.node.core.partial.answers import Answer, Content, Judged, News, Question, Row, Statement
@@ -205,7 +206,7 @@ class CountyLookup:
                 time_ms=entry.envelope.wall,
                 provisional=True,
             )
-            with suppress(AssertionError, *_BAD_ARGUMENTS):  # its check was not made again
+            with suppress(AssertionError, DecodeError, *OWN_ERRORS):  # its check was not made again
                 kind.apply(Act(body=body, entry=entry, member=author, context=context), layer)
         return iter(layer.writes)
 

@@ -1,0 +1,120 @@
+"""A program declares its types as the source does, and a bug in one refuses one transaction."""
+
+import subprocess
+import sys
+
+import pytest
+
+import p2pmed
+from p2pmed import Draft, MeshPolicy
+from p2pmed.kinds import Kind, KindOptions, Table, Wire, transaction
+from p2pmed.node.audit import audit_home
+from p2pmed.testing import Simulation, local_network
+
+WORDS = "six random words are best"
+
+
+class Refuelled(Wire):
+    km: int
+
+
+FUEL = Table("van.fuel", Refuelled)
+BUGS = {
+    "ZeroDivisionError": lambda view: 1 // 0,
+    "KeyError": lambda view: {}["Wang"],
+    "ValueError": lambda view: int("Wang"),
+    "AttributeError": lambda view: FUEL.get(view, b"none").km,
+    "InvalidTransaction": lambda view: FUEL.put(view, Refuelled(0.5), b"a"),
+    "TypeError of a row": lambda view: FUEL.put(view, Refuelled("Wang"), b"a"),
+    "TypeError of a raw value": lambda view: view.put(b"x/van.fuel/a", 7),
+    "TypeError of a raw key": lambda view: view.delete("a"),
+}
+
+
+def van(bugs, **options):
+    """A type that meets the ``bugs`` at 0 km, after a write. Emptying the list mends it."""
+
+    @transaction("van.refuel", Refuelled, **options)
+    def refuel(act, view):
+        FUEL.add(view, act.body, act.entry.id)
+        for bug in () if act.body.km else bugs:
+            bug(view)
+
+    return [refuel]
+
+
+def driven(state):
+    return sorted(row.km for _, row in FUEL.scan(state))
+
+
+@pytest.mark.parametrize("ordered", [True, False])
+async def test_an_error_refuses_the_transaction_and_discards_its_writes(ordered):
+    bugs = []
+    async with local_network("clinic", kinds=van(bugs, ordered=ordered, roles=["clinic"])) as net:
+        await net.found_mesh()
+        [node] = net.nodes
+        for name, bug in BUGS.items():
+            bugs[:] = [bug]
+            receipt = await node.submit(Refuelled(0))
+            where = ": rows must be bytes" if "raw" in name else f" in {__name__}"
+            assert f"van.refuel raised {name.split()[0]}{where}" in receipt.meaning
+            assert "Wang" not in receipt.meaning
+            assert (await receipt.final(timeout=20)).verdict.code == "malformed"
+        assert (await (await node.submit(Refuelled(9))).final(timeout=20)).verdict.applied
+        assert driven(node.state()) == driven(node.final_state()) == [9]
+
+
+@pytest.mark.parametrize("engine", ["raft", "bft"])
+@pytest.mark.parametrize("trips", [(5, 0, 7, 0), (0,) * 30, (0, 1, 2) * 30])
+def test_a_laptop_that_catches_up_with_mended_code_keeps_the_verdicts(engine, trips):
+    """The last backlog is too mixed to search, so that laptop takes a snapshot."""
+    bugs = [BUGS["ZeroDivisionError"]]
+    world = Simulation(seed=3, extra_kinds=van(bugs))
+    nodes = [world.add_node(f"n{n}", policy=MeshPolicy(auto=True, size=20)) for n in range(4)]
+    world.run_for(3_000)
+    world.found(nodes[0], nodes, engine=engine)
+    world.run_for(5_000)
+    world.crash(late := nodes[-1])
+    world.submit(nodes[0], *(Draft(body=Refuelled(km)) for km in trips))
+    world.run_for(20_000)
+    bugs.clear()
+    world.start(late)
+    world.submit(nodes[0], Draft(body=Refuelled(0)))
+    world.run_for(60_000)
+    assert not world.oracle.violations
+    for node in nodes:
+        assert driven(node.home.chain.state) == sorted([0, *filter(None, trips)])
+
+
+async def test_a_missing_import_is_no_verdict_and_mended_code_passes_the_audit(tmp_path):
+    bugs, home = [BUGS["ZeroDivisionError"]], tmp_path / "mu"
+    invitation = p2pmed.invite(home, role="clinic", place="shan", passphrase=WORDS)
+
+    async def drive(*trips):
+        given = {"passphrase": WORDS, "loopback": True, "kinds": van(bugs)}
+        async with p2pmed.join(home, invitation, **given) as node:
+            receipts = await node.submit_drafts([Draft(body=Refuelled(km)) for km in trips])
+            await receipts[-1].final(timeout=20)
+            return driven(node.final_state())
+
+    assert await drive(*(0, 1) * 12) == [1] * 12
+    bugs[:] = [lambda view: __import__("no_such_module")]
+    with pytest.raises(Exception, match="no_such_module"):
+        await drive(0)
+    bugs.clear()
+    assert await drive(2) == [0, *[1] * 12, 2]
+    assert not audit_home(home, kinds=van(bugs)).found
+
+
+def test_every_option_of_a_type_is_typed():
+    assert {*KindOptions.__annotations__} == {*Kind.__struct_fields__[4:]}
+
+
+def test_declaring_a_type_imports_no_medicine():
+    program = """
+import doctest, sys, p2pmed.kinds
+from p2pmed.kinds import *
+assert not doctest.testmod(p2pmed.kinds).failed
+assert not [each for each in sys.modules if each.startswith("p2pmed.medical")]
+"""
+    subprocess.run([sys.executable, "-c", program], check=True)
