@@ -26,6 +26,8 @@ from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.display.parts import listed, objects
 from p2pmed.medical.fhir.instants import instant_of
 from p2pmed.medical.fhir.labels import meta_of
+from p2pmed.medical.patient.chart.medicines import PRESCRIPTION
+from p2pmed.medical.patient.chart.medicines import is_own_request as is_own_request
 from p2pmed.medical.record.typed_fields import fhir_json, filled, reference
 from p2pmed.medical.stored_english import read
 from p2pmed.medical.supply.medicines import old_records
@@ -46,7 +48,7 @@ from p2pmed.values import Discreet, replace
 REQUEST: Final = "MedicationRequest"
 DISPENSE: Final = "MedicationDispense"
 MARKS_NOTE: Final = "Basic"
-SYSTEM: Final = "urn:p2pmed:prescription"
+SYSTEM: Final = PRESCRIPTION
 DOSAGE: Final = "urn:p2pmed:dosage"
 """The extension of a note that holds one Dosage."""
 _LASTING: Final = {
@@ -211,11 +213,6 @@ def dispense_json(
         dosageInstruction=_given_dosages(said, handed.medicine, own),
         substitution=other if handed.medicine else None,
     )
-
-
-def is_own_request(members: Mapping[str, Any]) -> bool:
-    """Whether a MedicationRequest is a prescription that p2pmed has issued."""
-    return any(each.get("system") == SYSTEM for each in objects(members.get("identifier")))
 
 
 def _identifier(prescription: bytes) -> dict[str, str]:

@@ -31,8 +31,8 @@ from p2pmed.medical.patient.chart.illnesses import (
 from p2pmed.medical.patient.chart.measurements import SAME, latest_of
 from p2pmed.medical.patient.chart.medicines import (
     MEDICINES,
+    ends_treatment,
     given_on,
-    is_stop,
     medicines_of,
 )
 from p2pmed.medical.patient.chart.pregnancy import (
@@ -177,7 +177,7 @@ def chart_of(
     problems = problems_of(told, last, closed=closed, pregnant=pregnant, catalogue=catalogue)
     illnesses = illnesses_of(problems, _visits(own), observations, today, catalogue)
     barred = must_not_have(own, illnesses, catalogue, closed=closed, partial=partial)
-    stops, codes = (each for each in every if is_stop(each[1])), codes or StoredCodes()
+    stops, codes = (each for each in every if ends_treatment(each[1])), codes or StoredCodes()
     sure = [each for each in barred.items if each.ground is not BarReason.WORDS]
     medicines = medicines_of(own, today, closed=closed, stops=stops, barred=sure, codes=codes)
     worded = chain(problems.sources(), _visits(own), observations)

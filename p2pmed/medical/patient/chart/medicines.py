@@ -18,6 +18,7 @@ from p2pmed.medical.fhir.display.standing import is_only_planned, is_over
 from p2pmed.medical.fhir.reading import status_of
 from p2pmed.medical.fhir.repeats import remembered
 from p2pmed.medical.fhir.resources import occurred_day
+from p2pmed.medical.patient.chart.order_ends import used_up_on, valid_until
 from p2pmed.medical.patient.chart.sources import (
     Ended,
     Item,
@@ -32,7 +33,6 @@ from p2pmed.medical.patient.chart.sources import (
     named_by,
 )
 from p2pmed.medical.patient.chart.treatments import (
-    end_of,
     is_in_doubt,
     may_last,
     says_lasting,
@@ -52,6 +52,8 @@ MEDICINES: Final = (ORDERED, STATED, HANDED_OUT)
 UNSAID_DAYS: Final = 90
 """For how long something may be taken that was handed out, if nobody said how long it lasts."""
 MEDICINE: Final = "medicationCodeableConcept"
+PRESCRIPTION: Final = "urn:p2pmed:prescription"
+"""The system of the identifier of a prescription that p2pmed has issued."""
 _value_in: Final = remembered(value_in)
 
 
@@ -79,6 +81,16 @@ def bars(barred: ProductCode, medicine: ProductCode) -> bool:
 def is_stop(members: Mapping[str, Any]) -> bool:
     """Whether a resource says that the patient no longer takes a medicine."""
     return members.get("resourceType") == STATED and status_of(members) == "stopped"
+
+
+def ends_treatment(members: Mapping[str, Any]) -> bool:
+    """Whether a resource is a stop, or an order that its prescriber has stopped."""
+    return members.get("resourceType") in (STATED, ORDERED) and status_of(members) == "stopped"
+
+
+def is_own_request(members: Mapping[str, Any]) -> bool:
+    """Whether a MedicationRequest is a prescription that p2pmed has issued."""
+    return any(each.get("system") == PRESCRIPTION for each in objects(members.get("identifier")))
 
 
 def medicines_of(
@@ -112,7 +124,7 @@ def medicines_of(
     coded = {each.words: each for each in products if not each.base.startswith(UNKNOWN)}
     ends = [_as_coded(each, coded) for each in ends]
     found = [_as_coded(_as_ordered(each, orders), coded) for each in found]
-    found = [_on(each, today) for each in _with_supplied_days(found)]
+    found = _without_followed([_on(each, today) for each in _with_supplied_days(found)], ends)
     same: dict[str, list[tuple[str, Item]]] = {}
     for each in found:  # a refill is as old as its prescription
         begun = next((orders[n].day for n in orders_of(each.resource) if n in orders), each.day)
@@ -159,7 +171,11 @@ def orders_of(members: Mapping[str, Any]) -> list[str]:
         return list(filter(None, (plain(members.get("id")), *told)))
     if kind != HANDED_OUT:
         return []
-    by = objects(members.get("authorizingPrescription"))
+    return _numbers_in(objects(members.get("authorizingPrescription")))
+
+
+def _numbers_in(by: Sequence[Mapping[str, Any]]) -> list[str]:
+    """The ids and identifiers that FHIR references name."""
     named = [each["identifier"] for each in by if isinstance(each.get("identifier"), dict)]
     told = [plain(each.get("value")) for each in named]
     return list(filter(None, (*(plain(e.get("reference")).rpartition("/")[2] for e in by), *told)))
@@ -198,36 +214,78 @@ def _on(item: Item, today: date) -> Item:
             return item
         if not is_dated and (today - given[1]).days < UNSAID_DAYS:
             return replace(item, state=State.KNOWN if says_lasting(members) else State.MAYBE)
-        said, is_recent = says_lasting(members), item.until > str(today - timedelta(UNSAID_DAYS))
-        is_open = is_recent and is_in_doubt(said, days, item.product)
-        if may_last(said, days, item.product) or (is_open and not _is_ingredient(item)):
-            return replace(item, state=State.MAYBE, ran_out=True)
+        return _used_up(item, days, today)
+    return _ordered_on(item, today)
+
+
+def _used_up(item: Item, days: int | None, today: date) -> Item:
+    """After a supply or an order for ``days``, a course is over, and any other has run out."""
+    said = says_lasting(item.resource)
+    is_recent = item.until > str(today - timedelta(UNSAID_DAYS))
+    is_open = is_recent and is_in_doubt(said, days, item.product)
+    if may_last(said, days, item.product) or (is_open and not _is_ingredient(item)):
+        return replace(item, state=State.MAYBE, ran_out=True)
+    return replace(item, state=State.NONE)
+
+
+def _ordered_on(item: Item, today: date) -> Item:
+    """An order or a statement, with whether it is taken ``today``."""
+    members = item.resource
+    if is_over(members) and not _is_supplied_in_full(item):
         return replace(item, state=State.NONE)
-    order = members.get("dispenseRequest")
-    period = order.get("validityPeriod") if isinstance(order, dict) else None
-    ends = days_of(plain(period.get("end"))) if isinstance(period, dict) else None
-    if _has_ended(members, today):
+    end, days = _end_of_order(item, today)
+    if end is None or today < end:
+        is_expired = (valid_until(members) or today) < today
+        is_unsure = is_expired or is_only_planned(members) or is_over(members)
+        return replace(item, state=State.MAYBE) if is_unsure else item
+    # A plan was never taken, and a supply that still lasts stands for its order.
+    if is_only_planned(members) or item.until > str(today):
         return replace(item, state=State.NONE)
-    if ends and ends[1] < today:
-        return replace(item, state=State.MAYBE if _outlasts_its_paper(item, today) else State.NONE)
-    return replace(item, state=State.MAYBE) if is_only_planned(members) else item
+    over = _used_up(replace(item, until=max(item.until, str(end))), days, today)
+    return over if over.ran_out else replace(item, state=State.NONE)
 
 
-def _has_ended(members: Mapping[str, Any], today: date) -> bool:
-    """Whether a record says so, or each of its dosages names a last day that is past."""
-    ends = [days_of(end_of(each)) for each in dosages_of(members)]
-    return is_over(members) or (bool(ends) and all(each and each[1] < today for each in ends))
+def _is_supplied_in_full(item: Item) -> bool:
+    """Another program completes each order of a lasting treatment, and that stops nothing."""
+    members = item.resource
+    is_completed = item.is_order and status_of(members) == "completed"
+    return is_completed and bool(says_lasting(members)) and not is_own_request(members)
 
 
-def _outlasts_its_paper(order: Item, today: date) -> bool:
-    """Whether an order that can no longer be filled may have been, at a pharmacy that tells nobody,
-    and is still being taken.
-    """
-    days, written = ordered_days(order.resource), first_day(order.day)
-    if not days or written is None:
-        return False
-    is_lasting = may_last(says_lasting(order.resource), days, order.product)
-    return (today - written).days < max(days, UNSAID_DAYS * is_lasting)
+def _end_of_order(item: Item, today: date) -> tuple[date | None, int | None]:
+    """The day on which an order is used up, and for how many days it is, as far as it says."""
+    members, dosages = item.resource, dosages_of(item.resource)
+    begun, paper = days_of(start_of(members) or item.day), valid_until(members)
+    # The ledger would know if our own prescription was filled: its days have not begun.
+    is_waiting = is_own_request(members) and (paper or today) >= today
+    first = begun[1] if begun and not is_waiting else None
+    if end := used_up_on(members, dosages, first):
+        return end, (end - begun[1]).days if begun else None
+    if paper and paper < today:
+        return paper + timedelta(1), None
+    return first if is_over(members) else None, None
+
+
+def _without_followed(items: Sequence[Item], stops: Sequence[Item]) -> list[Item]:
+    """End each spent order for which a dispensing or a later order stands."""
+    supplies = (each for each in items if each.is_supply and each.state is not State.NONE)
+    followed = {number for each in supplies for number in orders_of(each.resource)}
+    prior = objects([each.resource.get("priorPrescription") for each in (*items, *stops)])
+    followed.update(_numbers_in(prior))
+    return [
+        replace(each, state=State.NONE, ran_out=False)
+        if _is_spent_order(each) and followed.intersection(orders_of(each.resource))
+        else each
+        for each in items
+    ]
+
+
+def _is_spent_supply(item: Item) -> bool:
+    return item.is_supply and item.ran_out
+
+
+def _is_spent_order(item: Item) -> bool:
+    return item.is_order and (item.ran_out or _is_supplied_in_full(item))
 
 
 def ordered_days(members: Mapping[str, Any]) -> int | None:
@@ -282,6 +340,8 @@ def _is_stopped_by(item: Item, stop: Item, among: Sequence[Item]) -> bool:
 
     One that was written for another entry ends no brand, which may be another form.
     """
+    if stop.is_order and not _is_spent_order(item):  # it ends only the orders that it renewed
+        return False
     is_same = stop.product.stops(item.product) and _routes(item) == _routes(stop)
     is_same &= stop.product.form == item.product.form or not named_by(stop)
     if not (is_same or _is_same_row(item, stop)):
@@ -310,7 +370,7 @@ def _not_replaced(group: Sequence[tuple[str, Item]], today: date) -> list[Item]:
     for begun, each, own in doses:
         sure = not is_only_planned(each.resource) and status_of(each.resource) != "intended"
         if sure and begun <= str(today):
-            dose = *own, each.state is not State.NONE and not each.ran_out
+            dose = *own, each.state is not State.NONE and not _is_spent_supply(each)
             newest[dose] = max(newest.get(dose, ""), begun)
 
     def stands(begun: str, item: Item, own: tuple[str, str]) -> bool:

@@ -1,0 +1,86 @@
+"""An order ends as a dispensing does, whichever element gives its length."""
+
+from datetime import date, timedelta
+from itertools import product
+
+import pytest
+
+from p2pmed.medical.catalogue import starter
+from p2pmed.medical.patient.chart import chart_of
+from p2pmed.medical.supply.medicines.names import Resolver
+
+TODAY = date(2026, 12, 24)
+DAILY = {"frequency": 2, "period": 1, "periodUnit": "d"}
+
+
+def ago(days):
+    return str(TODAY - timedelta(days))
+
+
+def length(days):
+    return {"value": days, "code": "d"}
+
+
+def dosed(*repeats):
+    steps = enumerate(repeats, 1)
+    return {"dosageInstruction": [{"sequence": n, "timing": {"repeat": e}} for n, e in steps]}
+
+
+def order(since, course="continuous", name="Warfarin 5 mg", **more):
+    return {
+        "resourceType": "MedicationRequest",
+        "status": "active",
+        "intent": "order",
+        "authoredOn": ago(since),
+        "medicationCodeableConcept": {"text": name},
+        "courseOfTherapyType": {"coding": [{"code": course}]},
+    } | more
+
+
+def current(*records):
+    chart = chart_of(
+        {},
+        [(b"%d" % at, each) for at, each in enumerate(records)],
+        TODAY,
+        codes=Resolver({}, starter()),
+    )
+    return [(each.name, each.ran_out) for each in chart.medicines.items]
+
+
+def spellings(since, days):
+    yield dosed({"boundsPeriod": {"start": ago(since), "end": ago(since - days + 1)}})
+    yield dosed({"boundsDuration": length(days)})
+    yield dosed({"boundsDuration": {"value": days * 24, "unit": "hours"}})
+    yield dosed({"boundsRange": {"low": length(1), "high": length(days)}})
+    yield dosed({"count": days * 2, **DAILY})
+    yield dosed({"boundsDuration": length(1)}, {"boundsDuration": length(days - 1)})
+    half = {"expectedSupplyDuration": length(days // 2), "numberOfRepeatsAllowed": 1}
+    yield {"dispenseRequest": half}
+
+
+@pytest.mark.parametrize("course", ["continuous", "acute", ""])
+def test_an_order_is_on_the_chart_as_long_as_its_dispensing_would_be(course):
+    for days, over in product((4, 14, 28), (-1, 0, 60, 400)):
+        since = days + over
+        given = order(since, course, resourceType="MedicationDispense", status="completed")
+        given |= {"whenHandedOver": ago(since), "daysSupply": length(days)}
+        for spelled in spellings(since, days):
+            assert current(order(since, course, **spelled)) == current(given), (spelled, over)
+
+
+@pytest.mark.parametrize("status", ["active", "completed"])
+def test_a_lasting_order_stays_until_it_is_stopped_or_replaced(status):
+    month = dosed({"boundsDuration": length(28)})
+    old = order(200, id="1", status=status, **month)
+    assert current(old) == [("Warfarin 5 mg", True)]
+    assert current(old, order(100, status="cancelled")) == current(old)
+    assert current(old, order(100, status="stopped")) == []
+    assert current(old, order(10, **month)) == [("Warfarin 5 mg", False)]
+    assert current(old, order(99, name="Warfarin 3 mg", **month)) == [("Warfarin 3 mg", True)]
+    other = order(9, name="Apixaban 5 mg", priorPrescription={"reference": "MedicationRequest/1"})
+    assert current(old, other) == [("Apixaban 5 mg", False)]
+
+
+def test_an_order_without_an_end_goes_on():
+    taper = dosed({"boundsDuration": length(5)}, DAILY)
+    assert current(order(200, **taper), order(9, status="stopped")) == [("Warfarin 5 mg", False)]
