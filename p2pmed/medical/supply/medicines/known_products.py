@@ -131,10 +131,10 @@ class KnownProducts:
         return None
 
     def _abbreviated(self, name: str, line: Described, word: str) -> Medicine | None:
-        """``Amoxicillin 125``, as a person may type it anywhere."""
+        """``Amoxicillin 125`` or ``Ceftriaxone 1 g``, as a person may type it anywhere."""
         rows = [each for each in self._index.meant(name) if each.source != STOCK_BOOK]
         row = self._of_that_form(tuple(rows), line, word) if len(rows) == 1 else None
-        return row if row and not (row.withdrawn or line.has_strength) else None
+        return row if row and not row.withdrawn else None
 
     def _of_that_form(
         self, rows: tuple[Medicine, ...], line: Described, word: str

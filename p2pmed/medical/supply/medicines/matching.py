@@ -174,6 +174,17 @@ def unit_of_new(line: Described, word: str) -> Unit | None:
     return next((unit for unit in units if unit is not Unit.PIECE), None)
 
 
+def in_own_pack(line: Described, own: Described, word: str) -> Described:
+    """Drop the number in a column of packs, if the product's ``own`` words name its pack.
+
+    Beside ``0.5g*24片`` that column repeats the 24, or counts the boxes in a carton.
+    """
+    further = [singular(each) for _, each in line.counts[len(own.counts) :]]
+    is_carton = singular(word.casefold()) in ("carton", "case", "箱", "件")
+    is_whole = own.counts and own.has_strength and not (is_carton or _are_strips(further))
+    return replace(line, counts=own.counts) if is_whole else line
+
+
 def names_a_pack(line: Described) -> bool:
     """Whether a line says how many tablets are in a box, or how many millilitres in a bottle."""
     return bool(line.counts or (line.ml and _UNITS.get(line.form) is Unit.ML and _is_bottle(line)))

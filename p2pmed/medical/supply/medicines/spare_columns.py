@@ -14,6 +14,7 @@ from typing import Final
 from p2pmed.functions.importing.fields import SKIP, folded
 from p2pmed.functions.importing.mapping import Mapped, Row
 from p2pmed.medical.supply.medicines.forms import DoseUnit
+from p2pmed.medical.supply.medicines.price_basis import SINGLE_UNIT
 from p2pmed.medical.supply.medicines.quantities import MASSES, in_symbols
 from p2pmed.medical.supply.medicines.reading import is_word_for
 from p2pmed.medical.supply.stockbook.quantities import is_pack_unit
@@ -56,24 +57,31 @@ class SpareColumns:
 
     def __init__(self, table: Mapped) -> None:
         spare = [at for at in table.places[SKIP] if not is_skipped_by_choice(table, at)]
-        self._unit = next((at for at in spare if _has_units(table, at)), None)
+        self._unit = _unit_column(table, spare)
+        self._called_unit = [at for at in spare if _UNIT_HEAD.search(folded(table.keys[at]))]
         others = [at for at in spare if at != self._unit]
         self._packs = [at for at in others if _is_of_packs(table.keys[at])]
-        self._describing = [at for at in others if at in self._packs or _describes(table, at)]
+        self._own = [at for at in others if _describes(table, at)]
+        self._describing = sorted({*self._packs, *self._own})
 
     @property
     def read(self) -> list[int]:
         """The places of these columns."""
         return [*self._describing, *[self._unit] * (self._unit is not None)]  # type: ignore[list-item]
 
-    def description(self, row: Row) -> str:
-        """A line's strength, form and pack, as one text."""
-        cells = ((at, row.cells[at]) for at in self._describing)
+    def description(self, row: Row, *, with_packs: bool = True) -> str:
+        """A line's strength, form and pack as one text; also without the columns of pack sizes."""
+        cells = ((at, row.cells[at]) for at in (self._describing if with_packs else self._own))
         return " ".join(f"*{e}" if at in self._packs and e.isdecimal() else e for at, e in cells)
 
     def unit(self, row: Row) -> str:
         """What a line counts or prices, such as ``box``; empty if no column says it."""
         return "" if self._unit is None else row.cells[self._unit]
+
+    def priced_unit(self, row: Row) -> str:
+        """The same, or a word such as ``each`` in a column that has no other units."""
+        cells = (row.cells[at] for at in self._called_unit)
+        return self.unit(row) or next(filter(SINGLE_UNIT.fullmatch, cells), "")
 
 
 def may_say_packs(head: str) -> bool:
@@ -83,6 +91,13 @@ def may_say_packs(head: str) -> bool:
 
 def _is_of_packs(head: str) -> bool:
     return bool(_PACK_HEAD.search(folded(head))) and not _NOT_OF_A_PACK.search(folded(head))
+
+
+def _unit_column(table: Mapped, spare: Sequence[int]) -> int | None:
+    units = [at for at in spare if _has_units(table, at)]
+    if "amount" in table.places:  # 计价单位, the unit of the price, comes before the pack's
+        units.sort(key=lambda at: not _NOT_OF_A_PACK.search(folded(table.keys[at])))
+    return next(iter(units), None)
 
 
 def _has_units(table: Mapped, at: int) -> bool:

@@ -26,8 +26,15 @@ from p2pmed.medical.catalogue import Row as CatalogueRow
 from p2pmed.medical.supply.medicines import listing
 from p2pmed.medical.supply.medicines.descriptions import Described
 from p2pmed.medical.supply.medicines.known_products import SUPPLY, KnownProducts
-from p2pmed.medical.supply.medicines.matching import names_a_pack, units_in_one
+from p2pmed.medical.supply.medicines.matching import in_own_pack, names_a_pack, units_in_one
 from p2pmed.medical.supply.medicines.old_items import STOCK_BOOK, is_medicine
+from p2pmed.medical.supply.medicines.price_basis import (
+    PriceBasis,
+    has_dimensions,
+    is_no_medicine,
+    price_basis,
+)
+from p2pmed.medical.supply.medicines.quantities import Unit
 from p2pmed.medical.supply.medicines.rules import Medicine
 from p2pmed.medical.supply.medicines.shared_answers import line_answer
 from p2pmed.medical.supply.medicines.spare_columns import SpareColumns, add_strengths, without_pack
@@ -78,6 +85,8 @@ class Decided(Value):
     """What a person has said, and the facility does not remember yet."""
     supplies: set[str]
     """The codes of the supplies whose packs were confirmed."""
+    undivided: tuple[str, ...] = ()
+    """The lines whose price was taken for that of one unit, though it may be the pack's."""
 
 
 class LineKind(Mutable, kw_only=True):
@@ -100,6 +109,8 @@ class LineKind(Mutable, kw_only=True):
     """It has no unit, and a person has said that the table counts packs."""
     is_of_one_lot: bool = False
     """It counts one lot of a product that has come in packs of several sizes."""
+    basis: PriceBasis = PriceBasis.PACK
+    """In a price list, what its amount pays for."""
 
 
 def decided() -> Decided:
@@ -127,8 +138,8 @@ class ProductStep:
 
     def __init__(self, table: Mapped, known: KnownProducts, of: TableOf) -> None:
         self._table, self._choices, self._known, self._of = table, table.choices, known, of
-        is_seen = self._choices.is_preview or self._choices.is_on_page
-        self._is_lenient = of is TableOf.OPENING and not is_seen
+        self._is_lenient = of is TableOf.OPENING and not self._choices.is_on_page
+        self._undivided: dict[str, None] = {}
         # A program's opening stock keeps the supplies' codes and packs that it has chosen.
         self._asks_supplies = of in (TableOf.DELIVERY, TableOf.COUNT) or (
             of is TableOf.OPENING and self._choices.is_on_page
@@ -146,6 +157,7 @@ class ProductStep:
             self._ask_product(each)
             self._ask_size(each)
             self._shown += 1
+        self._ask_what_is_priced()
         self._ask_unlisted([each for each in kinds if each.is_new])
         self._ask_sizeless([each for each in kinds if _has_pack(each) and not each.size])
         gone = {row.number for each in kinds if each.is_left_out for row in each.rows}
@@ -167,10 +179,8 @@ class ProductStep:
             code = table.cell(row, "item") if self._of is not TableOf.PRICES else ""
             key = text, word, code
             if key not in found:
-                # A unit such as "Box of 10" has the pack's numbers too.
-                said = f"{text} {word}" if re.search(r"\d", word) else text
-                words, described = _label(f"{text} · {word}"), self._known.finder.describe(said)
-                found[key] = LineKind(rows=[], words=words, word=word, described=described)
+                own = f"{named} {spare.description(row, with_packs=False)}"
+                found[key] = self._kind(text, " ".join(own.split()), word, spare.priced_unit(row))
             found[key].rows.append(row)
         if table.places["name"]:
             is_opening = self._of is TableOf.OPENING
@@ -179,6 +189,31 @@ class ProductStep:
         read = {f"{table.keys[at]}={SKIP}": say("Part of the product") for at in spare.read}
         self._choices.labels = {**self._choices.labels, **read}
         return [*found.values()]
+
+    def _kind(self, text: str, own_text: str, word: str, priced: str) -> LineKind:
+        """``own_text`` lacks what the columns of pack sizes say; ``priced`` is a price's unit."""
+        table, describe = self._table, self._known.finder.describe
+        # A unit such as "Box of 10" has the pack's numbers too.
+        more = f" {word}" if re.search(r"\d", word) else ""
+        whole = describe(text + more)
+        own = whole if own_text == text else describe(own_text + more)
+        words, described = _label(f"{text} · {word}"), in_own_pack(whole, own, word)
+        line = LineKind(rows=[], words=words, word=word, described=described)
+        if self._of is TableOf.PRICES:
+            line.basis = price_basis(own, text, priced, table.keys[table.places["amount"][0]])
+        return line
+
+    def _ask_what_is_priced(self) -> None:
+        """A preview asks. A load that nobody answers takes the amounts as they stand, and warns."""
+        choices = self._choices
+        if self._undivided or "/prices" in choices.chosen:
+            asked = say(
+                "{0} has no unit: what are the prices for?", next(iter(self._undivided), "")
+            )
+            proposed = "" if choices.is_preview else SINGLES
+            choices.ask("/prices", asked, (PACKS, SINGLES), proposed, holds_for="file")
+        if "/prices" in choices.chosen:
+            self._undivided.clear()
 
     def _ask_what_is_counted(self, lines: Sequence[LineKind]) -> None:
         """Without a unit, 5 of ``25mg*100片`` may be five bottles or five tablets."""
@@ -300,7 +335,9 @@ class ProductStep:
     def _product(self, line: LineKind, answer: str) -> Medicine | None:
         known = self._known
         if answer == NEW:
-            return known.new_row(without_pack(self._name(line)), line.described, line.word)
+            name = self._name(line)
+            name = name if has_dimensions(line.described) else without_pack(name)
+            return known.new_row(name, line.described, line.word)
         if answer != OTHER:
             return (
                 None if answer in (SUPPLY, SKIP) else known.rows.get(answer) or known.named(answer)
@@ -335,16 +372,25 @@ class ProductStep:
             return
         asked = say("how many are in one of {0}?", line.words)
         size = self._size(line, line.product) if line.product else self._size_of_supply(line)
+        if size > 1 and self._keeps_packs(line):
+            line.product = None  # an item of its own, which is counted in packs
+            return
         answer = self._ask(f"pack:{line.words}", asked, (), str(size or ""))
         line.size = (whole_number(answer, "pack") or 0) if answer else 0
         if answer and not 0 < line.size <= PACK_MAX:
             raise Invalid(say("{0}: not a whole number", line.words), code="not-a-number")
 
+    def _keeps_packs(self, line: LineKind) -> bool:
+        """For the released answer ``/unpack=no``, which is about the sizes in a further column."""
+        is_said = self._was_corrected(line) or self._in_packs_cell(line)
+        is_meant = self._is_lenient and bool(line.described.counts) and not is_said
+        return is_meant and is_answered(self._table, "/unpack", "no")
+
     def _size(self, line: LineKind, row: Medicine) -> int:
         """By an earlier answer, the line, or this place's pack; never by another place's."""
         known, word = self._known, line.word
         earlier, size = known.remembered(self._key(line))
-        if earlier == row.code:
+        if earlier == row.code and size:
             return size
         if self._is_single(line, row):
             return 1
@@ -352,7 +398,43 @@ class ProductStep:
         said = self._in_packs_cell(line) or units_in_one(line.described, unit, row)
         own = {each.one: each.size for each in known.packs(row.code) if not line.is_of_one_lot}
         pack = pack_in(f"1 {unit}", None)
-        return said or own.get(pack.one if pack else unit, 0) or int(not word)
+        size = said or own.get(pack.one if pack else unit, 0) or int(not word)
+        return self._priced(line, row, size) if self._of is TableOf.PRICES else size
+
+    def _priced(self, line: LineKind, row: Medicine, size: int) -> int:
+        """For how many units a price is, if the line's pack has ``size``."""
+        table, chosen = self._table, self._choices.chosen
+        if not size:
+            return self._priced_whole(line, row)
+        is_divided = is_answered(table, "/divide", "yes") or chosen.get("/prices") == PACKS
+        if line.basis is PriceBasis.UNSURE and size > 1 and not self._has_its_size(line):
+            self._undivided[line.words] = None
+        if line.basis is PriceBasis.UNIT:
+            return size if self._is_told_to_divide(line) else 1
+        return size if line.basis is PriceBasis.PACK or is_divided else 1
+
+    def _priced_whole(self, line: LineKind, row: Medicine) -> int:
+        """A load bills gloves by the box in which they are priced, and warns. A preview asks."""
+        table, chosen = self._table, self._choices.chosen
+        is_said = (
+            "/pack" in chosen or is_answered(table, "/packs", SKIP) or self._has_its_size(line)
+        )
+        is_goods = is_no_medicine(line.described) and not row.ingredients
+        if self._choices.is_preview or is_said or not is_goods or row.unit in (Unit.ML, Unit.GRAM):
+            return 0
+        self._undivided[line.words] = None
+        return 1
+
+    def _is_told_to_divide(self, line: LineKind) -> bool:
+        """The released answer ``/divide=yes`` overrules a heading such as *Unit price*."""
+        is_pack = names_a_pack(line.described) and not has_dimensions(line.described)
+        return is_pack and is_answered(self._table, "/divide", "yes")
+
+    def _has_its_size(self, line: LineKind) -> bool:
+        """Whether an answer or the column ``per_units`` says for how many a price is."""
+        is_typed = folded(f"pack:{line.words}") in self._choices.chosen
+        is_written = all(self._table.cell(each, "per_units") for each in line.rows)
+        return is_typed or is_written or is_answered(self._table, "/divide", "yes")
 
     def _size_of_supply(self, line: LineKind) -> int:
         """The same for gloves or vaccines that a line counts in boxes or vials."""
@@ -383,7 +465,8 @@ class ProductStep:
     def _ask_sizeless(self, lines: Sequence[LineKind]) -> None:
         """Whoever types no size can leave these lines out."""
         table = self._table
-        is_kept = self._is_lenient or is_answered(table, "/unpack", "no")
+        is_unasked = self._is_lenient and "/pack" not in self._choices.chosen
+        is_kept = is_unasked or is_answered(table, "/unpack", "no")
         is_skipped = is_answered(table, "/packs", SKIP)
         why = say("nobody has said how many are in one")
         faults = [(row, why) for each in lines for row in each.rows]
@@ -401,7 +484,7 @@ class ProductStep:
 
     def _note(self, lines: Sequence[LineKind]) -> None:
         """Hand the new rows to the operation, and what a person has said."""
-        known, found = self._known, Decided({}, {}, [], set())
+        known, found = self._known, Decided({}, {}, [], set(), tuple(self._undivided))
         self._choices.decided = found
         for line, row in _with_products(lines):
             if known.rows.get(row.code) != row:
@@ -409,7 +492,8 @@ class ProductStep:
             found.namesakes.setdefault(row.code, []).extend(self._namesakes(line, row))
         found.supplies.update(each.supply.item for each in lines if each.supply and each.size)
         for line in filter(self._was_corrected, lines):
-            said = line.product.code if line.product else SUPPLY, line.size
+            size = 0 if line.words in self._undivided else line.size  # nobody has said it
+            said = line.product.code if line.product else SUPPLY, size
             if known.remembered(self._key(line)) != said:
                 found.answers.append(line_answer(self._key(line), *said))
 

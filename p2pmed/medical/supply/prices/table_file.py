@@ -33,10 +33,14 @@ from p2pmed.medical.supply.prices.rules import PER_MAX, ListPrice, LoosePrice, u
 from p2pmed.medical.supply.products import gtin_in
 from p2pmed.sentences import say
 
+_WORD: Final = re.compile(r"[^\W\d]{4}")
+
 
 def _prepare(table: Mapped, known: KnownProducts | None = None) -> None:
     if is_answered(table, "/round", "yes"):
         _round(table)
+    if known:
+        _move_unlisted_names(table, known)
     by_name = [e for e in table.rows if table.cell(e, "name") and not table.cell(e, "gtin")]
     lines = ProductStep(table, known, TableOf.PRICES).run(by_name) if known else []
     if any(each.size > 1 for each in lines) and not table.places["per_units"]:
@@ -45,6 +49,17 @@ def _prepare(table: Mapped, known: KnownProducts | None = None) -> None:
         _rewrite(table, line, known)
     _ask_about_repeats(table)
     accept_released(table)
+
+
+def _move_unlisted_names(table: Mapped, known: KnownProducts) -> None:
+    """A name may stand in place of the GTIN. One that no list has can become a new product too."""
+    named = (e for e in table.rows if _WORD.search(table.cell(e, "gtin")))
+    rows = [each for each in named if not known.named(table.cell(each, "gtin"))]
+    for row in rows if is_answered(table, "/unlisted", "yes") else ():
+        if not table.places["name"]:
+            table.add_column("name")
+        name_at, gtin_at = table.columns("name", "gtin")
+        row.cells[name_at], row.cells[gtin_at] = row.cells[gtin_at], ""
 
 
 def _rewrite(table: Mapped, line: LineKind, known: KnownProducts | None) -> None:
@@ -138,7 +153,7 @@ def _product_column(line: Cells) -> str:
 
 
 def _is_name(line: Cells) -> bool:
-    return _product_column(line) == "name" or bool(re.search(r"[^\W\d]{4}", line["gtin"]))
+    return _product_column(line) == "name" or bool(_WORD.search(line["gtin"]))
 
 
 def read_prices(

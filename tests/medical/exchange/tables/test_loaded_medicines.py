@@ -73,7 +73,8 @@ async def test_a_column_of_strengths_also_gives_a_bottles_size_but_notes_do_not(
 async def test_a_packs_price_is_divided_by_its_size(opened, head, cells, key):
     node = await opened("Office", "county", "shan")
     text = f"name,{head},amount,currency\nZifi 500 mg tablet,{cells},9.60,CNY\n"
-    assert asked(await node.tables.preview("price.publish", text)) == ["/unlisted"]
+    unsure = ["/prices"] if key == "Pack Size" else []
+    assert asked(await node.tables.preview("price.publish", text)) == [*unsure, "/unlisted"]
     await node.tables.load("price.publish", text, choose=(f"{key}/divide=yes", "/unlisted=yes"))
     assert node.prices.check("Zifi 500 mg tablet", "1").listed == 20
 

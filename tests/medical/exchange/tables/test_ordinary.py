@@ -127,7 +127,7 @@ async def test_another_programs_stock_list_is_asked_about_and_loaded(opened_at):
         "Gauze,2,\nGauze,3,\n纱布,many,\nTape,-1,\n"
     )
     choose = ["expiry/months=yes"]
-    shown = await node.tables.preview("stock.opening", text, choose=(*choose,))
+    shown = await node.tables.preview("stock.opening", text, choose=(*choose,), on_page=True)
     assert asked(shown) == ["unit/all", "/unlisted", "/repeats"]
     choose += ["unit/all=piece", "/unlisted=yes", "/repeats=yes"]
     shown = await node.tables.preview("stock.opening", text, choose=(*choose,))

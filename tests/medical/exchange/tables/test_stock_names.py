@@ -72,7 +72,9 @@ async def test_strengths_in_a_spare_column_are_asked_about_and_other_columns_nam
     text = "name,Strength,quantity,unit,lot,Supplier\nWarfarin,1 mg,5,tablet,A,X\n"
     same, other = (f"{text}Warfarin,{each},7,tablet,B,Y\n" for each in ("1MG", "5 mg"))
     for each in (same, other):
-        assert asked(await node.tables.preview("stock.opening", each)) == ["/unlisted"]
+        assert asked(await node.tables.preview("stock.opening", each, on_page=True)) == [
+            "/unlisted"
+        ]
     loaded = await node.tables.load("stock.opening", other, choose=("Strength/in-name=yes",))
     assert stock(node) == {"Warfarin 1 mg": 5, "Warfarin 5 mg": 7}
     assert "CAREFUL: columns that were not read: Supplier" in loaded.told

@@ -1,0 +1,73 @@
+"""Whether the amount in a price list's line is for one unit, or for a whole pack. Pure.
+
+Rule: the line's unit decides, then the heading of the amounts, then a pack in the product's own
+description, such as ``0.25g*24粒``. A column of pack sizes, or a volume, also stands beside the
+price of one tablet, so alone it decides nothing.
+"""
+
+from __future__ import annotations
+
+import re
+from enum import Enum, auto
+from typing import Final
+
+from p2pmed.medical.supply.medicines.descriptions import Described
+from p2pmed.medical.supply.stockbook.quantities import is_pack_unit
+
+SINGLE_UNIT: Final = re.compile(r"each|ea|units?|unité|pcs?|pieces?|nos?|个|只", re.IGNORECASE)
+_PER_DOSE: Final = re.compile(
+    r"(?<![a-z])(?:tab(?:let)?|cap(?:sule)?|ml|amp(?:oule)?|comprimé)(?![a-z])|[片粒]|最小|拆零",
+    re.IGNORECASE,
+)
+_PER_UNIT: Final = re.compile(r"unit|\beach\b", re.IGNORECASE)
+_CONTAINER: Final = re.compile(r"[盒瓶]|包装价|\b(?:b|bte|fl)/ ?\d", re.IGNORECASE)
+
+
+class PriceBasis(Enum):
+    """What the amount of a line pays for."""
+
+    UNIT = auto()
+    PACK = auto()
+    UNSURE = auto()
+
+
+def price_basis(own: Described, text: str, word: str, heading: str) -> PriceBasis:
+    """Judge a line by its ``own`` description, which lacks the column of pack sizes.
+
+    ``text`` is all that it says of the product, and ``word`` its unit.
+    """
+    if word:
+        # "Each" of a syrup is its bottle, and each of a syringe is no 5 ml.
+        is_bottle = own.ml and not is_no_medicine(own)
+        return PriceBasis.UNIT if SINGLE_UNIT.fullmatch(word) and not is_bottle else PriceBasis.PACK
+    if _names_container(heading):
+        return PriceBasis.PACK
+    if _PER_DOSE.search(heading):
+        return PriceBasis.UNIT
+    if own.counts and not has_dimensions(own):
+        return PriceBasis.PACK
+    return _without_own_pack(own, text, heading)
+
+
+def _without_own_pack(own: Described, text: str, heading: str) -> PriceBasis:
+    if is_no_medicine(own) and (own.ml or own.counts):  # these are its size
+        return PriceBasis.UNIT
+    is_per_unit = bool(_PER_UNIT.search(heading))
+    if _names_container(text):
+        return PriceBasis.UNSURE if is_per_unit and not own.ml else PriceBasis.PACK
+    is_liquid = own.ml or own.mass.per_ml  # its unit may be the bottle
+    return PriceBasis.UNIT if is_per_unit and not is_liquid else PriceBasis.UNSURE
+
+
+def is_no_medicine(line: Described) -> bool:
+    """Whether a description has no substance, strength or form, as that of gloves has not."""
+    return not (line.substances or line.has_strength or line.form)
+
+
+def has_dimensions(line: Described) -> bool:
+    """Whether a description's numbers are a size, as in ``Gauze 10x10``, and no pack."""
+    return is_no_medicine(line) and len(line.counts) > 1 and not any(e for _, e in line.counts)
+
+
+def _names_container(text: str) -> bool:
+    return is_pack_unit(text.replace("_", " ")) or bool(_CONTAINER.search(text))
