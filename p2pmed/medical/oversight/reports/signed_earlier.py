@@ -24,7 +24,12 @@ if TYPE_CHECKING:
 
 VERSION: Final = "?version"
 """Among ``Sums.names``: the version that counted. None before 0.5.0 has said so."""
-_CORRECTS: Final = {"record.amend": "supersedes", "record.retract": "record", "stock.undo": "moved"}
+_CORRECTS: Final = {
+    "record.amend": "supersedes",
+    "record.retract": "record",
+    "stock.undo": "moved",
+    "stock.strike": "moved",
+}
 """Transaction types that correct an earlier one, with the field that names it."""
 _DATED: Final = ("stock.move", "stock.count")
 _OF_ANY_PERIOD: Final = ("patient.link", "patient.unlink", "record.shred", "catalogue.define")

@@ -127,6 +127,10 @@ class Step(Value, kw_only=True):
     by: Device
     undone: bool
     """Whether it was undone."""
+    code: str = ""
+    """The item's code."""
+    goes_with: tuple[str, ...] = ()
+    """The other lots of its entry, if it can only be taken back with them."""
 
 
 class Stocks(Value, kw_only=True):

@@ -22,6 +22,7 @@ from p2pmed.medical.supply.medicines import words
 from p2pmed.medical.supply.stockbook import Why, items
 from p2pmed.medical.supply.stockbook.answers import ON_ITS_WAY
 from p2pmed.medical.supply.stockbook.quantities import is_outer_pack
+from p2pmed.medical.supply.stockbook.queries import item_of
 from p2pmed.medical.supply.stockbook.sheet_pages import (
     DELIVERY_LINES,
     DELIVERY_LINES_MAX,
@@ -105,6 +106,8 @@ async def _item_shown(site: Site, request: web.Request) -> dict[str, Any]:
     lines = stock_table(node, site.language(request))
     line = next((each for each in lines if code in (each.code, *each.gtins)), None)
     if line is None:
+        if item_of(node.state(), code):  # its only entry was taken back
+            return {"template": "stock.html", **await table_shown(site, request)}
         if code:
             raise NotFound("Nothing is in the book yet.")
         raise web.HTTPSeeOther("/stock")

@@ -21,6 +21,7 @@ from p2pmed.medical.supply.stockbook.rules import (
     days_of,
     goods_key,
     held_in,
+    line_id,
 )
 from p2pmed.values import Value
 
@@ -109,6 +110,8 @@ def _shelf(state: Readable, held: list[Held], late: set[bytes]) -> Shelf:
     count = COUNTS.get(state, key)
     entry = MOVED.get(state, count.id) if count else None
     if entry is None or entry.undone:
+        count = None
+    if count and MOVED.get(state, line_id(count.id, first.item, first.lot)):  # taken back alone
         count = None
     return Shelf(
         end=first.end,

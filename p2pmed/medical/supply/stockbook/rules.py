@@ -26,6 +26,7 @@ from p2pmed.medical.record.telling import Told
 from p2pmed.medical.supply.stockbook import norms
 from p2pmed.values import Value
 from p2pmed.wire.codec import Bytes32, Count, OptionalId, Wire
+from p2pmed.wire.hashing import digest
 
 # --- what is written of stock: movements, counts, and what an item is counted in --------------
 # Everybody reads quantities and places. A patient is an end of a movement without a name: who it
@@ -152,6 +153,15 @@ class StockUndo(Wire):
     reason: Code
 
 
+class StockLineUndo(Wire):
+    """``stock.strike``: what an entry says of one lot was a mistake; its other lots stay."""
+
+    moved: Bytes32
+    item: Code
+    lot: AnyLot
+    reason: Code
+
+
 class Unit(Wire):
     """What an item is counted in: ``dose``, ``doses``, 1; or ``vial``, ``vials``, 10."""
 
@@ -225,6 +235,10 @@ class BookRow(Wire):
     """What took it back."""
 
 
+class _UndoneLine(Wire):
+    moves: Moves
+
+
 class _Mark(Wire):
     moves: Count
 
@@ -259,6 +273,8 @@ _BALANCES: Final = Table("stock_balance", _Balance, b"kb")
 """Key: place 00 kind (1) name 00 item 00 lot 00 gift; no row is a balance of zero."""
 MOVED: Final = Table("stock_book", BookRow, b"kn")
 """Key: id of the entry (32)."""
+_LINES: Final = Table("stock_undone_line", _UndoneLine, b"kN")
+"""Key: id of the entry (32) + ``line_id`` (32)."""
 _DAYS: Final = Table("stock_day", _Mark, b"kd")
 """Key: place 00 day (4) + id of the entry (32)."""
 COUNTS: Final = Table("stock_count", CountRow, b"kc")
@@ -328,6 +344,27 @@ def take_back(view: View, entry_id: bytes, by: bytes) -> None:
         _sum(view, row.moves, -1)
     undone = min(row.undone or by, by)  # alike in any order
     MOVED.put(view, msgspec.structs.replace(row, undone=undone), entry_id)
+
+
+def line_id(entry_id: bytes, item: str, lot: str) -> bytes:
+    """The key in the book of a lot that was taken back out of an entry."""
+    return digest("stock", entry_id + f"{item}\0{lot}".encode())
+
+
+def _split_off(view: View, body: StockLineUndo) -> bytes:
+    """Give one lot of an entry a row of its own, so that readers need not know of half entries."""
+    key, row = line_id(body.moved, body.item, body.lot), MOVED.get(view, body.moved)
+    assert row is not None
+    own = tuple(each for each in row.moves if (each.item, each.lot) == (body.item, body.lot))
+    if not own:  # it was split off before
+        return key
+    _LINES.put(view, _UndoneLine(moves=own), body.moved, key)
+    rest = tuple(each for each in row.moves if each not in own)
+    MOVED.put(view, msgspec.structs.replace(row, moves=rest), body.moved)
+    if not row.undone:
+        _sum(view, own, -1)
+    add(view, key, msgspec.structs.replace(row, moves=own, undone=b""))
+    return key
 
 
 def days_of(state: Readable, place: str, since: int = 0) -> Iterator[tuple[int, bytes]]:
@@ -464,7 +501,7 @@ def _count(act: Act[StockCount], view: View) -> None:
             COUNTS.put(view, row, key)
 
 
-def _undone(body: StockUndo, state: Readable) -> Iterator[bytes]:
+def _undone(body: StockUndo | StockLineUndo, state: Readable) -> Iterator[bytes]:
     """What it takes back comes first in every order."""
     yield body.moved
 
@@ -473,7 +510,9 @@ def _check_undo(act: Act[StockUndo], view: View) -> Checked:
     row = MOVED.get(view, act.body.moved)
     if row is None:
         return Rejection.REFERENCE_MISSING
-    return None if is_party(act.member, row.moves) else Rejection.NOT_THE_PARTY
+    # Its lines that were taken back count too, so that the verdict is alike in any order.
+    gone = (each for _, line in _LINES.scan(view, act.body.moved) for each in line.moves)
+    return None if is_party(act.member, (*row.moves, *gone)) else Rejection.NOT_THE_PARTY
 
 
 @_transaction("stock.undo", StockUndo, _check_undo, follows=_undone, ordered=False, prunable=True)
@@ -482,6 +521,35 @@ def _undo(act: Act[StockUndo], view: View) -> None:
     entry. A second one changes nothing.
     """
     take_back(view, act.body.moved, act.entry.id)
+
+
+def _check_undo_line(act: Act[StockLineUndo], view: View) -> Checked:
+    body = act.body
+    row = MOVED.get(view, body.moved)
+    if row is None:
+        return Rejection.REFERENCE_MISSING
+    # After a first such entry the lot has its own row, so the verdict is alike in any order.
+    row = MOVED.get(view, line_id(body.moved, body.item, body.lot)) or row
+    own = tuple(each for each in row.moves if (each.item, each.lot) == (body.item, body.lot))
+    if not own:
+        return Rejection.MALFORMED
+    return None if is_party(act.member, own) else Rejection.NOT_THE_PARTY
+
+
+@_transaction(
+    "stock.strike",
+    StockLineUndo,
+    _check_undo_line,
+    follows=_undone,
+    ordered=False,
+    prunable=True,
+    since=11,
+)
+def _undo_line(act: Act[StockLineUndo], view: View) -> None:
+    """Refused as `stock.undo`, and `malformed` if the entry does not move that lot. A second one
+    changes nothing.
+    """
+    take_back(view, _split_off(view, act.body), act.entry.id)
 
 
 def _check_item(act: Act[StockItem], view: View) -> Checked:
@@ -516,4 +584,12 @@ def _level(act: Act[StockLevel], view: View) -> None:
     put_newest(LEVELS, view, row, f"{act.member.place}\0{act.body.item}".encode())
 
 
-KINDS: Final[tuple[Kind[Any], ...]] = (*norms.KINDS, _move, _count, _undo, _item, _level)
+KINDS: Final[tuple[Kind[Any], ...]] = (
+    *norms.KINDS,
+    _move,
+    _count,
+    _undo,
+    _undo_line,
+    _item,
+    _level,
+)

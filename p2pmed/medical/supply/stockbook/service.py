@@ -38,6 +38,7 @@ from p2pmed.medical.supply.stockbook.finding import (
 )
 from p2pmed.medical.supply.stockbook.joining import Joins, after_join
 from p2pmed.medical.supply.stockbook.keeping import which_lot
+from p2pmed.medical.supply.stockbook.line_undo import line_undo
 from p2pmed.medical.supply.stockbook.monthly_tables import MonthlyTables
 from p2pmed.medical.supply.stockbook.moving import (
     Asked,
@@ -401,8 +402,14 @@ class Stockbook:
     async def undo(
         self,
         entry: Annotated[bytes, Says(help="first digits of its number: `stock book`", find=_step)],
+        *,
+        item: Item = "",
+        lot: LotTyped = "",
     ) -> Receipt:
-        """Take back an entry that was a mistake; the book keeps both."""
+        """Take back an entry that was a mistake; the book keeps both.
+
+        With an item, only that line of a delivery note or stock-take goes back.
+        """
         known = MOVED.get(self._desk.state(), entry)
         if known is None and RECORDS.get(self._desk.state(), entry) is not None:
             return await self._node.medicines.undo(entry)
@@ -410,6 +417,9 @@ class Stockbook:
             raise Invalid(
                 "entry: it was taken back before" if known else "entry: unknown here", field="entry"
             )
+        if item or lot:
+            code = find_goods(self._desk, item).code
+            return await write(self._desk, line_undo(self._desk, entry, known, code, lot))
         return await write(self._desk, StockUndo(moved=entry, reason="mistake"))
 
     @act(ANYBODY, words=words.stocked)

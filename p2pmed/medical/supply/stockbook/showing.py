@@ -11,6 +11,7 @@ from p2pmed.identity.credentials import covers
 from p2pmed.medical.supply.medicines.rules import Medicine
 from p2pmed.medical.supply.stockbook.answers import Book, Low, Lying, Step
 from p2pmed.medical.supply.stockbook.finding import Goods, end_text
+from p2pmed.medical.supply.stockbook.line_undo import has_separate_lines
 from p2pmed.medical.supply.stockbook.lineage import warm_percent
 from p2pmed.medical.supply.stockbook.norms import norm
 from p2pmed.medical.supply.stockbook.own_packs import item_at
@@ -148,6 +149,8 @@ def _by_clock(entry: tuple[bytes, BookRow]) -> tuple[int, bytes]:
 
 
 def _steps(desk: Desk, place: str, code: str, entry_id: bytes, row: BookRow) -> Iterator[Step]:
+    is_shown = any(code in ("", each.item) for each in row.moves)
+    tied = _tied_lots(desk, place, row) if is_shown else {}
     for move in row.moves:
         if code in ("", move.item):
             item = item_at(desk, move.item, place)
@@ -163,7 +166,19 @@ def _steps(desk: Desk, place: str, code: str, entry_id: bytes, row: BookRow) -> 
                 evidence=move.evidence,
                 by=desk.describe(row.by),
                 undone=bool(row.undone),
+                code=move.item,
+                goes_with=tuple(e for goods, e in tied.items() if goods != (move.item, move.lot)),
             )
+
+
+def _tied_lots(desk: Desk, place: str, row: BookRow) -> dict[tuple[str, str], str]:
+    """The names of an entry's lots, if they can only be taken back together."""
+    if len(row.moves) == 1 or has_separate_lines(desk, row):
+        return {}
+    items = ((each, item_at(desk, each.item, place)) for each in row.moves)
+    return {
+        (e.item, e.lot): f"{item.name if item else e.item} {e.lot}".strip() for e, item in items
+    }
 
 
 def _lying(desk: Desk, place: str, lot: LooseLot) -> Lying:

@@ -26,7 +26,7 @@ from p2pmed.medical.supply.stockbook import (
 )
 from p2pmed.medical.supply.stockbook.norms import read_norms
 from p2pmed.medical.supply.stockbook.queries import balance, expiry_of, shelves
-from p2pmed.medical.supply.stockbook.rules import held_in
+from p2pmed.medical.supply.stockbook.rules import StockLineUndo, held_in
 from p2pmed.medical.supply.stockbook.sharing import moves_of, shares
 
 MU, NORTH = "shan/mu", "shan/north"
@@ -223,3 +223,25 @@ def test_an_authority_s_classes_replace_the_start_values(k: Keeper) -> None:
     assert (norm(k.h.view, "waste.bag-percent"), norm(k.h.view, "waste.bag-grams")) == (4, 200)
     with pytest.raises(ConfigError, match="nothing is called 'price'"):
         read_norms({"source": "India", "norms": [{"name": "x", "price": 3}]})
+
+
+def test_lines_and_their_entry_go_back_once_in_any_order(k: Keeper) -> None:
+    moves = tuple(Move("nets", lot, 5, OUTSIDE, STORE, "received", b"", 0, "") for lot in "AB")
+    moved = k.h.write("mu", StockMove(day=1, moves=moves, told=(), first=False)).id
+    opening, whole = [*k.h.past], StockUndo(moved, "mistake")
+    a, b, c = (StockLineUndo(moved, "nets", lot, "mistake") for lot in "ABC")
+    steps = [("mu", a, "applied"), ("county", a, "applied"), ("mu", b, "applied")]
+    steps += [("mu", whole, "applied"), ("north", whole, "not_the_party")]
+    entries = [(k.h.sign(who, body, refs=(moved,)), code) for who, body, code in steps]
+    refused = (("north", a, "not_the_party"), ("mu", c, "malformed"))
+    last = [(k.h.sign(who, body, refs=(moved,)), code) for who, body, code in refused]
+    states = set()
+    for order in permutations(entries):
+        view = Layer(Nothing())
+        for entry, context in opening:
+            k.h.machine.apply(entry, view, context)
+        for entry, code in (*order, *last):
+            assert k.h.machine.apply(entry, view, k.h.context()).code == code
+        assert not [*held_in(view, MU)]
+        states.add(frozenset(e for e in view.writes.items() if e[1]))
+    assert len(states) == 1

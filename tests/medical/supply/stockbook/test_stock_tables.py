@@ -230,3 +230,34 @@ async def test_stock_goes_on_under_this_facilitys_own_code_and_unseen_lines_get_
     assert await answers(node, "stock.delivery", note) == ["own", "1"]
     await node.tables.load("stock.delivery", note)
     assert lying(node) == {("Zinc sulfate 20 mg", ""): 5, ("Aspirin 100 mg tablet", ""): 6}
+
+
+@pytest.mark.parametrize(("kind", "after"), [("stock.delivery", 17), ("stock.stocktake", 7)])
+async def test_one_line_goes_back_alone_and_the_rest_with_its_file(node, kind, after):
+    for lot in "AB":
+        await node.stock.receive(ZINC, "10", lot=lot)
+    text = f"name,unit,quantity,lot\n{ZINC},tablet,5,A\n{ZINC},tablet,7,B\n"
+    done = await node.tables.load(kind, text)
+    step = node.stock.book().steps[0]
+    with pytest.raises(ConfigError, match="which one"):
+        await node.stock.undo(step.id, item=ZINC)
+    await node.stock.undo(step.id, item=step.code, lot="A")
+    assert lying(node) == {(ZINC, "A"): 10, (ZINC, "B"): after}
+    assert [each.lot for each in node.stock.book().steps if each.undone] == ["A"]
+    assert node.stock.show().lying[0].counted is None
+    await node.tables.undo(done.load)
+    assert lying(node) == {(ZINC, "A"): 10, (ZINC, "B"): 10}
+
+
+async def test_a_programs_opening_stock_is_previewed_as_it_loads(node):
+    text = "name,Size,unit,quantity,lot\nZifi,0.25g*24片,盒,10,K\nTelmisartan 40 mg,,tablet,90,T\n"
+    assert (await node.tables.preview("stock.opening", text)).ready
+    assert not (await node.tables.preview("stock.opening", text, on_page=True)).ready
+    await node.tables.load("stock.opening", text, choose=("Size/unpack=no",))
+    assert sorted(lying(node).values()) == [10, 90]
+
+
+async def test_the_boxes_in_a_carton_do_not_multiply_a_box(node):
+    text = "name,规格,包装,unit,quantity\n二甲双胍片,0.5g*24片,400,盒,10\n"
+    await node.tables.load("stock.delivery", text)
+    assert [*lying(node).values()] == [240]
