@@ -286,8 +286,10 @@ def _several(name: str, origin: type, each: Convert | None, value: Any) -> Any:
 
 def _flag(name: str, says: Says, value: Any) -> bool:
     # A text or a list has no ``__bool__`` of its own, and 2 or 0.5 is no answer.
-    if hasattr(type(value), "__bool__") and not hasattr(value, "__len__") and value in (0, 1):
-        return bool(value)
+    if hasattr(type(value), "__bool__") and not hasattr(value, "__len__") and value is not None:
+        with suppress(TypeError):  # a table library's missing value is neither true nor false
+            if not isinstance(value, Number) or value in (0, 1):
+                return bool(value)
     raise wrong_type(name, say("true or false is needed"), value)
 
 

@@ -58,16 +58,18 @@ _NOT_YET: Final = frozenset(
         "en attente",
     }
 )
-_PAIR: Final = re.compile(r"[^:]*\w:[A-Z]{1,5}")
-"""Two abbreviations, as in LH:FSH."""
-_LEVELS: Final = frozenset(
-    {
-        *("hi", "lo", "high", "low", "raised", "normal", "abnormal", "haemolysed", "hemolyzed"),
-        *("alto", "alta", "bajo", "baja", "élevé", "élevée", "bas", "basse", "normale"),
-        *("高", "低", "正常", "异常", "مرتفع", "منخفض", "طبيعي"),
-    }
+_IN_RATIOS: Final = frozenset(
+    """a g alb albumin globulin alt ast sgot sgpt got gpt bun urea cr creatinine protein na k sodium
+    potassium ca p lh fsh cd4 cd8 ldl hdl tc tg t3 t4 tsh pt inr aptt bt ct fev1 fvc igg igm
+    """.split()  # noqa: SIM905
 )
-"""What a report says in place of a number; model-made. Other words there stay part of the name."""
+"""What is measured in pairs, as in LH:FSH, beside the catalogue's tests; model-made."""
+_OF_THE_SAMPLE: Final = re.compile(
+    r"(?:non.?)?fasting|random|(?:pre|post).?(?:prandial|meal|op|dose)|(?:before|after) \w+|pp"
+    r"|serum|plasma|urine|csf|venous|capillary|total|direct|indirect|free|morning|bedtime|repeat"
+    r"|baseline|urgent|stat|routine|tomorrow|next \w+|à jeun|en ayunas|空腹|随机|餐[前后]|复查|صائم"
+)
+"""Which sample of a measured test is meant, and when; model-made."""
 _CHOICE: Final = re.compile(r"(.*?) ?\(#([a-z0-9._-]+)\)")
 _POWER: Final = re.compile(r"^[×x*]?10[*^e]?(?=\d/)")
 """``×10^9/L`` and ``×10⁹/L`` are UCUM's ``10*9/L``."""
@@ -249,8 +251,6 @@ def _apart(catalogue: Catalogue, text: str) -> tuple[str, str]:
     text = " ".join(text.split())
     if (whole := _listed_name(catalogue, text)) is not None:
         return whole
-    if _PAIR.fullmatch(text) and not result_of(catalogue, text.partition(":")[0]).row:
-        return _one_part(catalogue, text)
     colons = [*islice(_COLON.finditer(text), _COLONS_MAX)]
     for colon, following in zip_longest(colons, colons[1:]):
         name, said = text[: colon.start()].strip(), text[colon.end() :].strip()
@@ -277,17 +277,21 @@ def _listed_name(catalogue: Catalogue, text: str) -> tuple[str, str] | None:
 
 
 def _may_be_result(catalogue: Catalogue, name: str, said: str) -> bool:
-    """A measured test has a number or a level, and no measured test's name is a result."""
+    """Any words can be a result, unless they are known to go on with a test's name."""
     test = result_of(catalogue, name).row
     if said.strip().casefold() in _NOT_YET or (_DURATION.search(said) and not _has_figure(said)):
         return False
     if _has_figure(said) or answers_in(catalogue, said) or _CHOICE.fullmatch(said):
         return True
-    if test and test.units:
-        return not _LEVELS.isdisjoint(re.findall(r"[\u3400-\u9fff]常?|[^\W\d]+", said.casefold()))
-    other, ratio = catalogue.named(said, TESTS), starter().rows["ratio"]
-    is_ratio = spelled(said).endswith(tuple(map(spelled, ratio.every_name)))
-    return not (is_ratio or (other and other.units))
+    if test and test.units and _OF_THE_SAMPLE.fullmatch(said.casefold()):
+        return False
+    is_ratio = spelled(said).endswith(tuple(map(spelled, starter().rows["ratio"].every_name)))
+    return not (is_ratio or (_is_measured(catalogue, name) and _is_measured(catalogue, said)))
+
+
+def _is_measured(catalogue: Catalogue, name: str) -> bool:
+    row = catalogue.named(name, TESTS)
+    return bool(row and row.units) or name.casefold().rpartition(" ")[2] in _IN_RATIOS
 
 
 def _has_figure(said: str) -> bool:

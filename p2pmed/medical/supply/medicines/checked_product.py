@@ -69,6 +69,7 @@ def _values(checked: CheckedProduct) -> Iterator[tuple[str, str, Any]]:
     yield "routes", "String", " ".join(one.routes)
     yield "takenWhole", "Boolean", one.is_taken_whole
     yield "oralByName", "Boolean", one.is_oral_by_name
+    yield "countedSingly", "Boolean", one.is_counted_singly
     yield from (("substance", "Code", each) for each in checked.substances)
     yield "name", "String", str(checked.name)
     yield IN_NAME, "String", " ".join(sorted(checked.in_name))
@@ -97,6 +98,7 @@ def product_in(members: Mapping[str, Any]) -> CheckedProduct | None:
         vial_ml=figure(one.get("vialMl")) or None,
         is_taken_whole=one.get("takenWhole") is True,
         is_oral_by_name=one.get("oralByName") is True,
+        is_counted_singly=one.get("countedSingly") is True,
     )
     return CheckedProduct(
         product=product,

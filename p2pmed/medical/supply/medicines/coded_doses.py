@@ -24,6 +24,7 @@ from p2pmed.medical.supply.medicines.dosage import (
     unit_word,
 )
 from p2pmed.medical.supply.medicines.forms import Route
+from p2pmed.medical.supply.medicines.notations import ONCE_ONLY
 from p2pmed.medical.supply.medicines.order_values import MedicationOrder
 from p2pmed.medical.supply.medicines.ordered import Ordered
 from p2pmed.medical.supply.medicines.orders import Frequency, MedicineOrder, interval_of
@@ -106,7 +107,8 @@ def _timed(said: MedicationOrder, dosage: Members) -> MedicationOrder:
     times, every = timing_in(dosage)
     is_once = figure(repeat_in(dosage).get("count")) == 1 or "dose" in dosage
     needed = dosage.get("asNeededBoolean") is True or "asNeededCodeableConcept" in dosage
-    frequency = Frequency.AS_NEEDED if needed else Frequency.ONCE if is_once else interval_of(every)
+    once = ONCE_ONLY if said.days > 1 else Frequency.ONCE  # its supply makes no daily dose of it
+    frequency = Frequency.AS_NEEDED if needed else once if is_once else interval_of(every)
     return replace(said, times=times, every=every, frequency=frequency or "")
 
 

@@ -35,6 +35,8 @@ WORDS: Final = "urn:p2pmed:dose-in-words"
 UNSURE: Final = "urn:p2pmed:unsure-dose"
 DOUBTED: Final = "urn:p2pmed:doubted-dose"
 UNREAD: Final = "urn:p2pmed:unread"
+TIMES: Final = "urn:p2pmed:unscheduled-times"
+EVERY: Final = "urn:p2pmed:unscheduled-every"
 """The extensions for what ``MedicineOrder`` keeps of words that were not understood."""
 SKIN_TEST: Final = "urn:p2pmed:skin-test"
 _RESULTS: Final = {each.value: each for each in SkinTest}
@@ -122,6 +124,9 @@ def _extensions(order: MedicineOrder, phase: MedicineOrder) -> Iterator[dict[str
     yield from ({"url": url, "valueString": str(text)} for url, text in texts if text)
     if phase.doubted:
         yield {"url": DOUBTED, "valueQuantity": dose_json(phase.doubted)}
+    if phase.is_unscheduled:  # in a Timing, other programs would take them for a schedule
+        yield {"url": TIMES, "valueInteger": phase.times}
+        yield {"url": EVERY, "valueInteger": phase.every}
 
 
 def _bounds(order: MedicineOrder, *, is_step: bool) -> dict[str, Any]:
@@ -204,14 +209,15 @@ def _phase(dosage: Mapping[str, Any], product: MedicineProduct) -> MedicineOrder
     repeat, rates = inner(inner(dosage, "timing"), "repeat"), objects(dosage.get("doseAndRate"))
     more = [(plain(each.get("url")), each) for each in objects(dosage.get("extension"))]
     texts = {url: plain(each.get("valueString")) for url, each in more}
+    counts = {url: each.get("valueInteger") for url, each in more}
     frequency, routes = _frequency(dosage, repeat), {*codes_in(dosage.get("route"))}
     return MedicineOrder(
         product=product,
         dose=dose_in(inner(rates[0], "doseQuantity")) if rates else None,
         route=next((each for each in Route if each.snomed in routes), product.only_route),
         frequency=frequency,
-        times=int(figure(repeat.get("frequency") or repeat.get("count"))),
-        every=int(figure(repeat.get("period"))) or 1,
+        times=int(figure(repeat.get("frequency") or repeat.get("count", counts.get(TIMES)))),
+        every=int(figure(repeat.get("period", counts.get(EVERY)))) or 1,
         days=1 if frequency is Frequency.ONCE else _days_in(repeat),
         added_to=texts.get(ADDED_TO, ""),
         unread_dose=texts.get(UNSURE, texts.get(WORDS, "")),

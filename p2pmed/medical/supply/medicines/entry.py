@@ -11,8 +11,9 @@ from typing import Any, Final
 
 from p2pmed.errors import ConfigError
 from p2pmed.functions.typed_numbers import whole_number
+from p2pmed.medical.supply.medicines.notations import ONCE_ONLY
 from p2pmed.medical.supply.medicines.order_values import MedicationOrder
-from p2pmed.medical.supply.medicines.orders import SkinTest
+from p2pmed.medical.supply.medicines.orders import Frequency, SkinTest
 from p2pmed.sentences import say
 
 FIELDS: Final = (
@@ -48,7 +49,7 @@ def order_of_row(typed: Mapping[str, str], infusion: str = "") -> MedicationOrde
 def _numbers(said: Mapping[str, str]) -> dict[str, Any]:
     counts = {name: _count(said[name], most) for name, most in _MOST.items()}
     unread = [said[name] for name, count in counts.items() if count is None and name != "times"]
-    frequency = said["frequency"]
+    frequency = _frequency(said["frequency"], counts["days"])
     if counts["times"] is None:  # such as "bd", which the reader may know
         unread += [said["times"]] * bool(frequency)
         frequency = frequency or said["times"]
@@ -60,6 +61,11 @@ def _numbers(said: Mapping[str, str]) -> dict[str, Any]:
         "amount": counts["quantity"] if said["quantity"] else None,
         "unread": tuple(unread),
     }
+
+
+def _frequency(picked: str, days: int | None) -> str:
+    """A page calls ``once`` "once only", so it asks about several days beside it."""
+    return ONCE_ONLY if picked == Frequency.ONCE and days and days > 1 else picked
 
 
 def _count(text: str, most: int) -> int | None:

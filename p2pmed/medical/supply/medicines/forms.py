@@ -247,6 +247,8 @@ class MedicineProduct(Value, kw_only=True):
     """Its name says a form such as tablets or syrup, even if it is counted in boxes."""
     is_boxed: bool = False
     """One piece is a pack of unknown size, so that no dose says how many are used."""
+    is_counted_singly: bool = False
+    """Its form is unknown, and its amount counts the same pieces as its dose."""
 
     @property
     def route(self) -> Route | None:
@@ -330,7 +332,8 @@ class MedicineProduct(Value, kw_only=True):
 
     def uses(self, dose: Dose) -> Fraction | None:
         """How much of the stock one dose uses up."""
-        if self.is_boxed or (self.unit is Unit.PIECE and self.form is _UNKNOWN):  # perhaps a box
+        may_be_box = self.unit is Unit.PIECE and self.form is _UNKNOWN
+        if self.is_boxed or (may_be_box and not self.is_counted_singly):
             return None
         units = self.units(dose)
         is_wasted = self.form.is_single_use and self.unit is not Unit.ML

@@ -137,6 +137,8 @@ class OrderedProduct(CheckedValue, kw_only=True):
     """The marks of safety findings that were answered with it, which a repeat does not raise."""
     unread: tuple[str, ...] = ()
     """What stood in a form's fields for numbers, and is none."""
+    has_unread_frequency: bool = False
+    """Whether ``unread`` holds its frequency, so that ``times`` and ``every`` give no schedule."""
 
     def __post_init__(self) -> None:
         super().__post_init__()

@@ -137,6 +137,11 @@ class MedicineOrder(Discreet, kw_only=True):
         return self.days == 1
 
     @property
+    def is_unscheduled(self) -> bool:
+        """Whether it has numbers for its timing, beside words that may change them."""
+        return bool(self.unread and not self.frequency and (self.times or self.every > 1))
+
+    @property
     def likely_route(self) -> Route | None:
         """What the safety checks assume; it is never recorded."""
         by_name = Route.ORAL if self.product.is_oral_by_name else None

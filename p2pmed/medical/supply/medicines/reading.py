@@ -24,11 +24,19 @@ from p2pmed.medical.supply.medicines.forms import (
     INJECTION,
     INSULIN,
     MICROGRAMS,
+    SYMBOLS,
     Dose,
     DoseUnit,
     MedicineProduct,
     Route,
     product_named,
+)
+from p2pmed.medical.supply.medicines.notations import (
+    NUMBER_WORDS,
+    frequency_in,
+    in_fields,
+    route_in,
+    slots_in_words,
 )
 from p2pmed.medical.supply.medicines.order_values import (
     Amount,
@@ -54,7 +62,7 @@ from p2pmed.medical.supply.medicines.quantities import (
     unit_in,
 )
 from p2pmed.medical.supply.medicines.rules import Medicine
-from p2pmed.medical.supply.medicines.unlisted import unit_of_unlisted
+from p2pmed.medical.supply.medicines.unlisted import is_in_pieces, unit_of_unlisted
 from p2pmed.medical.supply.medicines.wishes import (
     DIRECTIONS,
     UNSAID,
@@ -63,7 +71,6 @@ from p2pmed.medical.supply.medicines.wishes import (
     has_lone_count,
     read_line,
     read_schedule,
-    times_in,
     unread_of,
 )
 from p2pmed.sentences import say
@@ -88,24 +95,10 @@ _UNIT_WORDS: Final = {
     DoseUnit.IU: "iu|ui|u|units?|单位",
 }
 _LITRES: Final = "l|lit(?:re|er|ro)s?|升|لتر"
-_NUMBER_WORDS: Final = {
-    **{word: str(at) for at, word in enumerate("一二三四五六七八九十", 1)},
-    **{word: str(at) for at, word in enumerate(("one", "two", "three", "four", "five"), 1)},
-    **{word: str(at) for at, word in enumerate(("six", "seven", "eight", "nine", "ten"), 6)},
-    "两": "2",
-    "半": "½",
-    "half": "½",
-}
-_NUMBER_WORD: Final = re.compile(rf"^({'|'.join(_NUMBER_WORDS)})(?![a-z一二三四五六七八九十])")
+_ANY_ONE: Final = re.compile(r"each|ea|doses?|unit|pcs?|nos?", re.IGNORECASE)
+"""One of whatever a product is counted in."""
+_NUMBER_WORD: Final = re.compile(rf"^({'|'.join(NUMBER_WORDS)})(?![a-z一二三四五六七八九十])")
 _FIGURE: Final = re.compile(r"([\d¼-¾⅐-⅞](?:[\d¼-¾⅐-⅞.,/⁄．／ ]*[\d¼-¾⅐-⅞])?) ?(万)?")
-_FREQUENCY_WORDS: Final = {
-    **dict.fromkeys(("prn", "sos", "as needed", "必要时"), Frequency.AS_NEEDED),
-    **dict.fromkeys(("stat", "st", "立即"), Frequency.ONCE),
-    **dict.fromkeys(("qod", "隔日"), Frequency.EVERY_OTHER_DAY),
-    **dict.fromkeys(("qw", "每周"), Frequency.WEEKLY),
-    **dict.fromkeys(("every day", "a day", "每日", "每天"), Frequency.DAILY),
-    **{each.value: each for each in Frequency},
-}
 _BY_WEIGHT: Final = re.compile("kg|公斤|千克", re.IGNORECASE)
 _VOLUME: Final = re.compile(r"(?<![a-z])ml\b|毫升", re.IGNORECASE)
 _WORD: Final = re.compile(r"[^\W\d]+")
@@ -202,7 +195,7 @@ def _ingredient(read: Ordered) -> Ordered:
 
 def _line(read: Ordered, row_of: RowOf, *, is_old: bool) -> Ordered:
     """A name that the list lacks may be a line: its figures fill the fields that are empty."""
-    entered, typed = read.entered, read.text
+    entered, typed = _respelled(read, is_old=is_old)
     has_dose, amount = "1" * bool(entered.dose), entered.amount or 0
     own = Wish(
         medicine=typed, dose=has_dose, times=entered.times, days=entered.days, quantity=amount
@@ -219,7 +212,31 @@ def _line(read: Ordered, row_of: RowOf, *, is_old: bool) -> Ordered:
     name = line.medicine if is_line else typed
     read = replace(read, product=name, row=row, is_line=is_line, unread_line=unread)
     product = _product(row, typed, said, is_old=is_old)
+    product = product if row or is_old else _as_counted(typed, said, product)
     return _with_order(replace(read, in_line=_in_line(read)), said, product)
+
+
+def _respelled(read: Ordered, *, is_old: bool) -> tuple[MedicationOrder, str]:
+    """An order and its line, with ``1-0-1`` in words. Of a syrup that counts no millilitres."""
+    entered = read.entered
+    is_solid = unit_in(read.text) in SWALLOWED or not says_form(read.text)
+    if is_old or not is_solid or entered.times or entered.frequency:
+        return entered, read.text
+    line, when = slots_in_words(read.text)
+    directions = ", ".join(filter(None, (when, entered.directions)))
+    return replace(entered, directions=directions), line
+
+
+def _as_counted(name: str, said: MedicationOrder, product: MedicineProduct) -> MedicineProduct:
+    """An unlisted product of unknown form, in pieces where the order's numbers can mean them."""
+    if says_form(generic(name)):
+        return product
+    singly = replace(product, is_counted_singly=True)
+    order = read_dosage(said, singly)
+    # 4 beside a dose of 200 ml are sachets or bottles.
+    if product.unit is Unit.ML and order.dose and 0 < order.quantity < order.dose.number:
+        return product_of(None, name, unit=Unit.PIECE)
+    return singly if is_in_pieces(name, order) else product
 
 
 def _with_line(entered: MedicationOrder, line: Wish, *, is_unsure: bool) -> MedicationOrder:
@@ -263,7 +280,7 @@ def _product(
     product = product_of(row, name, words)
     if row or is_old or is_formless(name) or says_form(generic(name)) or product.form is INSULIN:
         return product
-    return product_of(None, name, unit=unit_of_unlisted(name, words, said.route.strip().lower()))
+    return product_of(None, name, unit=unit_of_unlisted(name, words, route_in(said.route) or ""))
 
 
 def _with_order(read: Ordered, said: MedicationOrder, product: MedicineProduct) -> Ordered:
@@ -271,7 +288,7 @@ def _with_order(read: Ordered, said: MedicationOrder, product: MedicineProduct) 
     is_open = read.row is None and product.unit is Unit.PIECE and not says_form(generic(read.text))
     is_known = read.row is not None or says_form(read.text)
     conflict = timing_conflict(said) or (_unit_conflict(read.entered, product) if is_known else ())
-    order = read_dosage(said, product, is_open=is_open)
+    order = read_dosage(said, product, is_open=is_open and not product.is_counted_singly)
     return replace(read, order=order, conflict=conflict or _minutes_conflict(order))
 
 
@@ -328,7 +345,7 @@ def read_dosage(
 
     ``is_open``: nothing says of what a bare number is so many, as for insulin.
     """
-    route = next((each for each in Route if each == said.route.strip().lower()), None)
+    said, route = _in_fields(said, product), route_in(said.route)
     order = MedicineOrder(
         product=product,
         route=route or (Route.IV if said.added_to else product.only_route),
@@ -346,27 +363,26 @@ def read_dosage(
     return _as_taken(_with_doses(_with_timing(order, said), said, needs_unit=needs_unit))
 
 
+def _in_fields(said: MedicationOrder, product: MedicineProduct) -> MedicationOrder:
+    """The 1 of ``1-0-1`` is a tablet or a puff, but no millilitre: that dose stays open."""
+    read = in_fields(said)
+    is_measured = (said.unit or product.dose_units[0]) in SYMBOLS
+    is_mark = read.dose == 1 != said.dose and not (_is_given(said.dose) and said.frequency)
+    return replace(read, dose=None) if is_measured and is_mark else read
+
+
 def _as_taken(order: MedicineOrder) -> MedicineOrder:
     dose, evening = (_in_units(each, order.product) for each in (order.dose, order.evening))
     return replace(order, dose=dose, evening=evening, steps=tuple(map(_as_taken, order.steps)))
 
 
-def frequency_in(text: str) -> tuple[Frequency | None, int]:
-    """What a word for a frequency means, and the doses a day that the word itself says."""
-    words = " ".join(text.casefold().replace("_", " ").split())
-    named = _FREQUENCY_WORDS.get(words) or _FREQUENCY_WORDS.get(words.replace(" ", "-"))
-    if named or not words:
-        return named, 0
-    return (Frequency.DAILY, times) if (times := times_in(words)) else (None, 0)
-
-
 def timing_conflict(said: MedicationOrder) -> tuple[str, ...]:
     """The frequency and the field that contradicts it, if there is one."""
+    said = in_fields(said)
     frequency, times = frequency_in(said.frequency)
     every, is_once = said.every or 1, frequency is Frequency.ONCE
     is_pair = _is_pair(said, frequency)
     usual = _intervals(said)
-    usual |= {} if times or is_pair else {Frequency.DAILY: 1}  # "bd" may be on every third day
     most = _PAIR if is_pair else 1 if is_once else max(times, said.times)
     wrong = {
         "evening_dose": is_pair and frequency in usual,
@@ -421,12 +437,24 @@ def _with_timing(order: MedicineOrder, said: MedicationOrder) -> MedicineOrder:
     frequency, times = frequency_in(said.frequency)
     times, is_once = said.times or times, frequency is Frequency.ONCE
     days = (said.days or int(is_once)) + sum(each.days for each in said.steps)
-    if (said.frequency.strip() and not frequency) or timing_conflict(said):
-        words = f"{f'{times}× ' * (times > 1)}{said.frequency}".strip() or f"1/{said.every} d"
-        return replace(order, times=times, days=days, unread=(*order.unread, words))
+    if (words := _unread_timing(said, frequency, times)) is not None:
+        every = said.every or 1
+        return replace(order, times=times, every=every, days=days, unread=(*order.unread, *words))
     if _is_pair(said, frequency):
         return replace(order, frequency=Frequency.MORNING_AND_EVENING, times=_PAIR, days=days)
     return _timed(replace(order, times=times, every=said.every or 1, days=days), frequency)
+
+
+def _unread_timing(
+    said: MedicationOrder, frequency: Frequency | None, times: int
+) -> tuple[str, ...] | None:
+    """The words to keep of a timing that gives no schedule; ``None`` if it gives one."""
+    if said.has_unread_frequency and said.unread and not said.frequency:
+        return ()  # it was read back, and has its words already
+    if (said.frequency.strip() and not frequency) or timing_conflict(said):
+        count = f"{times}× " if times > 1 else ""
+        return (f"{count}{said.frequency}".strip() or f"1/{said.every} d",)
+    return None
 
 
 def _timed(order: MedicineOrder, frequency: Frequency | None) -> MedicineOrder:
@@ -565,7 +593,7 @@ def _is_bare(dose: Amount) -> bool:
     """Whether a dose is a number, in figures or in words, that has no unit of its own."""
     if not isinstance(dose, str):
         return dose is not None
-    return dose.strip()[-1:].isnumeric() or dose.strip().casefold() in _NUMBER_WORDS
+    return dose.strip()[-1:].isnumeric() or dose.strip().casefold() in NUMBER_WORDS
 
 
 def _named_unit(word: str) -> DoseUnit | None:
@@ -577,7 +605,7 @@ def _dose(
 ) -> tuple[Dose | None, Dose | None]:
     """The dose, or else the largest that the words may mean."""
     text = " ".join(in_symbols(words).casefold().split())
-    text = _NUMBER_WORD.sub(lambda word: _NUMBER_WORDS[word[1]], text)
+    text = _NUMBER_WORD.sub(lambda word: NUMBER_WORDS[word[1]], text)
     usual, figure = picked or product.dose_units[0], _FIGURE.match(text)
     if figure and (number := _number(figure[1])):
         rest = text[figure.end() :].strip(" .。")
@@ -611,7 +639,10 @@ def dose_unit(word: str, product: MedicineProduct) -> DoseUnit | None:
         units = (*units, *DoseUnit)
     elif product.form is INJECTION:
         units = (*units, DoseUnit.IU)
-    return next((each for each in units if is_word_for(word, each)), None)
+    word = word.removesuffix("(s)")
+    named = next((each for each in units if is_word_for(word, each)), None)
+    is_counted = product.is_counted_singly or product.unit in (*SWALLOWED, Unit.SACHET)
+    return named or (units[0] if is_counted and _ANY_ONE.fullmatch(word) else None)
 
 
 def is_word_for(word: str, unit: DoseUnit) -> bool:

@@ -237,6 +237,7 @@ def as_entered(medicine: str, order: MedicineOrder) -> MedicationOrder:
         skin_test=order.skin_test,
         minutes=order.minutes,
         unread=order.unread,
+        has_unread_frequency=order.is_unscheduled,
         steps=tuple(later),
         **_timing(first),
     )
@@ -250,7 +251,7 @@ def _timing(order: MedicineOrder) -> dict[str, Any]:
     if order.frequency in INTERVALS:
         return {"frequency": order.frequency, "times": order.times, "days": order.days}
     needed = order.frequency if order.frequency is Frequency.AS_NEEDED else ""
-    times = order.times if order.frequency else 0
+    times = order.times if order.frequency or order.is_unscheduled else 0
     return {"frequency": needed, "times": times, "every": order.every, "days": order.days}
 
 

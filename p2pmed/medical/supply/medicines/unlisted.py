@@ -6,13 +6,16 @@ Rule: a strength alone does not make tablets. The order, or the starter set, mus
 from __future__ import annotations
 
 from contextlib import suppress
+from fractions import Fraction
 from typing import Final
 
 from p2pmed.errors import ConfigError
 from p2pmed.medical.countries import countries
+from p2pmed.medical.countries.folders import brand_in
 from p2pmed.medical.supply.medicines import starter
 from p2pmed.medical.supply.medicines.forms import Route
 from p2pmed.medical.supply.medicines.names import named_in
+from p2pmed.medical.supply.medicines.orders import MedicineOrder
 from p2pmed.medical.supply.medicines.quantities import SWALLOWED, Unit, strength_of, unit_in
 
 USUALLY_SWALLOWED: Final = frozenset(
@@ -24,6 +27,24 @@ USUALLY_SWALLOWED: Final = frozenset(
 )
 """Of the starter set's substances that have no product there; model-made."""
 _BY_MOUTH: Final = (Route.ORAL, Route.SUBLINGUAL)
+_FROM_A_CONTAINER: Final = (Route.INHALED, Route.SKIN, Route.EYE, Route.EAR, Route.NOSE)
+PIECES_AT_ONCE_MAX: Final = 4
+"""A larger bare dose may well be milligrams, millilitres or units."""
+
+
+def is_in_pieces(name: str, order: MedicineOrder) -> bool:
+    """Whether an order's doses can be single pieces of a product whose form is unknown."""
+    product, dose = order.product, order.dose
+    if product.unit is not Unit.PIECE or product.routes or dose is None:
+        return False
+    if order.route in _FROM_A_CONTAINER or brand_in(name):  # puffs, drops or spoons
+        return False
+    pieces = product.units(dose) or Fraction()
+    if order.route in (Route.IM, Route.IV, Route.SC):
+        # Without a strength it may be insulin, and the rest of a vial is thrown away.
+        return bool(product.strength) and pieces in (1, 2)
+    most = PIECES_AT_ONCE_MAX if product.strength else 2
+    return 0 < pieces <= most and product.can_measure(pieces)
 
 
 def unit_of_unlisted(name: str, dose_words: str, route: str) -> Unit:

@@ -184,8 +184,8 @@ def test_the_same_herb_in_another_preparation_comes_on_top():
 
 
 def test_once_only_for_several_days_is_a_contradiction():
-    one = planned("Zinc 20 mg tablet", "1", frequency=Frequency.ONCE, times=1, days=5)
-    assert (one.order.unread, one.order.frequency) == (("once",), None)
+    one = planned("Zinc 20 mg tablet", "1", frequency="stat", times=1, days=5)
+    assert (one.order.unread, one.order.frequency) == (("stat",), None)
 
 
 def test_milligrams_become_tablets_only_if_those_can_be_measured():

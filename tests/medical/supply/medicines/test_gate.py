@@ -335,10 +335,10 @@ async def test_the_first_morning_on_pages(clinic: Any) -> None:
     seen = re.search(r'name="seen" value="(\w+)"', page)[1]
     await clinic.post(f"{path}/give", act="give", seen=seen, **form)
     assert left(node)[0] == 80
-    order = {"medicine": "Niclosamide 500 mg", "dose": "1", "times": "1", "days": "3"}
+    order = {"medicine": "Niclosamide 500 mg", "dose": "10", "times": "1", "days": "3"}
     _, _, page = await clinic.post(f"{path}/prescribe", seen="nothing", **order)
     assert "it names no unit" in page
-    order["unit"] = "tablet"
+    order |= {"dose": "1", "unit": "tablet"}
     _, _, page = await clinic.post(f"{path}/prescribe", seen="nothing", **order)
     assert ("in no table here" in page, node.prescriptions.unfinished().prescriptions) == (True, ())
     seen = re.search(r'name="seen" value="(\w+)"', page)[1]

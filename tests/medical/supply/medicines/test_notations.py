@@ -1,0 +1,91 @@
+"""Usual notations give a schedule. Other words keep the numbers beside them, and give none."""
+
+import pytest
+
+from p2pmed.medical import ClinicVisit, MedicationOrder
+from p2pmed.medical.supply.medicines.entry import order_of_row
+from p2pmed.medical.supply.medicines.reading import read_order
+
+TABLET = "Paracetamol 500 mg tablet"
+IN_14_DAYS = {
+    2: ("once a week", "每周一次", "1/week"),
+    7: ("alternate days", "隔日一次", "every 2 days", "every second day"),
+    14: ("0-0-1", "at night", "每晚一次", "nocte", "od after breakfast", "once", "qhs"),
+    28: ("1-0-1", "1+0+1", "每日两次", "早晚各一次", "2/day", "B.D. pc", "deux fois par jour"),
+    42: ("1 - 1 - 1", "一天三次", "8 hourly", "cada 8 horas", "thrice daily", "每8小时一次"),
+    56: ("1-1-1-1", "q6h prn", "4次/日"),
+}
+UNREAD = ("twice a week", "每周两次", "2-3 times a day", "q5h", "monthly", "daily every other week")
+UNREAD += ("0-0-0", "1/0-0-1", "Monday and Friday", "每周二", "1-1-1", "2-0-1", "before dialysis")
+
+
+def read(medicine=TABLET, **fields):
+    return read_order(MedicationOrder(medicine=medicine, **fields), lambda *_: None).order
+
+
+@pytest.mark.parametrize(("amount", "words"), [(n, e) for n in IN_14_DAYS for e in IN_14_DAYS[n]])
+def test_a_notation_counts_only_if_no_further_word_follows(amount, words):
+    for times in (0, max(amount // 14, 1)):
+        order = read(dose=1, days=14, times=times, frequency=words)
+        assert (order.amount, order.unread) == (amount, ())
+        order = read(dose=1, days=14, times=times, frequency=f"{words} xyz")
+        assert (order.amount, order.frequency, order.times) == (0, None, times)
+
+
+@pytest.mark.parametrize("words", UNREAD)
+def test_words_that_may_change_the_numbers_give_no_amount(words):
+    order = read(dose=1, times=2, days=14, frequency=words)
+    assert (order.amount, order.frequency, order.times) == (0, None, 2)
+
+
+@pytest.mark.parametrize(
+    ("fields", "amount"),
+    [
+        ({"frequency": "2-0-1"}, 30),
+        ({"frequency": "2-1-0"}, 0),
+        ({"dose": "½-0-½"}, 10),
+        ({"dose": "1000 mg", "frequency": "1-0-1"}, 40),
+        ({"dose": 1, "frequency": "after meals"}, 0),
+        ({"dose": 1, "frequency": "after meals", "times": 3}, 30),
+        ({"dose": 1, "frequency": "daily", "every": 2}, 5),
+        ({"dose": 1, "frequency": "Mondays", "every": 7}, 2),
+        ({"dose": 1, "times": 2, "unit": "each"}, 20),
+        ({"medicine": f"{TABLET} 1-0-1"}, 20),
+        ({"medicine": f"{TABLET} 1-0-1 on Mondays"}, 0),
+        ({"medicine": "Cough syrup", "frequency": "1-0-1"}, 0),
+        ({"medicine": "Telmisartan 40 mg", "dose": 1, "times": 1}, 10),
+        ({"medicine": "Telmisartan 40 mg", "dose": "20 mg", "times": 1}, 5),
+        ({"medicine": "Telmisartan 40 mg", "dose": 40, "times": 1}, 0),
+        ({"medicine": "Zorbex 100 mcg", "dose": 2, "times": 1, "route": "inh"}, 0),
+        ({"medicine": "Zorbex", "dose": 2, "times": 1, "route": "s.c."}, 0),
+    ],
+)
+def test_the_amount_for_ten_days(fields, amount):
+    assert read(days=10, **fields).amount == amount
+
+
+def test_the_time_of_day_and_the_route_reach_the_label():
+    order = read(dose=1, frequency="0-0-1", route="PO", directions="with water")
+    assert order.directions() == "1 tablet once a day, by mouth, 0-0-1, with water"
+
+
+def test_an_amount_below_one_dose_in_millilitres_counts_pieces():
+    units = (read("Zorbex", dose=200, unit="ml", amount=e).product.unit for e in (4, 400))
+    assert [*units] == ["piece", "ml"]
+
+
+async def test_numbers_beside_unread_words_come_back_and_never_become_a_schedule(opened_at):
+    node = await opened_at("Mu")
+    patient = (await node.patients.receive(family="Li", age="40")).patient
+    order = MedicationOrder(medicine=TABLET, dose=1, times=2, days=14, frequency="twice a week")
+    saved = await node.visits.save(patient, ClinicVisit(orders=(order,)))
+    back = (await node.visits.read(saved.receipt.id)).visit
+    assert (back.orders[0].times, back.orders[0].days) == (2, 14)
+    first, again = (read_order(e, lambda *_: None).order for e in (order, *back.orders))
+    assert first == again
+    assert not (await node.visits.amend(saved.receipt.id, back)).removed
+
+
+def test_a_page_still_asks_about_once_only_for_several_days():
+    row = order_of_row({"medicine": TABLET, "dose": "1", "frequency": "once", "days": "3"})
+    assert read_order(row, lambda *_: None).order.unread == ("once only",)
