@@ -123,6 +123,8 @@ async def use_up(clinic: Any, patient: bytes) -> None:
     await supplies.hand_out(gift, "net", "20", "ward 2")
     given = await stock.move("net", "2", source="ward 2", patient=patient)
     await stock.undo(given.receipt.id)
+    note = await stock.delivery("item,name,unit,quantity\ntape,Tape,roll,5\nlint,Lint,roll,5\n")
+    await stock.undo(note.receipt.id, item="tape")
     await stock.count("net", "79")
     await stock.item("penta", "Pentavalent", unit="dose", packs=("vial=10",))
     await stock.receive("penta", "1 vial", lot="L42")

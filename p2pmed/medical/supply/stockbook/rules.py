@@ -546,8 +546,8 @@ def _check_undo_line(act: Act[StockLineUndo], view: View) -> Checked:
     since=11,
 )
 def _undo_line(act: Act[StockLineUndo], view: View) -> None:
-    """Refused as `stock.undo`, and `malformed` if the entry does not move that lot. A second one
-    changes nothing.
+    """Refused `reference_missing` without such an entry, `malformed` if it does not move that lot,
+    `not_the_party` as that entry. A second one changes nothing.
     """
     take_back(view, _split_off(view, act.body), act.entry.id)
 

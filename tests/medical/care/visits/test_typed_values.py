@@ -110,6 +110,8 @@ def one_dose(order, dose):
     """In the product's unit; ``None`` for words."""
     counted, strength = PRODUCTS[order.medicine]
     unit = "g" if order.unit is Unit.GRAM else order.unit
+    if unit == "piece" or (not unit and order.dose in (0.5, 1, 1.75, 2)):
+        return Fraction(dose)  # an unknown form is counted in pieces
     if isinstance(dose, str) or unit not in (counted, *UNITS):
         return None
     mass = UNITS.get(unit)
