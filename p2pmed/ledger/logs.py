@@ -30,6 +30,7 @@ from p2pmed.errors import LocalProtocolError, OutOfReach, RottenRow
 from p2pmed.ledger.history import holding
 from p2pmed.ledger.lane import Lane, LaneRow, cut_back, fork_key, place_of, rows_of
 from p2pmed.ledger.partly import pass_over
+from p2pmed.ledger.revisions import add_revision
 from p2pmed.ledger.spans import places_in
 from p2pmed.ledger.stubs import Why, make_stub, stub_id, stub_why
 from p2pmed.ledger.transaction import Entry, LaneKey, open_entry
@@ -513,6 +514,7 @@ class Logs:
             self.revisions += 1
             name = REVISED + entry.kind.encode() + b" " + entry.envelope.subject
             self._disk.stage(Space.LOCAL, name, b"")
+            add_revision(self._disk, entry.kind, entry.envelope.subject)
 
     def note_changed(self) -> None:
         """Something beside the logs has changed what is known: outdate all that ``grown`` dates."""

@@ -65,6 +65,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.insurance.fraud.signs import Rule as FraudRule
     from p2pmed.medical.insurance.payments.books import Account as BookAccount
     from p2pmed.medical.insurance.scheme.rules import SchemeClaim
+    from p2pmed.medical.patient.registration.feed.events import CaughtUp, PatientChanged, StartOver
     from p2pmed.medical.patient.registration.following import Followed
     from p2pmed.medical.patient.timelines.service import TimelineItem
     from p2pmed.medical.ports import Records
@@ -195,6 +196,7 @@ __all__ = [
     "CallResult",
     "CarePlan",
     "Category",
+    "CaughtUp",
     "Certainty",
     "Claim",
     "ClaimAdjudicate",
@@ -279,6 +281,7 @@ __all__ = [
     "PackCode",
     "PartOver",
     "PartialReceive",
+    "PatientChanged",
     "PatientName",
     "PatientRegister",
     "PaymentMethod",
@@ -328,6 +331,7 @@ __all__ = [
     "ShredReason",
     "Signer",
     "SkinTest",
+    "StartOver",
     "StarterPart",
     "StockReason",
     "Table",

@@ -141,8 +141,8 @@ class Hooks(Protocol):
     async def referral_as_fhir(self, entry: Entry) -> tuple[bytes, Mapping[str, Any]]:
         """A referral's patient, and the members of its ServiceRequest."""
 
-    def claimed_items(self, claim: bytes) -> tuple[bytes, str, list[tuple[str, int, int]]]:
-        """A scheme's claim: its patient, its currency, and each line's item, units and amount."""
+    def claimed_items(self, claim: bytes) -> tuple[bytes, str, list[tuple[str, int, int]], bool]:
+        """A scheme's claim: patient, currency, lines (item, units, amount), and if it is void."""
 
     async def money_to_settle(self, patient: bytes, record: bytes) -> tuple[str, ...]:
         """List what staff must do if a visit's receipts or claim differ from its record."""

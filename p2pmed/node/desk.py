@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 from collections import ChainMap
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import AbstractAsyncContextManager, AbstractContextManager, nullcontext
+from contextlib import AbstractAsyncContextManager, AbstractContextManager, nullcontext, suppress
 from functools import cached_property
 from itertools import chain
 from pathlib import Path
@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 from p2pmed.aio.threads import LONG_BYTES, OnLoop, by_size, in_thread
 from p2pmed.aio.turns import give_way
 from p2pmed.engine import Entropy
-from p2pmed.errors import ConfigError, Conflict, Invalid, LocalProtocolError
+from p2pmed.errors import ConfigError, Conflict, Invalid, LocalProtocolError, OutOfReach
 from p2pmed.functions.clinic_days import ClinicDays
 from p2pmed.functions.desk import Adoptee, Desk, Device
 from p2pmed.functions.hooks import load
@@ -205,6 +205,23 @@ class NodeDesk:
     def gaps(self) -> Gaps:
         """The gaps in devices' logs on this node: transactions not yet received, or pruned."""
         return self._node.inner.core.gaps
+
+    def final_next(self, lane: LaneKey) -> int:
+        """The sequence number of the first transaction in a log that is not final here."""
+        core = self._node.inner.core
+        seq = core.home.chain.ordered_next(lane) if core.home else 0
+        with suppress(OutOfReach):  # what a county has moved away is long final
+            # The newest blocks count only once they are on the disk.
+            while seq and (last := core.logs.entry(lane, seq - 1)):
+                if self._node.final_height(last) is not None:
+                    break
+                seq -= 1
+        return seq
+
+    @property
+    def is_stopped(self) -> bool:
+        """Whether the node was closed."""
+        return self._node.inner.shell.stopped.cancelled()
 
     def ordered_since(self, lane: LaneKey, start: int) -> dict[bytes, Entry]:
         """One device's transactions that are in this ledger's blocks, by id.

@@ -136,7 +136,7 @@ class News:
 
     def renew(self, core: Core) -> None:
         """The node began again from its disk."""
-        for reader in self._readers:
+        for reader in tuple(self._readers):
             reader.renew(core)
 
     def on_notice(self, notice: node_events.Notice) -> None:
@@ -151,7 +151,7 @@ class News:
             case node_events.EntriesStored(entries):
                 for hear in self.stored:
                     hear(entries)
-                for reader in self._readers:
+                for reader in tuple(self._readers):
                     reader.came(entries)
             case node_events.Final(_, height, entries):
                 for entry, verdict in notice.judged if self._listeners else ():
@@ -305,6 +305,51 @@ class Unread:
             for entry in logs.entries(lane, self._reached(lane), next_seq):
                 self._pass(lane, entry.seq)
                 yield entry
+        yield from self._late()
+
+    def in_order(self) -> Iterator[Entry]:
+        """As ``iter``, but with the logs merged: causes first, and otherwise by hybrid clock."""
+        yield from self._late()
+        logs = self._core.logs
+        rest = {
+            log.key: logs.entries(log.key, self._reached(log.key), log.durable_next)
+            for log in self._backlog.lanes()
+        }
+        heads = {lane: head for lane, entries in rest.items() if (head := next(entries, None))}
+        while heads:
+            entry = self._first_of(heads)
+            self._pass(entry.lane, entry.seq)
+            yield entry
+            del heads[entry.lane]
+            if head := next(rest[entry.lane], None):
+                heads[entry.lane] = head
+
+    def _first_of(self, heads: dict[LaneKey, Entry]) -> Entry:
+        """The oldest, unless it refers to an unread entry: a clock may have been far ahead."""
+        entry = min(heads.values(), key=lambda each: each.envelope.hlc)
+        for _ in range(len(heads) - 1):
+            places = filter(None, map(self._core.logs.place, entry.envelope.refs))
+            causes = (heads[log] for log, seq in places if log in heads and seq >= heads[log].seq)
+            if (cause := next(causes, None)) is None:
+                break
+            entry = cause
+        return entry
+
+    def lanes(self) -> list[LaneKey]:
+        """The logs that have unread entries."""
+        return [log.key for log in self._backlog.lanes()]
+
+    def has_told(self, entry_id: bytes) -> bool:
+        """Whether an entry is behind this reader; one that is in no log counts as such."""
+        if (place := self._core.logs.place(entry_id)) is None:
+            return True
+        lane, seq = place
+        is_owed = any(start <= seq < end for start, end in self._owed.get(lane, ()))
+        return seq < self._reached(lane) and not is_owed
+
+    def _late(self) -> Iterator[Entry]:
+        """What was owed, and has come."""
+        logs = self._core.logs
         while self._came:
             lane, seq = self._came.popleft()
             found = logs.entry(lane, seq)

@@ -117,6 +117,17 @@ def _own_key(node: Records, entry: Entry, key: CategoryKey) -> bytes:
     return own if visitor_of(node.desk, entry.id, own) else b""
 
 
+def _changed_by(node: Records, entry: Entry) -> list[bytes]:
+    """Whatever happens to a time may change all its bookings: a stand-by moves up."""
+    body = node.body(entry) if entry.kind.startswith("slot.") else None
+    slot = getattr(body, "slot", b"")
+    return [name for name, _ in find_slot(node.state(), slot).notes] if slot else []
+
+
 TIMELINE: Final = TimelineSource(
-    kinds=frozenset({BOOKED}), open=booked_notes, find=booked_entries, own_key=_own_key
+    kinds=frozenset({BOOKED}),
+    open=booked_notes,
+    find=booked_entries,
+    own_key=_own_key,
+    changed_by=_changed_by,
 )

@@ -284,9 +284,25 @@ def _own_key(node: Records, entry: Entry, key: CategoryKey) -> bytes:
     return b""
 
 
+def _changed_by(node: Records, entry: Entry) -> list[bytes]:
+    """Each step of a prescription names it. A note aside is written right after it."""
+    if entry.kind == NOTE:
+        before = node.desk.logs.entries(entry.lane, max(0, entry.seq - 1), entry.seq)
+        return [each.id for each in before if each.kind == PRESCRIBED]
+    body = node.body(entry) if entry.kind.startswith("prescription.") else None
+    return [name] if (name := getattr(body, "prescription", b"")) else []
+
+
+def _expires_ms(node: Records, entry: Entry) -> int:
+    row = PRESCRIPTIONS.get(node.state(), entry.id)
+    return node.desk.days.begins_ms(row.terms.until + 1) if row else 0
+
+
 TIMELINE: Final = TimelineSource(
     kinds=SHOWN,
     open=prescribed_notes,
     find=prescribed_entries,
     own_key=_own_key,
+    changed_by=_changed_by,
+    expires_ms=_expires_ms,
 )

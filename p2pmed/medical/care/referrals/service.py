@@ -649,7 +649,7 @@ class Referrals:
 
     async def referral_as_fhir(self, entry: Entry) -> tuple[bytes, Mapping[str, Any]]:
         """Hook: a referral's patient, and the members of its ServiceRequest."""
-        return await service_request(self, entry)
+        return await service_request(self, self._node.desk, entry)
 
     @act(CARE, name="result", example="77c0 report.json", does="Send", reads_to="decide")
     async def return_result(

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, Final
 
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.finding import own_place
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.care.referrals.rules import Letter
 from p2pmed.medical.fhir.instants import instant_of
@@ -18,12 +20,22 @@ PRIORITIES: Final = ("routine", "urgent", "stat")
 """By ``Urgency``."""
 
 
-async def service_request(referrals: Referrals, entry: Entry) -> tuple[bytes, Mapping[str, Any]]:
+async def service_request(
+    referrals: Referrals, desk: Desk, entry: Entry
+) -> tuple[bytes, Mapping[str, Any]]:
     """The patient and the members; no patient if ``entry`` is no referral that counts."""
     if (found := referrals.by_id(entry.id)) is None:
         return b"", {}
-    letter = await referrals.letter(entry.id)
-    return found.patient, request_members(found.patient, found.row, entry, letter)
+    row = found.row
+    has_run_out = not row.closed and 0 < row.until <= desk.now_ms()
+    if not (row.closed or has_run_out):
+        letter = await referrals.letter(entry.id)
+        return found.patient, request_members(found.patient, row, entry, letter)
+    # Its letter opens no more, but both parties must learn that it has ended.
+    if entry.is_blank or own_place(desk) not in (row.place, row.to):
+        return b"", {}
+    members = request_members(found.patient, row, entry, None)
+    return found.patient, members | ({"status": "revoked"} if has_run_out else {})
 
 
 def request_members(

@@ -793,12 +793,13 @@ class Scheme:
             return [as_lent(keys, insurer) for insurer, keys in by_insurer.items()]
         return []
 
-    def claimed_items(self, claim: bytes) -> tuple[bytes, str, list[tuple[str, int, int]]]:
-        """Hook: a claim's patient, currency and lines (item, units, amount); none if closed."""
+    def claimed_items(self, claim: bytes) -> tuple[bytes, str, list[tuple[str, int, int]], bool]:
+        """Hook: a claim's patient, currency and lines, none if closed; and whether it is void."""
         if not (patient := self.book.patient_of(claim)):
-            return b"", "", []
+            return b"", "", [], False
         shown = self._shown(claim)
-        return patient, shown.currency, [(e.item, e.units, e.units * e.asked) for e in shown.lines]
+        lines = [(e.item, e.units, e.units * e.asked) for e in shown.lines]
+        return patient, shown.currency, lines, shown.status in (Status.WITHDRAWN, Status.REVERSED)
 
     @act(BILLING, name="show", example="c4c4", words=words.shown, reads_to="list")
     async def review(self, claim: ClaimId | None = None) -> ReviewedClaim | Listed:

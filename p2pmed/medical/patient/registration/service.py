@@ -52,6 +52,8 @@ from p2pmed.medical.patient.registration.answers import (
     Registered,
 )
 from p2pmed.medical.patient.registration.answers import Patients as Found
+from p2pmed.medical.patient.registration.feed.changes import ChangeFeed
+from p2pmed.medical.patient.registration.feed.events import FeedEvent
 from p2pmed.medical.patient.registration.following import Followed, Follower
 from p2pmed.medical.patient.registration.typed_person import (
     Typed,
@@ -525,9 +527,19 @@ class Registration:
         """Iterate over the records of one type, such as ``Encounter``, until the node closes.
 
         It begins after ``cursor``, or with the oldest record. An amendment comes as a new record,
-        and a retracted one comes again, marked. Raises ``Locked`` while nobody is signed in.
+        and a retracted one comes again, marked; ``changes`` also has cancellations and erasures.
+        Raises ``Locked`` while nobody is signed in.
         """
-        return Follower(self._node, kind, cursor).records()
+        return Follower(self._node, kind, cursor)
+
+    def changes(self, *kinds: type, cursor: bytes | None = None) -> AsyncGenerator[FeedEvent, None]:
+        """Keep a table of your own equal to the records of some types, or of all.
+
+        ``PatientChanged`` has a patient's current records whenever they change, ``CaughtUp`` says
+        that nothing more is known, and ``StartOver`` that ``cursor`` no longer fits. Without a
+        cursor it begins with every patient. Raises ``Locked`` while nobody is signed in.
+        """
+        return ChangeFeed(self._node, kinds, cursor)
 
     async def opened(
         self, entry: Entry | None, *, purpose: Purpose = Purpose.TREATMENT

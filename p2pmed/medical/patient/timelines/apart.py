@@ -26,6 +26,7 @@ from p2pmed.medical.record.access.restricting import carried_category
 from p2pmed.medical.record.access.role_limit import role_shows
 from p2pmed.medical.record.category_keys import CategoryKey
 from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.refiling import REFILE
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
@@ -130,6 +131,24 @@ class Apart:
             if source.matter and {one.kind, other.kind} <= source.kinds:
                 return source.matter(context, one) == source.matter(context, other) != b""
         return False
+
+    def changed_by(self, entry: Entry) -> list[bytes]:
+        """The ids of the nameless entries whose FHIR a transaction may change."""
+        if entry.kind == REFILE:
+            return [*entry.envelope.refs]
+        return [
+            name
+            for source, context in self._sources
+            if source.changed_by
+            for name in source.changed_by(context, entry)
+        ]
+
+    def expires_ms(self, entry: Entry) -> int:
+        """When a nameless entry changes by the clock alone, or 0."""
+        for source, context in self._sources:
+            if source.expires_ms and entry.kind in source.kinds:
+                return source.expires_ms(context, entry)
+        return 0
 
     def recipients(self, entry: Entry) -> list[str]:
         """Who reads a nameless entry also when it is closed, besides the place that wrote it."""

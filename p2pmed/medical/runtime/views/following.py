@@ -21,7 +21,7 @@ the logs are not those that were followed               everything
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from contextlib import suppress
 from hashlib import blake2b
 from itertools import islice
@@ -37,9 +37,9 @@ from p2pmed.ledger.logs import REVISED
 from p2pmed.ledger.partly import partly
 from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.medical.record.access.closed_places import closed_places, granted_at
+from p2pmed.medical.record.access.grant_times import grant_times
 from p2pmed.medical.record.access.guests import past_days
-from p2pmed.medical.record.consent import EPOCH_KEYS, readers
-from p2pmed.medical.record.delegation import delegation_row
+from p2pmed.medical.record.consent import EPOCH_KEYS
 from p2pmed.medical.record.links import links_of, person_of
 from p2pmed.medical.record.lost_keys import granted_to, lost_keys
 from p2pmed.medical.record.nameless_notes import NOTE
@@ -470,18 +470,6 @@ def permission(node: Viewed, patient: bytes) -> tuple[bytes, int | None]:
     names += [name for name, _ in EPOCH_KEYS.scan(state, patient)] if names else ()
     names += [each.id for each in past_days(node, patient)]
     now = opener.now_ms()
-    moments = (each for each in (*_moments(node, patient), *referrals.values()) if each > now)
+    moments = (each for each in (*grant_times(node, patient), *referrals.values()) if each > now)
     stamp = blake2b(b"".join((*names, *referrals)), digest_size=8).digest()
     return stamp, min(moments, default=None)
-
-
-def _moments(node: Viewed, patient: bytes) -> Iterator[int]:
-    """When this device's grants, and the delegations under which they were given, begin and end."""
-    state, mine = node.state(), node.opener.secrets()
-    for grant in readers(state, patient, inherited=node.opener.inherited):
-        if grant.row.grantee in mine:
-            yield from (grant.row.since, grant.row.until)
-            under = grant.row.under
-            while under and (row := delegation_row(state, patient, under)):
-                yield from (row.since, row.until)
-                under = row.under

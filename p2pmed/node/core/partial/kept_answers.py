@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import DecodeError, RottenRow
 from p2pmed.kinds.fields import DAY_MS
+from p2pmed.ledger.revisions import add_revision
 from p2pmed.ledger.state import Layer, Readable, Verdict
 from p2pmed.ledger.transaction import Entry, open_entry
 from p2pmed.mesh.asks import Thing
@@ -298,6 +299,8 @@ class KeptAnswers:
         self._node.logs.note_revised(entry)
 
     def _drop_entries(self, kept: Kept, names: list[bytes]) -> None:
+        if kept.asked.is_record and kept.asked.subject in map(kept.held.get, names):
+            add_revision(self._disk, "", kept.asked.subject)
         for name in names:
             self._disk.stage(Space.LOCAL, _ENTRY + kept.slot + name + kept.held.pop(name), None)
 

@@ -6,7 +6,7 @@ import pytest
 
 from p2pmed.bench.load import records
 from p2pmed.medical import Demographics, Encounter, PatientName
-from p2pmed.medical.patient.registration import batches
+from p2pmed.medical.patient.registration.feed import batches
 from p2pmed.medical.record.access import visiting
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Container, Iterable, Mapping
 from decimal import Decimal
 from typing import TYPE_CHECKING, Any, Final
 
@@ -12,6 +12,8 @@ from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.fhir.instants import instant_of
 from p2pmed.medical.patient.timelines.service import TimelineItem
 from p2pmed.medical.record.records import record_row
+from p2pmed.medical.record.referrals import REFERRALS
+from p2pmed.medical.record.shredding import is_erased
 from p2pmed.medical.record.typed_fields import fhir_json, reference
 
 if TYPE_CHECKING:
@@ -22,6 +24,31 @@ KINDS: Final = {"referral.send": "ServiceRequest", "claim.submit": "Claim", "sch
 """The FHIR type of each transaction type."""
 
 
+def entries(node: RegistrationContext, patient: bytes, types: Container[str]) -> list[Entry]:
+    """A patient's referrals and claims, as far as ``types`` has their FHIR types."""
+    names = list[bytes]()
+    if "ServiceRequest" in types:
+        names += (name for name, _ in REFERRALS.scan(node.state(), patient))
+    if "Claim" in types:
+        names += (each.claim for each in node.service("claims").cover(patient).claims)
+        names += (each.claim for each in node.service("scheme").book.of_patient(patient))
+    return sorted(filter(None, map(node.find, names)), key=lambda each: each.envelope.hlc)
+
+
+async def of_patient(
+    node: RegistrationContext, patient: bytes, types: Container[str]
+) -> list[TimelineItem]:
+    """Those of a patient's ``entries`` that open here."""
+    items = [await case_item(node, each) for each in entries(node, patient, types)]
+    return [each for each in items if each is not None]
+
+
+def claims_in(entry: Entry, body: object) -> list[bytes]:
+    """The claim that a transaction decides or takes back, if it does."""
+    is_insurance = entry.kind.startswith(("claim.", "scheme."))
+    return [claim] if is_insurance and (claim := getattr(body, "claim", b"")) else []
+
+
 async def case_item(node: RegistrationContext, entry: Entry) -> TimelineItem | None:
     """A referral or a claim, opened and audited by its service; ``None`` while it is closed."""
     read = {"referral.send": _referral, "claim.submit": _claim, "scheme.claim": _scheme_claim}
@@ -29,7 +56,7 @@ async def case_item(node: RegistrationContext, entry: Entry) -> TimelineItem | N
         patient, members = await read[entry.kind](node, entry)
     except (Denied, NotFound):
         return None
-    if not patient:
+    if not patient or is_erased(node.state(), patient):
         return None
     kind, wall, receipt = KINDS[entry.kind], entry.envelope.wall, node.receipt(entry.id)
     return TimelineItem(
@@ -56,16 +83,22 @@ async def _claim(node: RegistrationContext, entry: Entry) -> tuple[bytes, Mappin
     visits = (record_row(node.state(), each) for each in shown.encounters)
     patient = next((each.subject for each in visits if each), b"")
     lines = ((e.item, e.quantity, e.amount) for e in getattr(node.body(entry), "lines", ()))
-    return patient, _claimed(patient, entry, shown.currency, lines)
+    return patient, _claimed(patient, entry, shown.currency, lines, shown.withdrawn)
 
 
 async def _scheme_claim(node: Records, entry: Entry) -> tuple[bytes, Mapping[str, Any]]:
-    patient, currency, lines = node.hooks.claimed_items(entry.id)
-    return (patient, _claimed(patient, entry, currency, lines)) if lines else (b"", {})
+    patient, currency, lines, is_cancelled = node.hooks.claimed_items(entry.id)
+    return (
+        (patient, _claimed(patient, entry, currency, lines, is_cancelled)) if lines else (b"", {})
+    )
 
 
 def _claimed(
-    patient: bytes, entry: Entry, currency: str, lines: Iterable[tuple[str, int, int]]
+    patient: bytes,
+    entry: Entry,
+    currency: str,
+    lines: Iterable[tuple[str, int, int]],
+    is_cancelled: bool,
 ) -> Mapping[str, Any]:
     """``lines`` are item, quantity, and amount in minor units."""
 
@@ -74,7 +107,7 @@ def _claimed(
 
     given = list(lines)
     return {
-        "status": "active",
+        "status": "cancelled" if is_cancelled else "active",
         "use": "claim",
         "patient": reference(patient),
         "created": instant_of(entry.envelope.wall),

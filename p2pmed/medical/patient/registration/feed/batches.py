@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from p2pmed.errors import P2pmedError
 from p2pmed.functions.purposes import reads_to
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.patient.timelines.service import RECORDS, OrdinaryRecords, TimelineItem
@@ -38,23 +39,39 @@ class Batches:
         self._taken = 0
         """How many records the reader has used in a row before they were outdated."""
 
-    async def next(self) -> list[tuple[Entry, bytes]]:
-        """Return the change feed's next batch of transactions, each with a cursor to resume from.
+    def __contains__(self, record: bytes) -> bool:
+        return record in self._items
+
+    @property
+    def size(self) -> int:
+        """How many records the next batch may have."""
+        return min(max(1, self._taken), RECORDS_MAX)
+
+    def next(self) -> list[tuple[Entry, bytes]]:
+        """Return the feed's next batch of transactions, each with a cursor to resume from.
 
         Empty if there is none yet.
         """
-        batch, records = list[tuple[Entry, bytes]](), list[Entry]()
-        size = min(max(1, self._taken), RECORDS_MAX)
-        for entry in self._unread:
-            batch.append((entry, self._unread.cursor()))
-            if entry.kind in RECORDS:
-                records.append(entry)
-            if len(records) == size or len(batch) == ENTRIES_MAX:
-                break
+        batch, records = list[tuple[Entry, bytes]](), 0
+        try:
+            for entry in self._unread.in_order():
+                batch.append((entry, self._unread.cursor()))
+                records += entry.kind in RECORDS
+                # What follows a registration or a grant is due only once that is passed.
+                is_opener = entry.kind in ("patient.register", "access.grant")
+                if is_opener or records == self.size or len(batch) == ENTRIES_MAX:
+                    break
+        except P2pmedError:
+            if not batch:  # else these would be lost; the next batch meets the error again
+                raise
+        return batch
+
+    async def open(self, records: list[Entry]) -> None:
+        """Audit and decrypt ``records``, in place of the last batch."""
         self._has_news()
+        self._items = {}
         self._items = await self._open(records) if records else {}
         self._opened_ms = self._node.desk.now_ms()
-        return batch
 
     def take(self, record: bytes) -> TimelineItem | None:
         """Take a decrypted record from the current batch; ``None`` if it is absent or stale."""

@@ -1,0 +1,95 @@
+"""Tells which of a patient's records were open at a place in the logs, for ``follow``.
+
+A record is due when the reader has passed both the record and something that opens it. That follows
+from the reader's place alone, so its cursor needs no list of the closed records.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Container
+from functools import cached_property
+from typing import TYPE_CHECKING
+
+from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.patient.registration.feed.stream import KEY_BYTES
+from p2pmed.medical.patient.timelines.service import RECORDS, TimelineItem
+from p2pmed.medical.record.access.guests import kept_keys, past_days
+from p2pmed.medical.record.keyring import Category, KeyRing
+from p2pmed.medical.record.records import reseals
+
+if TYPE_CHECKING:
+    from p2pmed.medical.patient.registration.context import RegistrationContext
+
+
+class PassedAccess:
+    """The part of this device's access to a patient that a reader has passed.
+
+    ``is_passed`` takes a transaction's id. ``new_keys`` are this device's keys that do not count.
+    """
+
+    def __init__(
+        self,
+        node: RegistrationContext,
+        patient: bytes,
+        is_passed: Callable[[bytes], bool],
+        new_keys: Container[bytes],
+    ) -> None:
+        self._node, self._patient, self._is_passed = node, patient, is_passed
+        self._new_keys = new_keys
+        grants, referrals = node.opener.grants(patient), node.opener.lent_records.received(patient)
+        self.openers = {*(each.row.entry for each in grants), *referrals}
+        """The grants and referrals in force, passed or not."""
+        self.has_any = bool(self.openers or past_days(node, patient) or node.opener.hand(patient))
+        self._grants = [
+            each
+            for each in grants
+            if is_passed(each.row.entry) and each.row.grantee[:KEY_BYTES] not in new_keys
+        ]
+        self._referrals = set(filter(self._opens_case, referrals))
+        self.is_whole = (len(self._grants), len(self._referrals)) == (len(grants), len(referrals))
+
+    def _opens_case(self, referral: bytes) -> bool:
+        """Whether a referral was passed, and has a key for this device that counts."""
+        entry, own = self._node.find(referral), self._node.opener.secrets()
+        wraps = getattr(self._node.body(entry), "wraps", ()) if entry else ()
+        keys = (each.grantee[:KEY_BYTES] for each in wraps if each.grantee in own)
+        return self._is_passed(referral) and any(key not in self._new_keys for key in keys)
+
+    @cached_property
+    def _ring(self) -> KeyRing:
+        return self._node.opener.ring_of(self._patient, self._grants)
+
+    @cached_property
+    def _of_guest(self) -> Container[bytes]:
+        days = past_days(self._node, self._patient)
+        return kept_keys(self._node, self._patient, days) if days else ()
+
+    def opens(self, entry: Entry, item: TimelineItem | None = None) -> bool:
+        """Whether it covers a record that is readable now. Only ``RECORDS`` need no ``item``."""
+        if entry.kind in RECORDS:
+            return self._opens_record(entry)
+        body = self._node.body(entry)
+        if entry.kind == "referral.send":
+            return not self._new_keys or self._opens_case(entry.id)
+        if self.is_whole or self._opens_case(getattr(body, "referral", b"")):
+            return True
+        return item is not None and any(key.category is _category(item) for key in self._ring)
+
+    def _opens_record(self, entry: Entry) -> bool:
+        node = self._node
+        is_resealed = not all(map(self._is_passed, reseals(node.state(), entry.id)))
+        if self.is_whole and not is_resealed:
+            return True
+        if self._referrals.intersection(node.opener.lent_records.came_with(entry)):
+            return True
+        if is_resealed:  # the later seal does not count yet
+            return self._ring.category_of(node.opener.bodies.of(entry).sealed.key_id) is not None
+        return node.opener.category_of(entry, self._ring) is not None or entry.id in self._of_guest
+
+
+def _category(item: TimelineItem) -> Category:
+    """The category whose key leads to an entry that has a key of its own."""
+    if item.kind == "Claim":
+        return Category.INSURANCE
+    is_medicine = item.kind.startswith("Medication")
+    return item.restriction or (Category.MEDICATION if is_medicine else Category.GENERAL)

@@ -1,0 +1,298 @@
+"""The feed behind ``node.patients.changes``: finds the patients that changed, and reads them again.
+
+As in CouchDB's ``_changes``, an event has the current state of one document, here a patient, and
+not the steps that led to it. So the order of the logs does not matter, and a repeat does no harm.
+
+The feed works in rounds. Each looks at every source of change from its place in the cursor, and
+reads a patient at most once:
+
+- transactions that were stored, and again when they are final, since their verdict may change;
+- entries that came, went or lost their key behind the cursor (``ledger/revisions.py``);
+- transactions that are in no log yet, such as an urgent revocation;
+- grants, referrals and prescriptions that run out;
+- all patients, at the start and when this device's keys or its trust in others change.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from hashlib import blake2b
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+import msgspec
+
+from p2pmed.functions.finding import own_place
+from p2pmed.ledger.revisions import revision, revision_count
+from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.medical.patient.registration.feed.current import CurrentRecords
+from p2pmed.medical.patient.registration.feed.events import (
+    CaughtUp,
+    FeedEvent,
+    PatientChanged,
+    StartOver,
+)
+from p2pmed.medical.patient.registration.feed.owners import patients_after
+from p2pmed.medical.patient.registration.feed.stream import (
+    Stream,
+    decode_cursor,
+    own_keys,
+    resource_type,
+)
+from p2pmed.medical.patient.registration.following import CURSOR_FORMS
+from p2pmed.medical.patient.timelines.kept import QUIET
+from p2pmed.medical.record.lost_keys import lost_keys
+from p2pmed.medical.record.typed_reading import CLASSES
+from p2pmed.values import replace
+from p2pmed.wire import codec
+from p2pmed.wire.codec import Count, Wire
+
+if TYPE_CHECKING:
+    from p2pmed.medical.patient.registration.context import RegistrationContext
+
+STEPS_AT_ONCE: Final = 16
+STEPS_UNSAVED_MAX: Final = 256
+"""After so many transactions without an event, ``CaughtUp`` comes again for its newer cursor."""
+REMEMBERED_MAX: Final = 16_384
+"""Patients whose last event is remembered by its hash, so that an equal one is left out."""
+NEVER: Final = (2**52, b"")
+
+
+class _Cursor(Wire):
+    reader: bytes
+    """A hash of the device's log, its facility and the wanted types."""
+    keys: tuple[bytes, ...]
+    trust: bytes
+    """A hash of what may change any patient's records."""
+    stored: bytes
+    provisional: tuple[tuple[bytes, Count], ...]
+    """By log, the first transaction that was not final when it was read."""
+    revisions: Count
+    unlogged: tuple[bytes, ...]
+    """Short ids of the transactions that were read while they were in no log."""
+    timer: tuple[Count, bytes]
+    """The first moment at which a patient changes by the clock, and that patient."""
+    swept: bytes | None
+    """While all patients are read: the last one so far."""
+    due: tuple[bytes, ...]
+    """Further patients that the last transaction concerns."""
+
+
+class _Cause(NamedTuple):
+    """Something that may have changed patients' records."""
+
+    kind: str
+    subject: bytes
+    entry: Entry | None = None
+    must_tell: bool = False
+    """Whether to give an event also if nothing shows that the patient was ever open here."""
+
+
+_NOTHING: Final = _Cause(QUIET[0], b"")
+
+
+class ChangeFeed(Stream[FeedEvent]):
+    """One reader. Raises ``Invalid`` or ``LocalProtocolError`` for a wrong type or cursor."""
+
+    def __init__(
+        self, node: RegistrationContext, kinds: Iterable[type], cursor: bytes | None
+    ) -> None:
+        super().__init__(node)
+        self._types = sorted({*map(resource_type, kinds)} or CLASSES)
+        self._records = CurrentRecords(node, self._types)
+        self._has_rows = bool(cursor)
+        start = decode_cursor(cursor, _Cursor, *CURSOR_FORMS) if cursor else None
+        self._resume(start if isinstance(start, _Cursor) else self._beginning(b""))
+
+    def _beginning(self, reader: bytes) -> _Cursor:
+        desk = self._node.desk
+        final = tuple((log.key.to_bytes(), desk.final_next(log.key)) for log in desk.logs)
+        return _Cursor(reader, (), b"", b"", final, revision_count(desk.disk), (), NEVER, b"", ())
+
+    def _resume(self, at: _Cursor) -> None:
+        self._stack.close()
+        self._unread = self._stack.enter_context(self._node.desk.unread(at.stored or None))
+        self._reader, self._keys, self._trust = at.reader, at.keys, at.trust
+        self._provisional = {LaneKey.from_bytes(log): seq for log, seq in at.provisional}
+        self._revisions, self._unlogged, self._swept = at.revisions, set(at.unlogged), at.swept
+        self._earlier_timer = at.timer
+        self._timers: dict[bytes, int] = {}
+        """Of the patients that this reader has read; ``_earlier_timer`` stands for the others."""
+        self._due = dict.fromkeys(at.due, False)
+        self._cause: _Cause | None = None
+        self._round: Iterator[_Cause] = iter(())
+        self._read: dict[bytes, bool] = {}
+        """The patients of this round, and whether they had an event."""
+        self._given: dict[bytes, bytes] = {}
+        self._unsaved = STEPS_UNSAVED_MAX
+
+    def _cursor(self) -> bytes:
+        at = _Cursor(
+            reader=self._reader,
+            keys=self._keys,
+            trust=self._trust,
+            stored=self._unread.cursor(),
+            provisional=tuple((log.to_bytes(), seq) for log, seq in self._provisional.items()),
+            revisions=self._revisions,
+            unlogged=tuple(sorted(self._unlogged)),
+            timer=min(self._earlier_timer, self._first_timer()),
+            swept=self._swept,
+            due=tuple(self._due),
+        )
+        return codec.encode(at)
+
+    def _first_timer(self) -> tuple[int, bytes]:
+        return min(zip(self._timers.values(), self._timers, strict=True), default=NEVER)
+
+    async def _next(self) -> FeedEvent | None:
+        node = self._node
+        await node.catch_up()
+        # The table outlasts a card or an emergency. And an audit entry with the pseudonym would
+        # show every member whose the prescription before it is.
+        with node.opener.lasting(), node.reader.nameless():
+            if self._starts_over():
+                return StartOver(cursor=self._cursor())
+            if event := await self._finish_round():
+                return event
+            self._round = self._new_round()
+            if event := await self._finish_round():
+                return event
+        if self._unsaved < STEPS_UNSAVED_MAX:
+            return None
+        await node.desk.flush()
+        self._unsaved = 0
+        return CaughtUp(cursor=self._cursor())
+
+    def _starts_over(self) -> bool:
+        """Begin again if the cursor does not fit; whether the application has rows to delete."""
+        desk, keys = self._node.desk, own_keys(self._node)
+        reader = _hash(desk.own_log.to_bytes(), own_place(desk), self._types)
+        fits = reader == self._reader and set(self._keys) <= set(keys)
+        if not fits:
+            self._resume(self._beginning(reader))
+        self._keys = keys
+        return self._has_rows and not fits
+
+    async def _finish_round(self) -> PatientChanged | None:
+        """The next event of the round that is under way."""
+        while True:
+            for patient, must_tell in list(self._due.items()):
+                event = await self._changed(patient, must_tell)
+                del self._due[patient]
+                if event is not None:
+                    self._has_rows, self._unsaved = True, STEPS_UNSAVED_MAX
+                    return replace(event, cursor=self._cursor())
+            self._cause = cause = self._cause or next(self._round, None)
+            if cause is None:
+                return None
+            if not cause.kind.startswith(QUIET):
+                patients = await self._records.concerned(cause.kind, cause.subject, cause.entry)
+                self._due = dict.fromkeys(patients, cause.must_tell)
+            self._cause, self._unsaved = None, self._unsaved + 1
+            if not self._unsaved % STEPS_AT_ONCE:
+                await self._node.desk.give_way()
+
+    async def _changed(self, patient: bytes, must_tell: bool) -> PatientChanged | None:
+        """Read a patient, unless this round has; ``None`` if there is nothing new to tell."""
+        if patient in self._read and (self._read[patient] or not must_tell):
+            return None
+        desk, now = self._node.desk, self._node.desk.now_ms()
+        event = await self._records.of(patient, even_empty=must_tell)
+        if event is None:
+            self._read[patient] = False
+            return None
+        await desk.flush()  # else a power cut could take from the node what the table has
+        self._node.sessions.must_be_open()  # a lock meanwhile would look like the end of a grant
+        self._set_timer(patient, after=now)
+        self._read[patient] = True
+        if len(self._given) > REMEMBERED_MAX:
+            self._given.clear()
+        before, self._given[patient] = self._given.get(patient), _hash(event)
+        return None if before == self._given[patient] else event
+
+    def _set_timer(self, patient: bytes, *, after: int) -> None:
+        self._timers.pop(patient, None)
+        if coming := [each for each in self._records.times(patient) if each > after]:
+            self._timers[patient] = min(coming)
+
+    # --- the sources of change; each moves its place in the cursor before it yields ------------
+
+    def _new_round(self) -> Iterator[_Cause]:
+        """All bounds are fixed first, so that one reading of a patient covers the whole round."""
+        desk, logs = self._node.desk, self._node.desk.logs
+        self._read.clear()
+        self._check_trust()
+        final = {log: desk.final_next(log) for log in (*self._provisional, *self._unread.lanes())}
+        self._provisional = final | self._provisional
+        sources = (
+            map(_cause_of, self._unread),
+            self._newly_final(final),
+            self._revised(revision_count(desk.disk)),
+            self._outside_logs([*logs.ahead.values(), *desk.held_back.entries()]),
+            self._run_out(desk.now_ms()),
+            self._sweep(),
+        )
+        for source in sources:
+            yield from source
+
+    def _check_trust(self) -> None:
+        node = self._node
+        lost = lost_keys(node.state(), node.opener.inherited)
+        revoked = [*map(sorted, (lost.dead, lost.distrusted, lost.succeeded))]
+        forked = [log.key.to_bytes() for log in node.desk.logs if log.frozen]
+        trust = _hash(self._keys, node.ledger, revoked, forked)
+        if trust != self._trust:
+            self._trust, self._swept = trust, b""
+
+    def _newly_final(self, final: dict[LaneKey, int]) -> Iterator[_Cause]:
+        desk = self._node.desk
+        for log, end in final.items():
+            for entry in desk.logs.entries(log, self._provisional[log], end):
+                self._provisional[log] = entry.seq + 1
+                # A grant or a registration that is refused in the end leaves no trace in the state.
+                yield _cause_of(entry, must_tell=not desk.verdict_of(entry).applied)
+            if end >= desk.logs.next_seq(log):
+                del self._provisional[log]
+
+    def _revised(self, count: int) -> Iterator[_Cause]:
+        while self._revisions != count:
+            if (found := revision(self._node.desk.disk, self._revisions)) is None:
+                self._revisions, self._swept = count, b""  # the journal does not reach back so far
+                return
+            self._revisions += 1
+            kind, subject = found
+            yield _Cause(kind, subject, must_tell=not kind)
+
+    def _outside_logs(self, entries: Iterable[Entry]) -> Iterator[_Cause]:
+        by_name = {entry.id[:6]: entry for entry in entries}
+        self._unlogged &= by_name.keys()
+        for name in sorted(by_name.keys() - self._unlogged):
+            self._unlogged.add(name)
+            yield _cause_of(by_name[name])
+
+    def _run_out(self, now: int) -> Iterator[_Cause]:
+        moment, first = self._earlier_timer
+        if moment <= now:  # the cursor has only the first timer, so the others are looked up
+            for patient in patients_after(self._node, b""):
+                if not self._read.get(patient):
+                    self._set_timer(patient, after=moment if patient < first else moment - 1)
+                yield _NOTHING
+            self._earlier_timer = NEVER
+        while (timer := self._first_timer())[0] <= now:
+            del self._timers[timer[1]]
+            yield _Cause("", timer[1])
+
+    def _sweep(self) -> Iterator[_Cause]:
+        if self._swept is not None:
+            for patient in patients_after(self._node, self._swept):
+                self._swept = patient
+                yield _Cause("", patient)
+            self._swept = None
+
+
+def _cause_of(entry: Entry, *, must_tell: bool = False) -> _Cause:
+    must_tell |= entry.kind == "record.shred"
+    return _Cause(entry.kind, entry.envelope.subject, entry, must_tell)
+
+
+def _hash(*values: object) -> bytes:
+    return blake2b(msgspec.msgpack.encode(values, enc_hook=str), digest_size=12).digest()

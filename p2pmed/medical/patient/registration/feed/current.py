@@ -1,0 +1,113 @@
+"""Reads a patient's current records for ``changes``, and finds whom a transaction concerns."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator
+from typing import TYPE_CHECKING
+
+from p2pmed.functions.finding import own_place
+from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.patient import chart
+from p2pmed.medical.patient.registration.feed import cases
+from p2pmed.medical.patient.registration.feed.events import PatientChanged
+from p2pmed.medical.patient.registration.feed.owners import Owners, undone_by
+from p2pmed.medical.patient.timelines.service import TimelineItem
+from p2pmed.medical.record.access.grant_times import grant_times
+from p2pmed.medical.record.consent import grants
+from p2pmed.medical.record.links import links_of, person_of
+from p2pmed.medical.record.patients import patient_row
+from p2pmed.medical.record.referrals import REFERRALS
+from p2pmed.medical.record.shredding import is_erased
+from p2pmed.medical.record.timeline import Mark
+from p2pmed.values import replace
+
+if TYPE_CHECKING:
+    from p2pmed.medical.patient.registration.context import RegistrationContext
+
+
+class CurrentRecords:
+    """Patients' records of some FHIR ``types``, as they stand now."""
+
+    def __init__(self, node: RegistrationContext, types: Collection[str]) -> None:
+        self._node, self._types = node, types
+        self._owners = Owners(node)
+
+    async def of(self, patient: bytes, *, even_empty: bool) -> PatientChanged | None:
+        """The event without its cursor; ``None`` for a patient who was never open here."""
+        node, items = self._node, list[TimelineItem]()
+        if was_open := self._was_ever_open(patient):
+            self._owners.recent.append(patient)
+            items = await node.timelines.of(patient)
+        items += await cases.of_patient(node, patient, self._types)
+        if not (was_open or items or even_empty):
+            return None
+        wanted = (each for each in items if each.kind in self._types and each.resource)
+        records = [await self._merged(e) for e in wanted if chart.GONE.isdisjoint(e.marks)]
+        closed = (each.resource is None and Mark.ERASED not in each.marks for each in items)
+        return PatientChanged(
+            patient=patient,
+            records=tuple(records),
+            person=person_of(state := node.state(), patient),
+            is_erased=is_erased(state, patient),
+            is_partial=not was_open or any(closed) or node.timelines.missing(patient) > 0,
+            cursor=b"",
+        )
+
+    async def _merged(self, item: TimelineItem) -> TimelineItem:
+        """Two laptops may each have corrected another detail of a registration."""
+        people = self._node.people
+        if item.supersedes and people.is_about(self._node.find(item.id)):
+            return replace(item, resource=await people.known(item.patient) or item.resource)
+        return item
+
+    def _was_ever_open(self, patient: bytes) -> bool:
+        """Whether a grant, a referral or another case may have opened anything of hers here."""
+        node, state = self._node, self._node.state()
+        keys, place = node.opener.secrets(), own_place(node.desk)
+        return (
+            any(each.row.grantee in keys for each in grants(state, patient))
+            or any(place in (row.place, row.to) for _, row in REFERRALS.scan(state, patient))
+            or any(e.kind in node.timelines.apart.kinds for e in node.timelines.entries(patient))
+        )
+
+    def times(self, patient: bytes) -> Iterator[int]:
+        """The moments at which a patient's records change by the clock alone, past ones too."""
+        node = self._node
+        yield from (row.until for _, row in REFERRALS.scan(node.state(), patient))
+        if granted := list(grant_times(node, patient)):
+            yield from granted
+            yield from map(node.timelines.apart.expires_ms, self._owners.look_at(patient))
+
+    async def concerned(self, kind: str, subject: bytes, entry: Entry | None) -> list[bytes]:
+        """The patients whose records a transaction of this type and subject may have changed."""
+        node = self._node
+        # A refused registration has no row, and neither has a visitor whose record is gone.
+        if kind in ("patient.register", "") or (subject and patient_row(node.state(), subject)):
+            return self._linked(subject) if kind.endswith("link") else [subject]
+        owners = [await self._owner(each) for each in self._affected(subject, entry)]
+        return [*dict.fromkeys(filter(None, owners))]
+
+    def _linked(self, patient: bytes) -> list[bytes]:
+        """All who are one person with ``patient``, or were."""
+        state = self._node.state()
+        ends = [end for link in links_of(state, patient) for end in (link.row.one, link.row.other)]
+        return sorted({each for end in (patient, *ends) for each in person_of(state, end)})
+
+    def _affected(self, subject: bytes, entry: Entry | None) -> Iterable[Entry]:
+        """The entries that a transaction without a patient's pseudonym is about."""
+        node = self._node
+        if entry is None:
+            return list(node.desk.about(subject))
+        body = node.body(entry)
+        names = [*undone_by(entry, body), *node.timelines.apart.changed_by(entry)]
+        if "Claim" in self._types:
+            names += cases.claims_in(entry, body)
+        return [entry, *filter(None, map(node.find, names))]
+
+    async def _owner(self, entry: Entry) -> bytes:
+        if entry.kind in self._node.timelines.apart.nameless:
+            return await self._owners.of(entry)
+        if cases.KINDS.get(entry.kind) in self._types:
+            item = await cases.case_item(self._node, entry)
+            return item.patient if item else b""
+        return b""

@@ -1,0 +1,43 @@
+"""The events of ``node.patients.changes``."""
+
+from __future__ import annotations
+
+from typing import TypeAlias
+
+from p2pmed.medical.patient.timelines.service import TimelineItem
+from p2pmed.values import Discreet
+
+
+class PatientChanged(Discreet, kw_only=True):
+    """A patient's current records, which replace all that the feed gave for her before."""
+
+    patient: bytes
+    """The pseudonym."""
+    records: tuple[TimelineItem, ...]
+    """Those of the wanted types that this device may read, without the corrected, withdrawn and
+    refused ones. Empty once she is erased, or this device's access has ended."""
+    person: tuple[bytes, ...]
+    """The pseudonyms of all registrations that are linked as one person, in ascending order."""
+    is_erased: bool
+    """Whether her whole record was erased; delete whatever else you keep of her."""
+    is_partial: bool
+    """Whether she has entries here that this device cannot read, of whichever type."""
+    cursor: bytes
+    """Pass it to ``changes`` to go on after this event."""
+
+
+class CaughtUp(Discreet, kw_only=True):
+    """The feed has given every change that this device knows of."""
+
+    cursor: bytes
+    """Pass it to ``changes`` to go on after this event."""
+
+
+class StartOver(Discreet, kw_only=True):
+    """The feed cannot go on from its cursor: empty your table, and all patients come again."""
+
+    cursor: bytes
+    """Pass it to ``changes`` to go on after this event."""
+
+
+FeedEvent: TypeAlias = PatientChanged | CaughtUp | StartOver

@@ -1,0 +1,88 @@
+"""What both feeds share: an iterator that survives a timeout, and the checks of their arguments."""
+
+from __future__ import annotations
+
+import asyncio
+from abc import abstractmethod
+from collections.abc import AsyncGenerator
+from contextlib import ExitStack, suppress
+from typing import TYPE_CHECKING, Any, Final, TypeVar
+
+from p2pmed.errors import DecodeError, Invalid, LocalProtocolError
+from p2pmed.medical.record.typed_reading import CLASSES
+from p2pmed.sentences import say
+from p2pmed.wire import codec
+from p2pmed.wire.codec import Wire
+
+if TYPE_CHECKING:
+    from p2pmed.medical.patient.registration.context import RegistrationContext
+
+T = TypeVar("T")
+
+CURSOR_BYTES_MAX: Final = 18 * 1024 * 1024
+"""Two places in every log that a node may have."""
+LOOK_S: Final = 5.0
+"""How often an idle feed looks at the clock, by which grants begin and end."""
+KEY_BYTES: Final = 6
+_OTHERS: Final = "follow MedicationDispense for dispensings; node.events has the ledger's own types"
+
+
+class Stream(AsyncGenerator[T, None]):
+    """An asynchronous generator that goes on after a cancelled or failed ``anext``.
+
+    So ``_next`` keeps its progress in attributes, and drops a piece of work only once it is done.
+    """
+
+    def __init__(self, node: RegistrationContext) -> None:
+        self._node = node
+        self._stack = ExitStack()
+        self._is_closed = self._is_running = False
+
+    @abstractmethod
+    async def _next(self) -> T | None:
+        """The next event; ``None`` if there is none yet."""
+
+    async def asend(self, value: None) -> T:
+        """Wait for the next event."""
+        if self._is_running:
+            raise RuntimeError("another task is reading this feed")
+        self._is_running = True
+        try:
+            while not (self._is_closed or self._node.desk.is_stopped):
+                heard = self._node.heard  # taken first: what happens meanwhile is not lost
+                if (event := await self._next()) is not None:
+                    return event
+                with suppress(TimeoutError):
+                    async with asyncio.timeout(LOOK_S):
+                        await self._node.news(heard)
+        finally:
+            self._is_running = False
+        raise StopAsyncIteration
+
+    async def athrow(self, typ: Any, val: Any = None, tb: Any = None) -> T:
+        """End the feed, and raise the error; ``aclose`` calls this."""
+        self._is_closed = True
+        self._stack.close()
+        raise val or typ
+
+
+def resource_type(wanted: object) -> str:
+    """The FHIR type of a class such as ``Encounter``. Raises ``Invalid`` for any other."""
+    for name, each in CLASSES.items():
+        if each is wanted:
+            return name
+    name = getattr(wanted, "__name__", type(wanted).__name__)
+    raise Invalid(say("{0} is no clinical fact, such as Encounter", name), hint=_OTHERS)
+
+
+def decode_cursor(cursor: bytes, *forms: type[Wire]) -> Wire:
+    """Decode a cursor that has one of these forms. Raises ``LocalProtocolError``."""
+    for form in forms:
+        with suppress(DecodeError):
+            return codec.decode(cursor, form, limit=CURSOR_BYTES_MAX)
+    raise LocalProtocolError("not a cursor of this node's events")
+
+
+def own_keys(node: RegistrationContext) -> tuple[bytes, ...]:
+    """Short ids of the keys to which this device's grants are made. Raises ``Locked``."""
+    return tuple(sorted(name[:KEY_BYTES] for name in node.opener.secrets()))

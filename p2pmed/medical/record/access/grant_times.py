@@ -1,0 +1,24 @@
+"""The moments at which this device's access to a patient changes by the clock alone."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import TYPE_CHECKING
+
+from p2pmed.medical.record.consent import readers
+from p2pmed.medical.record.delegation import delegation_row
+
+if TYPE_CHECKING:
+    from p2pmed.medical.context import Records
+
+
+def grant_times(node: Records, patient: bytes) -> Iterator[int]:
+    """When this device's grants, and the delegations under which they were given, begin and end."""
+    state, mine = node.state(), node.opener.secrets()
+    for grant in readers(state, patient, inherited=node.opener.inherited):
+        if grant.row.grantee in mine:
+            yield from (grant.row.since, grant.row.until)
+            under = grant.row.under
+            while under and (row := delegation_row(state, patient, under)):
+                yield from (row.since, row.until)
+                under = row.under
