@@ -4,7 +4,7 @@ import asyncio
 from functools import partial
 
 import p2pmed
-from p2pmed.medical import ClinicVisit, Demographics, Observation, PatientName, Quantity
+from p2pmed.medical import ClinicVisit, Measurements, Observation, Quantity
 
 WORDS = "six random words are best"
 join = partial(p2pmed.join, passphrase=WORDS, loopback=True)  # all three run on this machine
@@ -14,10 +14,9 @@ async def main() -> None:
     p2pmed.invite("county", role="county", place="shan", passphrase=WORDS)
     village = p2pmed.invite("county", role="clinic", place="shan/mu", passphrase=WORDS)
     async with join("east", village) as east, join("west", village) as west:
-        who = Demographics(patient=east.patients.new_pseudonym(), names=(PatientName(text="Wang"),))
-        patient, registered = await east.patients.register(who, readers=[west.box_key])
+        patient, registered = await east.patients.register(family="Wang", readers=[west.box_key])
         await registered.replicated(1)
-        pressure = p2pmed.medical.Measurements(systolic=128, diastolic=82)
+        pressure = Measurements(systolic=128, diastolic=82)
         visit = await west.visits.save(patient, ClinicVisit(measurements=pressure))
         print("final in the village:", (await visit.receipt.final()).verdict.applied)
         async with join("county") as hospital:

@@ -41,6 +41,7 @@ from p2pmed.exports import on_demand
 if TYPE_CHECKING:
     from p2pmed._bundle import Application, Node, NodeThread, connect, join, open_node
     from p2pmed.aio.receipts import FinalPlace, Receipt
+    from p2pmed.functions.json_values import from_json, to_json
     from p2pmed.functions.notes import RequestNotes
     from p2pmed.functions.roles import StaffRole
     from p2pmed.identity.persons import PersonKeys
@@ -156,6 +157,7 @@ __all__ = [
     "create_issuing_key",
     "create_network",
     "enrol",
+    "from_json",
     "init_home",
     "invite",
     "join",
@@ -163,6 +165,7 @@ __all__ = [
     "open_node",
     "pair",
     "start_from_kit",
+    "to_json",
 ]
 
 if not TYPE_CHECKING:  # or type checkers would accept every misspelt name

@@ -11,12 +11,16 @@ What travels or is signed is a ``Wire`` (``wire/codec.py``).
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING, Any, ClassVar, Generic, TypeVar, dataclass_transform
+from contextvars import ContextVar
+from typing import TYPE_CHECKING, Any, ClassVar, Final, Generic, TypeVar, dataclass_transform
 
 from msgspec import Struct, field
 from msgspec.structs import asdict, replace
 
 __all__ = ["AttributeDict", "Discreet", "Moment", "Mutable", "Value", "asdict", "field", "replace"]
+
+IS_STORED: Final = ContextVar("is_stored", default=False)
+"""While it is set, typed records are made without the checks that hold for writers."""
 
 
 @dataclass_transform(frozen_default=True, field_specifiers=(field,))

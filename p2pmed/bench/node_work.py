@@ -100,6 +100,28 @@ async def follow(folder: Path, _: float) -> dict[str, float]:
     return found
 
 
+async def resume(folder: Path, closed: float) -> dict[str, float]:
+    """Measure the CPU milliseconds to resume ``follow`` behind ``closed`` unreadable records."""
+    from p2pmed.bench.load import records
+    from p2pmed.medical import Demographics, Encounter, PatientName
+
+    async with _clinic(folder / secrets.token_hex(4)) as node:
+        for number in range(max(1, int(closed) // 16)):
+            names = (PatientName(text=f"Patient {number}"),)
+            who = Demographics(patient=node.patients.new_pseudonym(), names=names)
+            patient = (await node.patients.register(who))[0]
+            await node.submit_drafts(records(patient, 16))  # under keys that nobody has
+        for _ in range(2):
+            visit = Encounter(patient=patient, period_start=f"{FIRST_DAY}T09:30:00Z")
+            await (await node.submit(visit)).final()
+        async with aclosing(node.patients.follow(Encounter)) as stream:
+            cursor = (await anext(stream)).cursor
+        start = time.process_time()
+        async with aclosing(node.patients.follow(Encounter, cursor=cursor)) as stream:
+            await anext(stream)
+        return {"time": (time.process_time() - start) * 1_000, "cursor": len(cursor)}
+
+
 async def transactions(folder: Path, seconds: float) -> dict[str, float]:
     """Measure transaction throughput, CPU time and latency on three Raft nodes.
 
@@ -144,6 +166,6 @@ async def restart(folder: Path, calls: float) -> dict[str, float]:
 
 
 if __name__ == "__main__":
-    works: Any = (fill_charts, follow, transactions, fill_machine, restart)
+    works: Any = (fill_charts, follow, resume, transactions, fill_machine, restart)
     work = next(each for each in works if each.__name__ == sys.argv[1])
     print(json.dumps(run(work(Path(sys.argv[2]), float(sys.argv[3])))))

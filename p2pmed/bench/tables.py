@@ -105,6 +105,7 @@ TABLES: Final[Mapping[str, tuple[Row, ...]]] = {
         Row("preview of a glucose sensor's 2,000 lines, each", "clicks", "line", "ms", times=1),
         Row("`follow`, one chart of 300 records, each", "follow", "one chart", "ms", times=0.1),
         Row("`follow`, 60 charts of 5 records, each", "follow", "many charts", "ms", times=0.25),
+        Row("resume `follow` behind 4,096 closed records", "resume", "time", "ms", bound=200),
     ),
     "node": (
         Row("start without medicine", "start", "plain start", "ms"),

@@ -100,6 +100,8 @@ def plain(value: Any) -> Any:
 
 def _members(value: Value) -> list[tuple[str, Any]]:
     """Each field's name in JSON, and what it holds."""
+    if own_form := getattr(value, "_json_members", None):
+        return [*own_form().items()]
     names = zip(value.__struct_encode_fields__, value.__struct_fields__, strict=True)
     return [(name, getattr(value, own)) for name, own in names]
 

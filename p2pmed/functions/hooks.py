@@ -95,8 +95,6 @@ class TimelineSource(Value, kw_only=True):
     changed_by: Callable[[Any, Entry], Sequence[bytes]] | None = None
     """For the feed of changes: given any transaction that names no patient, the ids of this
     source's entries whose FHIR it may change, as a cancellation does."""
-    expires_ms: Callable[[Any, Entry], int] | None = None
-    """For that feed: when the FHIR of an entry from ``find`` changes by the clock alone, or 0."""
 
 
 class Erased(Discreet, kw_only=True):

@@ -19,23 +19,11 @@ LONGER = {"own_consensus.py": 80, "hospital_system.py": 180, "replicated_store.p
 PUBLIC = {"p2pmed", "p2pmed.consensus", "p2pmed.kinds", "p2pmed.medical", "p2pmed.testing"}
 
 SHOWN = {
-    "village_clinic.py": [
-        "the visit is stored",
-        "the visit is on two computers",
-        "the visit is final at height",
-        "Tam sees: Encounter, Observation, Patient",
-        "Keng sees: sealed, sealed, sealed",
-    ],
     "pharmacy.py": [
         "the pack is genuine, held",
         "dispensed: applied",
         "the pack is do not use, dispensed",
         "a clone of it elsewhere: unit_dispensed; 1 discrepancy",
-    ],
-    "county_hospital.py": [
-        "in the village: final at height",
-        "at the clinic: anchored",
-        "can read 0",
     ],
     "hospital_system.py": [
         "asked: ['Referral', 'Potassium'] No better.",
@@ -50,7 +38,6 @@ SHOWN = {
         "after a restart, bed 9: free",
     ],
     "add_a_laptop.py": ["the laptop's place: shan/Mu"],
-    "who_is_near.py": ["pharmacy 2 is here", "pharmacy 2 has everything"],
     "embed_in_aiohttp.py": ["201 {", "'level': 'stored'", "the neighbour has it: "],
     "custom_transaction.py": [
         "reading 1: applied",
@@ -103,3 +90,11 @@ def test_an_example_is_short_and_uses_public_names_only(name: str) -> None:
         if isinstance(node, ast.ImportFrom) and (node.module or "").startswith("p2pmed"):
             assert node.module in PUBLIC
             assert not any(alias.name.startswith("_") for alias in node.names)
+
+
+def test_the_readme_marks_the_examples_that_run_on_test_nodes() -> None:
+    """A reader must not take ``local_network`` for the way to open a node."""
+    readme = (EXAMPLES / "README.md").read_text("utf-8")
+    for path in EXAMPLES.rglob("*.py"):
+        is_marked = f"`{path.relative_to(EXAMPLES).as_posix()}`†" in readme
+        assert is_marked == ("p2pmed.testing" in path.read_text("utf-8")), path.name

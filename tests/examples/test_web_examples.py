@@ -23,7 +23,7 @@ def example(tmp_path, monkeypatch):
     monkeypatch.setattr(p2pmed, "join", partial(p2pmed.join, config=QUIET))
     monkeypatch.syspath_prepend(ROOT / "examples" / "web")
     yield importlib.import_module
-    for name in ("beds", "with_fastapi", "with_flask"):
+    for name in ("beds", "clinic", "with_fastapi", "with_flask"):
         sys.modules.pop(name, None)
 
 
@@ -35,6 +35,56 @@ def test_fastapi_runs_the_node_in_its_lifespan(example):
     for who in ("Wang", "Li"):
         with TestClient(example("with_fastapi").app) as client:
             assert client.post("/beds/B3", params={"who": who}).json() == {"who": "Wang"}
+
+
+@pytest.mark.filterwarnings("ignore:.*httpx")
+def test_the_clinic_takes_visits_and_keeps_its_table(example, tmp_path, monkeypatch):
+    """A correction and an erasure reach the table, also after a restart of the server."""
+    from fastapi.testclient import TestClient
+
+    from p2pmed.medical.record.shredding import ShredReason
+
+    folder, words = tmp_path / "mu", "six random words are best"
+    monkeypatch.setenv("P2PMED_CHEAP_KEYSTORE", "1")
+    monkeypatch.setenv("P2PMED_PASSPHRASE", words)
+    monkeypatch.setenv("FOLDER", str(folder))
+    monkeypatch.setenv(
+        "INVITATION", p2pmed.invite(folder, role="clinic", place="shan", passphrase=words)
+    )
+
+    def lists(client, rows):
+        for _ in range(600):
+            if (found := client.get("/patients").json()) == rows:
+                break
+            client.portal.call(asyncio.sleep, 0.05)
+        assert found == rows
+
+    with TestClient(example("clinic").app) as client:
+        who = {"family": "Wang", "given": "Mei", "born": "1985-03-12"}
+        patient = client.post("/patients", json=who).json()["id"]
+        visit = {"measurements": {"temperature": 37.5}, "takes": ["Warfarin"]}
+        record = client.post(f"/patients/{patient}/visits", json=visit).json()["id"]
+        assert "Warfarin" in client.get(f"/patients/{patient}/chart").text
+        stored = client.get(f"/visits/{record}").json()["visit"]
+        assert stored["measurements"]["temperature"]["value"] == 37.5
+        assert client.put(f"/visits/{record}", json=stored | {"note": "Better"}).status_code == 200
+        refused = client.post(f"/patients/{patient}/visits", json={"next_visit": "soon"})
+        assert (refused.status_code, refused.json()["field"]) == (422, "next_visit")
+        lists(
+            client, [row := {"id": patient, "name": "Mei Wang", "born": "1985-03-12", "visits": 1}]
+        )
+    with TestClient(example("clinic").app) as client:
+        node = client.app_state["node"]
+        client.portal.call(partial(node.patients.put_right, patient, birth_date="1958-03-12"))
+        lists(client, [row | {"born": "1958-03-12"}])
+
+        async def erase():
+            staff = [p2pmed.PersonKeys.generate(node.desk.entropy) for _ in range(2)]
+            await node.erasure.shred(patient, (), reason=ShredReason.UNLAWFUL, staff=staff)
+
+        client.portal.call(erase)
+        lists(client, [])
+    assert b"Wang" not in (tmp_path / "mu.sqlite").read_bytes()
 
 
 def test_flask_calls_the_node_from_its_threads(example, tmp_path):

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from contextvars import ContextVar
 from datetime import date, datetime
 from decimal import Decimal
 from functools import cache, partial, wraps
@@ -33,7 +32,7 @@ from p2pmed.limits import TEXT_CHARS_MAX
 from p2pmed.medical.fhir.display.parts import with_parts
 from p2pmed.medical.fhir.resources import occurred_ms
 from p2pmed.sentences import say
-from p2pmed.values import Discreet
+from p2pmed.values import IS_STORED, Discreet
 from p2pmed.wire.text import digits
 
 T = TypeVar("T")
@@ -80,21 +79,18 @@ When: TypeAlias = str | datetime | date
 """A FHIR dateTime as text, an aware ``datetime``, or a ``date``; it is read back as text."""
 
 
-_is_stored: Final = ContextVar("is_stored", default=False)
-
-
 def stored(wanted: type[T], **values: Any) -> T:
     """Make a value of a stored record, without the checks that hold for writers."""
-    token = _is_stored.set(True)
+    token = IS_STORED.set(True)
     try:
         return wanted(**values)
     finally:
-        _is_stored.reset(token)
+        IS_STORED.reset(token)
 
 
 def checks(method: Callable[[T], None]) -> Callable[[T], None]:
     """Mark a ``__post_init__`` that ``stored`` leaves out."""
-    return wraps(method)(lambda self: None if _is_stored.get() else method(self))
+    return wraps(method)(lambda self: None if IS_STORED.get() else method(self))
 
 
 class Coding(Discreet):
@@ -282,7 +278,7 @@ def _text(empty: bool, value: str, name: str) -> str:
 
 def refuse(field: str, why: str, *, hint: str = "") -> NoReturn:
     """Raise ``InvalidTransaction`` about ``field``."""
-    raise InvalidTransaction(say("{0}: {1}", field, why), hint=hint)
+    raise InvalidTransaction(say("{0}: {1}", field, why), hint=hint, field=field)
 
 
 def check_writable(value: object) -> None:

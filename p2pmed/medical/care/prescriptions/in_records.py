@@ -293,16 +293,10 @@ def _changed_by(node: Records, entry: Entry) -> list[bytes]:
     return [name] if (name := getattr(body, "prescription", b"")) else []
 
 
-def _expires_ms(node: Records, entry: Entry) -> int:
-    row = PRESCRIPTIONS.get(node.state(), entry.id)
-    return node.desk.days.begins_ms(row.terms.until + 1) if row else 0
-
-
 TIMELINE: Final = TimelineSource(
     kinds=SHOWN,
     open=prescribed_notes,
     find=prescribed_entries,
     own_key=_own_key,
     changed_by=_changed_by,
-    expires_ms=_expires_ms,
 )

@@ -296,13 +296,13 @@ class Follower(Stream[Followed[T]]):
             self._postponed.add(entry.id)
 
     def _follows_correction(self, item: TimelineItem, work: _Work) -> bool:
-        """Whether a later version has come already, as when a referral brought only that one."""
+        """Whether a later version may have come, as when a referral brought only that one."""
         node = self._node
         if not item.superseded or item.retracted:
             return False
         access = work.before or self._passed_access(item.patient)
         later = filter(self._is_passed, later_versions(node.state(), item.id)[1:])
-        return any(map(access.opens, filter(None, map(node.find, later))))
+        return any(access.was_wider or access.opens(e) for e in filter(None, map(node.find, later)))
 
     def _cursor(self, last: Entry) -> bytes:
         work, waiting, after = self._work, tuple(self._waiting), b""

@@ -17,7 +17,6 @@ from p2pmed.errors import (
     Conflict,
     Denied,
     Invalid,
-    InvalidTransaction,
     LocalProtocolError,
 )
 from p2pmed.functions.answers import notes_of
@@ -26,6 +25,7 @@ from p2pmed.functions.asked import Resource as ResourceFile
 from p2pmed.functions.asked import UncheckedCard
 from p2pmed.functions.function import Says, act, counts_as
 from p2pmed.functions.partly_saved import reached
+from p2pmed.functions.program_arguments import check_names
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.roles import ANYBODY, CARE, DESK, PRESCRIBER
 from p2pmed.ledger.drafts import Draft
@@ -34,12 +34,11 @@ from p2pmed.medical.asked import Card, CategoryName, Patient, PatientRecord, Rea
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.stored import describe_person, is_directory
 from p2pmed.medical.fhir.json import canonical_json
-from p2pmed.medical.fhir.resources import Resource, read_resource, without_files
+from p2pmed.medical.fhir.resources import Resource, without_files
 from p2pmed.medical.patient.disputes.service import DisputeId
 from p2pmed.medical.patient.importing.adding import add_bundle
 from p2pmed.medical.patient.importing.subjects import (
     Sure,
-    check_days,
     check_record,
 )
 from p2pmed.medical.patient.registration import words
@@ -55,6 +54,8 @@ from p2pmed.medical.patient.registration.answers import Patients as Found
 from p2pmed.medical.patient.registration.feed.changes import ChangeFeed
 from p2pmed.medical.patient.registration.feed.events import FeedEvent
 from p2pmed.medical.patient.registration.following import Followed, Follower
+from p2pmed.medical.patient.registration.given_records import Details, read_record
+from p2pmed.medical.patient.registration.given_records import new_person as new_person
 from p2pmed.medical.patient.registration.typed_person import (
     Typed,
     correction,
@@ -107,7 +108,6 @@ from p2pmed.sentences import say
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
-    from p2pmed.medical.context import Records
     from p2pmed.medical.patient.registration.context import RegistrationContext
     from p2pmed.medical.record.typed import Clinical
 
@@ -145,21 +145,29 @@ class Registration:
     @counts_as("receive")
     async def register(
         self,
-        demographics: Demographics | bytes,
+        demographics: Demographics | bytes | None = None,
         *,
         catchment: str = "",
         readers: Iterable[bytes] = (),
         close_secrets: bool = False,
-        **sure: Unpack[Sure],
+        **details: Unpack[Details],
     ) -> tuple[bytes, Receipt]:
         """Register a patient; returns the pseudonym (16 bytes) and the receipt.
 
-        ``demographics`` is a typed ``Demographics`` (its ``patient`` is the new pseudonym, 16
-        random bytes: ``new_pseudonym``) or the bytes of a FHIR Patient. ``readers`` are X25519 keys
-        of others who shall read from the start. A birth date that lies ahead is refused, unless
-        ``clock_behind`` says that the machine's clock is wrong. ``close_secrets`` moves details
-        that name a secret into closed notes.
+        Give her details, as in ``register(family="Wang", birth_date="1985-03-12")``. Or give
+        ``demographics``: a ``Demographics`` whose ``patient`` is from ``new_pseudonym``, or the
+        bytes of a FHIR Patient. ``readers`` are X25519 keys of others who shall read from the
+        start. A birth date that lies ahead is refused, unless ``clock_behind`` says that the
+        machine's clock is wrong. ``close_secrets`` moves details that name a secret into closed
+        notes.
         """
+        check_names("register()", details, [*Details.__annotations__, "another_person", "patient"])
+        if demographics is None:
+            is_behind = details.get("clock_behind", False)
+            demographics = self.typed(None, details, clock_behind=is_behind)
+        elif both := details.keys() & Typed.__optional_keys__:
+            raise TypeError(f"register takes demographics or {min(both)!r}, not both")
+        sure: Any = {name: e for name, e in details.items() if name not in Typed.__optional_keys__}
         resource = await new_person(self._node, demographics, sure)
         pseudonym = getattr(demographics, "patient", None) or self.new_pseudonym()
         notes: list[bytes] = []
@@ -179,7 +187,7 @@ class Registration:
         raw, notes = await by_size(len(who.raw), without_secrets, who.raw, patient, day)
         for note in notes:
             must_be_short(note)
-        return await _read(raw) if notes else who, notes
+        return await read_record(raw) if notes else who, notes
 
     async def write_notes(self, patient: bytes, notes: Sequence[bytes]) -> None:
         """Add the notes of ``secrets_apart``, all or none. Raises ``Denied`` without their keys."""
@@ -290,7 +298,7 @@ class Registration:
         """
         subject: bytes = getattr(record, "patient", b"") if patient is None else patient
         check_patient(subject, "patient")
-        resource = await _read(record)
+        resource = await read_record(record)
         if resource.type == "Bundle":
             added = await self.add_bundle(resource.raw, patient=subject, category=category, **sure)
             return added[-1]
@@ -370,10 +378,10 @@ class Registration:
         if isinstance(change, Correction):
             raw = await by_size(len(known), change.applied, known)
         else:
-            raw = known if change is None else (await _read(change)).raw
+            raw = known if change is None else (await read_record(change)).raw
         notes: list[bytes] = []
         if close_secrets:
-            rest, notes = await self.secrets_apart(await _read(raw), patient)
+            rest, notes = await self.secrets_apart(await read_record(raw), patient)
             raw = rest.raw
         if await by_size(
             len(raw) + len(known), lambda: canonical_json(raw) == canonical_json(known)
@@ -385,7 +393,7 @@ class Registration:
                 hint="update the program of every seat: `p2pmed mesh status` shows which lack it",
             )
         if notes:  # first: without their key nothing changes, and a power cut loses no text
-            await check_record(self._node, patient, await _read(raw), sure, amends=True)
+            await check_record(self._node, patient, await read_record(raw), sure, amends=True)
             await self.write_notes(patient, notes)
             reached(say("the restricted notes"), say("correct the details again"))
         receipt = await self.amend(people.newest(patient), raw, reason=reason, **sure)
@@ -418,7 +426,7 @@ class Registration:
         ``answers`` is the dispute that it settles; ``same_person`` and ``clock_behind`` as in
         ``add``.
         """
-        patient, resource = self._subject_of(target), await _read(record)
+        patient, resource = self._subject_of(target), await read_record(record)
         await check_record(self._node, patient, resource, sure, amends=True)
         [resource] = await decide(self._node, patient, [resource])
         target = target if answers else as_refiled(self._node, target)
@@ -824,7 +832,7 @@ class Registration:
         if card is not None and card.patient != patient:
             raise Invalid("that card is another patient's", hint="see `p2pmed card scan`")
         with at_hand(self._node, patient, card), self._node.hooks.collecting() as stay:
-            if (await _read(fhir)).type == "Bundle":
+            if (await read_record(fhir)).type == "Bundle":
                 receipts = await self.add_bundle(fhir, patient=patient, category=category, **sure)
             else:
                 receipts = [await self.add(fhir, patient=patient, category=category, **sure)]
@@ -960,34 +968,6 @@ class Registration:
 
 async def _left_open(details: Demographics | bytes) -> tuple[str, ...]:
     return tuple(await open_secrets(details if isinstance(details, bytes) else details.to_fhir()))
-
-
-async def new_person(node: Records, demographics: Demographics | bytes, sure: Sure) -> Resource:
-    """Read and check the details for a registration. Raises ``InvalidTransaction``."""
-    resource = await _read(demographics)
-    await check_days(node, resource, sure)
-    if resource.type != "Patient":
-        raise InvalidTransaction(
-            say("a patient is registered by a Patient, not a {0}", resource.type)
-        )
-    return resource
-
-
-async def _read(record: Any) -> Resource:
-    return await by_size(len(record) if isinstance(record, bytes) else 0, _resource, record)
-
-
-def _resource(record: Any) -> Resource:
-    if isinstance(record, bytes):
-        return read_resource(record)
-    if not hasattr(record, "to_fhir"):
-        raise InvalidTransaction(
-            say(
-                "expected FHIR JSON as bytes, or a typed Encounter, say: not a {0}",
-                type(record).__name__,
-            )
-        )
-    return read_resource(record.to_fhir())
 
 
 Reception = Registration

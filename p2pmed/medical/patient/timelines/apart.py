@@ -143,13 +143,6 @@ class Apart:
             for name in source.changed_by(context, entry)
         ]
 
-    def expires_ms(self, entry: Entry) -> int:
-        """When a nameless entry changes by the clock alone, or 0."""
-        for source, context in self._sources:
-            if source.expires_ms and entry.kind in source.kinds:
-                return source.expires_ms(context, entry)
-        return 0
-
     def recipients(self, entry: Entry) -> list[str]:
         """Who reads a nameless entry also when it is closed, besides the place that wrote it."""
         return [

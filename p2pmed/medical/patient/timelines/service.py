@@ -62,7 +62,7 @@ from p2pmed.medical.record.timeline import LATE_MS, Mark, causal_order, is_ahead
 from p2pmed.medical.record.typed_reading import read_typed
 from p2pmed.mesh.competence import FLAGS, Flag
 from p2pmed.sentences import say
-from p2pmed.values import Discreet, Moment, replace
+from p2pmed.values import Discreet, Moment, asdict, replace
 from p2pmed.world import many_reads
 
 if TYPE_CHECKING:
@@ -144,6 +144,12 @@ class TimelineItem(Discreet, kw_only=True):
         more; ``None`` if it is closed, or of a type that has no class.
         """
         return read_typed(self.resource, self.patient) if self.resource else None
+
+    def _json_members(self) -> dict[str, Any]:
+        """For ``to_json``: FHIR is given as text, and not in hex as other bytes are."""
+        resource = self.resource and self.resource.decode("utf-8", "replace")
+        texts = {"resource": resource or None, "open_part": self.open_part.decode()}
+        return asdict(self) | texts | {"typed": self.typed}
 
 
 class PaperEntries(Discreet, kw_only=True):

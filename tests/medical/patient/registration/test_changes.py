@@ -108,15 +108,15 @@ async def test_a_cancelled_prescription_and_a_closed_referral_come(mu, hospital)
     assert (await followed(mu, ServiceRequest))[0] == [sent.receipt.id]
 
 
-async def test_prescriptions_that_run_out_together_all_come(mu, later):
-    table, patients = Table(mu, MedicationRequest), [await adult(mu) for _ in range(3)]
-    for patient in patients[:2]:
-        await prescribe(mu, patient)
+async def test_grants_that_run_out_together_all_end(mu, hospital, meet, later):
+    table, patients, now = Table(hospital), [await adult(mu) for _ in range(3)], mu.desk.now_ms()
+    for patient, days in zip(patients, (1, 1, 3), strict=True):
+        await mu.consent.grant(patient, hospital.box_key, until_ms=now + days * DAY_MS)
+    await meet(mu, hospital)
     await table.update()
-    later(mu, 200)
-    events = await table.update()
-    assert [each.patient for each in events] == sorted(patients[:2])
-    assert "active" not in [each.records[0].typed.status for each in events]
+    for ended in (sorted(patients[:2]), patients[2:]):
+        later(hospital, 2)
+        assert [(e.patient, e.records) for e in await table.update()] == [(e, ()) for e in ended]
 
 
 async def test_links_and_an_erasure_come(mu):

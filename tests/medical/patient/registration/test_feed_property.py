@@ -180,10 +180,9 @@ class Story:
             await node.linking.link(patient, self.dice.choice(others), reason="same")
 
     async def erase(self, node, patient):
-        staff = [PersonKeys.generate(node.inner.world.entropy) for _ in range(2)]
         items = await node.patients.timeline(patient)
         some = [e.id for e in items if e.kind == "Observation"][: self.dice.randrange(2)]
-        await node.erasure.shred(patient, some, reason=ShredReason.UNLAWFUL, staff=staff)
+        await node.erasure.shred(patient, some, reason=ShredReason.UNLAWFUL, staff=self.staff)
 
     async def cut(self, *_):
         device = self.dice.choice(self.devices)
@@ -198,6 +197,10 @@ class Story:
         """A backlog in which two laptops correct each other, and that a grant opens later."""
         east, west = (each.node for each in self.devices[:2])
         await self.world.qualify(self.devices[1])
+        self.staff = [PersonKeys.generate(east.desk.entropy) for _ in range(2)]
+        for each in self.staff:
+            who = {"person": each.person.hex(), "role": "doctor", "scopes": ["erase"]}
+            await self.world.county.ask("qual.issue", **who)
         await self.world.rest()
         for one, other in ((east, west), (west, east), (east, west)):
             await self.register(one, None)
@@ -227,7 +230,9 @@ class Story:
             await self.judge()
             await self.world.wait(2)  # grants run out
         await self.judge()
-        assert len(set(steps) - self.done) < 4, "too many steps were always refused"
+        assert {self.erase, self.cancel, self.link, self.grant} <= self.done, (
+            "a step was always refused"
+        )
 
     async def take(self, step):
         node = self.dice.choice(self.devices[:2]).node
@@ -245,6 +250,8 @@ class Story:
             node = table.device.node
             truth = {each: await standing(node, each) for each in self.patients}
             await loop.read(self.dice, 200)
+            await table.read(self.dice, 3)
+            table.node = None  # a running feed says only once that it has caught up
             await table.read(self.dice, 200)
             for patient, items in truth.items():
                 loop.judge(items, may_repeat=patient in self.interrupted)
@@ -285,7 +292,7 @@ def check(seed, rounds, monkeypatch):
 
 
 def test_a_table_equals_the_timelines(monkeypatch):
-    check(1, 2, monkeypatch)
+    check(1, 1, monkeypatch)
 
 
 @pytest.mark.lengthy

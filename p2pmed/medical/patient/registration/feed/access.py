@@ -10,12 +10,15 @@ from collections.abc import Callable, Container
 from functools import cached_property
 from typing import TYPE_CHECKING
 
+from p2pmed.functions.finding import own_place
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.patient.registration.feed.stream import KEY_BYTES
 from p2pmed.medical.patient.timelines.service import RECORDS, TimelineItem
 from p2pmed.medical.record.access.guests import kept_keys, past_days
+from p2pmed.medical.record.consent import grants as all_grants
 from p2pmed.medical.record.keyring import Category, KeyRing
 from p2pmed.medical.record.records import reseals
+from p2pmed.medical.record.referrals import REFERRALS
 
 if TYPE_CHECKING:
     from p2pmed.medical.patient.registration.context import RegistrationContext
@@ -63,6 +66,15 @@ class PassedAccess:
     def _of_guest(self) -> Container[bytes]:
         days = past_days(self._node, self._patient)
         return kept_keys(self._node, self._patient, days) if days else ()
+
+    @cached_property
+    def was_wider(self) -> bool:
+        """Whether a grant or referral has ended, under which the reader may have got more."""
+        node, state = self._node, self._node.state()
+        own, place = node.opener.secrets(), own_place(node.desk)
+        every = [e.row.entry for e in all_grants(state, self._patient) if e.row.grantee in own]
+        every += (name for name, row in REFERRALS.scan(state, self._patient) if row.to == place)
+        return any(map(self._is_passed, set(every) - self.openers))
 
     def opens(self, entry: Entry, item: TimelineItem | None = None) -> bool:
         """Whether it covers a record that is readable now. Only ``RECORDS`` need no ``item``."""

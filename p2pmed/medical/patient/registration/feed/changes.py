@@ -9,7 +9,7 @@ reads a patient at most once:
 - transactions that were stored, and again when they are final, since their verdict may change;
 - entries that came, went or lost their key behind the cursor (``ledger/revisions.py``);
 - transactions that are in no log yet, such as an urgent revocation;
-- grants, referrals and prescriptions that run out;
+- grants and referrals that run out;
 - all patients, at the start and when this device's keys or its trust in others change.
 """
 

@@ -43,15 +43,18 @@ class CurrentRecords:
             return None
         wanted = (each for each in items if each.kind in self._types and each.resource)
         records = [await self._merged(e) for e in wanted if chart.GONE.isdisjoint(e.marks)]
-        closed = (each.resource is None and Mark.ERASED not in each.marks for each in items)
         return PatientChanged(
             patient=patient,
             records=tuple(records),
             person=person_of(state := node.state(), patient),
             is_erased=is_erased(state, patient),
-            is_partial=not was_open or any(closed) or node.timelines.missing(patient) > 0,
+            is_partial=not was_open or self._lacks(patient, items),
             cursor=b"",
         )
+
+    def _lacks(self, patient: bytes, items: Iterable[TimelineItem]) -> bool:
+        closed = (each.resource is None and Mark.ERASED not in each.marks for each in items)
+        return any(closed) or self._node.timelines.missing(patient) > 0
 
     async def _merged(self, item: TimelineItem) -> TimelineItem:
         """Two laptops may each have corrected another detail of a registration."""
@@ -74,9 +77,7 @@ class CurrentRecords:
         """The moments at which a patient's records change by the clock alone, past ones too."""
         node = self._node
         yield from (row.until for _, row in REFERRALS.scan(node.state(), patient))
-        if granted := list(grant_times(node, patient)):
-            yield from granted
-            yield from map(node.timelines.apart.expires_ms, self._owners.look_at(patient))
+        yield from grant_times(node, patient)
 
     async def concerned(self, kind: str, subject: bytes, entry: Entry | None) -> list[bytes]:
         """The patients whose records a transaction of this type and subject may have changed."""

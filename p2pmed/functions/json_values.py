@@ -1,0 +1,168 @@
+"""Converts results to JSON, and JSON to values, in the form that the HTTP interface uses."""
+
+from __future__ import annotations
+
+import dataclasses
+import json
+import typing
+from collections.abc import Callable, Mapping, Sequence, Set
+from contextlib import suppress
+from datetime import date, datetime
+from decimal import Decimal
+from enum import Enum
+from functools import cache
+from types import NoneType, UnionType
+from typing import Any, Final, TypeVar, cast
+
+from msgspec import Struct
+from msgspec.structs import asdict, fields
+
+from p2pmed.errors import InvalidArgument, P2pmedError
+from p2pmed.functions.answers import outcome, plain, written_choice
+from p2pmed.functions.as_of import OWN
+from p2pmed.functions.checked_values import CheckedValue
+from p2pmed.functions.notes import RequestNotes
+from p2pmed.functions.program_arguments import wrong_type
+from p2pmed.sentences import say
+from p2pmed.values import IS_STORED, Moment
+
+T = TypeVar("T")
+
+_FROM_TEXT: Final[Mapping[object, Callable[[str], object]]] = {
+    bytes: bytes.fromhex,
+    date: date.fromisoformat,
+    datetime: datetime.fromisoformat,
+    Moment: lambda text: Moment(datetime.fromisoformat(text).timestamp() * 1_000),
+}
+
+
+def to_json(value: object) -> Any:
+    """Convert a result, value, receipt or error to dictionaries, lists, texts and numbers.
+
+    The form is that of the HTTP interface: ids in hex, dates in ISO 8601, and a result's notes,
+    such as ``record_incomplete``, among its members. Raises ``TypeError`` for what is no data.
+    """
+    if value is None or type(value) in (str, int, float, bool):
+        return value
+    if isinstance(value, Mapping):
+        return {str(plain(key)): to_json(each) for key, each in value.items()}
+    if isinstance(value, tuple | list | Set):
+        return [to_json(each) for each in value]
+    found = plain(value)
+    found = to_json(_other(value) if found is value else found)
+    if isinstance(notes := getattr(value, "request_notes", None), RequestNotes):
+        return _notes(notes) | found
+    return found
+
+
+def _other(value: Any) -> Any:
+    """What only Python calls return."""
+    if isinstance(value, str):
+        return "".join(value)  # a translatable sentence
+    if isinstance(value, P2pmedError):
+        return {"title": str(value), "detail": value.hint, **value.values()}
+    if hasattr(type(value), "verdict_here"):  # a receipt
+        return outcome(value)
+    if isinstance(value, Struct):
+        return asdict(value)
+    if dataclasses.is_dataclass(value):
+        return {e.name: getattr(value, e.name) for e in dataclasses.fields(value) if e.repr}
+    raise TypeError(f"a {type(value).__name__} has no JSON form")
+
+
+def _notes(notes: RequestNotes) -> Any:
+    told = {name: each for name, each in asdict(notes).items() if each and each != OWN}
+    return to_json(told.pop("others", {}) | told)
+
+
+def from_json(kind: type[T], data: object, *, stored: bool = False) -> T:
+    """Make a value, such as a ``ClinicVisit`` or an ``Observation``, of what ``to_json`` gives.
+
+    ``data`` is parsed JSON, or its text. Raises ``InvalidArgument``, whose ``field`` names the
+    fault, or what the class raises for a wrong value. Pass ``stored`` for a typed record that was
+    read and not entered: it may lack what a writer must give, so only its types are checked.
+    """
+    if isinstance(data, str | bytes):
+        try:
+            data = json.loads(data)
+        except (ValueError, RecursionError):
+            raise wrong_type("data", say("a JSON object is needed"), data) from None
+    token = IS_STORED.set(stored)
+    try:
+        return cast("T", _value(kind.__name__, kind, data))
+    finally:
+        IS_STORED.reset(token)
+
+
+def _value(name: str, hint: Any, given: Any) -> Any:
+    origin, inside = typing.get_origin(hint), typing.get_args(hint)
+    if origin is typing.Annotated:
+        return _value(name, inside[0], given)
+    if origin in (typing.Union, UnionType):
+        return _one_of(name, inside, given)
+    if origin in (tuple, list, frozenset, Sequence):
+        return _several(name, origin, inside, given)
+    if origin in (dict, Mapping) and isinstance(given, Mapping):
+        return {key: _value(name, inside[1], each) for key, each in given.items()}
+    if isinstance(hint, type) and issubclass(hint, Struct):
+        return _struct(name, hint, given)
+    if hint is Any or given in inside:  # the latter is a ``Literal``
+        return given
+    with suppress(ValueError, TypeError, KeyError, ArithmeticError):
+        return _single(hint, given)
+    raise wrong_type(name, say("a value is of the wrong type"), given)
+
+
+def _single(hint: Any, given: Any) -> Any:
+    if type(given) is hint:
+        return given
+    if issubclass(hint, Enum):
+        return {written_choice(each): each for each in hint}[given]
+    if hint in (Decimal, float) and not isinstance(given, bool):
+        return hint(str(given))
+    return _FROM_TEXT[hint](given)
+
+
+def _one_of(name: str, hints: Sequence[Any], given: Any) -> Any:
+    if type(given) in hints:
+        return given
+    errors = []
+    for hint in (each for each in hints if each is not NoneType):
+        try:
+            return _value(name, hint, given)
+        except InvalidArgument as error:
+            errors.append(error)
+    raise max(errors, key=lambda error: error.field != name)  # that of a field says more
+
+
+def _several(name: str, origin: Any, inside: Sequence[Any], given: Any) -> Any:
+    given = [given] if isinstance(given, str) else given
+    is_fixed = origin is tuple and inside[-1] is not Ellipsis
+    if not isinstance(given, list | tuple) or (is_fixed and len(given) != len(inside)):
+        raise wrong_type(name, say("a list is needed"), given)
+    items = (_value(name, inside[at if is_fixed else 0], each) for at, each in enumerate(given))
+    return tuple(items) if origin is Sequence else origin(items)
+
+
+def _struct(name: str, kind: type[Struct], given: Any) -> Any:
+    if issubclass(kind, CheckedValue):
+        return kind.from_argument(name, given)
+    if not isinstance(given, Mapping):
+        raise wrong_type(name, say("a JSON object is needed"), given)
+    declared = _fields(kind)
+    if given.keys() - declared.keys():
+        hint = say("one of {0}", ", ".join(declared))
+        raise InvalidArgument.of(name, say("no such field"), hint=hint)
+    values = {}
+    for key, (own, declared_type, is_required) in declared.items():
+        if key in given:
+            values[own] = _value(key, declared_type, given[key])
+        elif is_required:
+            raise InvalidArgument(say("{0} is needed", key), code="required", field=key)
+    return kind(**values)
+
+
+@cache
+def _fields(kind: type[Struct]) -> dict[str, tuple[str, Any, bool]]:
+    """By name in JSON: each field's own name, its type, and whether it is required."""
+    return {each.encode_name: (each.name, each.type, each.required) for each in fields(kind)}
