@@ -310,16 +310,16 @@ def _said(members: Mapping[str, Any]) -> tuple[list[str], list[Iterator[str]], l
         part = waiting.pop()
         if isinstance(part, list):
             waiting += part
-        elif isinstance(part, dict) and not ("coding" in part and _is_opened(part.get("text"))):
+        elif isinstance(part, dict) and not ("coding" in part and is_opened(part.get("text"))):
             for name, value in part.items():
                 if name in _NAMING:
                     continue
                 if not isinstance(value, str):
                     waiting.append(value)
-                elif name == "div" and not _is_opened(value):
+                elif name == "div" and not is_opened(value):
                     embedded.append(chain.from_iterable(map(unmarked, windows([value]))))
                 elif _TEXTS.fullmatch(name):
-                    texts += () if _is_opened(value) else (value,)
+                    texts += () if is_opened(value) else (value,)
                 elif name == "code" and _CODE_SYSTEMS.search(str(part.get("system", ""))):
                     codes.append(value)
                 elif name == "data":
@@ -327,8 +327,8 @@ def _said(members: Mapping[str, Any]) -> tuple[list[str], list[Iterator[str]], l
     return list(dict.fromkeys(texts)), embedded, codes
 
 
-def _is_opened(text: Any) -> bool:
-    """Whether the writer left it open, or a longer text of which it is a part."""
+def is_opened(text: Any) -> bool:
+    """Whether the writer left a text open, or a longer text of which it is a part."""
     choices = _choices()
     if not choices or not choices.opened or not isinstance(text, str):
         return False

@@ -27,6 +27,8 @@ class Held(Discreet, kw_only=True):
     """A FHIR date; empty if it does not say."""
     ran_out: str | None = None
     """Of a treatment whose supply is used up: on which day, or empty if nobody knows."""
+    record: bytes = b""
+    """Of an illness or a medicine: the id of its newest record."""
 
 
 class Now(Discreet, kw_only=True):
@@ -63,6 +65,7 @@ def now(records: Iterable[tuple[Described, Mapping[str, Any]]], chart: Chart) ->
     found: dict[str, dict[str, Held]] = {name: {} for name in Now.__struct_fields__}
     orders = dict[str, str]()
     ran_out = {id(each.resource): each.until for each in chart.medicines.items if each.ran_out}
+    ids = {id(e.resource): e.record for e in (*chart.medicines.items, *chart.problems.items)}
     for described, members in records:
         section = section_of(dict(members))
         if section not in found:
@@ -71,7 +74,10 @@ def now(records: Iterable[tuple[Described, Mapping[str, Any]]], chart: Chart) ->
             continue
         line = described.line()
         held = Held(
-            described=described, since=occurred_day(members), ran_out=ran_out.get(id(members))
+            described=described,
+            since=occurred_day(members),
+            ran_out=ran_out.get(id(members)),
+            record=ids.get(id(members), b""),
         )
         found[section].pop(line, None)  # said again: the last date counts
         for order in orders_of(members):  # what was handed out of it is no second medicine

@@ -75,6 +75,7 @@ class Happening(Discreet, kw_only=True):
     """One entry."""
 
     record: bytes
+    is_restricted: bool = False
     type: str
     """Of the FHIR resource."""
     day: str
@@ -225,6 +226,7 @@ def _happening(
         before, reason = () if all(_says(described, each) for each in before) else before, ""
     return Happening(
         record=item.id,
+        is_restricted=item.is_restricted,
         type=item.kind,
         day=occurred_day(members),
         recorded_ms=item.recorded_ms,

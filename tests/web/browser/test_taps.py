@@ -252,3 +252,32 @@ async def test_a_childs_dose_follows_the_weight_that_is_typed(browser: Any, serv
     await browser.type("[name=medicine]", "Paracetamol 120 mg/5 ml suspension")
     await browser.find("#judged [data-amount='45']")
     assert await browser.run("return document.querySelector('[name=dose]').value") == "5"
+
+
+async def test_a_skin_test_outlasts_its_row(browser: Any, served: Any) -> None:
+    """Whether the row is left out, or gets another medicine."""
+    (node, url), thumb = served, Thumb(browser)
+    patient = await patient_of(node, 21_000)
+    await thumb.begin(url, "Mei")
+    await thumb.tap(".steps button:last-child")
+
+    async def tested(row: int, medicine: str) -> None:
+        at = f".medicine:nth-child({row})"
+        await browser.type(f"{at} [name=medicine]", medicine)
+        await thumb.tap(f"{at} summary")
+        await browser.click(f"{at} [name=skin] [value=positive]")
+
+    await tested(1, "Procaine")
+    await browser.run(
+        "const field = document.querySelector('[name=medicine]');"
+        "field.value = 'Sodium-chloride 0.9% 500 ml infusion';"
+        "field.dispatchEvent(new Event('change'))"
+    )
+    await browser.find("[data-part=additive]:not([hidden])")
+    await thumb.tap("[data-part=additive]:not([hidden])")
+    await tested(3, "Ceftriaxone")
+    await thumb.tap(".medicine:nth-child(2) [name=drop]")
+    await thumb.press(".save .go")
+    chart = await node.charts.read(patient)
+    assert {each.name for each in chart.must_not_have.items} == {"Procaine", "Ceftriaxone"}
+    assert [each for each in chart.given_today if "infusion" in each.name] == []

@@ -9,9 +9,11 @@ from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.resources import read_resource
 from p2pmed.medical.patient.chart.day_visit import last_event_of
+from p2pmed.medical.patient.timelines import order_history
 from p2pmed.medical.record.access.noting import notes_aside
 from p2pmed.medical.record.origins import NO_ORIGIN, Origin, origin_in, with_origin
 from p2pmed.medical.record.typed_fields import fhir_json, reference
+from p2pmed.medical.supply.medicines.knowing import open_for_checks
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
@@ -51,5 +53,9 @@ async def restriction_of(
     )
     request = replace(read_resource(with_origin(raw, origin)), category=Category.MEDICATION)
     of_today = await node.closing.restricted_today(patient)
+    if of_today:
+        items = (await open_for_checks(node, patient)).items
+        if (await order_history(node, items)).refilled_by(parse(request.raw, "record")):
+            of_today = None  # a refill follows its order alone
     referral = node.opener.lent_records.way_back(patient)
     return of_today or (await node.hooks.inherited_by(patient, [request], referral))[0]

@@ -153,7 +153,7 @@ from p2pmed.medical.supply.medicines.reading import counted_in, must_agree, timi
 from p2pmed.medical.supply.medicines.released import part_of
 from p2pmed.medical.supply.medicines.rules import Medicine
 from p2pmed.medical.supply.medicines.several import must_be_one
-from p2pmed.medical.supply.medicines.skin_tests import stop_if_newly_positive
+from p2pmed.medical.supply.medicines.skin_tests import as_tested_alone, stop_if_newly_positive
 from p2pmed.medical.supply.medicines.table_file import SHEET, example, read_table, undefined
 from p2pmed.medical.supply.medicines.tables import substances
 from p2pmed.medical.supply.medicines.wishes import Wish
@@ -574,7 +574,7 @@ class Prescriptions:
             raise never()
         entered = asked_for(" ".join(medicine.split()), dose, times, days, quantity)
         entered = with_options(entered, frequency, evening, route, lasting=lasting, course=course)
-        entered = replace(entered, every=every, skin_test=skin_test)
+        entered = as_tested_alone(self._node, replace(entered, every=every, skin_test=skin_test))
         order, checked = self._read(entered, unit, directions.strip())
         with with_card(self._node, card):
             await stop_if_newly_positive(self._node, patient, entered)

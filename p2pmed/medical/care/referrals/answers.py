@@ -37,6 +37,9 @@ class Sent(Written, Discreet, kw_only=True):
     """When the patient died, as far as this device may read it: a date, or ``yes``."""
     until: Moment | None = None
     """When the receiver's access ends, if before the referral is closed."""
+    left_out: tuple[str, ...] = ()
+    """The restricted medicines that the patient takes and the letter omits, if the sender may read
+    them."""
 
 
 class ReferralOverview(Discreet, kw_only=True):

@@ -20,6 +20,8 @@ from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.roles import CARERS, roles
 from p2pmed.medical import DiagnosticReport
 from p2pmed.medical.care.inbox import INBOX
+from p2pmed.medical.care.referrals.answers import ReferralCase
+from p2pmed.medical.care.referrals.omitted import omitted_medicines
 from p2pmed.medical.care.referrals.service import Referral, quoted
 from p2pmed.medical.care.visits.known import danger_signs
 from p2pmed.medical.clinic_time import today
@@ -187,6 +189,7 @@ async def _letter(
         person=person,
         places=places_of(site.node, roles(Role.CLINIC, Role.HOSPITAL)),
         has_closed=bool(await _closed(site.node, person)),
+        omitted=omitted_medicines(person.opened, person.chart),
         special=_special(site.node, person),
         typed=typed,
         fault=fault,
@@ -260,7 +263,8 @@ async def _send(site: Site, request: web.Request) -> web.StreamResponse:
             raise Invalid("where to, and what do you want to know?", hint="both are needed")
         if typed["to"] == ON_PAPER:
             said = [person.said[name] for name in along if name in person.said]
-            return await _on_paper(site, request, person, typed, [*said, *parts])
+            omitted = omitted_medicines(person.opened, person.chart, along)
+            return await _on_paper(site, request, person, typed, [*said, *parts], omitted)
         lines = [question] * (len(question) > REASON_MAX) + [quoted(*each) for each in parts]
         answer = await node.referrals.send(
             person.patient,
@@ -280,7 +284,12 @@ def _urgency(typed: dict[str, str]) -> Urgency:
 
 
 async def _on_paper(
-    site: Site, request: web.Request, person: Person, typed: dict[str, str], along: list[Said]
+    site: Site,
+    request: web.Request,
+    person: Person,
+    typed: dict[str, str],
+    along: list[Said],
+    omitted: dict[str, bytes],
 ) -> web.StreamResponse:
     """A letter to print, for a hospital without p2pmed; the record notes that it was written."""
     node, urgency = site.node, _urgency(typed)
@@ -301,6 +310,7 @@ async def _on_paper(
         request,
         "referral.html",
         **_contents(node, along),
+        omitted=omitted,
         complaints=await _complaints(node, person),
         person=person,
         referral=None,
@@ -380,6 +390,7 @@ async def _one(
         urgency=found.row.urgency,
         refusal=case.refusal,
         question=case.reason or "",
+        omitted=await _omitted(node, found, case),
         complaints=(),
         answer=case.answer,
         text=words_typed,
@@ -394,6 +405,16 @@ async def _one(
         lines=tuple(lines),
         words=words,
     )
+
+
+async def _omitted(node: Node, referral: Referral, case: ReferralCase) -> dict[str, bytes]:
+    """The restricted medicines that an open letter of this facility lacks."""
+    if case.refusal or referral.row.closed or not _is_ours(node, referral):
+        return {}
+    found = await node.referrals.omitted(referral.patient, (), case.categories)
+    # By name: a prescription is only quoted, and a later refill is another record.
+    said = [case.text or "", *case.described.records]
+    return {name: at for name, at in found.items() if not any(name in each for each in said)}
 
 
 async def _answer(site: Site, request: web.Request) -> web.StreamResponse:

@@ -34,6 +34,7 @@ from p2pmed.functions.roles import ANYBODY, CARE
 from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.kinds.fields import check_body
 from p2pmed.ledger.drafts import Draft
+from p2pmed.ledger.partly import partly
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.asked import (
     Categories,
@@ -58,6 +59,7 @@ from p2pmed.medical.care.referrals.denials import without_denials
 from p2pmed.medical.care.referrals.exam_windows import CODES_MAX, DAYS_MAX, ExamWindows
 from p2pmed.medical.care.referrals.examinations import Examinations, examinations, windows_here
 from p2pmed.medical.care.referrals.exams import Warned
+from p2pmed.medical.care.referrals.omitted import omitted_medicines
 from p2pmed.medical.care.referrals.rules import (
     LETTER_TYPE,
     RESULTS,
@@ -471,12 +473,25 @@ class Referrals:
             actor=actor,
         )
         return Sent(
+            left_out=tuple(await self.omitted(patient, along, chosen)),
             receipt=(await node.submit_drafts([*given, *drafts]))[-1],
             until=Moment(until) if until else None,
             warnings=tuple(found),
             says_who=bool(person),
             died=await node.people.died(patient),
         )
+
+    async def omitted(
+        self, patient: bytes, along: Sequence[bytes], whole: Sequence[Category]
+    ) -> dict[str, bytes]:
+        """Internal: by name, the record of each restricted medicine that a letter leaves out."""
+        node = self._node
+        with reads_to("select"), partly():
+            opened = await node.charts.open(patient)
+        found = omitted_medicines(opened, await node.charts.build(opened), along, whole)
+        if found:  # their names are shown, and that is a reading
+            await node.timelines.of(patient, person=True, only={*found.values()})
+        return found
 
     def _sources(
         self, patient: bytes, records: Iterable[bytes], whole: Iterable[Category], until_ms: int

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import Any
+from typing import Any, Final
 
 from p2pmed.functions.columns import death, field_lines
 from p2pmed.medical.care.inbox.words import item
 from p2pmed.sentences import joined, say, say_code, say_count
+
+OMITTED: Final = say("Closed medicines that the letter leaves out")
 
 
 def sent(answer: Mapping[str, Any]) -> list[str]:
@@ -19,6 +21,7 @@ def sent(answer: Mapping[str, Any]) -> list[str]:
     return [
         say("referred: {0}", answer["referral"]),
         *_warned(answer["warnings"]),
+        *(say("{0}: {1}", OMITTED, each) for each in answer.get("left_out", ())),
         *([say("this patient {0}", death(answer))] if death(answer) else []),
         *([] if answer["says_who"] else [unnamed]),
         *([say("the receiver can read it until {0}", until)] if until else []),

@@ -25,9 +25,11 @@ from p2pmed.medical.care.visits.drafting import (
     draft_of,
     moment_of,
     readings_in,
+    tested_products,
 )
 from p2pmed.medical.care.visits.findings import read_diagnosis, read_test
 from p2pmed.medical.care.visits.handing import Handed, Overrides, Wanted, hand_out, pack_line
+from p2pmed.medical.care.visits.inheriting import with_restrictions
 from p2pmed.medical.care.visits.numbers import Reading
 from p2pmed.medical.care.visits.standing import Standing, standing_of
 from p2pmed.medical.care.visits.stored import OTHER, VisitParts, diagnosis_of, test_of
@@ -49,8 +51,10 @@ from p2pmed.medical.fhir.display.codes import codes_in
 from p2pmed.medical.fhir.display.parts import plain
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.reading import status_of
-from p2pmed.medical.patient.chart import Source, origins_of
+from p2pmed.medical.patient.chart import Source, names_illness, origins_of
 from p2pmed.medical.patient.chart.allergies import tested_in
+from p2pmed.medical.patient.chart.complaints import not_among
+from p2pmed.medical.patient.chart.illnesses import passed_in
 from p2pmed.medical.patient.chart.medicines import MEDICINE
 from p2pmed.medical.record.origins import Origin, first_record, origin_in
 from p2pmed.medical.record.records import own_versions
@@ -63,7 +67,7 @@ from p2pmed.medical.supply.medicines.objections import was_given
 from p2pmed.medical.supply.medicines.order_values import PrescriptionTerms
 from p2pmed.medical.supply.medicines.planning import planned
 from p2pmed.medical.supply.medicines.reading import read_orders
-from p2pmed.medical.supply.medicines.skin_tests import is_positive
+from p2pmed.medical.supply.medicines.skin_tests import assigned, is_positive
 from p2pmed.medical.supply.medicines.stored import order_in
 from p2pmed.medical.supply.medicines.undoing import returning
 from p2pmed.sentences import joined, say
@@ -183,13 +187,14 @@ class VisitCorrection:
         """The parts that stay, and that the draft does not make again."""
         given = (part for each in self._kept for part in each.given)
         tested = self._tested_again()
-        others = (each for each in self._stored.parts[OTHER] if tested_in(each[1]) not in tested)
+        others = (each for each in self._stored.parts[OTHER] if _skin_tested(each[1]) not in tested)
         return {record for record, _ in (*others, *self._stops, *given)}
 
     def _tested_again(self) -> set[str]:
-        """The products whose skin test is entered anew, which replaces a positive one's allergy."""
-        products = chain(*read_orders(self._changes().orders, self._node.medicines.row_of))
-        return {each.product for each in products if each.order.skin_test and each.product}
+        """The products whose skin test is entered anew, which replaces the earlier result."""
+        node, changes = self._node, self._changes()
+        orders = (*assigned(node, changes.orders).orders, *assigned(node, changes.left_out).orders)
+        return {each.product for each in tested_products(node, orders)}
 
     def _match(self, orders: Sequence[MedicationOrder]) -> list[StoredOrder | None]:
         """For each order, the stored one that says the same. On another day loose goods are booked
@@ -202,8 +207,8 @@ class VisitCorrection:
         ]
         found = list[StoredOrder | None]()
         for order in orders:
-            key = self._key(order)
-            at = next((at for at, (other, _) in enumerate(left) if other == key), None)
+            keys = [*map(self._key, {order, *assigned(self._node, [order]).orders})]
+            at = next((at for at, (other, _) in enumerate(left) if other in keys), None)
             found.append(None if at is None else left.pop(at)[1])
         return found
 
@@ -253,6 +258,7 @@ class VisitCorrection:
         about, parts = self._now.about, self._stored.parts
         for record, _ in chain(*(parts[name] for name in DRAFTED)):
             yield self._redated(record), record
+        yield from self._same_skin_tests()
         for record, members in parts["diagnoses"]:
             meant = read_diagnosis(about.catalogue, diagnosis_of(about.catalogue, members))
             yield fhir.condition(about, meant), record
@@ -275,6 +281,10 @@ class VisitCorrection:
                 if is_same and status_of(parse(raw, "record")) == status_of(members):
                     yield raw, record
         yield from self._same_next_date()
+
+    def _same_skin_tests(self) -> Iterator[tuple[bytes, bytes]]:
+        tests = (record for record, each in self._stored.parts[OTHER] if _skin_tested(each))
+        return ((self._redated(record), record) for record in tests)
 
     def _same_next_date(self) -> Iterator[tuple[bytes, bytes]]:
         for record, members in self._stored.parts["next_visit"] if self._draft.appointment else ():
@@ -341,19 +351,22 @@ class VisitCorrection:
         )
         if replace(self._visit, at=None) == ClinicVisit() and not stored.parts[OTHER]:
             raise Invalid("nothing was recorded", hint="`p2pmed visits withdraw` ends a visit")
+        written = VisitRecords(node, patient)
+        draft = self._draft = await self._restricted(written)
         made = [*(raw for _, raw in draft.numbers), *draft.entries, draft.appointment]
         staying, there = self._staying(made)
+        staying |= self._same_complaints(written)
         gone = [(e.id, stored.opened.said.members[e.id]) for e in stored.whole.parts]
         gone = [each for each in gone if each[0] not in staying]
         is_open = [each.id for each in stored.whole.prescriptions]
         cancelled = [each.prescription for each in self._gone if each.prescription in is_open]
         await node.patients.must_have_role(patient, [*(e for e, _ in gone), *cancelled])
-        written = VisitRecords(node, patient, _follower(gone, reason))
-        self._restrict(written, staying)
-        await saving.restrict_as_followed(node, written, draft)
+        written.follows = _follower(gone, reason)
         measured, to_do = await self._add_facts(written, staying, there, reason)
         to_do += await self._prescribe(written, overrides)
         handed, reworded = await self._hand_out(written, overrides)
+        saving.keep_negative_tests(node, written, draft, handed)
+        written.offer_apart(draft.now.about.visit)
         if gone or self._gone or draft.visit.orders or set(made) - there - {b""}:
             to_do += [*await self._against_kept(), *self._out_of_reach()]
         for record in (each for each, _ in gone if each not in written.replaced):
@@ -396,6 +409,7 @@ class VisitCorrection:
         stored, said = self._stored, self._stored.opened.said
         has_formula = any(e.get("resourceType") == FORMULA for _, e in stored.parts[OTHER])
         left = [r for r, e in stored.parts[OTHER] if not (has_formula and is_handed_out(e))]
+        left = [*filter(self._untouched.__contains__, left)]  # a skin test may be entered anew
         left += (each.id for each in other_orders(stored.opened, stored.whole))
         for entry in (said[record][0].shown() for record in left):
             yield say("It is not changed. Check that it is still right: {0}", entry)
@@ -405,11 +419,25 @@ class VisitCorrection:
         items = (each for each in self._stored.opened.items if each.id in dict(parts))
         return next((each.restriction for each in items if each.restriction), None)
 
-    def _restrict(self, written: VisitRecords, staying: set[bytes]) -> None:
+    async def _restricted(self, written: VisitRecords) -> VisitDraft:
         """New notes and medicines are restricted by a diagnosis that is new, or that stays."""
+        parts, staying = self._stored.parts, self._staying(self._draft.entries)[0]
         written.restrict_by(self._draft.findings)
-        kept = [each for each in self._stored.parts["diagnoses"] if each[0] in staying]
+        kept = [each for each in parts["diagnoses"] if each[0] in staying]
         written.restricted = written.restricted or self._category_among(kept)
+        # Like a note, a complaint stays restricted when its cause is corrected away.
+        written.noted = self._category_among(self._inherited_complaints())
+        return await with_restrictions(self._node, written, self._draft)
+
+    def _inherited_complaints(self) -> list[Source]:
+        return [each for each in self._stored.parts["complaints"] if not names_illness(each[1])]
+
+    def _same_complaints(self, written: VisitRecords) -> set[bytes]:
+        """The stored entries of restricted complaints that are not written again."""
+        telling, stored = self._draft.telling, self._inherited_complaints()
+        same = {at: each for at, each in stored if each.get("valueCodeableConcept") in telling}
+        written.apart = not_among(written.apart, same.values())
+        return {*same}
 
     async def _add_facts(
         self, written: VisitRecords, staying: set[bytes], there: set[bytes], reason: str
@@ -515,6 +543,11 @@ class VisitCorrection:
             yield say("still waits for the card: {0}", entry.text)
         if self._stored.opened.has_unread:
             yield say("Some records are closed here: ask the patient.")
+
+
+def _skin_tested(members: Mapping[str, Any]) -> str:
+    """The product whose skin test a record is, whatever its result."""
+    return tested_in(members) or passed_in(members)
 
 
 def _value(reading: Reading) -> tuple[str, object]:

@@ -20,10 +20,12 @@ from p2pmed.medical.catalogue import Catalogue, Result, is_test, result_in, resu
 from p2pmed.medical.fhir.display.codes import codes_in, codings_of, concept_text
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.standing import is_empty
-from p2pmed.medical.fhir.reading import status_of
+from p2pmed.medical.fhir.reading import own_codes, status_of
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.fhir.secrecy import is_delicate
 from p2pmed.medical.patient.chart import Origins, Source, origins_of
+from p2pmed.medical.patient.chart.illnesses import NEGATIVE_SKIN_TEST
+from p2pmed.medical.patient.chart.inheritance import COMPLAINT
 from p2pmed.medical.patient.chart.medicines import fills_order
 from p2pmed.medical.record.implants import implants_in
 from p2pmed.medical.record.origins import event_in, origin_in
@@ -140,6 +142,8 @@ def charges_in(
 ) -> Iterator[Charge]:
     """Yield the billable items in some records, at most one for each record."""
     for record, members in parts:
+        if not {COMPLAINT, NEGATIVE_SKIN_TEST}.isdisjoint(own_codes(members)):
+            continue  # a part of the Encounter or of an order, which is kept apart
         if charge := _charge(record, members, catalogue):
             words = concept_text(charge.concept)
             yield replace(charge, is_restricted=record in restricted or is_delicate(words, members))

@@ -5,11 +5,11 @@ Saving, correcting and checking a form all start from the same draft.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import MAXYEAR, MINYEAR, date, datetime
 from decimal import Decimal
-from itertools import chain
-from typing import TYPE_CHECKING, Final, TypeAlias
+from itertools import chain, filterfalse
+from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from p2pmed.aio.turns import give_way
 from p2pmed.errors import Invalid, InvalidArgument
@@ -40,7 +40,12 @@ from p2pmed.medical.care.visits.numbers import (
 )
 from p2pmed.medical.care.visits.standing import Standing, read_typed
 from p2pmed.medical.care.visits.urgency import danger_of, pregnancy_of, unsaid
-from p2pmed.medical.care.visits.value import ClinicVisit, by_form_name, confirmed_names
+from p2pmed.medical.care.visits.value import (
+    ClinicVisit,
+    MedicationOrder,
+    by_form_name,
+    confirmed_names,
+)
 from p2pmed.medical.catalogue import (
     Certainty,
     Diagnosis,
@@ -52,7 +57,9 @@ from p2pmed.medical.fhir.display.parts import stripped
 from p2pmed.medical.patient.chart import Pregnancy
 from p2pmed.medical.patient.chart.service import Opened
 from p2pmed.medical.supply.medicines.ordered import Ordered
-from p2pmed.medical.supply.medicines.skin_tests import allergies_of
+from p2pmed.medical.supply.medicines.parts import parts_in
+from p2pmed.medical.supply.medicines.reading import read_order
+from p2pmed.medical.supply.medicines.skin_tests import assigned, is_positive, results_of
 from p2pmed.sentences import say
 from p2pmed.values import Discreet, replace
 
@@ -87,6 +94,10 @@ class VisitDraft(Discreet, kw_only=True):
     """Empty without a next visit."""
     opened: Opened | None
     """In a correction, the record without the parts that the draft stands for."""
+    doubts: Texts = ()
+    """Warnings about skin tests of which the substance is not certain."""
+    telling: tuple[Mapping[str, Any], ...] = ()
+    """The complaints that inherit a restriction, and so stay out of its Encounter."""
 
     @property
     def facts(self) -> list[bytes]:
@@ -162,8 +173,13 @@ async def draft_of(
     for raw in _entries(now, visit, said, unsaid(now, signs, danger, pregnant=visit.pregnant)):
         await give_way()  # coding a long visit must not hold the loop
         entries.append(raw)
-    ordered = tuple(map(tuple, node.medicines.read(visit.orders)))
-    allergies = allergies_of(chain(*ordered), now.about.patient, now.about.at, now.about.encounter)
+    orders, doubts = assigned(node, visit.orders)
+    visit = replace(visit, orders=orders)
+    ordered = tuple(map(tuple, node.medicines.read(orders)))
+    left_out, more_doubts = assigned(node, visit.left_out)
+    tested = tested_products(node, (*orders, *left_out))
+    allergies = skin_results(node, now, filter(is_positive, tested))
+    entries += skin_results(node, now, filterfalse(is_positive, tested_products(node, left_out)))
     entries += await _answers(node, now, visit, allergies, opened)
     problems = [*fhir.problems_in(now.about.catalogue, said.reasons), *said.diagnoses]
     day = visit.next_visit
@@ -173,6 +189,7 @@ async def draft_of(
         said=said,
         signs=signs,
         ordered=ordered,
+        doubts=(*doubts, *more_doubts),
         readings=tuple(readings),
         danger=danger,
         numbers=tuple(fhir.numbers(now.about, readings)),
@@ -183,6 +200,19 @@ async def draft_of(
         else b"",
         opened=opened,
     )
+
+
+def tested_products(node: VisitsContext, orders: Sequence[MedicationOrder]) -> list[Ordered]:
+    """The products that have a skin test, by name alone; a scanned pack has that of its product."""
+    tested = (each.order for each in parts_in(orders) if each.order.skin_test)
+    named = ((e.medicine or (e.pack and node.drugs.name_of(e.pack)), e.skin_test) for e in tested)
+    bare = (MedicationOrder(medicine=name, skin_test=result) for name, result in named if name)
+    return [read_order(each, node.medicines.row_of) for each in bare]
+
+
+def skin_results(node: VisitsContext, now: Standing, products: Iterable[Ordered]) -> list[bytes]:
+    """Build the records of these products' skin tests, as parts of a visit."""
+    return results_of(node, products, now.about.patient, now.about.at, now.about.encounter)
 
 
 async def _answers(

@@ -6,10 +6,10 @@ holds the proposed amount, which ``proposed`` repeats: if the two agree, nobody 
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from datetime import date
-from itertools import product, zip_longest
+from itertools import pairwise, product, starmap, zip_longest
 from typing import Final, TypeAlias
 
 from p2pmed.errors import ConfigError, Invalid
@@ -18,6 +18,7 @@ from p2pmed.medical.care.visits.repeating import infusion_of, repeats
 from p2pmed.medical.care.visits.value import MedicationOrder
 from p2pmed.medical.patient.chart import Chart
 from p2pmed.medical.supply.medicines import quantities
+from p2pmed.medical.supply.medicines.carriers import AssignedTests
 from p2pmed.medical.supply.medicines.entry import ADDITIVE, FIELDS, order_of_row
 from p2pmed.medical.supply.medicines.forms import INJECTION, DoseUnit, Route
 from p2pmed.medical.supply.medicines.infusions import with_infusions
@@ -63,21 +64,66 @@ def texts_of(typed: Typed, *names: str) -> tuple[str, ...]:
 def rows_in(typed: Typed) -> list[Row]:
     """Parse a form's medicine rows, dropping the blank rows at the end.
 
-    A row that the user has removed is returned empty.
+    A row that the user has left out is returned empty.
     """
+    rows = [dict.fromkeys(ROW, "") if each.get("drop") else each for each in shown_rows(typed)]
+    return _without_blank_end(rows)
+
+
+def shown_rows(typed: Typed) -> list[Row]:
+    """The rows to show again. One that is left out stays for a skin test, with ``drop`` set."""
     columns = zip_longest(*(typed.get(name, ()) for name in ROW), fillvalue="")
     rows = [dict(zip(ROW, map(str.strip, each), strict=True)) for each in columns]
-    is_order_dropped = False
-    for at, row in enumerate(rows):
-        is_dropped = str(at) in typed.get("drop", ())
-        is_order_dropped = is_order_dropped if row["route"] in (ADDITIVE, STEP) else is_dropped
-        if is_dropped or is_order_dropped:
-            rows[at] = dict.fromkeys(ROW, "")
-        elif row["quantity"] == row["proposed"]:
-            row["quantity"] = ""
+    for order in _orders_among(rows):
+        is_tested = any(rows[at]["skin"] for at in order)
+        for at in order:
+            if not {str(at), str(order[0])}.isdisjoint(typed.get("drop", ())):
+                rows[at] = rows[at] | {"drop": "yes"} if is_tested else dict.fromkeys(ROW, "")
+            elif rows[at]["quantity"] == rows[at]["proposed"]:
+                rows[at]["quantity"] = ""
+    return _without_blank_end(rows)
+
+
+def _orders_among(rows: Sequence[Row]) -> list[range]:
+    """The numbers of each order's rows."""
+    firsts = [at for at, row in enumerate(rows) if not at or row["route"] not in (ADDITIVE, STEP)]
+    return [*starmap(range, pairwise([*firsts, len(rows)]))]
+
+
+def _without_blank_end(rows: list[Row]) -> list[Row]:
     while rows and not _is_begun(rows[-1]):
         rows.pop()
     return rows
+
+
+def skin_tests_in(
+    typed: Typed, assign: Callable[[Sequence[MedicationOrder]], AssignedTests]
+) -> tuple[Typed, tuple[MedicationOrder, ...]]:
+    """The form with each skin test in its substance's row, and the tested rows that are left out.
+
+    Raises ``Invalid`` to ask whose a carrier's result is.
+    """
+    rows, left_out = shown_rows(typed), list[MedicationOrder]()
+    for order in _orders_among(rows):
+        named = [rows[at] for at in order if _names_product(rows[at])]
+        tested, questions = assign([_only_tested(row, named[0]) for row in named])
+        if questions:
+            raise Invalid(questions[0])
+        for row, each in zip(named, tested, strict=True):
+            row["skin"] = str(each.skin_test or "")
+            if row["skin"] and row.get("drop"):
+                left_out.append(replace(each, added_to=""))
+    return {**typed, "skin": [row["skin"] for row in rows]}, tuple(left_out)
+
+
+def _names_product(row: Row) -> bool:
+    return row["route"] != STEP and bool(row["medicine"] or row["scanned"])
+
+
+def _only_tested(row: Row, first: Row) -> MedicationOrder:
+    order = order_of_row({"medicine": row["medicine"], "skin": row["skin"]})
+    into = "" if row is first else first["medicine"][:200]
+    return replace(order, added_to=into, pack=row["scanned"])
 
 
 def _is_begun(row: Row) -> bool:

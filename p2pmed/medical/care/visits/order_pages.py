@@ -10,19 +10,26 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from functools import partial
-from itertools import chain
 from typing import Any
 
 from aiohttp import web
 
 from p2pmed.errors import Invalid, P2pmedError
 from p2pmed.medical.care.prescriptions import PaperLine, VisitOrder
+from p2pmed.medical.care.visits.drafting import tested_products
 from p2pmed.medical.care.visits.field_pages import one_of, typed_form
 from p2pmed.medical.care.visits.form_answers import answers_of
 from p2pmed.medical.care.visits.form_pages import OpenForms
-from p2pmed.medical.care.visits.medicine_fields import Typed, must_be_complete, orders_in
+from p2pmed.medical.care.visits.medicine_fields import (
+    Typed,
+    must_be_complete,
+    orders_in,
+    skin_tests_in,
+    texts_of,
+)
 from p2pmed.medical.care.visits.pages import overrides, show_new_visit
 from p2pmed.medical.care.visits.resources import About
+from p2pmed.medical.care.visits.value import MedicationOrder
 from p2pmed.medical.care.visits.visit_form_pages import (
     FormCheck,
     given_lines,
@@ -40,7 +47,7 @@ from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.supply.medicines.gate import Judged
 from p2pmed.medical.supply.medicines.knowing import open_for_checks
 from p2pmed.medical.supply.medicines.ordered import Ordered
-from p2pmed.medical.supply.medicines.skin_tests import is_positive, new_allergies
+from p2pmed.medical.supply.medicines.skin_tests import assigned, is_positive, new_results
 from p2pmed.medical.supply.stockbook import End, find_end, own_place
 from p2pmed.wire.hashing import digest
 
@@ -113,7 +120,7 @@ async def check_orders(site: Site, request: web.Request, typed: Typed) -> FormCh
     """Run the safety checks on medication orders that were entered outside a visit."""
     node, patient = site.node, site.handles.patient(request.match_info["handle"])
     try:
-        orders = node.medicines.read(orders_in(typed, node.medicines.row_of))
+        orders = node.medicines.read(_orders(site, typed))
         given = [one for each in orders for one in each if not one.elsewhere]
         said: Any = {"source": _source(site, typed), "extra": await _answers(site, patient, typed)}
         judged = iter(await node.medicines.judge(patient, given, **said) if given else ())
@@ -126,6 +133,11 @@ async def check_orders(site: Site, request: web.Request, typed: Typed) -> FormCh
     except P2pmedError as error:
         return FormCheck(fault=error.sentence)
     return FormCheck(orders=tuple(found), seal=_seal([one for each in found for one in each]))
+
+
+def _orders(site: Site, typed: Typed) -> tuple[MedicationOrder, ...]:
+    tested, _ = skin_tests_in(typed, partial(assigned, site.node))
+    return orders_in(tested, site.node.medicines.row_of)
 
 
 async def _answers(site: Site, patient: bytes, typed: Typed) -> list[bytes]:
@@ -145,10 +157,12 @@ async def _answers(site: Site, patient: bytes, typed: Typed) -> list[bytes]:
 async def record_answers(site: Site, patient: bytes, typed: Typed) -> None:
     """Save a form's answers on allergies, skin tests and pregnancy, outside any visit."""
     node = site.node
-    products = [*chain(*node.medicines.read(orders_in(typed, node.medicines.row_of)))]
+    positive = filter(is_positive, tested_products(node, _orders(site, typed)))
+    left_out = skin_tests_in(typed, partial(assigned, node))[1]
+    products = [*positive, *tested_products(node, left_out)]
     said = {**typed, "allergies": ()} if any(map(is_positive, products)) else typed
-    allergies = await new_allergies(node, patient, products)
-    if answers := [*await _answers(site, patient, said), *allergies]:
+    results = await new_results(node, patient, products)
+    if answers := [*await _answers(site, patient, said), *results]:
         written = Together(site.node, patient)
         for raw in answers:
             written.add(raw)
@@ -176,10 +190,12 @@ async def _given(site: Site, request: web.Request) -> web.StreamResponse:
     act = one_of(typed, "act")
     try:
         must_be_complete(typed)
-        orders = site.node.medicines.read(orders_in(typed, site.node.medicines.row_of))
-        if not orders:
+        orders = site.node.medicines.read(_orders(site, typed))
+        if not (orders or texts_of(typed, "skin")):
             raise Invalid.of("medicine", "which one?")
         await record_answers(site, site.handles.patient(request.match_info["handle"]), typed)
+        if not orders:  # each was left out after its skin test
+            return await show_orders_alone(site, request, {})
         is_shown = was_shown(await check_orders(site, request, typed), typed)
         if act not in ("give", "happened", "save") or not is_shown:
             return await show_orders_alone(site, request, typed)
@@ -221,7 +237,7 @@ async def prescribe_orders(site: Site, request: web.Request, typed: Typed) -> No
     node, patient = site.node, site.handles.patient(request.match_info["handle"])
     must_be_complete(typed)
     found = await check_orders(site, request, typed)
-    orders = orders_in(typed, node.medicines.row_of)
+    orders = _orders(site, typed)
     if not orders or not all(each.at_pharmacy for each in orders):
         raise Invalid.of("medicine", "which one?")
     to_sign = [VisitOrder(node, one) for each in node.medicines.read(orders) for one in each]

@@ -17,7 +17,13 @@ from p2pmed.errors import ConfigError, Denied, InvalidTransaction, P2pmedError
 from p2pmed.medical.care.visits.answers import Recorded, StoredVisit
 from p2pmed.medical.care.visits.field_pages import NEW, one_of, typed_form, visit_in
 from p2pmed.medical.care.visits.form_pages import OpenForms
-from p2pmed.medical.care.visits.medicine_fields import Typed, must_be_complete, orders_in, texts_of
+from p2pmed.medical.care.visits.medicine_fields import (
+    Typed,
+    must_be_complete,
+    orders_in,
+    skin_tests_in,
+    texts_of,
+)
 from p2pmed.medical.care.visits.sheet import visit_of_day
 from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.care.visits.value import ClinicVisit, MedicationOrder
@@ -39,6 +45,8 @@ from p2pmed.medical.pages.storeroom import second_person
 from p2pmed.medical.pages.today import Saved
 from p2pmed.medical.pages.treat import is_stranger
 from p2pmed.medical.supply.medicines.orders import SkinTest
+from p2pmed.medical.supply.medicines.skin_tests import assigned
+from p2pmed.values import replace
 
 
 def add_visit(site: Site) -> None:
@@ -253,8 +261,9 @@ async def entered_visit(
     names_chart = texts_of(typed, "give", "instead")
     chart = await node.charts.read(patient) if names_chart else None
     shown = (*before.orders, *held_orders(site, stored))
-    orders = orders_in(typed, node.medicines.row_of, chart, shown)
-    return visit_in(node, typed, orders, before)
+    tested, left_out = skin_tests_in(typed, partial(assigned, node))
+    orders = orders_in(tested, node.medicines.row_of, chart, shown)
+    return replace(visit_in(node, typed, orders, before), left_out=left_out)
 
 
 def held_orders(site: Site, stored: StoredVisit | None) -> tuple[MedicationOrder, ...]:

@@ -28,7 +28,7 @@ from p2pmed.medical.care.visits.answers import (
     Recorded,
 )
 from p2pmed.medical.care.visits.asked import FINISHED
-from p2pmed.medical.care.visits.drafting import VisitDraft
+from p2pmed.medical.care.visits.drafting import VisitDraft, skin_results
 from p2pmed.medical.care.visits.findings import Findings, doubtful_lines
 from p2pmed.medical.care.visits.follow_up import (
     days_until_again,
@@ -42,7 +42,7 @@ from p2pmed.medical.care.visits.handing import (
     stoppable,
     stops_of,
 )
-from p2pmed.medical.care.visits.later import restriction_of
+from p2pmed.medical.care.visits.inheriting import with_restrictions, without
 from p2pmed.medical.care.visits.numbers import (
     Reading,
 )
@@ -59,7 +59,7 @@ from p2pmed.medical.catalogue.choices import Meaning, as_written, meaning_in
 from p2pmed.medical.catalogue.suitability import Who
 from p2pmed.medical.fhir.display.codes import concept_text
 from p2pmed.medical.fhir.json import parse
-from p2pmed.medical.patient.chart.medicines import MEDICINE
+from p2pmed.medical.patient.chart.medicines import MEDICINE, is_stop
 from p2pmed.medical.patient.chart.treatments import may_last
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.record.origins import Origin, with_origin
@@ -70,6 +70,7 @@ from p2pmed.medical.supply.medicines.entry import NOTHING_TO_PRESCRIBE
 from p2pmed.medical.supply.medicines.gate import Judged
 from p2pmed.medical.supply.medicines.planning import not_understood, unread_gaps
 from p2pmed.medical.supply.medicines.released import wish_of
+from p2pmed.medical.supply.medicines.skin_tests import is_positive
 from p2pmed.sentences import say
 from p2pmed.values import replace
 
@@ -91,7 +92,7 @@ DIRECTIONS_CHARS_MAX: Final = 200
 
 def must_fit(visit: ClinicVisit) -> None:
     """Raise ``ConfigError`` for a visit that is too large, or has an order that cannot be given."""
-    products = [each for order in visit.orders for each in (order, *order.additives)]
+    products = [e for order in (*visit.orders, *visit.left_out) for e in (order, *order.additives)]
     tests, ill = (tuple(e.text for e in some) for some in (visit.tests, visit.diagnoses))
     texts = visit.complaints, visit.danger_signs, visit.procedures, visit.stopped, visit.takes
     must_be_few(*texts, tests, ill, gives=tuple(e.medicine or e.pack for e in products))
@@ -125,7 +126,7 @@ async def save(
     now, visit = draft.now, draft.visit
     written = VisitRecords(node, now.about.patient)
     written.restrict_by([*draft.findings, *further])
-    await restrict_as_followed(node, written, draft)
+    draft = await with_restrictions(node, written, draft)
     measured = {at: of for of, raw in draft.numbers if (at := written.offer(raw)) is not None}
     stops, to_do = await stops_in(node, draft)
     for raw in (*draft.entries, *further, *stops):
@@ -141,22 +142,26 @@ async def save(
         to_do += await prescribe(node, written, draft, overrides)
     mark(written, now, draft.danger, visit.danger_handled)
     handed = await hand_out(node, written, now.about, Wanted(products, overrides), draft.findings)
+    keep_negative_tests(node, written, draft, handed)
+    written.offer_apart(now.about.visit)
     add_encounter(written, draft, FINISHED)
     answer = await answer_of(node, draft, written, await written.write(), measured, handed)
     return replace(answer, to_do=(*to_do, *answer.to_do))
+
+
+def keep_negative_tests(
+    node: VisitsContext, written: Together, draft: VisitDraft, handed: Handed
+) -> None:
+    """Add the negative skin tests of the orders that are held, and so have no record."""
+    held = (each.ordered for each in handed.giving.stopped if not is_positive(each.ordered))
+    for raw in skin_results(node, draft.now, held):
+        written.offer(raw)
 
 
 def appointment_of(draft: VisitDraft) -> bytes:
     """A visit's next date, with the visit as its origin; empty if it has none."""
     raw = draft.appointment
     return raw and with_origin(raw, Origin(event=draft.now.about.visit))
-
-
-async def restrict_as_followed(node: VisitsContext, written: Together, draft: VisitDraft) -> None:
-    """Restrict a later treatment's note and medicines as those of the visit that it follows."""
-    if (visit := draft.now.origin.follows) and not written.restricted:
-        opened = draft.opened or await node.charts.open(draft.now.about.patient)
-        written.restricted = restriction_of(opened, visit)
 
 
 async def stops_in(node: VisitsContext, draft: VisitDraft) -> tuple[Sequence[bytes], list[str]]:
@@ -208,6 +213,7 @@ def add_encounter(written: Together, draft: VisitDraft, reason: str) -> None:
     times = {"start": now.start or now.about.at, "end": now.about.at if now.start else ""}
     why = draft.said.reasons or now.came_for
     raw = fhir.encounter(now.about, status="finished", reasons=why, **times)
+    raw = without(raw, draft.telling)
     written.add(with_origin(raw, now.origin), instead=now.arrived, reason=reason)
 
 
@@ -255,6 +261,7 @@ async def answer_of(
     saved = [e for e in draft.readings if any(e.name in of for of in measured.values())]
     medicines = (*handed.given, *draft.visit.takes)
     follow = _inherited(written, draft.visit.note.strip(), medicines, giving.given)
+    follow += tuple(map(concept_text, draft.telling))
     texts = draft.told, draft.signs, medicines, [*map(as_written, said.closed)]
     secret, left_open = closed_and_open(*texts, now.about.catalogue, now.about.restricted)
     held = {each.ordered for each in giving.stopped}
@@ -284,7 +291,11 @@ async def answer_of(
         counts_as=await meanings_of(node, now, said),
         died=now.person.died,
         note=usual().note,
-        to_do=(*_before_the_stock(node, now, giving.given), *_doubts_of_a_program(draft)),
+        to_do=(
+            *_before_the_stock(node, now, giving.given),
+            *_doubts_of_a_program(draft),
+            *draft.doubts,
+        ),
     )
 
 
@@ -302,12 +313,19 @@ def _inherited(
 ) -> tuple[str, ...]:
     """The note and the medicines that are restricted by their visit, an order or a referral."""
     if written.restricted:
-        return note, *medicines
+        names = {each.ordered.medicine: each.text for each in given}
+        return note, *(e for e in medicines if not _is_open(written, names.get(e, e)))
     filed = [parse(each.raw, "record") for each in written.filed if each.category in SENSITIVE]
     restricted = {concept_text(each.get(MEDICINE)) for each in filed}
     found = [each.ordered.medicine for each in given if each.text in restricted]
     has_note = any(each["resourceType"] == "ClinicalImpression" for each in filed)
     return (note, *found) if has_note else tuple(found)
+
+
+def _is_open(written: VisitRecords, medicine: str) -> bool:
+    """Whether a medicine was filed openly. The name in a pack's record goes on with its lot."""
+    filed = (parse(each.raw, "record") for each in written.filed if each.category not in SENSITIVE)
+    return any(concept_text(e.get(MEDICINE)).startswith(medicine) and not is_stop(e) for e in filed)
 
 
 def _short(now: Standing, given: Sequence[Judged], next_day: int | None) -> dict[str, str]:

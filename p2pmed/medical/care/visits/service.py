@@ -69,6 +69,7 @@ from p2pmed.medical.care.visits.follow_up import (
 )
 from p2pmed.medical.care.visits.growth import GrowthTables, read_table
 from p2pmed.medical.care.visits.handing import Overrides
+from p2pmed.medical.care.visits.inheriting import restricted_at_door
 from p2pmed.medical.care.visits.known import danger_signs, known_of
 from p2pmed.medical.care.visits.later import visit_followed
 from p2pmed.medical.care.visits.resources import About
@@ -372,6 +373,7 @@ class Visits:
         )
         start = now.start or now.about.at
         raw = fhir.encounter(now.about, status="arrived", start=start, reasons=reasons)
+        raw = await restricted_at_door(self._node, written, now.about, reasons, raw)
         written.add(raw, instead=now.arrived, reason="came-again")
         return (await written.write())[-1]
 

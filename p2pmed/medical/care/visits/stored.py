@@ -52,7 +52,7 @@ from p2pmed.medical.fhir.display.no_allergy import NONE_KNOWN
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.record import flag_words
 from p2pmed.medical.fhir.reading import own_codes, status_of
-from p2pmed.medical.patient.chart import Source
+from p2pmed.medical.patient.chart import Source, names_illness
 from p2pmed.medical.patient.chart.medicines import MEDICINE, STATED, is_stop
 from p2pmed.medical.patient.chart.pregnancy_clues import STATUS
 from p2pmed.medical.record.typed_fields import Quantity
@@ -107,7 +107,8 @@ def read_visit(node: VisitsContext, opened: Opened, whole: Whole) -> VisitParts:
     period, name = next(iter(objects([encounter.get("period")])), {}), plain(encounter.get("id"))
     start, end = plain(period.get("start")), plain(period.get("end"))
     orders = stored_orders(node, opened, whole, name, parts["orders"])
-    reasons = [*objects(encounter.get("reasonCode")), *map(_secret_reason, of["complaints"])]
+    apart = sorted(of["complaints"], key=names_illness)  # first those that the Encounter would have
+    reasons = [*objects(encounter.get("reasonCode")), *map(_secret_reason, apart)]
     visit = ClinicVisit(
         complaints=tuple(dict.fromkeys(complaint_in(catalogue, each) for each in reasons)),
         measurements=_measurements([r for e in of["measurements"] for r in fhir.readings_of(e)]),

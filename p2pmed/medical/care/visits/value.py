@@ -226,6 +226,9 @@ class ClinicVisit(CheckedValue, kw_only=True):
     procedures: tuple[str, ...] = ()
     """What was done, such as a dressing: each a Procedure."""
     orders: tuple[MedicationOrder, ...] = ()
+    left_out: tuple[MedicationOrder, ...] = ()
+    """Orders that were not given after their skin test. Only the results are saved, as entries that
+    are read back among the visit's ``others``."""
     stopped: tuple[str, ...] = ()
     """The names of the chart's medicines that the patient no longer takes."""
     takes: tuple[str, ...] = ()

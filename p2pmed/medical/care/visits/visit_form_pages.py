@@ -31,8 +31,8 @@ from p2pmed.medical.care.visits.medicine_fields import (
     Row,
     Typed,
     proposals_in,
-    rows_in,
     rows_of,
+    shown_rows,
     texts_of,
 )
 from p2pmed.medical.care.visits.numbers import Question, read_numbers
@@ -224,8 +224,10 @@ def medicine_variables(
 
     With ``at_pharmacy``, new rows are prescribed.
     """
-    node, rows, amounts = site.node, rows_in(typed), shown_amounts(site, request, typed)
+    node, rows, amounts = site.node, shown_rows(typed), shown_amounts(site, request, typed)
     for row, (amount, unit, _) in zip(rows, amounts, strict=False):
+        if row.get("drop"):
+            continue
         proposed = "" if row["quantity"] else amount
         row |= {"quantity": row["quantity"] or amount, "proposed": proposed, "counted_in": unit}
     spare = dict.fromkeys(ROW, "") | {"elsewhere": "yes" * at_pharmacy}
@@ -264,10 +266,13 @@ async def _taken(
     by_day = sorted((*chart.medicines.past, *chart.medicines.items), key=lambda each: each.day)
     last = {each.name: each.record for each in by_day}
     visit_of = origins_of(person.opened).visit if before.medicines and before.problems else {}
+    public = person.opened.unrestricted
 
     @cache
-    def reasons(visit: bytes) -> tuple[str, ...]:
-        sheet = visit_sheet(site.node, person.opened, visit, with_closed=True) if visit else None
+    def reasons(visit: bytes, is_closed: bool) -> tuple[str, ...]:
+        sheet = (
+            visit_sheet(site.node, person.opened, visit, with_closed=is_closed) if visit else None
+        )
         named = {words.usual_words(each) for each in (sheet.diagnoses if sheet else ())}
         return tuple(str(each) for each in before.problems if words.usual_words(each) in named)
 
@@ -277,7 +282,8 @@ async def _taken(
         if name not in found and name not in ordered:
             sent, orders = _again(chart, name, medicines.row_of)
             changed = [replace(orders[0], replaces=name), *orders[1:]]
-            again = chain(*medicines.read(orders))
+            # An open medicine is not for the restricted illness of the visit that refilled it.
+            again, record = chain(*medicines.read(orders)), last.get(name, b"")
             found[name] = TakenMedicine(
                 name=name,
                 parts=tuple(await medicines.judge(person.patient, again, opened=person.opened)),
@@ -285,7 +291,7 @@ async def _taken(
                 is_taken=name in taken,
                 ran_out=name in taken and bool(taken[name].ran_out),
                 lasts=before.lasts.get(name, ""),
-                reasons=reasons(visit_of.get(last.get(name, b""), b"")),
+                reasons=reasons(visit_of.get(record, b""), record not in public),
                 rows=tuple(e for o in changed for e in rows_of(o, medicines.row_of)),
             )
     return [*found.values()]

@@ -7,7 +7,7 @@ somebody deletes it. It never expires, and it is written once.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.aio.receipts import Receipt
@@ -19,11 +19,15 @@ from p2pmed.medical.care.visits import words
 from p2pmed.medical.care.visits.answers import AllWithheld, Withheld
 from p2pmed.medical.care.visits.resources import About
 from p2pmed.medical.care.visits.unfinished import WITHHELD, Unfinished
+from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.display import describe
 from p2pmed.medical.fhir.display.parts import stripped
-from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.fhir.json import parse, spelled
+from p2pmed.medical.fhir.labels import meta_of
 from p2pmed.medical.fhir.resources import occurred_day, read_resource
-from p2pmed.medical.patient.chart import follows_visit
+from p2pmed.medical.patient.chart import OrderHistory, follows_visit
+from p2pmed.medical.patient.chart.complaints import not_among, warning_apart
+from p2pmed.medical.patient.chart.inheritance import NOTES
 from p2pmed.medical.patient.closing.answers import StillRead
 from p2pmed.medical.record.access.ended import has_ended
 from p2pmed.medical.record.access.patient_keys import at_hand
@@ -45,30 +49,36 @@ class VisitRecords(Together):
 
     _node: VisitsContext
 
-    def __init__(
-        self,
-        node: VisitsContext,
-        patient: bytes,
-        follows: Callable[[bytes], dict[str, Any]] = lambda _: {},
-    ) -> None:
-        """``follows`` gives an offered resource's ``origin``, and further arguments of ``add``."""
+    def __init__(self, node: VisitsContext, patient: bytes) -> None:
         super().__init__(node, patient)
-        self._follows = follows
+        self.follows: Callable[[bytes], dict[str, Any]] = lambda _: {}
+        """Gives an offered resource's ``origin``, and further arguments of ``add``."""
         self.replaced: set[bytes] = set()
         """The records of which an offered resource is the new version."""
         self._unfinished = node.visits.unfinished
         self._closed: list[bytes] = []
+        self.noted: Category | None = None
+        """The restriction of the visit's note and complaints; a refill can cause it too."""
+        self.history: OrderHistory | None = None
+        """The earlier orders, if the visit has a restricted note and a medicine."""
+        self.apart: list[bytes] = []
+        """Complaints and warnings that were taken out of open entries, for ``offer_apart``."""
+        self._visit = ""
         self.still_read: tuple[StillRead, ...] = ()
         """After ``write``: entries that stay open, of a pregnancy that it ended."""
 
     def offer(self, raw: bytes) -> int | None:
         """As ``add``; ``None`` if it is withheld."""
-        raw = self._with_origin(self._labelled(raw))
-        earlier = self._follows(raw)
+        raw = self._with_origin(raw)
+        earlier = self.follows(raw)
         if (origin := earlier.pop("origin", NO_ORIGIN)) != NO_ORIGIN:
             raw = with_origin(raw, replace(origin, order=self._origin.order or origin.order))
+        members = parse(raw, "record") if self.history else {}
+        order = self.history.refilled_by(members) if self.history else None
+        raw = self._as_refill(members, order.restriction) if order else self._labelled(raw)
         try:
-            self._must_have_key(raw)
+            if order is None:
+                self._must_have_key(raw)
             with self.following(NO_ORIGIN):  # it is in ``raw`` already
                 number = self.add(raw, **earlier)
         except Denied:
@@ -77,6 +87,25 @@ class VisitRecords(Together):
             return None
         self.replaced.add(earlier.get("instead", b""))
         return number
+
+    def _as_refill(self, members: Mapping[str, Any], category: Category | None) -> bytes:
+        """A refill has the ``category`` of its order, unless its own words have given it one."""
+        if category or members.get("meta"):
+            return _with_label(members, category)
+        rest, warnings = warning_apart(members)
+        self.apart += warnings
+        return spelled(rest)
+
+    def _labelled(self, raw: bytes) -> bytes:
+        if self.noted and (members := parse(raw, "record"))["resourceType"] in NOTES:
+            return _with_label(members, self.noted)
+        return super()._labelled(raw)
+
+    def offer_apart(self, visit: str) -> None:
+        """Offer what is ``apart``, restricted like the note of the visit with this id."""
+        self._visit = visit
+        for raw in not_among(self.apart, (parse(each, "record") for each in self.resources)):
+            self.offer(_with_label(parse(raw, "record"), self.noted))
 
     def _must_have_key(self, raw: bytes) -> None:
         """Raise ``Denied`` for a test or a procedure that must wait with its visit's diagnosis."""
@@ -105,7 +134,9 @@ class VisitRecords(Together):
     async def write(self) -> list[Receipt]:
         """As ``Together.write``; a closed end of a pregnancy closes that pregnancy."""
         receipts = await self._write()
-        await self._node.closing.close_visits(self._patient, self.filed)  # earlier prescriptions
+        # Earlier prescriptions, and the complaints of the check-in or of an earlier version.
+        noted = {self._visit: self.noted} if self.noted else {}
+        await self._node.closing.close_visits(self._patient, self.filed, noted)
         self.still_read = await self._node.closing.close_pregnancies(self._patient, self.filed)
         return receipts
 
@@ -167,6 +198,7 @@ class WithheldEntries:
                     written.add(raw)
             if written:
                 await written.write()
+                await self._node.closing.close_visits(patient, written.filed)
                 await self._node.closing.close_pregnancies(patient, written.filed)
         for form in forms:
             await self.unfinished.drop(patient, form)
@@ -188,6 +220,10 @@ class WithheldEntries:
 
     def _kept(self, patient: bytes, form: bytes) -> list[bytes]:
         return [text.encode() for text in self.unfinished.fields(patient, form).get(FIELD, ())]
+
+
+def _with_label(members: Mapping[str, Any], category: Category | None) -> bytes:
+    return spelled({**members, "meta": members.get("meta") or meta_of(category)})
 
 
 def _described(patient: bytes, raws: Sequence[bytes]) -> tuple[Withheld, ...]:

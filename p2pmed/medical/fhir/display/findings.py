@@ -31,6 +31,8 @@ from p2pmed.medical.stored_english import read, value_in
 from p2pmed.sentences import Sentence, say, say_as, say_check
 
 Members = Mapping[str, Any]
+ANSWERED: Final = "Warning"
+"""Names a warning that got its reason, where that is kept apart from its medicine."""
 WARNED: Final = "Given against a warning"
 _MMHG: Final = re.compile(r"[\d.]+ mmHg")
 
@@ -317,7 +319,8 @@ def _other(members: Members) -> Iterator[str]:
     yield choice_text(members, "value")
     yield concept_words(members.get("severity"), "name")
     detail = worded(members, "detail")
-    detail = read(detail, "warned") if concept_text(members.get("code")) == WARNED else detail
+    if concept_text(members.get("code")) in (WARNED, ANSWERED):
+        detail = read(detail, "warned")
     yield say_check(detail) if isinstance(detail, Sentence) else detail
     yield until(members.get("period"))
     yield from _reasons(members)

@@ -33,6 +33,7 @@ if TYPE_CHECKING:  # what other functions may import
     from p2pmed.medical.patient.chart.pregnancy import LONGEST_DAYS, Pregnancy, could_bear
     from p2pmed.medical.patient.chart.pregnancy_clues import PERIOD_WORDS, TICK_WORDS, TOLD_IN
     from p2pmed.medical.patient.chart.problems import problems_of
+    from p2pmed.medical.patient.chart.refills import ORDERS, OrderHistory
     from p2pmed.medical.patient.chart.sources import (
         BarReason,
         Ended,
@@ -52,6 +53,7 @@ __all__ = [
     "HANDED_OUT",
     "LONGEST_DAYS",
     "MEDICINES",
+    "ORDERS",
     "PERIOD_WORDS",
     "TICK_WORDS",
     "TOLD_IN",
@@ -62,6 +64,7 @@ __all__ = [
     "Heir",
     "Item",
     "Listed",
+    "OrderHistory",
     "Origins",
     "Pregnancy",
     "Relative",

@@ -33,6 +33,8 @@ class ChartLine(ChartFact, kw_only=True):
     """Of a medicine: the day on which what was handed out is used up."""
     ran_out: bool = False
     """Of a medicine: that day has come, and nobody has stopped the treatment."""
+    restricted: bool = False
+    """Whether its newest record is restricted, so that letters and other facilities lack it."""
 
 
 class ChartList(ChartFact, kw_only=True):

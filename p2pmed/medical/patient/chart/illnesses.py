@@ -21,16 +21,19 @@ from p2pmed.medical.catalogue import (
     reasons_in,
     result_in,
 )
+from p2pmed.medical.catalogue.diagnoses import REASON
 from p2pmed.medical.catalogue.proposals import allergies_named, proposed_problems
 from p2pmed.medical.fhir.display.codes import concept_text
 from p2pmed.medical.fhir.display.no_allergy import says_none
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.observations import OBSERVATION
+from p2pmed.medical.fhir.reading import own_codes
 from p2pmed.medical.fhir.repeats import remembered
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart.problems import is_cure
 from p2pmed.medical.patient.chart.results import RECENT_DAYS
 from p2pmed.medical.patient.chart.sources import Listed, Source
+from p2pmed.medical.record.origins import event_in
 from p2pmed.sentences import say, say_as
 from p2pmed.values import Discreet
 
@@ -43,6 +46,8 @@ _GRAVE_REACTION: Final = re.compile(
     r"|\b(?:T(?:78\.[023]|80\.5|88\.6)|L51\.[12])"
 )
 """Anaphylaxis, angioedema and the blistering skin reactions, in words or ICD-10; model-made."""
+NEGATIVE_SKIN_TEST: Final = "negative-skin-test"
+"""The code of an Observation that keeps such a result of a medicine that was not given."""
 _REACTION: Final = ("substance", "manifestation")
 
 
@@ -59,11 +64,13 @@ def is_diagnosed(illness: NamedIllness, problems: Listed) -> bool:
 
     Such a complaint needs no code.
     """
-    if illness.resource.get("resourceType") != "Encounter" or not illness.resource.get("id"):
+    members = illness.resource
+    is_reason = members.get("resourceType") == "Encounter" or REASON in own_codes(members)
+    if not (is_reason and (visit := event_in(members))):
         return False
     visits = (objects([e.resource.get("encounter")]) for e in (*problems.items, *problems.past))
     named = (plain(each.get("reference")).rpartition("/")[2] for some in visits for each in some)
-    return illness.resource["id"] in named
+    return visit in named
 
 
 def is_drug_allergy(diagnosis: Diagnosis) -> bool:
@@ -122,6 +129,11 @@ def skin_tests_on(observations: Iterable[Source], day: date, catalogue: Catalogu
     return [_named(e) for e, codes in read if any(c.startswith(DRUG_ALLERGY) for c in codes)]
 
 
+def passed_in(members: Mapping[str, Any]) -> str:
+    """The product whose negative skin test a record is; empty for any other record."""
+    return concept_text(members.get("code")) if NEGATIVE_SKIN_TEST in own_codes(members) else ""
+
+
 def free_words_in(members: Mapping[str, Any], catalogue: Catalogue) -> list[str]:
     """List a resource's free texts that match no entry of the clinical catalogue.
 
@@ -143,7 +155,8 @@ def free_words_in(members: Mapping[str, Any], catalogue: Catalogue) -> list[str]
 
 
 def _worded(observations: Iterable[Source]) -> list[Source]:
-    return [e for e in observations if "valueQuantity" not in e[1] and "component" not in e[1]]
+    worded = (e for e in observations if "valueQuantity" not in e[1] and "component" not in e[1])
+    return [each for each in worded if not passed_in(each[1])]
 
 
 @remembered

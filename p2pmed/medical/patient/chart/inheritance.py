@@ -9,7 +9,7 @@ Implements ``spec/clinical.md``, "Restriction by origin".
 from __future__ import annotations
 
 import re
-from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Container, Iterable, Mapping, Sequence
 from typing import Any, Final, TypeAlias
 
 from p2pmed.medical.catalogue import starter, typed_result
@@ -22,24 +22,16 @@ from p2pmed.medical.fhir.derived import is_common
 from p2pmed.medical.fhir.display.codes import codes_in, concept_text
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.reading import own_codes
-from p2pmed.medical.fhir.secrecy import choosing, hints_at, is_danger_sign
+from p2pmed.medical.fhir.secrecy import is_danger_sign
 from p2pmed.medical.patient.chart.assembling import barred_by
-from p2pmed.medical.patient.chart.medicines import (
-    ADMINISTERED,
-    MEDICINES,
-    UNSAID_DAYS,
-    is_stop,
-    medicine_item,
-    ordered_days,
-)
+from p2pmed.medical.patient.chart.illnesses import passed_in
 from p2pmed.medical.patient.chart.pregnancy_clues import clues_in
-from p2pmed.medical.patient.chart.sources import Item, first_day
-from p2pmed.medical.patient.chart.treatments import is_usually_a_course, says_lasting, supply_days
+from p2pmed.medical.patient.chart.refills import ORDERS, OrderHistory, OrderLink
+from p2pmed.medical.patient.chart.refills import Heir as Heir
 from p2pmed.medical.record.origins import VISIT_ID, event_in, origin_in
-from p2pmed.values import Discreet, replace
+from p2pmed.values import replace
 
 Members: TypeAlias = Mapping[str, Any]
-ORDERS: Final = frozenset({*MEDICINES, ADMINISTERED})
 NOTES: Final = frozenset({"CarePlan", "ClinicalImpression", "DetectedIssue"})
 DETAILS: Final = frozenset(
     {*ORDERS, *NOTES, "DiagnosticReport", "Observation", "Procedure", "ServiceRequest"}
@@ -51,28 +43,10 @@ ANSWERS: Final = DETAILS | {
 }
 """The types that inherit from a referral."""
 NAME_CHARS_MAX: Final = 200
-COURSE_DAYS_MAX: Final = 14
-"""After a supply for longer than this, a refill may come late and still be one."""
+COMPLAINT: Final = "10154-3"
+"""LOINC: chief complaint. It marks a reason that has its visit's restriction, and causes none."""
 _SENTENCE: Final = re.compile(r"(?:[^\W\d]{2,}\W+){2}[^\W\d]{2}|[\u3400-\u9fff]{5}")
 """Three words in a row, or five Chinese characters: more than a value with its unit."""
-
-
-class Heir(Discreet, kw_only=True):
-    """The newest version of an entry, or one that is about to be written."""
-
-    names: tuple[bytes, ...]
-    """Its id, and then those of its earlier versions."""
-    members: Members
-    restriction: Category | None = None
-    """What it has by itself."""
-    referral: Category | None = None
-    """The restriction of the referral that it answers."""
-    is_settled: bool = False
-    """It inherits nothing, as when somebody opened it by hand."""
-    is_withdrawn: bool = False
-    """Then no later medicine continues it."""
-    is_foreign: bool = False
-    """Another facility wrote it."""
 
 
 def inherited(entries: Sequence[Heir], codes: MedicineCodes | None) -> dict[bytes, Category]:
@@ -83,8 +57,21 @@ def inherited(entries: Sequence[Heir], codes: MedicineCodes | None) -> dict[byte
     own = {each.names[0]: each.restriction for each in entries if each.restriction}
     heirs = [each for each in entries if not (each.restriction or each.is_settled)]
     found = {e.names[0]: e.referral for e in heirs if e.referral and follows_referral(e.members)}
-    found = _of_visits(heirs, _restricted_visits(entries, own | found)) | found
-    refills = _refills(entries, own | found, codes)
+    return _by_visit_and_order(entries, heirs, own | found, codes) | found
+
+
+def _by_visit_and_order(
+    entries: Sequence[Heir],
+    heirs: Sequence[Heir],
+    restricted: dict[bytes, Category],
+    codes: MedicineCodes | None,
+) -> dict[bytes, Category]:
+    """A refill inherits from its order alone, and any other entry from its visit first."""
+    links = OrderHistory(entries, codes).links() if codes and restricted else []
+    visits = restricted_visits(entries, restricted)
+    refilled = {each.order.names[0] for each in links if each.refilled}
+    found = _of_visits((each for each in heirs if each.names[0] not in refilled), visits)
+    refills = _refills(links, found | restricted, visits)
     return _beside_refills(heirs, refills) | refills | found
 
 
@@ -124,23 +111,27 @@ def follows_referral(members: Members) -> bool:
     kind = members.get("resourceType")
     if kind in ("Appointment", "Encounter") and "reasonCode" not in members:
         return False  # other places need the dates
-    return kind in ANSWERS and not _stays_open(members)
+    return kind in ANSWERS and not stays_open(members)
 
 
 def follows_visit(members: Members) -> bool:
     """Whether a resource is as restricted as the diagnoses and reasons of its visit."""
     kind = members.get("resourceType")
     kinds = (code for each in objects(members.get("category")) for code in codes_in(each))
-    is_detail = kind in DETAILS and (kind != "Observation" or "laboratory" in kinds)
-    return is_detail and not _stays_open(members)
+    is_test = "laboratory" in kinds or bool(passed_in(members))
+    is_detail = kind in DETAILS and (kind != "Observation" or is_test)
+    return is_detail and not stays_open(members)
 
 
 def names_illness(members: Members) -> bool:
-    """Whether a resource is a diagnosis or the reason for a visit."""
-    return members.get("resourceType") == "Condition" or REASON in own_codes(members)
+    """Whether a resource is a diagnosis, or a reason that can restrict its visit."""
+    if members.get("resourceType") == "Condition":
+        return True
+    return REASON in own_codes(members) and COMPLAINT not in own_codes(members)
 
 
-def _stays_open(members: Members) -> bool:
+def stays_open(members: Members) -> bool:
+    """Whether a resource never inherits a restriction."""
     is_vital = is_danger_sign(members) or barred_by(members) or any(clues_in(b"", members))
     name = concept_text(members.get("code"))[:NAME_CHARS_MAX]
     return bool(is_vital or allergies_named(name)) or _is_plain_result(members, name)
@@ -162,7 +153,7 @@ def _is_plain_result(members: Members, name: str) -> bool:
     return row is not None and (row.code in LABORATORY_TESTS or not row.about)
 
 
-def _restricted_visits(
+def restricted_visits(
     entries: Iterable[Heir], now: Mapping[bytes, Category]
 ) -> dict[str, Category]:
     """By its id, each visit with a restricted diagnosis or reason, and its later treatments."""
@@ -186,86 +177,29 @@ def _of_visits(heirs: Iterable[Heir], visits: Mapping[str, Category]) -> dict[by
     for each in heirs if own else ():
         origin = origin_in(each.members)
         category = own.get(origin.event) or own.get(origin.follows)
-        if category and follows_visit(each.members):
+        if category and (follows_visit(each.members) or _has_foreign_complaint(each)):
             found[each.names[0]] = category
     return found
 
 
+def _has_foreign_complaint(entry: Heir) -> bool:
+    """Only its writer can take a complaint out of an Encounter, so here it is restricted whole."""
+    is_visit = entry.members.get("resourceType") in ("Appointment", "Encounter")
+    return entry.is_foreign and is_visit and follows_referral(entry.members)
+
+
 def _refills(
-    entries: Sequence[Heir],
-    restricted: Mapping[bytes, Category],
-    codes: MedicineCodes | None,
+    links: Sequence[OrderLink], restricted: Mapping[bytes, Category], visits: Container[str]
 ) -> dict[bytes, Category]:
-    """The medicines that repeat or replace a restricted order, or that continue one.
-
-    A treatment that began openly is for another illness, even if a restricted visit refilled it.
-    """
-    orders = [each for each in entries if each.members.get("resourceType") in ORDERS]
-    if codes is None or not any(each.names[0] in restricted for each in orders):
-        return {}
-    now, found = dict(restricted), dict[bytes, Category]()
-    visits, ordinary = _restricted_visits(entries, restricted), set[bytes]()
-    for each, item, named, before in _with_sources(orders, codes):
-        name = each.names[0]
-        category = now.get(named) or (None if before in ordinary else now.get(before))
-        if category and _may_follow(each, now):
-            now[name] = found[name] = category
-        if _is_ordinary(each, named, before, now, visits, ordinary) and not _tells_illness(item):
-            ordinary.add(name)
+    """The medicines that repeat, replace or continue a restricted order."""
+    passed, found = dict(restricted), dict[bytes, Category]()
+    for order, *sources, refilled in links:
+        name = order.names[0]
+        category = next(filter(None, map(passed.get, (*sources, refilled))), None)
+        if category is None:
+            # Another facility may have restricted an open treatment without knowing its order.
+            if order.is_foreign and refilled and event_in(order.members) in visits:
+                passed.pop(name, None)
+        elif not (name in passed or order.is_settled or stays_open(order.members)):
+            passed[name] = found[name] = category
     return found
-
-
-def _is_ordinary(
-    order: Heir,
-    named: bytes,
-    before: bytes,
-    restricted: Container[bytes],
-    visits: Container[str],
-    ordinary: Container[bytes],
-) -> bool:
-    """Whether an order begins a treatment openly, or goes on with an ``ordinary`` one.
-
-    One that is restricted for itself, and not by its visit or the order that it names, does not.
-    """
-    if order.names[0] not in restricted:
-        return not before or before in ordinary
-    inherits = event_in(order.members) in visits or (named in restricted and named in ordinary)
-    return inherits and before in ordinary
-
-
-def _may_follow(order: Heir, restricted: Container[bytes]) -> bool:
-    return not (order.names[0] in restricted or order.is_settled or _stays_open(order.members))
-
-
-def _with_sources(
-    orders: Sequence[Heir], codes: MedicineCodes
-) -> Iterator[tuple[Heir, Item, bytes, bytes]]:
-    """Each medicine, the oldest first, with the order that it names and the one it continues."""
-    ids = {name: each.names[0] for each in orders for name in each.names}
-    ids |= {first: e.names[0] for e in orders if (first := origin_in(e.members).corrects)}
-    items = [(medicine_item(each.names[0], each.members, codes), each) for each in orders]
-    last = dict[str, Item]()
-    for item, each in sorted(items, key=lambda pair: pair[0].day):
-        named, before = ids.get(origin_in(each.members).order, b""), last.get(item.product.base)
-        yield each, item, named, before.record if before and _continues(item, before) else b""
-        if not (is_stop(each.members) or each.is_withdrawn):
-            last[item.product.base] = item
-
-
-def _continues(order: Item, before: Item) -> bool:
-    """Whether an order of the same substance, typed again, belongs to the same treatment.
-
-    A course of paracetamol is over after its days; a medicine that is given for little else than
-    one illness always tells that illness.
-    """
-    begun, day = first_day(before.day), first_day(order.day)
-    days = supply_days(before.resource) or ordered_days(before.resource) or 0
-    if not days and is_usually_a_course(before.product) and not says_lasting(before.resource):
-        days = COURSE_DAYS_MAX
-    lasts = days if 0 < days <= COURSE_DAYS_MAX else days + UNSAID_DAYS
-    return not (begun and day) or (day - begun).days <= lasts or _tells_illness(before)
-
-
-def _tells_illness(order: Item) -> bool:
-    with choosing():  # by the name alone, whatever a writer is choosing
-        return bool(hints_at(order.name))

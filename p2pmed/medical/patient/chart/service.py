@@ -149,9 +149,9 @@ class Charts:
             grams=round(weight.grams) if weight.grams else None,
             weighed=weight.day,
             weigh_again=weight.again,
-            must_not_have=_list(chart.must_not_have),
-            problems=_list(chart.problems),
-            medicines=_list(chart.medicines, taken=True),
+            must_not_have=_list(chart.must_not_have, opened),
+            problems=_list(chart.problems, opened),
+            medicines=_list(chart.medicines, opened, taken=True),
             relatives=chart.relatives,
             closed=opened.has_closed,
             missing=opened.missing,
@@ -342,16 +342,21 @@ def _with_nothing_closed(chart: PatientChart) -> PatientChart:
     return chart
 
 
-def _list(found: Listed, *, taken: bool = False) -> ChartList:
+def _list(found: Listed, opened: Opened, *, taken: bool = False) -> ChartList:
+    public = opened.unrestricted
     return ChartList(
         state=found.state,
-        lines=_lines(found.items, taken=taken),
-        stopped=_lines((each for each in found.past if each.ended is Ended.ALLERGY), taken=taken),
+        lines=_lines(found.items, public, taken=taken),
+        stopped=_lines(
+            (each for each in found.past if each.ended is Ended.ALLERGY), public, taken=taken
+        ),
         records=tuple(each.record for each in found.denials),
     )
 
 
-def _lines(items: Iterable[Item], *, taken: bool) -> tuple[ChartLine, ...]:
+def _lines(
+    items: Iterable[Item], public: frozenset[bytes], *, taken: bool
+) -> tuple[ChartLine, ...]:
     """Each thing once. Another reaction, or another dose of what is ``taken``, has its own line."""
     same: dict[tuple[str, str], list[Item]] = {}
     for item in items:
@@ -364,6 +369,7 @@ def _lines(items: Iterable[Item], *, taken: bool) -> tuple[ChartLine, ...]:
             day=some[0].day,
             until=some[0].until,
             ran_out=some[0].ran_out,
+            restricted=some[0].record not in public,
             records=tuple(each.record for each in some),
         )
         for some in same.values()

@@ -92,6 +92,9 @@ def _lines(listed: Mapping[str, Any], is_partial: bool = False) -> list[str]:
         else each["text"]
         for each in listed["lines"]
     ]
+    for at, each in enumerate(listed["lines"]):
+        if each.get("restricted"):
+            texts[at] = say("{0} (closed entry)", texts[at])
     if is_partial:
         texts = [say("{0} (as far as known)", each) for each in texts]
     return texts if texts and listed["state"] != "conflict" else [*texts, _state(listed)]

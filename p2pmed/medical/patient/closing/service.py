@@ -7,7 +7,7 @@ prescription, a booking or a pack has no versions: ``nameless.py``.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from functools import partial
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
@@ -31,7 +31,8 @@ from p2pmed.medical.fhir.json import parse, spelled
 from p2pmed.medical.fhir.labels import NARROWEST, without_secrecy
 from p2pmed.medical.fhir.resources import Resource, reread_resource
 from p2pmed.medical.fhir.secrecy import RestrictedWords, choosing, hints_at, secret_in, secret_of
-from p2pmed.medical.patient.chart import LONGEST_DAYS, TOLD_IN, with_restriction
+from p2pmed.medical.patient.chart import LONGEST_DAYS, ORDERS, TOLD_IN, with_restriction
+from p2pmed.medical.patient.chart.inheritance import restricted_visits
 from p2pmed.medical.patient.closing import words
 from p2pmed.medical.patient.closing.answers import (
     Audiences,
@@ -59,18 +60,21 @@ from p2pmed.medical.patient.closing.letters import letters_with
 from p2pmed.medical.patient.closing.nameless import NamelessEntries
 from p2pmed.medical.patient.closing.reasons import exposed_reasons
 from p2pmed.medical.patient.closing.returned import exposed_results
-from p2pmed.medical.patient.timelines import heirs_of, inherited_among
+from p2pmed.medical.patient.closing.saved_visits import SplitEntry, telling_entries
+from p2pmed.medical.patient.timelines import heirs_of, inherited_among, order_history
 from p2pmed.medical.record.access.case_texts import is_of_this_place
 from p2pmed.medical.record.access.medicine_names import closed_keys, open_keys
 from p2pmed.medical.record.access.open_details import open_secrets
 from p2pmed.medical.record.access.opening import REFILED, parsed
 from p2pmed.medical.record.access.patient_keys import at_hand
 from p2pmed.medical.record.access.pieces import must_be_whole
-from p2pmed.medical.record.access.refiled import file_for_this_place
+from p2pmed.medical.record.access.refiled import file_for_this_place, filing_of
 from p2pmed.medical.record.access.restricting import as_chosen, decide
+from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.keyring import Category, KeyRing
 from p2pmed.medical.record.links import person_of
+from p2pmed.medical.record.origins import event_in
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.records import RecordAmend, all_versions, later_versions, record_row
 from p2pmed.medical.record.refiling import REFILE
@@ -237,6 +241,7 @@ class Closing:
                     )
                 )
             found += await self._exposed_pregnancy(each, ours, items, {*named}, close=close)
+            found += await self._exposed_complaints(each, {*named}, close=close)
             found += await self._resembling(each, items, restricted, {e.record for e in found})
             with restricted.in_force():
                 found += await self._exposed_details(each)
@@ -533,6 +538,7 @@ class Closing:
         await node.restricted.words(patient)  # for the next preview
         if to not in SENSITIVE:
             return replace(done, copies=copies)
+        told += await self._split_visits(patient, await _visits_of(raw, others, to))
         left_open, stay = len(told), {each.record for each in told}
         refiled = {record, *(item.id for item, _ in others)} - stay
         sent = [await self._sent(each) for each in items if each.id in refiled]
@@ -601,13 +607,29 @@ class Closing:
         """The open entries whose origin is among ``sources``: a visit's parts, and refills."""
         node = self._node
         chosen = [replace(e, restriction=to if e.id in sources else None) for e in items]
-        entries = await heirs_of(node, chosen, {e.id for e in items if e.reason != REFILED})
-        ordered = dict.fromkeys(prescribed_before(entries), to)
+        entries = await heirs_of(node, chosen, await self._never_refiled(items))
+        ordered = dict.fromkeys(await self._new_treatments(items, prescribed_before(entries)), to)
         entries = with_restriction(entries, ordered)
         found = ordered | await inherited_among(node, entries)
         heirs = found.keys() - sources
         wanted = self._each_once(each for each in items if each.id in heirs)
         return [(e, [(e.resource, to)]) for e in wanted if e.resource and not e.is_restricted]
+
+    async def _never_refiled(self, items: list[TimelineItem]) -> set[bytes]:
+        """The entries that nobody has closed or opened by hand. A prescription has no versions."""
+        found = set[bytes]()
+        async for item in self._node.desk.paced(items, 50):
+            first = self._nameless.entry(item.id)
+            if not (
+                filing_of(self._node, item.patient, first) if first else item.reason == REFILED
+            ):
+                found.add(item.id)
+        return found
+
+    async def _new_treatments(self, items: list[TimelineItem], orders: list[bytes]) -> set[bytes]:
+        """Those of the ``orders`` that refill no earlier one."""
+        links = (await order_history(self._node, items)).links() if orders else ()
+        return {*orders} - {each.order.names[0] for each in links if each.refilled}
 
     def _each_once(self, items: Iterable[TimelineItem]) -> Iterator[TimelineItem]:
         """Those that stand, without what was given for a prescription: that follows it."""
@@ -628,20 +650,98 @@ class Closing:
                 return closed[item.id]
         return None
 
-    async def close_visits(self, patient: bytes, written: Iterable[Resource]) -> None:
-        """Close the notes and medicines of saved visits whose diagnosis has become restricted."""
+    async def close_visits(
+        self,
+        patient: bytes,
+        written: Iterable[Resource],
+        noted: Mapping[str, Category] | None = None,
+    ) -> None:
+        """Close the notes, complaints and medicines of visits whose diagnosis is now restricted.
+
+        ``noted`` are further visits, by their ids, of which only the complaints are closed.
+        """
+        visits = dict(noted or {})
         for each in (e for e in written if e.category in SENSITIVE):
             if diagnosed_on(await parsed(each.raw)) is None:
                 continue
             with reads_to("select"):
                 items = await self._node.timelines.of(patient, person=True)
             sources = {item.id for item in items if item.resource == each.raw}
-            for item, steps in await self._following(items, sources, each.category):
+            following = await self._following(items, sources, each.category)
+            visits |= await _visits_of(each.raw, following, each.category)
+            for item, steps in following:
                 reached(
                     say("the new entries"),
                     say("restrict the earlier entries of this illness, which are still open"),
                 )
                 await self._refile_copy(patient, item, steps)
+        for telling in await self._telling(patient, visits):
+            reached(
+                say("the new entries"),
+                say("restrict the earlier entries of this illness, which are still open"),
+            )
+            await self._split(patient, telling)
+
+    async def _telling(self, patient: bytes, visits: Mapping[str, Category]) -> list[SplitEntry]:
+        """This facility's open entries that have a complaint or a warning of these visits."""
+        if not visits:
+            return []
+        node = self._node
+        with reads_to("select"):
+            items = await node.timelines.of(patient, person=True, purpose=Purpose.UPKEEP)
+        size = sum(len(each.resource or b"") for each in items)
+        found = await node.desk.by_size(
+            size, telling_entries, node.codes.catalogue(), items, visits
+        )
+        versioned = (each for each in found if not self._nameless.entry(each.item.id))
+        return [each for each in versioned if self.can_refile(each.item.id)]
+
+    async def _split(self, patient: bytes, entry: SplitEntry) -> Remedy | None:
+        """Restrict an entry's telling words, and leave the rest open; ``None`` if it was done."""
+        item, usual = entry.item, self._category(entry.item.id, patient)
+        if usual is None or self._lacks_key(item.patient, entry.category):
+            return Remedy.CARD
+        written = Together(self._node, item.patient)
+        for raw in entry.parts:
+            written.add(raw)
+        if written:
+            await written.write()
+        # The restricted version hides those before it.
+        steps = [(item.resource or b"", entry.category), (entry.rest, usual)]
+        return await self._refile_copy(patient, item, steps)
+
+    async def _split_visits(
+        self, patient: bytes, visits: Mapping[str, Category]
+    ) -> list[StillRead]:
+        """Restrict the complaints of these visits; returns the entries where that failed."""
+        return [
+            self._still_read(each.item, remedy)
+            for each in await self._telling(patient, visits)
+            if (remedy := await self._split(patient, each))
+        ]
+
+    async def _exposed_complaints(
+        self, patient: bytes, listed: set[bytes], *, close: bool
+    ) -> list[ExposedEntry]:
+        """The open complaints of restricted visits, as earlier versions wrote them."""
+        if not self._node.restricted.has_any(patient):
+            return []
+        with reads_to("select"):
+            items = await self._node.timelines.of(patient, purpose=Purpose.UPKEEP)
+        entries = await heirs_of(self._node, (each for each in items if not each.retracted), ())
+        own = {each.names[0]: each.restriction for each in entries if each.restriction}
+        return [
+            ExposedEntry(
+                patient=patient,
+                record=each.item.id,
+                kind=each.item.kind,
+                category=each.category,
+                closed=close and not await self._split(patient, each),
+                why_not=self._lacks_key(patient, each.category),
+            )
+            for each in await self._telling(patient, restricted_visits(entries, own))
+            if each.item.id not in listed
+        ]
 
     async def close_pregnancies(
         self, patient: bytes, written: Iterable[Resource], *, only_recent: bool = False
@@ -765,6 +865,18 @@ def _judged(
             *((text, hints_at(text), Category.GENERAL) for text in texts),
             *((text, secret_of(text), Category.MEDICATION) for text in medicines),
         ]
+
+
+async def _visits_of(
+    source: bytes, closed_with: Iterable[tuple[TimelineItem, Steps]], to: Category
+) -> dict[str, Category]:
+    """The visits whose notes are closed with an entry: by a diagnosis, a reason or a refill."""
+    members = await parsed(source)
+    found = [members] if diagnosed_on(members) is not None else []
+    for item, _ in closed_with:
+        if item.resource and item.kind in ("Condition", "Encounter", *ORDERS):
+            found.append(await parsed(item.resource))
+    return dict.fromkeys(map(event_in, found), to)
 
 
 def _with_ids(record: bytes, copies: Iterable[tuple[TimelineItem, Steps]]) -> set[bytes]:

@@ -8,9 +8,13 @@ from p2pmed.exports import on_demand
 from p2pmed.functions.function import Function
 
 if TYPE_CHECKING:  # what other functions may import
-    from p2pmed.medical.patient.timelines.restrictions import heirs_of, inherited_among
+    from p2pmed.medical.patient.timelines.restrictions import (
+        heirs_of,
+        inherited_among,
+        order_history,
+    )
 
-__all__ = ["FUNCTION", "heirs_of", "inherited_among"]
+__all__ = ["FUNCTION", "heirs_of", "inherited_among", "order_history"]
 if not TYPE_CHECKING:
     __getattr__ = on_demand(globals())
 

@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from p2pmed.ledger.transaction import Entry
     from p2pmed.medical.catalogue.medicines import MedicineCodes
     from p2pmed.medical.context import Records
-    from p2pmed.medical.patient.chart import Heir
+    from p2pmed.medical.patient.chart import Heir, OrderHistory
     from p2pmed.medical.patient.timelines.context import TimelinesContext
     from p2pmed.medical.patient.timelines.service import TimelineItem
 
@@ -239,10 +239,20 @@ async def inherited_by(
     return [found.get(name) for name in names]
 
 
+async def order_history(node: Records, items: Iterable[TimelineItem]) -> OrderHistory:
+    """Read a record's medicines, to find the order that a new one refills."""
+    orders = await heirs_of(node, (each for each in items if each.kind in chart.ORDERS), ())
+    size, codes = ENTRY_BYTES * len(orders), node.hooks.resolver()
+    return await node.desk.by_size(size, chart.OrderHistory, orders, codes)
+
+
 async def _selected(
-    node: TimelinesContext, patient: bytes, new: Iterable[Resource]
+    node: TimelinesContext, patient: bytes, new: Sequence[Resource]
 ) -> list[TimelineItem]:
-    """The record, if a restricted entry of it can be the origin of a ``new`` one."""
+    """The record, if an entry of it can decide the restriction of a ``new`` one."""
+    has_open_order = any(e.type in chart.ORDERS and e.category not in SENSITIVE for e in new)
+    if has_open_order and any(each.category in SENSITIVE for each in new):
+        return await _record(node, patient)  # it may be a refill, at her first restricted visit
     names_order = any(b'"order"' in each.raw for each in new)  # it may be a prescription
     if names_order or node.restricted.has_any(patient) or _RestrictedReferrals(node, [patient]):
         return await _record(node, patient)

@@ -124,7 +124,7 @@ from p2pmed.medical.supply.medicines.rules import (
     rows_of,
 )
 from p2pmed.medical.supply.medicines.several import must_be_one
-from p2pmed.medical.supply.medicines.skin_tests import record_if_positive
+from p2pmed.medical.supply.medicines.skin_tests import as_tested_alone, record_if_positive
 from p2pmed.medical.supply.medicines.starter import StarterPart
 from p2pmed.medical.supply.medicines.stored import doses_in
 from p2pmed.medical.supply.medicines.tables import Level
@@ -456,6 +456,7 @@ class Medicines:
         with with_card(self._node, card):
             if encounter:
                 await self._must_have_visit(patient, encounter)
+            order = as_tested_alone(self._node, order)
             await record_if_positive(self._node, patient, order)
             receipt, judged = await self.give_one(
                 patient, order, at=at, because=because, second=second, happened=happened, **more

@@ -1,16 +1,27 @@
-"""A positive skin test as an allergy, which outlasts the order that it stops."""
+"""Record a skin test apart from its order: a positive one is an allergy."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Protocol
 
+from p2pmed.errors import Invalid
 from p2pmed.functions.partly_saved import reached
 from p2pmed.medical.catalogue.rows import SUBSTANCE
 from p2pmed.medical.clinic_time import local_time
+from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart.allergies import POSITIVE_SKIN_TEST, tested_in
+from p2pmed.medical.patient.chart.illnesses import NEGATIVE_SKIN_TEST, passed_in
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.record.typed_fields import TERMINOLOGY, Coding, concept, fhir_json, reference
+from p2pmed.medical.supply.medicines.carriers import (
+    CARRIERS,
+    AssignedTests,
+    has_skin_test,
+    is_carrier,
+    with_tested_substances,
+)
+from p2pmed.medical.supply.medicines.dosage import SKIN_TEST
 from p2pmed.medical.supply.medicines.gate import Against
 from p2pmed.medical.supply.medicines.knowing import open_for_checks
 from p2pmed.medical.supply.medicines.order_values import MedicationOrder
@@ -36,24 +47,53 @@ def is_positive(ordered: Ordered) -> bool:
     return ordered.order.skin_test is SkinTest.POSITIVE
 
 
-def allergies_of(
-    products: Iterable[Ordered], patient: bytes, at: str, encounter: Mapping[str, Any] | None = None
+def assigned(node: _SkinTestsContext, orders: Sequence[MedicationOrder]) -> AssignedTests:
+    """Give each skin test among ``orders`` to its substance, by this place's list."""
+    if not has_skin_test(orders):  # the codes are slow to load
+        return AssignedTests(tuple(orders))
+    return with_tested_substances(orders, node.medicines.row_of, node.medicines.resolver())
+
+
+def results_of(
+    node: _SkinTestsContext,
+    products: Iterable[Ordered],
+    patient: bytes,
+    at: str,
+    encounter: Mapping[str, Any] | None = None,
 ) -> list[bytes]:
-    """An AllergyIntolerance for each product whose skin test is positive."""
-    positive = (each for each in products if is_positive(each) and each.text)
-    return [*dict.fromkeys(_allergy(each, patient, at, encounter) for each in positive)]
+    """Build a record of each substance's skin test: an allergy, or else an Observation."""
+    medicines = node.medicines
+    found = (
+        (_allergy if is_positive(each) else _negative)(each, patient, at, encounter)
+        for each in products
+        if each.order.skin_test and each.text
+        if not is_carrier(each.product, medicines.row_of, medicines.resolver())
+    )
+    return [*dict.fromkeys(found)]
 
 
-async def new_allergies(
+async def new_results(
     node: _SkinTestsContext, patient: bytes, products: Sequence[Ordered]
 ) -> list[bytes]:
     """Those that the chart lacks: an order comes again with the reason for its warning."""
-    if not any(map(is_positive, products)):
+    if not any(each.order.skin_test for each in products):
         return []
     chart = await node.charts.build(await open_for_checks(node, patient))
-    known = {tested_in(each.resource) for each in chart.must_not_have.items}
-    new = (each for each in products if each.product not in known)
-    return allergies_of(new, patient, local_time(node.desk.now_ms()))
+    barred = {tested_in(each.resource) for each in chart.must_not_have.items}
+    passed = {passed_in(e) for _, e in chart.observations if occurred_day(e) == str(chart.day)}
+    new = (e for e in products if e.product not in (barred if is_positive(e) else passed))
+    return results_of(node, new, patient, local_time(node.desk.now_ms()))
+
+
+def as_tested_alone(node: _SkinTestsContext, order: MedicationOrder) -> MedicationOrder:
+    """A single order, without a negative result if it is a carrier.
+
+    Raises ``Invalid`` for a carrier's positive one, whose substance would stay unrecorded.
+    """
+    (order,), questions = assigned(node, [order])
+    if questions and order.skin_test:
+        raise Invalid(questions[0])
+    return order
 
 
 async def record_if_positive(
@@ -61,7 +101,7 @@ async def record_if_positive(
 ) -> bool:
     """Store the allergy of an order outside a visit, whatever becomes of it; say if one is new."""
     products = node.medicines.read([order])[0] if order.skin_test else []
-    if not (allergies := await new_allergies(node, patient, products)):
+    if not (allergies := await new_results(node, patient, [*filter(is_positive, products)])):
         return False
     written = Together(node, patient)
     for raw in allergies:
@@ -86,7 +126,7 @@ async def stop_if_newly_positive(
 def _allergy(
     ordered: Ordered, patient: bytes, at: str, encounter: Mapping[str, Any] | None
 ) -> bytes:
-    codes = ordered.row.ingredients if ordered.row else ()
+    codes = [e for e in (ordered.row.ingredients if ordered.row else ()) if e not in CARRIERS]
     coding = {"coding": [{"system": SUBSTANCE, "code": each} for each in codes]} if codes else {}
     return fhir_json(
         resourceType="AllergyIntolerance",
@@ -98,4 +138,19 @@ def _allergy(
         encounter=encounter,
         recordedDate=at,
         reaction=[{"manifestation": [{"text": POSITIVE_SKIN_TEST}]}],
+    )
+
+
+def _negative(
+    ordered: Ordered, patient: bytes, at: str, encounter: Mapping[str, Any] | None
+) -> bytes:
+    return fhir_json(
+        resourceType="Observation",
+        status="final",
+        category=[concept(Coding("exam", f"{TERMINOLOGY}observation-category"))],
+        code={**concept(Coding(NEGATIVE_SKIN_TEST, SKIN_TEST)), "text": ordered.product},
+        subject=reference(patient),
+        encounter=encounter,
+        effectiveDateTime=at,
+        valueString=SkinTest.NEGATIVE.words(),
     )

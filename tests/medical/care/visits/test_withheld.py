@@ -118,9 +118,8 @@ async def test_no_reason_tells_other_places_what_is_closed_to_them(two):
     )
     await has_all(other, home)
     theirs, ours = await readable(other, made.patient), await readable(home, made.patient)
-    assert b"Cough" in theirs
     assert b"Appointment" in theirs
-    for secret in (b"Wants an HIV test", b"Syphilis", b"HIV infection"):
+    for secret in (b"Cough", b"Wants an HIV test", b"Syphilis", b"HIV infection"):
         assert (secret in theirs, secret in ours) == (False, True), secret
 
 

@@ -74,7 +74,7 @@ async def test_a_finished_course_restricts_no_later_one_and_an_allergy_stays_ope
     assert [each[:4] for each in saved.closed] == ["Ribo"]  # and the nurse is told
 
 
-async def test_a_restricted_visit_does_not_close_ordinary_treatments_for_good(places, meet):
+async def test_a_restricted_visit_does_not_close_ordinary_treatments(places, meet):
     clinic, north, patient = places
     visit = partial(clinic.visits.record, patient, because="checked")
     await visit(diagnoses=["Hypertension"], gives=["Amlodipine 5 mg, 30 tablets"], at=days_ago(90))
@@ -85,8 +85,8 @@ async def test_a_restricted_visit_does_not_close_ordinary_treatments_for_good(pl
     await visit(gives=["Riboflavin 5 mg, 9"])
     await meet(clinic, north)
     read = await read_at(north, patient)
-    assert [each for each in (*gives, "Rest the foot") if each not in read] == []
-    assert [each for each in ("31 tablets", "10 tablets", "Riboflavin") if each in read] == []
+    assert [each for each in (*gives, "31 tablets", "Rest the foot") if each not in read] == []
+    assert [each for each in ("10 tablets", "Riboflavin") if each in read] == []
 
 
 @pytest.mark.parametrize("illness", ["HIV disease", "Leprosy"], ids=["by words", "by hand"])
@@ -165,7 +165,7 @@ async def test_a_visited_clinics_entries_stay_off_the_home_clinics_papers(places
     vitiligo = await entry_with(clinic, patient, "Vitiligo", "Condition")
     async with pages_of(clinic) as site:
         path = await site.find("Khin")
-        page = await site.get(path)
+        page = (await site.get(path)).partition("Visits and records")[2]
         at = next(
             e for e in page.split('href="') if "Vitiligo" in e and "/e/" in e.partition(">")[0]
         )

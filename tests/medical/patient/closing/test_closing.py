@@ -91,7 +91,7 @@ async def test_the_writer_sees_the_readers_and_overrules_the_words(
         diagnoses=["HIV"],
         note="Her HIV test was a worry",
         close=["Beaten at home"],
-        leave_open=["HIV test: negative"],
+        leave_open=["HIV test: negative", "Cough"],
     )
     await meet(clinic, north)
     here, there = await read(clinic, patient), await read(north, patient)

@@ -64,7 +64,7 @@ async def test_a_diagnosis_takes_its_copies_along(places: Any, meet: Any) -> Non
     await meet(clinic, north)
     told = await read(north, patient)
     assert "Diabetes" not in told
-    assert "Cough" in told
+    assert ("Cough" in told, "Fever" in told) == (False, True)  # each as its visit
     assert len(await standing(north, patient, "Encounter")) == 3
 
     assert (await clinic.closing.open(patient, closed.receipt.id)).copies == 3

@@ -1,0 +1,112 @@
+"""Take the telling words out of the open entries of a restricted visit. Pure.
+
+Its Encounter and its next date stay open, for counts and bills, and so does the refill of an open
+medicine. Each complaint, and the warning that such a refill answered, becomes an entry of its own,
+which is restricted like the visit's note.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any, Final, TypeAlias
+
+from p2pmed.medical.catalogue import Catalogue, Diagnosis, diagnosis_in, reasons_in
+from p2pmed.medical.catalogue.diagnoses import REASON
+from p2pmed.medical.fhir.display.codes import concept_text
+from p2pmed.medical.fhir.display.findings import ANSWERED
+from p2pmed.medical.fhir.display.parts import objects, plain
+from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.fhir.secrecy import is_opened
+from p2pmed.medical.patient.chart.inheritance import COMPLAINT, stays_open
+from p2pmed.medical.patient.chart.medicines import MEDICINE
+from p2pmed.medical.record.origins import Origin, event_in, with_origin
+from p2pmed.medical.record.typed_fields import LOINC, Coding, concept, fhir_json
+
+Members: TypeAlias = Mapping[str, Any]
+WITH_REASONS: Final = ("Encounter", "Appointment")
+
+
+def open_illnesses(catalogue: Catalogue, public: Iterable[Members], visit: str) -> set[str]:
+    """The illnesses that ``public`` entries name as a diagnosis, or as another visit's reason."""
+    found = list[Diagnosis]()
+    for members in public:
+        if members.get("resourceType") == "Condition":
+            found.append(diagnosis_in(catalogue, members))
+        elif members.get("resourceType") == "Encounter" and event_in(members) != visit:
+            reasons = reasons_in(catalogue, members)
+            found += (each for each in reasons if each.row and each.row.kind != "complaint")
+    return {*map(_name, found)}
+
+
+def _name(meant: Diagnosis) -> str:
+    return meant.row.id if meant.row else meant.words.casefold()
+
+
+def telling_reasons(catalogue: Catalogue, members: Members, known: set[str]) -> list[Members]:
+    """The reasons of an Encounter or an Appointment that inherit their visit's restriction.
+
+    An illness that is ``known`` openly does not, nor does an allergy or a pregnancy.
+    """
+    if members.get("resourceType") not in WITH_REASONS:
+        return []
+    period = members.get("period") or {"start": members.get("created")}
+    visit = {"resourceType": "Encounter", "status": "finished", "class": {"code": "AMB"}}
+    return [
+        each
+        for each in objects(members.get("reasonCode"))
+        if _name(diagnosis_in(catalogue, {"code": each})) not in known
+        if not stays_open({**visit, "period": period, "reasonCode": [each]})
+        if not is_opened(concept_text(each))
+    ]
+
+
+def without_reasons(members: Members, reasons: Iterable[Members]) -> dict[str, Any]:
+    """Copy an Encounter or an Appointment without the reasons that have these words."""
+    gone = {*map(concept_text, reasons)}
+    rest = [each for each in objects(members.get("reasonCode")) if concept_text(each) not in gone]
+    copy = {**members, "reasonCode": rest}
+    if not rest:
+        del copy["reasonCode"]
+    return copy
+
+
+def complaint_entry(encounter: Members, reason: Members) -> bytes:
+    """Build the Observation that holds one reason of an Encounter."""
+    code, period = concept(Coding(REASON, LOINC, "Reason for the visit")), encounter["period"]
+    code["coding"].append({"system": LOINC, "code": COMPLAINT})
+    return fhir_json(
+        resourceType="Observation",
+        status="final",
+        code=code,
+        subject=encounter["subject"],
+        encounter={"reference": f"Encounter/{encounter['id']}"},
+        effectiveDateTime=period.get("end") or period["start"],
+        valueCodeableConcept=reason,
+    )
+
+
+def warning_apart(members: Members) -> tuple[Members, list[bytes]]:
+    """Split a dispensing from its answered warning, which may name the visit's other medicines."""
+    if members.get("resourceType") != "MedicationDispense" or "note" not in members:
+        return members, []
+    notes = " ".join(plain(each.get("text")) for each in objects(members["note"]))
+    warning = fhir_json(
+        resourceType="DetectedIssue",
+        status="final",
+        code={"text": ANSWERED},
+        patient=members.get("subject"),
+        identifiedDateTime=members.get("whenHandedOver"),
+        detail=f"{concept_text(members.get(MEDICINE))} was given. {notes}",
+    )
+    rest = {name: value for name, value in members.items() if name != "note"}
+    return rest, [with_origin(warning, Origin(event=event_in(members)))]
+
+
+def not_among(parts: Sequence[bytes], entries: Iterable[Members]) -> list[bytes]:
+    """Those complaints and warnings whose words none of a visit's ``entries`` has already."""
+    said = {*map(_words, entries)} if parts else ()
+    return [raw for raw in dict.fromkeys(parts) if _words(parse(raw, "record")) not in said]
+
+
+def _words(members: Members) -> str:
+    return plain(members.get("detail")) or concept_text(members.get("valueCodeableConcept"))

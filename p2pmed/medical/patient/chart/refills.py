@@ -1,0 +1,175 @@
+"""Find the earlier order that a medicine repeats, changes or stops. Pure.
+
+A refill has the restriction of that order, whatever its visit is for (``inheritance.py``).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Any, Final, NamedTuple
+
+from p2pmed.medical.catalogue.medicines import MedicineCodes
+from p2pmed.medical.fhir.category import Category
+from p2pmed.medical.fhir.secrecy import choosing, hints_at
+from p2pmed.medical.patient.chart.medicines import (
+    ADMINISTERED,
+    MEDICINES,
+    UNSAID_DAYS,
+    is_stop,
+    medicine_item,
+    ordered_days,
+)
+from p2pmed.medical.patient.chart.sources import Item, first_day
+from p2pmed.medical.patient.chart.treatments import (
+    is_usually_a_course,
+    may_last,
+    says_lasting,
+    supply_days,
+)
+from p2pmed.medical.record.origins import event_in, origin_in
+from p2pmed.values import Discreet
+
+ORDERS: Final = frozenset({*MEDICINES, ADMINISTERED})
+COURSE_DAYS_MAX: Final = 14
+"""After a supply for longer than this, a refill may come late and still be one."""
+
+
+class Heir(Discreet, kw_only=True):
+    """The newest version of an entry, or one that is about to be written."""
+
+    names: tuple[bytes, ...]
+    """Its id, and then those of its earlier versions."""
+    members: Mapping[str, Any]
+    restriction: Category | None = None
+    """What it has by itself."""
+    referral: Category | None = None
+    """The restriction of the referral that it answers."""
+    is_settled: bool = False
+    """It inherits nothing, as when somebody opened it by hand."""
+    is_withdrawn: bool = False
+    """Then no later medicine continues it."""
+    is_foreign: bool = False
+    """Another facility wrote it."""
+
+
+class OrderLink(NamedTuple):
+    """A medicine with the ids of the orders that it follows; each is empty if there is none."""
+
+    order: Heir
+    named: bytes
+    """The one that it stores as its origin, which may be of another substance."""
+    continued: bytes
+    """The last one of its substance, if this may be the same treatment."""
+    refilled: bytes
+    """One of the two, if this is surely a treatment that began before its visit."""
+
+
+class OrderHistory:
+    """A patient's medicines, by their day and then in the order of writing."""
+
+    def __init__(self, entries: Iterable[Heir], codes: MedicineCodes) -> None:
+        self._codes = codes
+        orders = [each for each in entries if each.members.get("resourceType") in ORDERS]
+        self._orders = [(medicine_item(e.names[0], e.members, codes), e) for e in orders]
+        self._items = {name: item for item, each in self._orders for name in each.names}
+        for item, each in self._orders:
+            if first := origin_in(each.members).corrects:
+                self._items[first] = item
+
+    def links(self) -> list[OrderLink]:
+        """List each medicine with the orders that it follows, the oldest first."""
+        return [*self._linked(self._orders)]
+
+    def refilled_by(self, members: Mapping[str, Any]) -> Heir | None:
+        """The order of which an unwritten medicine is a refill, a changed dose or the stop."""
+        if members.get("resourceType") not in ORDERS:
+            return None
+        item, new = (
+            medicine_item(b"new", members, self._codes),
+            Heir(names=(b"new",), members=members),
+        )
+        same = [each for each in self._orders if each[0].product.base == item.product.base]
+        source = next(e.refilled for e in self._linked([*same, (item, new)]) if e.order is new)
+        return next((each for _, each in same if each.names[0] == source), None)
+
+    def _linked(self, orders: Iterable[tuple[Item, Heir]]) -> Iterator[OrderLink]:
+        last, stopped, refilled = dict[str, Item](), dict[str, str](), dict[bytes, bytes]()
+        for item, each in sorted(orders, key=lambda pair: pair[0].day):
+            base = item.product.base
+            named, before = self._items.get(origin_in(each.members).order), last.get(base)
+            source = _refilled(item, named, before, stopped.get(base, ""))
+            if source and _is_same_event(item, self._items[source]):
+                source = refilled.get(source, b"")  # a second row, or the version that it corrects
+            refilled[item.record] = source
+            continued = before.record if before and _may_continue(item, before) else b""
+            yield OrderLink(each, named.record if named else b"", continued, source)
+            if each.is_withdrawn:
+                continue
+            if is_stop(each.members):
+                stopped[base] = item.day
+            else:
+                last[base] = item
+
+
+def _is_same_event(one: Item, other: Item) -> bool:
+    return event_in(one.resource) == event_in(other.resource) != ""
+
+
+def _refilled(order: Item, named: Item | None, before: Item | None, stopped: str) -> bytes:
+    """The order whose treatment goes on. One that was over may begin again for another illness."""
+    if named and named.product.base == order.product.base:
+        return named.record if _goes_on(order, named, is_named=True) else b""
+    if before is None:
+        return b""
+    if is_stop(order.resource):
+        return before.record
+    if before.day < stopped < order.day or before.product.form != order.product.form:
+        return b""
+    return before.record if _goes_on(order, before, is_named=False) else b""
+
+
+def _goes_on(order: Item, before: Item, *, is_named: bool) -> bool:
+    """Whether a supply still lasts, or its treatment is one of which a refill may come late."""
+    elapsed, days, said = (
+        _days_between(before, order),
+        _days_of(before),
+        says_lasting(before.resource),
+    )
+    if elapsed is None:
+        return is_named
+    if elapsed <= days:
+        return True
+    if is_usually_a_course(before.product) and not said:
+        return False
+    if is_named:
+        return True
+    # Typed again, the antiretroviral of an open prophylaxis may now be the treatment.
+    is_lasting = (may_last(said, days, before.product) or not days) and not _tells_illness(before)
+    return is_lasting and elapsed <= days + UNSAID_DAYS
+
+
+def _may_continue(order: Item, before: Item) -> bool:
+    """Whether an order of the same substance, typed again, may belong to the same treatment.
+
+    A course of paracetamol is over after its days; a medicine that is given for little else than
+    one illness always tells that illness.
+    """
+    elapsed, days = _days_between(before, order), _days_of(before)
+    if not days and is_usually_a_course(before.product) and not says_lasting(before.resource):
+        days = COURSE_DAYS_MAX
+    lasts = days if 0 < days <= COURSE_DAYS_MAX else days + UNSAID_DAYS
+    return elapsed is None or elapsed <= lasts or _tells_illness(before)
+
+
+def _days_of(order: Item) -> int:
+    return supply_days(order.resource) or ordered_days(order.resource) or 0
+
+
+def _days_between(earlier: Item, later: Item) -> int | None:
+    begun, day = first_day(earlier.day), first_day(later.day)
+    return (day - begun).days if begun and day else None
+
+
+def _tells_illness(order: Item) -> bool:
+    with choosing():  # by the name alone, whatever a writer is choosing
+        return bool(hints_at(order.name))

@@ -1,0 +1,79 @@
+"""Find the complaints and warnings that a saved visit left open before it was restricted. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from p2pmed.medical.catalogue import Catalogue
+from p2pmed.medical.fhir.category import Category
+from p2pmed.medical.fhir.json import members_of, parse, spelled
+from p2pmed.medical.fhir.labels import meta_of
+from p2pmed.medical.patient.chart.complaints import (
+    complaint_entry,
+    not_among,
+    open_illnesses,
+    telling_reasons,
+    warning_apart,
+    without_reasons,
+)
+from p2pmed.medical.record.origins import VISIT_ID, event_in
+
+if TYPE_CHECKING:
+    from p2pmed.medical.patient.timelines.service import TimelineItem
+
+
+class SplitEntry(NamedTuple):
+    """An open entry that tells of its visit's restricted illness."""
+
+    item: TimelineItem
+    category: Category
+    """The visit's restriction."""
+    rest: bytes
+    """What stays open of it."""
+    parts: list[bytes]
+    """The restricted entries that keep its other words."""
+
+
+def telling_entries(
+    catalogue: Catalogue, items: Sequence[TimelineItem], visits: Mapping[str, Category]
+) -> list[SplitEntry]:
+    """List the open entries of these ``visits`` that have telling words, or had in a version."""
+    standing = (each for each in items if not (each.superseded or each.retracted))
+    current = [(each, members_of(each.resource)) for each in standing if each.resource]
+    public = [members for each, members in current if not each.is_restricted]
+    by_id, found = {each.id: each for each in items}, list[SplitEntry]()
+    for visit in filter(VISIT_ID.fullmatch, visits):
+        own = [each for each in current if event_in(each[1]) == visit]
+        known = open_illnesses(catalogue, public, visit)
+        found += _of_visit(catalogue, own, by_id, known, visits[visit])
+    return found
+
+
+def _of_visit(
+    catalogue: Catalogue,
+    entries: Sequence[tuple[TimelineItem, Mapping[str, Any]]],
+    by_id: Mapping[bytes, TimelineItem],
+    known: set[str],
+    category: Category,
+) -> Iterator[SplitEntry]:
+    for item, members in (each for each in entries if not each[0].is_restricted):
+        rest, parts = warning_apart(members)
+        if reasons := telling_reasons(catalogue, members, known):
+            rest = without_reasons(members, reasons)
+        if item.kind == "Encounter":  # its next date only repeats them
+            parts = [complaint_entry(members, each) for each in reasons]
+        if parts or any(telling_reasons(catalogue, e, known) for e in _open_versions(item, by_id)):
+            new = not_among(parts, (each for _, each in entries))
+            labelled = [spelled({**parse(raw, "record"), "meta": meta_of(category)}) for raw in new]
+            yield SplitEntry(item, category, spelled(rest), labelled)
+
+
+def _open_versions(
+    newest: TimelineItem, by_id: Mapping[bytes, TimelineItem]
+) -> Iterator[Mapping[str, Any]]:
+    """An entry's versions back to the last restricted one, which hides all before it."""
+    item: TimelineItem | None = newest
+    while item and item.resource and not item.is_restricted:
+        yield members_of(item.resource)
+        item = by_id.get(item.replaces)

@@ -1,0 +1,84 @@
+"""Give a skin test's result to the substance that was tested, and never to its carrier. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Final, NamedTuple
+
+from p2pmed.medical.catalogue.medicines import MedicineCodes
+from p2pmed.medical.supply.medicines.order_values import MedicationOrder
+from p2pmed.medical.supply.medicines.orders import SkinTest
+from p2pmed.medical.supply.medicines.parts import infusions_of, parts_in
+from p2pmed.medical.supply.medicines.reading import RowOf, read_name
+from p2pmed.sentences import say
+from p2pmed.values import replace
+
+CARRIERS: Final = frozenset({"sodium-chloride", "dextrose", "ringer-lactate"})
+"""The infusion fluids of the starter sets."""
+
+
+class AssignedTests(NamedTuple):
+    """Orders in which no carrier has a skin test that can be its additive's."""
+
+    orders: tuple[MedicationOrder, ...]
+    questions: tuple[str, ...] = ()
+    """One for each result of which nothing tells whose it is."""
+
+
+def is_carrier(name: str, row_of: RowOf, codes: MedicineCodes, *, is_bag: bool = False) -> bool:
+    """Whether a product only carries medicines. An unknown name does if it ``is_bag`` of one."""
+    read = read_name(name, row_of)
+    product = codes.medicine({"text": read.product})
+    contents = {*product.suspects, *(read.row.ingredients if read.row else ())} - {"other-medicine"}
+    return contents <= CARRIERS and (is_bag or bool(contents and (product.substances or read.row)))
+
+
+def has_skin_test(orders: Sequence[MedicationOrder]) -> bool:
+    """Whether one of the orders or of their additives has a result."""
+    return any(each.order.skin_test for each in parts_in(orders))
+
+
+def with_tested_substances(
+    orders: Sequence[MedicationOrder], row_of: RowOf, codes: MedicineCodes
+) -> AssignedTests:
+    """Move each carrier's result to what runs in it."""
+    parts = parts_in(orders)
+    results, questions = [each.order.skin_test for each in parts], list[str]()
+    for group in infusions_of(parts):
+        names = {at: parts[at].order.medicine for at in group}
+        bag = group[0] if group[1:] else None
+        fluids = [at for at in group if is_carrier(names[at], row_of, codes, is_bag=at == bag)]
+        for at in fluids:
+            if not _move(results, at, sorted(names.keys() - fluids)):
+                questions.append(
+                    say("{0} is only a carrier. Which medicine had the skin test?", names[at])
+                )
+    return AssignedTests(_with_results(orders, results), tuple(questions))
+
+
+def _move(results: list[SkinTest | None], carrier: int, substances: Sequence[int]) -> bool:
+    """Move one result, and say whether its place is certain.
+
+    In doubt a positive one stops all that it may be of, and a negative one clears none.
+    """
+    result, results[carrier] = results[carrier], None
+    if result is None or result in (results[at] for at in substances):
+        return True
+    untested = [at for at in substances if results[at] is None]
+    if len(untested) == 1 or result == SkinTest.POSITIVE:
+        for at in untested or substances or [carrier]:
+            results[at] = result
+    return len(untested) == 1
+
+
+def _with_results(
+    orders: Sequence[MedicationOrder], results: Sequence[SkinTest | None]
+) -> tuple[MedicationOrder, ...]:
+    left = iter(results)
+
+    def changed(order: MedicationOrder) -> MedicationOrder:
+        order = replace(order, skin_test=next(left))
+        mixed = tuple(replace(each, skin_test=next(left)) for each in order.additives)
+        return replace(order, additives=mixed)
+
+    return tuple(map(changed, orders))
